@@ -27,6 +27,7 @@ pub use context::{BrokerContext, Proposals};
 pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
 pub use watch::{Change, ChangeSignal, Watcher, Watching};
+pub use write::Sequenced;
 
 use crate::state::Replica;
 use durability::Durability;

@@ -2,7 +2,7 @@
 
 mod pause;
 mod pipeline;
-mod refusals;
+mod sequence_gaps;
 mod writes;
 
 use crate::access::Caller;
@@ -12,7 +12,7 @@ use ottla_metadata::acl::Principal;
 use ottla_wire::ids::BrokerId;
 use pause::Pause;
 pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
-use refusals::Refusals;
+use sequence_gaps::SequenceGaps;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -54,7 +54,7 @@ pub(crate) struct ClientSession {
     /// Partitions with unwritten batches from the connection's requests.
     pub(crate) writes: PendingWrites,
     /// Partitions that have refused batches of this connection for a while.
-    pub(crate) refusals: Refusals,
+    pub(crate) sequence_gaps: SequenceGaps,
     /// The broker that sends its heartbeats by this connection.
     reporter: OnceLock<BrokerId>,
     /// Whether a request of this connection was refused with a warning.
@@ -107,7 +107,7 @@ impl ClientSession {
             pipeline: Pipeline::default(),
             pause: Pause::default(),
             writes: PendingWrites::default(),
-            refusals: Refusals::default(),
+            sequence_gaps: SequenceGaps::default(),
             reporter: OnceLock::new(),
             was_warned_of: AtomicBool::new(false),
         }

@@ -9,8 +9,8 @@ use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTo
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic};
 use ottla_messages::metadata::{MetadataRequest, MetadataResponse};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
-use ottla_wire::batch::{BatchBuilder, NewRecord};
-use ottla_wire::ids::Offset;
+use ottla_wire::batch::{BatchBuilder, NewRecord, Producer};
+use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 use ottla_wire::{Records, Uuid};
 use std::future::poll_fn;
 use std::io::IoSlice;
@@ -65,7 +65,16 @@ impl Client {
 
     /// Produces a record. Returns the error code and the latency.
     pub(super) async fn produce(&mut self, partition: i32) -> (i16, Duration) {
-        let mut builder = BatchBuilder::new(Offset(0));
+        self.produce_with(partition, BatchBuilder::new(Offset(0))).await
+    }
+
+    /// Produces a record as an idempotent producer. Returns the error code.
+    pub(super) async fn produce_in_sequence(&mut self, partition: i32, base_sequence: i32) -> i16 {
+        let producer = Producer { id: ProducerId(7), epoch: ProducerEpoch(0), base_sequence };
+        self.produce_with(partition, BatchBuilder::new(Offset(0)).producer(producer)).await.0
+    }
+
+    async fn produce_with(&mut self, partition: i32, mut builder: BatchBuilder) -> (i16, Duration) {
         let now = self.host.clock.wall().0;
         builder
             .append(&NewRecord { timestamp: now, value: Some(&[7; 300]), ..NewRecord::default() })

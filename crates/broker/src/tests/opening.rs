@@ -17,6 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+const NOT_ENOUGH_REPLICAS: i16 = 19;
+const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
 const KAFKA_STORAGE_ERROR: i16 = 56;
 /// The threads that open logs of the slow directory while the broker serves.
 const OPENING_LANES: &str = "log-dir /slow open";
@@ -158,6 +160,48 @@ fn a_partition_serves_while_another_is_still_being_opened() {
         assert!(broker.shown.is_ready());
         world.assert_served(world.slow).await;
         assert_eq!(client.produce(world.slow).await.0, 0);
+    });
+}
+
+#[test]
+fn a_batch_behind_one_that_an_opening_log_has_refused_is_retried_and_not_called_out_of_order() {
+    Sim::run(12, async |sim: Sim| {
+        let world = World::prepare(sim).await;
+        let broker = world.start().await;
+        assert_eq!(world.connect().await.produce_in_sequence(world.slow, 0).await, 0);
+        broker.stop().await;
+        world.node.restart();
+        world.node.disk().stall_lane(OPENING_LANES, STALL);
+        let _broker = world.start().await;
+        let mut client = world.connect().await;
+        assert_eq!(client.produce_in_sequence(world.slow, 1).await, NOT_LEADER_OR_FOLLOWER);
+        world.sim.sleep(STALL).await;
+        assert_eq!(client.produce_in_sequence(world.slow, 2).await, NOT_LEADER_OR_FOLLOWER);
+        let other = world.connect().await.produce_in_sequence(world.slow, 2).await;
+        assert_eq!(other, OUT_OF_ORDER_SEQUENCE_NUMBER, "nothing was refused on this connection");
+        for sequence in [1, 2] {
+            assert_eq!(client.produce_in_sequence(world.slow, sequence).await, 0);
+        }
+        assert_eq!(client.fetch(world.slow, DELETED, Duration::ZERO).await.watermark, RECORDS + 3);
+    });
+}
+
+#[test]
+fn the_second_batch_of_a_new_producer_does_not_overtake_the_first_that_an_opening_log_has_refused() {
+    Sim::run(13, async |sim: Sim| {
+        let world = World::prepare(sim).await;
+        world.node.disk().stall_lane(OPENING_LANES, STALL);
+        let _broker = world.start().await;
+        let mut client = world.connect().await;
+        for sequence in 0..2 {
+            assert_eq!(client.produce_in_sequence(world.slow, sequence).await, NOT_LEADER_OR_FOLLOWER);
+        }
+        world.sim.sleep(STALL).await;
+        assert_eq!(client.produce_in_sequence(world.slow, 2).await, NOT_ENOUGH_REPLICAS);
+        for sequence in 0..3 {
+            assert_eq!(client.produce_in_sequence(world.slow, sequence).await, 0);
+        }
+        assert_eq!(client.fetch(world.slow, DELETED, Duration::ZERO).await.watermark, RECORDS + 3);
     });
 }
 

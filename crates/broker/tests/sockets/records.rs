@@ -143,6 +143,19 @@ fn a_repeated_idempotent_batch_is_answered_with_its_first_offset() {
 }
 
 #[test]
+fn a_batch_that_came_before_its_topic_is_not_overtaken_by_the_next() {
+    let fixture = Fixture::start(&[]);
+    let mut client = Client::connect(fixture.address);
+    let first = batch(&[(1, b"a"), (1, b"b")], Some((77, 0)));
+    let second = batch(&[(1, b"c")], Some((77, 2)));
+    assert_eq!(produce(&mut client, &first).0, 3, "UNKNOWN_TOPIC_OR_PARTITION");
+    create(&mut Client::connect(fixture.address), &[]);
+    assert_eq!(produce(&mut client, &second).0, 19, "NOT_ENOUGH_REPLICAS, after which a producer retries");
+    assert_eq!(produce(&mut client, &first), (0, 0, -1));
+    assert_eq!(produce(&mut client, &second), (0, 2, -1));
+}
+
+#[test]
 fn a_topic_with_a_codec_stores_every_batch_in_it() {
     let fixture = Fixture::start(&[]);
     let mut client = Client::connect(fixture.address);

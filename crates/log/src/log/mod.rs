@@ -233,6 +233,12 @@ impl Log {
         })
     }
 
+    /// Returns whether the log checks the sequence numbers of this producer.
+    #[must_use]
+    pub fn knows_producer(&self, producer: ProducerId) -> bool {
+        self.producers.get(producer.0).is_some()
+    }
+
     /// Starts to verify that a producer may open a transaction here (KIP-890). The caller then asks the transaction
     /// coordinator. Returns the guard that the verified batch must carry, or None if the transaction is already open.
     ///

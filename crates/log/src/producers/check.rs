@@ -78,7 +78,8 @@ pub enum Refusal {
 
 impl Origin {
     /// Returns whether the batch comes from a client.
-    pub(crate) fn is_client(self) -> bool {
+    #[must_use]
+    pub fn is_client(self) -> bool {
         matches!(self, Origin::Client | Origin::Verified(_))
     }
 }

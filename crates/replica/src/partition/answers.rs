@@ -33,6 +33,9 @@ pub enum AppendError {
     /// NOT_ENOUGH_REPLICAS, after which producers retry.
     #[error("the topic is a mirror that is being stopped, and takes records soon")]
     Switching,
+    /// NOT_ENOUGH_REPLICAS, after which producers retry.
+    #[error("an earlier batch of the producer was refused, and has to be written first")]
+    Overtaking,
     /// The log refuses it.
     #[error(transparent)]
     Refused(#[from] Refusal),

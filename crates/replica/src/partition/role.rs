@@ -129,7 +129,7 @@ impl Partition {
         writer.replica.step(&moment, event, &mut writer.effects);
         writer.is_copy = assignment.intake.is_copy();
         if writer.replica.leader().is_none() {
-            writer.turned.clear();
+            writer.turned.forget_those_of_mirror();
         }
         self.await_tier_if_empty(writer);
         self.publish_role(writer);

@@ -2,6 +2,7 @@
 
 mod following;
 mod mirroring;
+mod order;
 
 use super::{AppendError, Identity, Partition, RequiredAcks, Ticket, TransactionEnd, Unavailable};
 use crate::partition::BrokerContext;

@@ -1,16 +1,18 @@
 //! What the holder of the writer does: it appends queued batches, and tells the state what has arrived meanwhile.
 
 mod mirror;
+mod order;
 
-pub(super) use mirror::Turned;
+pub use order::Sequenced;
+pub(super) use order::Turned;
 
 use super::Partition;
-use super::answers::{AppendError, RequiredAcks, Ticket, Unavailable, outcome};
+use super::answers::{AppendError, RequiredAcks, Ticket, Unavailable, Written, outcome};
 use super::queue::{Entry, Writer};
 use super::watch::Change;
-use crate::state::{Intake, Leader};
+use crate::state::Leader;
 use ottla_host::planted::{self, Bug};
-use ottla_log::{Append, Origin};
+use ottla_log::{Append, Log, Origin};
 use ottla_wire::batch::SharedBatch;
 use ottla_wire::ids::LeaderEpoch;
 use std::collections::VecDeque;
@@ -84,15 +86,13 @@ impl Partition {
         let Some(leader) = self.leads().ok().and_then(|()| writer.replica.leader()) else {
             let why = self.leads().err().unwrap_or(Unavailable::NotLeader);
             for entry in group.drain(..) {
-                let _ = entry.done.send(Err(why.into()));
+                complete(&mut writer.turned, &writer.log, entry, Err(why.into()));
             }
             return;
         };
         let epoch = leader.epoch();
-        if leader.intake() != Intake::Open || !writer.turned.is_empty() {
-            writer.turned.sift(leader, group);
-        }
-        refuse_some(leader, writer.replica.is_yielding(|| self.clock.monotonic()), group);
+        let is_yielding = writer.replica.is_yielding(|| self.clock.monotonic());
+        refuse_some(leader, is_yielding, &mut writer.turned, &writer.log, group);
         let batches = group.iter().map(|entry| Append { batch: entry.batch.get(), origin: entry.origin });
         writer.appended.clear();
         let end = self.view.end();
@@ -114,27 +114,43 @@ impl Partition {
             if let (RequiredAcks::Leader, Ok(written)) = (entry.acks, &outcome) {
                 writer.replica.acknowledge_alone(written.next_offset);
             }
-            let _ = entry.done.send(outcome);
+            complete(&mut writer.turned, &writer.log, entry, outcome);
         }
     }
 }
 
-/// Takes out of `group` what may not be written in this epoch or with these replicas, and tells so.
-fn refuse_some(leader: &Leader, is_yielding: bool, group: &mut VecDeque<Entry>) {
-    let refusal = |entry: &Entry| match entry.acks {
+/// Completes the entries of `group` that are not to be appended, and takes them out.
+fn refuse_some(leader: &Leader, is_yielding: bool, turned: &mut Turned, log: &Log, group: &mut VecDeque<Entry>) {
+    let mut at = 0;
+    while let Some(entry) = group.get(at) {
+        let outcome = mirror::outcome(leader, entry).or_else(|| refusal(leader, is_yielding, entry).map(Err));
+        let outcome = outcome.or_else(|| {
+            let is_held_back = entry.origin.is_client() && turned.holds_back(log, &entry.batch.get());
+            is_held_back.then_some(Err(AppendError::Overtaking))
+        });
+        match outcome {
+            None => at += 1,
+            Some(outcome) => complete(turned, log, group.remove(at).expect("it was just looked at"), outcome),
+        }
+    }
+}
+
+/// Returns why `entry` may not be written in this epoch or with these replicas.
+fn refusal(leader: &Leader, is_yielding: bool, entry: &Entry) -> Option<AppendError> {
+    match entry.acks {
         _ if entry.epoch.is_some_and(|epoch| epoch != leader.epoch()) => Some(Unavailable::NotLeader.into()),
         RequiredAcks::InSync(least) if !leader.has_enough(least) => Some(AppendError::NotEnoughReplicas),
         RequiredAcks::Leader if is_yielding => Some(Unavailable::NotLeader.into()),
         RequiredAcks::InSync(_) | RequiredAcks::Leader | RequiredAcks::Nothing => None,
-    };
-    let mut at = 0;
-    while let Some(entry) = group.get(at) {
-        match refusal(entry) {
-            None => at += 1,
-            Some(error) => {
-                let refused = group.remove(at).expect("it was just looked at");
-                let _ = refused.done.send(Err(error));
-            }
-        }
     }
+}
+
+/// Completes the ticket of `entry`. Every refusal passes here under the writer's lock, so it is noted before the next batch is seen.
+fn complete(turned: &mut Turned, log: &Log, entry: Entry, outcome: Result<Written, AppendError>) {
+    if let Err(error) = outcome
+        && entry.origin.is_client()
+    {
+        turned.note(log, &entry.batch.get(), error);
+    }
+    let _ = entry.done.send(outcome);
 }

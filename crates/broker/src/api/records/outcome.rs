@@ -26,7 +26,9 @@ pub(crate) fn unavailable(why: Unavailable) -> ErrorCode {
 pub(crate) fn append(error: AppendError) -> ErrorCode {
     match error {
         AppendError::Unavailable(why) => unavailable(why),
-        AppendError::NotEnoughReplicas | AppendError::Switching => ErrorCode::NOT_ENOUGH_REPLICAS,
+        AppendError::NotEnoughReplicas | AppendError::Switching | AppendError::Overtaking => {
+            ErrorCode::NOT_ENOUGH_REPLICAS
+        }
         AppendError::Mirrored => ErrorCode::POLICY_VIOLATION,
         AppendError::Refused(refusal) => refused(refusal),
     }

@@ -77,7 +77,7 @@ pub(crate) async fn handle<'a>(
     if !openings.is_empty() {
         Box::pin(open_transactions(cx, &call, &mut response, &mut batches, &openings)).await;
     }
-    call.peer.refusals.explain_gaps(&mut response);
+    call.peer.sequence_gaps.explain(&mut response);
     call.set_stage(Stage::Settled);
     await_flushes(&mut response, &batches).await;
     call.note(|timeline| {
@@ -127,6 +127,10 @@ async fn submit_topic<'a>(
                     let (partition, batch, at) = (partition.clone(), batch.clone(), request.batches.len());
                     request.openings.push(Opening { partition, batch, acks, at });
                 }
+                if let Some(refused) = call.peer.sequence_gaps.take_unseen(topic, data.index, batch.get().producer_id())
+                {
+                    Box::pin(partition.await_retry(refused)).await;
+                }
                 let ticket = partition.submit(batch, Origin::Client, acks).await;
                 call.peer.writes.add(partition);
                 let (partition, progress) = (partition.clone(), Progress::Submitted(ticket));
@@ -139,6 +143,7 @@ async fn submit_topic<'a>(
         answer.base_offset = -1;
         if let Some(rejected) = rejected {
             reject(&mut answer, rejected);
+            call.peer.sequence_gaps.note_unseen(topic, data, ErrorCode::from_code(answer.error_code));
         }
         answers.push(answer);
     }

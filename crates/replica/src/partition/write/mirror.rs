@@ -8,86 +8,20 @@ use ottla_host::planted::{self, Bug};
 use ottla_log::Origin;
 use ottla_log::epochs::EpochEnd;
 use ottla_log::log::ProducerFacts;
-use ottla_wire::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
-use std::collections::{BTreeMap, VecDeque};
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
 
-/// Most producers that a partition remembers to have turned away.
-const TURNED_MAX: usize = 4096;
-/// Later batches that are refused for one producer. It has at most five in flight, so after these it has given up the first.
-const OVERTAKING_MAX: u8 = 16;
-
-/// The batch that a producer has to send first.
-#[derive(Clone, Copy)]
-struct Awaited {
-    epoch: ProducerEpoch,
-    sequence: i32,
-    overtaken: u8,
-}
-
-/// The first batch of each producer that was told to retry.
-///
-/// A log lets an unknown producer begin at any sequence number. If the mirror stops between two batches in flight, the second
-/// would therefore be stored before the first. So later batches are refused until the first has come again.
-#[derive(Default)]
-pub(in crate::partition) struct Turned(BTreeMap<ProducerId, Awaited>);
-
-impl Turned {
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Completes the entries of `group` that the leader does not append, and takes them out.
-    pub(super) fn sift(&mut self, leader: &Leader, group: &mut VecDeque<Entry>) {
-        for _ in 0..group.len() {
-            let Some(entry) = group.pop_front() else { return };
-            match self.outcome(leader, &entry) {
-                Some(outcome) => drop(entry.done.send(outcome)),
-                None => group.push_back(entry),
-            }
+/// Returns the outcome of an entry that the leader of a mirror does not append.
+pub(super) fn outcome(leader: &Leader, entry: &Entry) -> Option<Result<Written, AppendError>> {
+    match (leader.intake(), entry.origin) {
+        (Intake::Open, _) | (Intake::Stopping, Origin::Replication) => None,
+        // No transaction of this cluster has records here, and its marker could end a copied one with the same id.
+        (_, Origin::Marker { .. }) => {
+            let (nowhere, leader_epoch) = (Offset(0), leader.epoch());
+            Some(Ok(Written { base_offset: nowhere, next_offset: nowhere, append_time: -1, leader_epoch }))
         }
-    }
-
-    /// Forgets all producers, because another leader may take their batches.
-    pub(in crate::partition) fn clear(&mut self) {
-        self.0.clear();
-    }
-
-    fn outcome(&mut self, leader: &Leader, entry: &Entry) -> Option<Result<Written, AppendError>> {
-        let batch = entry.batch.get();
-        let producer = batch.producer_id();
-        let sent = Awaited { epoch: batch.producer_epoch(), sequence: batch.base_sequence(), overtaken: 0 };
-        match (leader.intake(), entry.origin) {
-            (Intake::Open, Origin::Client | Origin::Verified(_)) => {
-                let awaited = self.0.get_mut(&producer)?;
-                if sent.epoch == awaited.epoch && sent.sequence > awaited.sequence && awaited.overtaken < OVERTAKING_MAX
-                {
-                    awaited.overtaken += 1;
-                    return Some(Err(AppendError::Switching));
-                }
-                self.0.remove(&producer);
-                None
-            }
-            (Intake::Open, _) | (Intake::Stopping, Origin::Replication) => None,
-            // No transaction of this cluster has records here, and its marker could end a copied one with the same id.
-            (_, Origin::Marker { .. }) => {
-                let (nowhere, leader_epoch) = (Offset(0), leader.epoch());
-                Some(Ok(Written { base_offset: nowhere, next_offset: nowhere, append_time: -1, leader_epoch }))
-            }
-            (Intake::Mirroring, _) => {
-                self.0.clear();
-                Some(Err(AppendError::Mirrored))
-            }
-            (Intake::Draining | Intake::Stopping, _) => {
-                if batch.has_producer_id() && self.0.len() < TURNED_MAX {
-                    let awaited = self.0.entry(producer).or_insert(sent);
-                    if sent.epoch > awaited.epoch || (sent.epoch == awaited.epoch && sent.sequence < awaited.sequence) {
-                        *awaited = sent;
-                    }
-                }
-                Some(Err(AppendError::Switching))
-            }
-        }
+        (Intake::Mirroring, _) => Some(Err(AppendError::Mirrored)),
+        (Intake::Draining | Intake::Stopping, _) => Some(Err(AppendError::Switching)),
     }
 }
 

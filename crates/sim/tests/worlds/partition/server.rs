@@ -213,7 +213,8 @@ async fn settle(partition: Arc<Partition>, ticket: Ticket, answer: oneshot::Send
             AppendError::Unavailable(_)
             | AppendError::NotEnoughReplicas
             | AppendError::Mirrored
-            | AppendError::Switching,
+            | AppendError::Switching
+            | AppendError::Overtaking,
         )) => Err(Failure::Deposed),
         Err(_) => Err(Failure::Unknown),
     };

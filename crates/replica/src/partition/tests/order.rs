@@ -1,0 +1,118 @@
+//! The first batches of a producer that the log does not know.
+
+use super::following::{OTHER, assignment, fetch_all, replica};
+use super::{BATCH_BYTES, ME};
+use crate::partition::{AppendError, Partition, RequiredAcks, Sequenced, Unavailable};
+use bytes::Bytes;
+use ottla_log::{Origin, Refusal};
+use ottla_sim::Sim;
+use ottla_wire::batch::{BatchBuilder, NewRecord, Producer, SharedBatch, ValidBatch};
+use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
+use std::sync::Arc;
+
+fn batch(id: i64, epoch: i16, base_sequence: i32) -> SharedBatch {
+    let producer = Producer { id: ProducerId(id), epoch: ProducerEpoch(epoch), base_sequence };
+    let mut builder = BatchBuilder::new(Offset(0)).producer(producer);
+    let value = vec![7; BATCH_BYTES];
+    builder.append(&NewRecord { timestamp: 1, value: Some(&value), ..NewRecord::default() }).expect("a small record");
+    let bytes = Bytes::from(builder.finish());
+    SharedBatch::new(&bytes, &ValidBatch::trusted(&bytes).expect("a batch that was just built"))
+}
+
+/// Returns the offset of the batch, which needs two replicas in sync.
+async fn write(partition: &Partition, batch: SharedBatch) -> Result<i64, AppendError> {
+    let ticket = partition.submit(batch, Origin::Client, RequiredAcks::InSync(2)).await;
+    partition.write_queued();
+    ticket.await.expect("an answer").map(|written| written.base_offset.0)
+}
+
+async fn leader(sim: &Sim) -> Arc<Partition> {
+    let partition = replica(&sim.node("a").host(), ME, false, &Arc::default()).await;
+    partition.assign(&assignment(ME, 1, &[ME, OTHER])).await;
+    partition
+}
+
+/// Producer 7 has had its batch 0 refused.
+async fn assert_order_is_kept(partition: &Partition) {
+    assert_eq!(write(partition, batch(7, 0, 1)).await, Err(AppendError::Overtaking));
+    assert_eq!(write(partition, batch(7, 0, 2)).await, Err(AppendError::Overtaking));
+    for sequence in 0..3 {
+        assert_eq!(write(partition, batch(7, 0, sequence)).await, Ok(i64::from(sequence)));
+    }
+}
+
+#[test]
+fn no_batch_overtakes_a_first_one_that_lacked_replicas() {
+    Sim::run(7, async |sim: Sim| {
+        let partition = leader(&sim).await;
+        partition.assign(&assignment(ME, 2, &[ME])).await;
+        for sequence in 0..2 {
+            assert_eq!(write(&partition, batch(7, 0, sequence)).await, Err(AppendError::NotEnoughReplicas));
+        }
+        partition.assign(&assignment(ME, 3, &[ME, OTHER])).await;
+        assert_order_is_kept(&partition).await;
+    });
+}
+
+#[test]
+fn no_batch_overtakes_a_first_one_that_came_before_the_leadership() {
+    Sim::run(7, async |sim: Sim| {
+        let partition = leader(&sim).await;
+        partition.assign(&assignment(OTHER, 2, &[ME, OTHER])).await;
+        assert_eq!(write(&partition, batch(7, 0, 0)).await, Err(Unavailable::NotLeader.into()));
+        partition.assign(&assignment(OTHER, 3, &[ME, OTHER])).await;
+        partition.assign(&assignment(ME, 4, &[ME, OTHER])).await;
+        assert_order_is_kept(&partition).await;
+    });
+}
+
+#[test]
+fn no_batch_overtakes_a_first_one_that_found_the_disk_full() {
+    Sim::run(7, async |sim: Sim| {
+        let node = sim.node("a");
+        let partition = replica(&node.host(), ME, false, &Arc::default()).await;
+        partition.assign(&assignment(ME, 1, &[ME, OTHER])).await;
+        node.disk().set_capacity(0);
+        assert_eq!(write(&partition, batch(7, 0, 0)).await, Err(Refusal::DiskFull.into()));
+        node.disk().set_capacity(1 << 40);
+        assert_order_is_kept(&partition).await;
+    });
+}
+
+#[test]
+fn a_refused_batch_holds_back_neither_another_producer_nor_a_new_epoch() {
+    Sim::run(7, async |sim: Sim| {
+        let partition = leader(&sim).await;
+        partition.await_retry(Sequenced::of(&batch(7, 0, 0).get()).expect("it is idempotent")).await;
+        assert_eq!(write(&partition, batch(8, 0, 5)).await, Ok(0));
+        assert_eq!(write(&partition, batch(7, 1, 5)).await, Ok(1));
+    });
+}
+
+#[test]
+fn a_producer_that_has_given_up_its_first_batch_goes_on() {
+    Sim::run(7, async |sim: Sim| {
+        let partition = leader(&sim).await;
+        partition.await_retry(Sequenced::of(&batch(7, 0, 0).get()).expect("it is idempotent")).await;
+        for _ in 0..16 {
+            assert_eq!(write(&partition, batch(7, 0, 1)).await, Err(AppendError::Overtaking));
+        }
+        assert_eq!(write(&partition, batch(7, 0, 1)).await, Ok(0));
+    });
+}
+
+#[test]
+fn a_batch_that_another_leader_has_written_is_not_awaited() {
+    Sim::run(7, async |sim: Sim| {
+        let here = replica(&sim.node("a").host(), OTHER, false, &Arc::default()).await;
+        let there = replica(&sim.node("b").host(), ME, false, &Arc::default()).await;
+        for partition in [&here, &there] {
+            partition.assign(&assignment(ME, 1, &[ME, OTHER])).await;
+        }
+        assert_eq!(write(&here, batch(7, 0, 0)).await, Err(Unavailable::NotLeader.into()));
+        assert_eq!(write(&there, batch(7, 0, 0)).await, Ok(0));
+        fetch_all(&there, &here).await;
+        here.assign(&assignment(OTHER, 2, &[ME, OTHER])).await;
+        assert_eq!(write(&here, batch(7, 0, 1)).await, Ok(1));
+    });
+}
