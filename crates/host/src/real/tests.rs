@@ -291,12 +291,13 @@ fn accepted_connections_are_probed_by_the_kernel() {
         let _server = poll_fn(|cx| listener.poll_accept(cx)).await.unwrap();
         let peer = client.local_addr().unwrap().port();
         // Columns: number, local and remote address, state, queues, timer.
-        let sockets = std::fs::read_to_string("/proc/net/tcp").unwrap();
+        // The list is no snapshot: one reading can repeat or miss a row while other sockets come and go.
+        let sockets = ["/proc/net/tcp"; 2].map(|list| std::fs::read_to_string(list).unwrap()).concat();
         let rows = sockets.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
         let own =
             rows.filter(|row| row[1].ends_with(&format!(":{port:04X}")) && row[2].ends_with(&format!(":{peer:04X}")));
         let timers: Vec<_> = own.map(|row| row[5].to_owned()).collect();
-        assert!(timers.len() == 1 && timers[0].starts_with(KEEPALIVE_TIMER), "{timers:?}");
+        assert!(!timers.is_empty() && timers.iter().all(|timer| timer.starts_with(KEEPALIVE_TIMER)), "{timers:?}");
     });
 }
 
