@@ -94,10 +94,37 @@ fn a_producer_that_has_given_up_its_first_batch_goes_on() {
     Sim::run(7, async |sim: Sim| {
         let partition = leader(&sim).await;
         partition.await_retry(Sequenced::of(&batch(7, 0, 0).get()).expect("it is idempotent")).await;
-        for _ in 0..16 {
+        for sequence in 1..=16 {
+            assert_eq!(write(&partition, batch(7, 0, sequence)).await, Err(AppendError::Overtaking));
+        }
+        assert_eq!(write(&partition, batch(7, 0, 17)).await, Ok(0));
+    });
+}
+
+#[test]
+fn a_first_batch_that_does_not_come_again_costs_one_retry() {
+    Sim::run(7, async |sim: Sim| {
+        let partition = leader(&sim).await;
+        partition.await_retry(Sequenced::of(&batch(7, 0, 0).get()).expect("it is idempotent")).await;
+        for sequence in 50..52 {
+            assert_eq!(write(&partition, batch(7, 0, sequence)).await, Err(AppendError::Overtaking));
+        }
+        assert_eq!(write(&partition, batch(7, 0, 50)).await, Ok(0));
+        assert_eq!(write(&partition, batch(7, 0, 51)).await, Ok(1));
+    });
+}
+
+#[test]
+fn a_retry_that_is_refused_again_is_not_overtaken_either() {
+    Sim::run(7, async |sim: Sim| {
+        let partition = leader(&sim).await;
+        for epoch in [2, 4] {
+            partition.assign(&assignment(ME, epoch, &[ME])).await;
+            assert_eq!(write(&partition, batch(7, 0, 0)).await, Err(AppendError::NotEnoughReplicas));
+            partition.assign(&assignment(ME, epoch + 1, &[ME, OTHER])).await;
             assert_eq!(write(&partition, batch(7, 0, 1)).await, Err(AppendError::Overtaking));
         }
-        assert_eq!(write(&partition, batch(7, 0, 1)).await, Ok(0));
+        assert_eq!(write(&partition, batch(7, 0, 0)).await, Ok(0));
     });
 }
 

@@ -4,6 +4,9 @@
 //! refused and the second arrives a moment later, the second would be stored first, and the retry of the first would be out of
 //! order for ever (KAFKA-15591). So later batches are refused until the first has come again. Once the log knows the producer,
 //! its sequence numbers keep the order.
+//!
+//! The first batch may never come, for example because another leader has written it to a topic that was deleted since. A producer
+//! retries its batches in order, so the wait also ends when a batch that was held back comes again.
 
 use crate::partition::{AppendError, Partition, Unavailable};
 use ottla_log::{Log, Refusal};
@@ -49,6 +52,8 @@ struct Awaited {
     batch: Sequenced,
     /// A stopping mirror has refused it. What the log knows under the producer's id may then be from the other cluster.
     is_by_mirror: bool,
+    /// The highest sequence number that was held back since the producer's last other refusal.
+    held: i32,
     overtaken: u8,
 }
 
@@ -62,7 +67,7 @@ impl Turned {
         let Some(batch) = Sequenced::of(batch) else { return };
         match error {
             AppendError::Mirrored => self.0.clear(),
-            AppendError::Switching => self.insert(Awaited { batch, is_by_mirror: true, overtaken: 0 }),
+            AppendError::Switching => self.insert(batch, true),
             AppendError::NotEnoughReplicas
             | AppendError::Unavailable(Unavailable::NotLeader | Unavailable::Offline)
             | AppendError::Refused(Refusal::DiskFull | Refusal::Offline) => self.await_if_unknown(log, batch),
@@ -72,26 +77,28 @@ impl Turned {
 
     fn await_if_unknown(&mut self, log: &Log, batch: Sequenced) {
         if !log.knows_producer(batch.producer) {
-            self.insert(Awaited { batch, is_by_mirror: false, overtaken: 0 });
+            self.insert(batch, false);
         }
     }
 
-    fn insert(&mut self, new: Awaited) {
-        let producer = new.batch.producer;
-        match self.0.get(&producer) {
-            Some(awaited) if !new.batch.is_retried_before(awaited.batch) => return,
-            None if self.0.len() >= TURNED_MAX => drop(self.0.pop_first()),
-            Some(_) | None => {}
+    /// Every refusal begins the wait anew, because the batches behind the refused one are in flight again.
+    fn insert(&mut self, refused: Sequenced, is_by_mirror: bool) {
+        let before = self.0.remove(&refused.producer).filter(|before| before.batch.is_retried_before(refused));
+        if self.0.len() >= TURNED_MAX {
+            self.0.pop_first();
         }
-        self.0.insert(producer, new);
+        let is_by_mirror = is_by_mirror || before.as_ref().is_some_and(|before| before.is_by_mirror);
+        let batch = before.map_or(refused, |before| before.batch);
+        self.0.insert(batch.producer, Awaited { batch, is_by_mirror, held: batch.sequence, overtaken: 0 });
     }
 
     /// Returns whether the batch of a client has to wait for an earlier one.
     pub(super) fn holds_back(&mut self, log: &Log, batch: &BatchHeader<'_>) -> bool {
         let producer = batch.producer_id();
         let Some(awaited) = self.0.get_mut(&producer) else { return false };
-        let overtakes = batch.producer_epoch() == awaited.batch.epoch && batch.base_sequence() > awaited.batch.sequence;
+        let overtakes = batch.producer_epoch() == awaited.batch.epoch && batch.base_sequence() > awaited.held;
         if overtakes && awaited.overtaken < OVERTAKING_MAX && (awaited.is_by_mirror || !log.knows_producer(producer)) {
+            awaited.held = batch.base_sequence();
             awaited.overtaken += 1;
             return true;
         }
