@@ -5,8 +5,8 @@ use std::net::{IpAddr, TcpStream};
 use std::path::Path;
 use std::sync::Arc;
 
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -55,8 +55,8 @@ impl Tls {
     /// Reads the stores in `folder`. The only cipher is AES-256-GCM, which Java, OpenSSL and rustls all prefer.
     #[expect(deprecated, reason = "it is the provider that Ottla uses")]
     pub(crate) fn open(folder: &Path) -> Result<Tls> {
-        let cipher_suites = vec![rustls::crypto::ring::cipher_suite::TLS13_AES_256_GCM_SHA384];
-        let provider = Arc::new(CryptoProvider { cipher_suites, ..rustls::crypto::ring::default_provider() });
+        let cipher_suites = vec![rustls::crypto::aws_lc_rs::cipher_suite::TLS13_AES_256_GCM_SHA384];
+        let provider = Arc::new(CryptoProvider { cipher_suites, ..rustls::crypto::aws_lc_rs::default_provider() });
         let versions = [&rustls::version::TLS13];
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(folder.join(TRUST_STORE)).map_err(said)?).map_err(said)?;

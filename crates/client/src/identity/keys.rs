@@ -1,9 +1,8 @@
 //! The public keys of an identity provider, as a JSON Web Key Set (RFC 7517), and the signatures that they check (RFC 7518).
 
+use aws_lc_rs::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use ottla_net::tls::is_signed_by_es512;
-use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde::Deserialize;
 
 /// Keys by which tokens may be signed.
@@ -36,7 +35,6 @@ enum Material {
 enum Algorithm {
     Rsa(&'static RsaParameters),
     Curve(&'static str, &'static dyn VerificationAlgorithm),
-    Es512,
 }
 
 /// The algorithms that are accepted. Those with a shared secret are not, and `none` never is.
@@ -49,7 +47,7 @@ const ALGORITHMS: [(&str, Algorithm); 10] = [
     ("PS512", Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512)),
     ("ES256", Algorithm::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED)),
     ("ES384", Algorithm::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED)),
-    ("ES512", Algorithm::Es512),
+    ("ES512", Algorithm::Curve("P-521", &signature::ECDSA_P521_SHA512_FIXED)),
     ("EdDSA", Algorithm::Curve("Ed25519", &signature::ED25519)),
 ];
 
@@ -150,11 +148,7 @@ impl Material {
             (Material::Curve { name, point }, Algorithm::Curve(curve, algorithm)) => {
                 name == curve && UnparsedPublicKey::new(algorithm, point).verify(signed, signature).is_ok()
             }
-            (Material::Curve { name, point }, Algorithm::Es512) => {
-                name == "P-521" && is_signed_by_es512(point, signed, signature)
-            }
-            (Material::Rsa { .. }, Algorithm::Curve(..) | Algorithm::Es512)
-            | (Material::Curve { .. }, Algorithm::Rsa(_)) => false,
+            (Material::Rsa { .. }, Algorithm::Curve(..)) | (Material::Curve { .. }, Algorithm::Rsa(_)) => false,
         }
     }
 }

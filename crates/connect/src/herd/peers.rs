@@ -4,12 +4,12 @@ use super::{Failing, Herd, Outcome, Refusal};
 use crate::Properties;
 use crate::options::GroupSettings;
 use crate::store::config::SessionKey;
+use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ottla_host::Host;
 use ottla_net::http::header::HeaderValue;
 use ottla_net::http::{self, HttpEndpoint, Method, Request, Response, StatusCode};
-use ring::hmac;
 use std::sync::Arc;
 use std::time::Duration;
 

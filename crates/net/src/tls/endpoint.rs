@@ -4,12 +4,12 @@ use super::settings::{ClientAuth, TlsSettings};
 use super::stream::{Side, TlsStream};
 use super::verify::version1::{SIGN_ANEW, Version1};
 use super::verify::{Clients, Servers, Trusted};
-use super::{TlsError, name, p521};
+use super::{TlsError, name};
 use ottla_host::clock::WallClock;
 use ottla_host::disk::Disk;
 use ottla_host::net::Stream;
 use rustls::client::UnbufferedClientConnection;
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::ServerName;
 use rustls::server::{UnbufferedServerConnection, WebPkiClientVerifier};
 use rustls::sign::SingleCertAndKey;
@@ -148,14 +148,13 @@ fn clients(
 /// The cryptography, with the ciphers that the settings allow.
 #[expect(deprecated, reason = "the provider that has post-quantum algorithms too needs CMake to be built")]
 fn provider(settings: &TlsSettings) -> Result<Arc<CryptoProvider>, TlsError> {
-    let mut provider = ring::default_provider();
-    provider.signature_verification_algorithms = p521::added_to(provider.signature_verification_algorithms);
+    let mut provider = aws_lc_rs::default_provider();
     if !settings.ciphers.is_empty() {
         // Java has no prefix of its own for the ciphers of TLSv1.3.
         let java = |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");
         provider.cipher_suites.retain(|suite| settings.ciphers.contains(&java(suite)));
         if provider.cipher_suites.is_empty() {
-            let known: Vec<String> = ring::DEFAULT_CIPHER_SUITES.iter().map(java).collect();
+            let known: Vec<String> = aws_lc_rs::DEFAULT_CIPHER_SUITES.iter().map(java).collect();
             return Err(TlsError::Store {
                 name: "ssl.cipher.suites",
                 place: String::new(),

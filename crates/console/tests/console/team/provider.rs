@@ -1,11 +1,11 @@
 //! An OpenID Connect provider on loopback, whose tokens a test can spoil.
 
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
 use ottla_net::http::{Handler, Origin, Query, Request, Response, Server, StatusCode, basic, escape, response};
 use parking_lot::Mutex;
-use ring::rand::SystemRandom;
-use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ pub(super) struct Provider {
 
 fn key() -> EcdsaKeyPair {
     let document = EcdsaKeyPair::generate_pkcs8(&ES256, &SystemRandom::new()).unwrap();
-    EcdsaKeyPair::from_pkcs8(&ES256, document.as_ref(), &SystemRandom::new()).unwrap()
+    EcdsaKeyPair::from_pkcs8(&ES256, document.as_ref()).unwrap()
 }
 
 impl Provider {

@@ -1,7 +1,7 @@
 //! Private keys: decrypts them, and pairs them with their certificates.
 
 use crate::tls::encoding::{SEQUENCE, element, wrapped};
-use crate::tls::{name, p521};
+use crate::tls::name;
 use p12_keystore::Pkcs12Archive;
 use p12_keystore::error::Error;
 use rustls::crypto::CryptoProvider;
@@ -25,12 +25,11 @@ const DATA: [u8; 11] = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 7, 1];
 /// The bag type `pkcs8ShroudedKeyBag` of PKCS12.
 const SHROUDED_KEY: [u8; 13] = [6, 11, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 12, 10, 1, 2];
 
-const P521: &str = "ECDSA on P-521";
 /// Kinds of keys by the object identifier of their curve or algorithm.
 const KINDS: [(&str, &str); 8] = [
     ("1.2.840.10045.3.1.7", "ECDSA on P-256"),
     ("1.3.132.0.34", "ECDSA on P-384"),
-    ("1.3.132.0.35", P521),
+    ("1.3.132.0.35", "ECDSA on P-521"),
     ("1.3.132.0.10", "ECDSA on secp256k1"),
     ("1.2.840.10040.4.1", "DSA"),
     ("1.2.840.113549.1.1.10", "RSASSA-PSS"),
@@ -49,8 +48,7 @@ pub(super) fn certified(
     let (_, parsed) = X509Certificate::from_der(leaf).map_err(|_| "its first certificate is damaged")?;
     let kind = kind(parsed.public_key());
     let key = PrivateKeyDer::try_from(with_public_key(&key, leaf).unwrap_or(key)).ok();
-    let key = key
-        .and_then(|key| if kind == P521 { p521::load(&key) } else { provider.key_provider.load_private_key(key).ok() });
+    let key = key.and_then(|key| provider.key_provider.load_private_key(key).ok());
     let key =
         key.ok_or_else(|| format!("its key ({kind}) is not supported or is damaged: make one with {SUPPORTED}"))?;
     // rustls makes this comparison only for certificates of version 3.

@@ -107,7 +107,7 @@ fn has_signed(
 mod tests {
     use super::Version1;
     use crate::tls::encoding::sections;
-    use rustls::crypto::ring;
+    use rustls::crypto::aws_lc_rs;
     use rustls::internal::msgs::codec::Codec;
     use rustls::pki_types::PrivateKeyDer;
     use rustls::{DigitallySignedStruct, SignatureScheme};
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     #[expect(deprecated, reason = "it is the provider that connections use")]
     fn peer_needs_the_key_of_its_certificate() {
-        let provider = ring::default_provider();
+        let provider = aws_lc_rs::default_provider();
         let own = sections(include_str!("../../../tests/data/version-1.pem")).unwrap();
         let other = sections(include_str!("../../../tests/data/ca.pem")).unwrap();
         let (certificate, scheme) = (Version1::parse(&own[1].der).unwrap(), SignatureScheme::RSA_PSS_SHA256);
