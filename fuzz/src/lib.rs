@@ -7,9 +7,9 @@ mod sasl;
 mod tier;
 
 #[allow(dead_code, unused_qualifications, reason = "the list that the tests of the messages share")]
-#[path = "../../crates/messages/tests/messages/entry.rs"]
+#[path = "../../crates/base/messages/tests/messages/entry.rs"]
 mod entry;
-#[path = "../../crates/messages/tests/messages/list.rs"]
+#[path = "../../crates/base/messages/tests/messages/list.rs"]
 #[rustfmt::skip]
 mod list;
 

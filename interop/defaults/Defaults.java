@@ -7,7 +7,7 @@ import org.apache.kafka.server.common.MetadataVersion;
 import org.apache.kafka.server.metrics.ClientMetricsConfigs;
 import org.apache.kafka.storage.internals.log.LogConfig;
 
-/** Prints the defaults of a new Apache Kafka cluster: crates/metadata/tests/defaults/kafka-4.4.txt. */
+/** Prints the defaults of a new Apache Kafka cluster: crates/node/metadata/tests/defaults/kafka-4.4.txt. */
 public class Defaults {
     public static void main(String[] arguments) {
         for (MetadataVersion release : MetadataVersion.VERSIONS) {

@@ -63,9 +63,15 @@ def _generated(page: str, part: str) -> str:
     return (REPOSITORY / "docs" / page).read_text().split(f"cargo xtask docs: {part} -->")[1].split("<!-- end")[0]
 
 
+def _sources(crate: str) -> list[str]:
+    """Returns the sources of a crate, which is either a public library or in a group."""
+    (manifest,) = [*CRATES.glob(f"{crate}/Cargo.toml"), *CRATES.glob(f"*/{crate}/Cargo.toml")]
+    return list(rust_items.sources(manifest.parent / "src"))
+
+
 def _literals(crate: str, pattern: str, beside: str = "") -> set[str]:
     """Returns the matches of a pattern in those sources of a crate that contain the word `beside`."""
-    sources = (code for code in rust_items.sources(CRATES / crate / "src") if beside in code)
+    sources = (code for code in _sources(crate) if beside in code)
     return {f"{crate} {name}" for code in sources for name in re.findall(pattern, code)}
 
 
@@ -101,7 +107,7 @@ def _served() -> Iterator[tuple[str, str, str]]:
 
 
 def _code(crate: str) -> str:
-    return "\n".join(rust_items.sources(CRATES / crate / "src"))
+    return "\n".join(_sources(crate))
 
 
 def _path_pattern(path: str) -> str:
@@ -116,8 +122,8 @@ def _api_versions() -> set[str]:
 
 LISTS: dict[str, Callable[[], set[str]]] = {
     **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("client", "streams", "testing")},
-    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "schema"),
-    "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect", CRATES / "connector"),
+    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "services" / "schema"),
+    "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect", CRATES / "connectors" / "connector"),
     "flags": _flags,
     "settings": _settings,
     "metrics": _metrics,

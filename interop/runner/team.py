@@ -105,7 +105,7 @@ class Browser:
 
 def _paths(kinds: str) -> list[str]:
     """The paths of the console's routes of some kinds, with names that are no secret."""
-    sources = "".join(path.read_text() for path in (REPOSITORY / "crates/console/src/pages").rglob("*.rs"))
+    sources = "".join(path.read_text() for path in (REPOSITORY / "crates/services/console/src/pages").rglob("*.rs"))
     routes = re.findall(rf'Route::(?:{kinds})\(\s*"([^"]+)"', sources)
     assert len(routes) > 5, "the routes are not found in the sources"
     return sorted({re.sub(r"\{\w+\}", "0", route.replace("{name}", name)) for route in routes for name in ("orders", "billing", "1")})

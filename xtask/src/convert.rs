@@ -8,9 +8,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Where the definitions lie in the workspace.
-pub const DEFINITIONS: &str = "crates/messages/definitions";
+pub const DEFINITIONS: &str = "crates/base/messages/definitions";
 /// Fingerprint of each schema that the definitions were converted from.
-pub const FINGERPRINTS: &str = "crates/messages/definitions/fingerprints.txt";
+pub const FINGERPRINTS: &str = "crates/base/messages/definitions/fingerprints.txt";
 
 /// Converts every schema under `schemas` into the definitions of the workspace at `root`; answers how many.
 pub fn convert(schemas: &Path, root: &Path) -> Result<usize, String> {

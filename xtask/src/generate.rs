@@ -16,9 +16,9 @@ use std::fs;
 use std::path::Path;
 
 /// Where the generated sources lie in the workspace.
-pub const GENERATED: &str = "crates/messages/src/generated";
+pub const GENERATED: &str = "crates/base/messages/src/generated";
 /// The list of messages that the tests of `messages` walk through.
-pub const LIST: &str = "crates/messages/tests/messages/list.rs";
+pub const LIST: &str = "crates/base/messages/tests/messages/list.rs";
 
 /// Every generated file: path below the workspace root and text.
 pub fn files(root: &Path) -> Result<BTreeMap<String, String>, String> {

@@ -4,7 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 
-/** Writes Java's results into the last column of crates/java/src/pattern/java.txt, whose path is the argument. */
+/** Writes Java's results into the last column of crates/base/java/src/pattern/java.txt, whose path is the argument. */
 public class Patterns {
     public static void main(String[] arguments) throws Exception {
         Path file = Path.of(arguments[0]);

@@ -17,8 +17,8 @@ from .browser import check_accessibility
 from .mock import serving
 
 PILLOW = "pillow==13.0.0"
-GALLERY = REPOSITORY / "crates" / "console" / "tests" / "gallery"
-ASSETS = REPOSITORY / "crates" / "console" / "assets"
+GALLERY = REPOSITORY / "crates" / "services" / "console" / "tests" / "gallery"
+ASSETS = REPOSITORY / "crates" / "services" / "console" / "assets"
 KEPT = cache.INTEROP / "console" / "pictures"
 # The major version of the Chromium that has taken the kept pictures.
 VERSION = KEPT / "chromium-version.txt"

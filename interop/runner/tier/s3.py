@@ -17,7 +17,7 @@ Check = tuple[str, Callable[[], object]]
 
 KAFKA_STORAGE_ERROR = 56
 MIB = 1 << 20
-KEYS = REPOSITORY / "crates" / "tier" / "tests" / "data" / "plugin"
+KEYS = REPOSITORY / "crates" / "node" / "tier" / "tests" / "data" / "plugin"
 PACKED = {
     "rsm.config.compression.enabled": "true",
     "rsm.config.encryption.enabled": "true",

@@ -97,7 +97,7 @@ fn old_names_of_settings_mean_the_same_as_the_new_ones() {
 
 #[test]
 fn pattern_of_a_transform_means_what_it_means_in_java() {
-    for case in include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../java/src/pattern/java.txt"))
+    for case in include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../base/java/src/pattern/java.txt"))
         .lines()
         .filter(|case| !case.starts_with('#') && !case.ends_with("error"))
     {

@@ -1,0 +1,148 @@
+//! The tables of settings, from their declarations.
+
+use crate::page::{cell, keep_part};
+use ottla_client::config::{admin, client, consumer, producer};
+use ottla_connect::catalogue::PluginType;
+use ottla_host::setting::{Default as SettingDefault, Effect, Reach, Setting};
+use ottla_metadata::settings::{broker, dynamic, group, mirror, topic};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+/// Names of settings by the text that they share.
+type Reasons<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
+
+/// Keeps a part with the settings that have an effect, followed by those that are refused or ignored.
+fn keep_settings<'a>(page: &str, part: &str, settings: impl IntoIterator<Item = &'a Setting>) {
+    let mut honoured = BTreeMap::new();
+    let mut refused = Reasons::new();
+    let mut ignored = Reasons::new();
+    for setting in settings {
+        match setting.effect {
+            Effect::Honoured => _ = honoured.insert(setting.name, setting),
+            Effect::Refused(remedy) => _ = refused.entry(remedy).or_default().insert(setting.name),
+            Effect::None(why) => _ = ignored.entry(why).or_default().insert(setting.name),
+        }
+    }
+    let mut text = "| setting | default | description |\n|---|---|---|\n".to_owned();
+    for (name, setting) in honoured {
+        assert!(!setting.doc.is_empty(), "{name} has no description");
+        let _ = writeln!(text, "| `{name}` | {} | {} |", default(setting), cell(setting.doc));
+    }
+    text += &by_reason("These settings are refused with any value but their default:", &refused);
+    text += &by_reason("These settings are accepted and have no effect:", &ignored);
+    keep_part(&format!("settings/{page}.md"), part, &text);
+}
+
+fn default(setting: &Setting) -> String {
+    match setting.default {
+        SettingDefault::Text("") => "empty".to_owned(),
+        SettingDefault::Text(text) => format!("`{text}`"),
+        SettingDefault::Null => "unset".to_owned(),
+        SettingDefault::Required => "required".to_owned(),
+    }
+}
+
+fn by_reason(introduction: &str, reasons: &Reasons<'_>) -> String {
+    if reasons.is_empty() {
+        return String::new();
+    }
+    let mut text = format!("\n{introduction}\n\n| reason | settings |\n|---|---|\n");
+    for (why, names) in reasons {
+        let _ = writeln!(text, "| {} | {} |", cell(why), listed(names));
+    }
+    text
+}
+
+fn listed(names: &BTreeSet<&str>) -> String {
+    names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns whether a running broker takes a new value. Kafka changes some settings that this broker does not.
+fn is_dynamic(setting: &Setting) -> bool {
+    let changed = BTreeMap::from([(setting.name.to_owned(), setting.default.text().unwrap_or_default().to_owned())]);
+    setting.reach != Reach::ReadOnly
+        && setting.effect == Effect::Honoured
+        && !dynamic::check(&changed, false).is_err_and(|fault| fault.to_string().contains("dynamically"))
+}
+
+#[test]
+fn broker_page_has_the_declared_settings() {
+    keep_settings("broker", "settings", broker::all().filter(|setting| !setting.internal));
+    keep_settings("broker", "rates", dynamic::RATES);
+    let names = broker::all().filter(|setting| is_dynamic(setting)).map(|setting| setting.name).collect();
+    keep_part("settings/broker.md", "dynamic settings", &listed(&names));
+}
+
+#[test]
+fn object_store_page_has_the_declared_settings() {
+    keep_settings("object-store", "settings", ottla_tier::storage::StorageSettings::ROWS);
+}
+
+#[test]
+#[cfg(feature = "lake")]
+fn lake_page_has_the_declared_settings() {
+    keep_settings("lake", "topics", broker::lake::TOPIC_ROWS.iter().map(|row| &row.setting));
+    keep_settings("lake", "nodes", ottla_lake::LakeConfig::rows());
+}
+
+#[test]
+fn topic_and_group_pages_have_the_declared_settings() {
+    let rows = topic::ROWS.iter().chain(broker::lake::TOPIC_ROWS);
+    keep_settings("topic", "settings", rows.map(|row| &row.setting).filter(|setting| !setting.internal));
+    keep_settings("group", "settings", group::ROWS.iter().map(|row| &row.setting));
+}
+
+#[test]
+fn mirror_page_has_the_declared_settings() {
+    let keys = <ottla_mirror::settings::Keys as ottla_host::setting::Settings>::ROWS.iter().chain(mirror::KEY_ROWS);
+    keep_settings("mirror", "keys", keys.filter(|setting| !setting.internal));
+    keep_settings("mirror", "topics", mirror::TOPIC_ROWS);
+    keep_settings("mirror", "brokers", [&mirror::RATE]);
+}
+
+#[test]
+fn client_page_has_the_declared_settings() {
+    keep_settings("client", "all clients", client::ROWS);
+    keep_settings("client", "producers", producer::ROWS);
+    keep_settings("client", "consumers", consumer::ROWS);
+    keep_settings("client", "admin", admin::ROWS);
+    keep_settings("client", "serializers", ottla_registry::client::ROWS);
+}
+
+#[test]
+fn connect_page_has_the_declared_settings() {
+    keep_settings("connect", "workers", ottla_connect::WORKER_SETTINGS.into_iter().flatten());
+    let of = ottla_connect::connector_settings;
+    let has = |kind, setting: &Setting| of(kind).any(|other| other.name == setting.name);
+    keep_settings("connect", "connectors", of(PluginType::Source).filter(|setting| has(PluginType::Sink, setting)));
+    keep_settings("connect", "sources", of(PluginType::Source).filter(|setting| !has(PluginType::Sink, setting)));
+    keep_settings("connect", "sinks", of(PluginType::Sink).filter(|setting| !has(PluginType::Source, setting)));
+}
+
+#[test]
+fn pages_of_the_http_servers_have_the_declared_settings() {
+    keep_settings("schema-registry", "settings", ottla_registry::RegistryConfig::rows());
+    keep_settings("rest-proxy", "settings", ottla_proxy::RestConfig::rows());
+    keep_settings("console", "settings", ottla_console::ConsoleConfig::rows());
+}
+
+#[test]
+#[cfg(feature = "lake")]
+fn page_of_the_s3_sink_has_the_declared_settings() {
+    keep_settings("s3-sink", "S3Sink", ottla_lake::s3_sink().rows);
+}
+
+#[test]
+fn pages_of_the_sinks_have_the_declared_settings() {
+    for connector in ottla_http_sinks::connectors().into_iter().chain([ottla_mqtt::connector()]) {
+        let page = match connector.about.name {
+            "MqttSource" => "mqtt-source",
+            name if name.contains("Http") => "http-sink",
+            _ => "search-sink",
+        };
+        keep_settings(page, connector.about.name, connector.rows);
+    }
+    for connector in ottla_mongodb::connectors() {
+        keep_settings("mongodb", connector.about.name, connector.rows);
+    }
+}
