@@ -1,7 +1,6 @@
 //! The allocator of the program, and a thread that returns a server's unused memory to Linux.
 #![expect(unsafe_code, reason = "the allocator's crate has no wrapper for its options and for mi_collect")]
 
-use ottla_host::real::unmap_program_pages;
 use std::ffi::{c_int, c_long};
 use std::thread;
 use std::time::Duration;
@@ -9,8 +8,6 @@ use std::time::Duration;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Time after which the start of a server is usually over.
-const STARTED_AFTER: Duration = Duration::from_secs(2);
 /// Time between two returns of free memory.
 const RETURN_EVERY: Duration = Duration::from_secs(2);
 
@@ -40,13 +37,9 @@ pub(crate) fn configure() {
 /// would otherwise keep the memory of its busiest moment.
 pub(crate) fn return_unused() {
     let started = thread::Builder::new().name("ottla-memory".to_owned()).spawn(|| {
-        thread::sleep(STARTED_AFTER);
-        if let Err(error) = unmap_program_pages() {
-            tracing::debug!(%error, "the code of the start stays mapped");
-        }
         loop {
-            mi_collect(false);
             thread::sleep(RETURN_EVERY);
+            mi_collect(false);
         }
     });
     if let Err(error) = started {

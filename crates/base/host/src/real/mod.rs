@@ -18,6 +18,6 @@ mod tasks;
 mod tests;
 
 pub use disk::RealDisk;
-pub use process::{ProcessMetrics, raise_file_limit, refuse_huge_pages, unmap_program_pages, user_id};
+pub use process::{ProcessMetrics, raise_file_limit, refuse_huge_pages, user_id};
 pub use runtime::{Runtime, host_of_caller, stop_signal};
 pub use syscall::refuse_name_plugins;

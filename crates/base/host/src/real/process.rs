@@ -1,9 +1,5 @@
 //! What Linux tells about this process, under the names that every Prometheus client uses.
 
-mod mappings;
-
-pub use mappings::unmap_program_pages;
-
 use crate::metric::{Collect, Metric, Scrape, Unit};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs;

@@ -1,11 +1,10 @@
 //! The few system calls that no safe library offers. The only file of this crate that may say `unsafe`.
 #![expect(
     unsafe_code,
-    reason = "sync_file_range, cachestat, madvise, open-file-description locks and glibc's name services have no safe wrapper"
+    reason = "sync_file_range, cachestat, open-file-description locks and glibc's name services have no safe wrapper"
 )]
 
 use std::io;
-use std::ops::Range;
 use std::os::fd::{AsRawFd, BorrowedFd};
 
 /// Starts writing the dirty pages of a range to the device and returns without waiting for them.
@@ -43,13 +42,6 @@ pub(super) fn lock_exclusively(file: BorrowedFd<'_>) -> io::Result<()> {
     };
     // SAFETY: the descriptor is open for the length of the borrow, and the kernel only reads `whole_file`.
     let done = unsafe { libc::fcntl(file.as_raw_fd(), libc::F_OFD_SETLK, &raw const whole_file) };
-    if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
-}
-
-/// Removes the pages of a read-only, unchanged mapping of a file from the page table.
-pub(super) fn unmap_pages(mapping: Range<usize>) -> io::Result<()> {
-    // SAFETY: the next access maps the same page of the file again, so no byte of this process changes.
-    let done = unsafe { libc::madvise(mapping.start as *mut libc::c_void, mapping.len(), libc::MADV_DONTNEED) };
     if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Lines};
 use std::net::SocketAddr;
 use std::process::{Child, ChildStdout, Command, Stdio};
-use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A broker that was started as a user does.
 pub(crate) struct Server {
@@ -13,8 +12,6 @@ pub(crate) struct Server {
     /// Its standard output stays open, so that the rest of the banner goes somewhere.
     _output: Lines<BufReader<ChildStdout>>,
     data: tempfile::TempDir,
-    /// The most bytes of the program that were seen in RAM.
-    program_peak: AtomicU64,
 }
 
 /// File with the log, in the folder of the data.
@@ -57,7 +54,7 @@ impl Server {
         let line = line.expect("the banner tells where the broker is");
         let port = line.split_whitespace().next().and_then(|at| at.rsplit_once(':')).unwrap().1;
         let address = SocketAddr::from(([127, 0, 0, 1], port.parse().unwrap()));
-        Server { child, address, _output: banner, data, program_peak: AtomicU64::new(0) }
+        Server { child, address, _output: banner, data }
     }
 
     /// A number of `/proc/PID/status` in bytes.
@@ -72,12 +69,9 @@ impl Server {
         self.bytes_of("RssAnon")
     }
 
-    /// The most that it ever had in RAM, likewise. The peak may be from before the server has unmapped its program, so the
-    /// most pages of the program that any call has seen are left out.
+    /// The most that it ever had in RAM, likewise.
     pub(crate) fn resident_peak(&self) -> u64 {
-        let program = self.bytes_of("RssFile");
-        let earlier = self.program_peak.fetch_max(program, Ordering::Relaxed);
-        self.bytes_of("VmHWM").saturating_sub(program.max(earlier))
+        self.bytes_of("VmHWM").saturating_sub(self.bytes_of("RssFile"))
     }
 
     /// What it has logged.
