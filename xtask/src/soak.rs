@@ -10,15 +10,21 @@ const LINES_KEPT: usize = 40;
 
 /// The title and the shell command of each suite.
 const SUITES: &[(&str, &str)] = &[
-    ("Simulated replication: 10,000 seeds", "OTTLA_SEEDS=10000 cargo test --release -p ottla-replica --test cluster"),
-    ("Simulation: 10,000 seeds, and all planted bugs", "OTTLA_SEEDS=10000 cargo test --release -p ottla-sim"),
+    (
+        "Simulated replication: 10,000 seeds",
+        "OTTLA_SEEDS=10000 cargo test --release -F ottla-host/planted -p ottla-replica --test cluster",
+    ),
+    (
+        "Simulation: 10,000 seeds, and all planted bugs",
+        "OTTLA_SEEDS=10000 cargo test --release -F ottla-host/planted -p ottla-sim",
+    ),
     (
         "Simulated restarts in a cluster: 100 seeds",
-        "OTTLA_SEEDS=100 cargo test --release -p ottla-broker --lib several::restarted",
+        "OTTLA_SEEDS=100 cargo test --release -F ottla-host/planted -p ottla-broker --lib several::restarted",
     ),
     (
         "The log against its model: 200,000 lives",
-        "PROPTEST_CASES=200000 cargo test --release -p ottla-log a_log_holds_what_the_model_holds",
+        "PROPTEST_CASES=200000 cargo test --release -F ottla-host/planted -p ottla-log a_log_holds_what_the_model_holds",
     ),
     (
         "100,000 transactional ids after a start; compaction of 10,000,000 records beside requests",

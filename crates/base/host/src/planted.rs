@@ -10,6 +10,9 @@
 //! assert!(!active(Bug::AckBeforeFlush));
 //! ```
 
+use std::cell::Cell;
+use std::marker::PhantomData;
+
 /// A mistake that somebody could make. Its site asks `active`; the suite must fail within 1,000 seeds while it is planted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Hash)]
 pub enum Bug {
@@ -280,53 +283,40 @@ pub const ALL: [Bug; 87] = [
     Bug::HastySwitch,
 ];
 
-/// Whether this build can plant bugs and play held locks: a debug build, or the tests of any build.
+/// Whether this build can plant bugs and play held locks: a debug build, or one with the feature `planted`.
 pub const IS_BUILT_IN: bool = cfg!(any(debug_assertions, feature = "planted"));
 
-#[cfg(any(debug_assertions, feature = "planted"))]
-mod planting {
-    use super::Bug;
-    use std::cell::Cell;
-    use std::marker::PhantomData;
-
-    thread_local! {
-        /// The bug of this thread: a simulation runs in one.
-        static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
-    }
-
-    /// Whether `bug` is planted in this thread. Always false, at no cost, in a release build.
-    #[must_use]
-    pub fn active(bug: Bug) -> bool {
-        PLANTED.with(Cell::get) == Some(bug)
-    }
-
-    /// Plants `bug` in this thread until the answer is dropped.
-    #[must_use]
-    pub fn plant(bug: Bug) -> Planted {
-        PLANTED.with(|planted| planted.set(Some(bug)));
-        Planted { _thread: PhantomData }
-    }
-
-    /// A bug that is planted as long as this lives, in the thread that holds it.
-    #[derive(Debug)]
-    pub struct Planted {
-        _thread: PhantomData<*const ()>,
-    }
-
-    impl Drop for Planted {
-        fn drop(&mut self) {
-            PLANTED.with(|planted| planted.set(None));
-        }
-    }
+thread_local! {
+    /// The bug of this thread: a simulation runs in one.
+    static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
-#[cfg(any(debug_assertions, feature = "planted"))]
-pub use planting::{Planted, active, plant};
-
 /// Whether `bug` is planted in this thread. Always false, at no cost, in a release build.
-#[cfg(not(any(debug_assertions, feature = "planted")))]
 #[must_use]
-#[inline(always)]
-pub const fn active(_bug: Bug) -> bool {
-    false
+#[inline]
+pub fn active(bug: Bug) -> bool {
+    IS_BUILT_IN && PLANTED.with(Cell::get) == Some(bug)
+}
+
+/// Plants `bug` in this thread until the answer is dropped.
+///
+/// # Panics
+/// This build cannot plant bugs.
+#[must_use]
+pub fn plant(bug: Bug) -> Planted {
+    PLANTED.with(|planted| planted.set(Some(bug)));
+    assert!(active(bug), "a release build plants bugs only with --features ottla-host/planted");
+    Planted { _thread: PhantomData }
+}
+
+/// A bug that is planted as long as this lives, in the thread that holds it.
+#[derive(Debug)]
+pub struct Planted {
+    _thread: PhantomData<*const ()>,
+}
+
+impl Drop for Planted {
+    fn drop(&mut self) {
+        PLANTED.with(|planted| planted.set(None));
+    }
 }
