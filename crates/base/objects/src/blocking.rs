@@ -2,8 +2,8 @@
 
 use crate::buffers::ALIGNMENT;
 use ottla_host::disk::write_all_at;
+use ottla_host::real::platform;
 use ottla_host::{File, Host};
-use rustix::fs::{Advice, OFlags, fadvise, fcntl_getfl, fcntl_setfl};
 use std::io;
 use std::num::NonZeroU64;
 use std::ops::Range;
@@ -19,8 +19,7 @@ pub async fn on_thread<T: Send + 'static>(host: &Host, thread: &str, work: impl 
 /// Asks the kernel to drop the clean pages of a range, so that they do not displace those of live logs.
 pub fn drop_pages(file: &dyn File, range: Range<u64>) {
     if let (Some(descriptor), Some(length)) = (file.descriptor(), NonZeroU64::new(range.end - range.start)) {
-        // The advice only saves memory, so its failure has no consequence.
-        let _ = fadvise(descriptor, range.start, Some(length), Advice::DontNeed);
+        platform::drop_pages(descriptor, range.start, length);
     }
 }
 
@@ -29,13 +28,7 @@ pub fn drop_pages(file: &dyn File, range: Range<u64>) {
 pub(crate) fn write_direct(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<bool> {
     let is_aligned = (bytes.as_ptr().addr() | bytes.len() | at as usize).is_multiple_of(ALIGNMENT);
     let Some(descriptor) = file.descriptor().filter(|_| is_aligned) else { return Ok(false) };
-    let flags = fcntl_getfl(descriptor)?;
-    if fcntl_setfl(descriptor, flags | OFlags::DIRECT).is_err() {
-        return Ok(false);
-    }
-    let written = write_all_at(file, bytes, at);
-    fcntl_setfl(descriptor, flags)?;
-    match written {
+    match platform::with_direct_io(descriptor, || write_all_at(file, bytes, at)) {
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(false),
         written => written.map(|()| true),
     }

@@ -9,7 +9,8 @@ mod tools;
 
 use arguments::{Arguments, Command};
 use failure::Failure;
-use ottla_host::real::{refuse_huge_pages, refuse_name_plugins};
+use ottla_host::real::platform::refuse_huge_pages;
+use ottla_host::real::refuse_name_plugins;
 use ottla_tools::{connection, failure, output, properties, text, when};
 use server::{QuickStart, Started};
 use std::ffi::OsString;

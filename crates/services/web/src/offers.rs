@@ -1,13 +1,13 @@
 //! A quick start holds the usual ports of the registry, the proxy and Connect unasked. It gives such a port to any of our
 //! servers whose settings name it.
 //!
-//! The holder listens on an abstract Unix socket with the port in its name. Such a socket belongs to a network namespace, as
-//! the port does, and ends with its process. A connection is the request, and its end says that the port is free.
+//! The holder listens on a Unix socket with the port in its name. A connection is the request, and its end says that the
+//! port is free.
 
 use ottla_host::Host;
+use ottla_host::real::platform::{listen_by_name, named_socket};
 use std::io::{self, Read};
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 /// Time for the holder to stop its server, which first commits the offsets of its tasks.
@@ -25,7 +25,7 @@ impl PortOffer {
     /// # Errors
     /// The system refuses the socket, or another process offers this port.
     pub fn new(port: u16) -> io::Result<PortOffer> {
-        let socket = UnixListener::bind_addr(&address(port)?)?;
+        let socket = listen_by_name(&socket_name(port))?;
         socket.set_nonblocking(true)?;
         tokio::net::UnixListener::from_std(socket).map(PortOffer)
     }
@@ -41,15 +41,17 @@ impl PortOffer {
 
 /// Requests a port that is taken, and waits for its holder. Returns false if the port is not on offer.
 pub(crate) async fn request(host: &Host, port: u16) -> bool {
-    let Ok(mut holder) = address(port).and_then(|address| UnixStream::connect_addr(&address)) else { return false };
+    let Ok(mut holder) = named_socket(&socket_name(port)).and_then(|address| UnixStream::connect_addr(&address)) else {
+        return false;
+    };
     // The next attempt at the port shows the result, however the wait has ended.
     let wait = move || drop(holder.set_read_timeout(Some(RELEASE_MAX)).and_then(|()| holder.read(&mut [0])));
     host.tasks.offload("port request", Box::new(wait)).await;
     true
 }
 
-fn address(port: u16) -> io::Result<SocketAddr> {
-    SocketAddr::from_abstract_name(format!("ottla-port-{port}"))
+fn socket_name(port: u16) -> String {
+    format!("ottla-port-{port}")
 }
 
 #[cfg(test)]

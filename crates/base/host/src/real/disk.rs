@@ -2,19 +2,15 @@
 
 use super::file::RealFile;
 use super::lock::lock_dir;
-use super::mount::mount_id;
+use super::platform;
 use super::sync_pool::SyncPools;
 use crate::disk::{DirLock, Disk, Entry, File, Open, Space, Stat};
 use crate::tasks::BoxFuture;
-use rustix::fs::OFlags;
 use std::fs::{self, OpenOptions};
 use std::io;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
-
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 /// The disks of this machine. Needs no runtime: tests of synchronous code make one with `RealDisk::new()`.
 #[derive(Debug, Default)]
@@ -39,7 +35,7 @@ impl Disk for RealDisk {
             Open::Write => options.write(true),
             Open::Create => options.write(true).create(true),
             Open::CreateNew => options.write(true).create_new(true),
-            Open::Durable => return open_durable(path),
+            Open::Durable => return Ok(Arc::new(RealFile::open_durable(path)?)),
         };
         Ok(Arc::new(RealFile::new(options.open(path)?)))
     }
@@ -103,27 +99,14 @@ impl Disk for RealDisk {
 
     fn boot_id(&self) -> String {
         // Without an id every start counts as a new boot, which is the careful reading.
-        fs::read_to_string(BOOT_ID).map(|id| id.trim().to_owned()).unwrap_or_default()
+        platform::boot_id().unwrap_or_default()
     }
 
     fn mount_id(&self, dir: &Path) -> String {
-        mount_id(dir).unwrap_or_default()
+        platform::mount_id(dir).unwrap_or_default()
     }
 
     fn sync_all(&self, files: Vec<Arc<dyn File>>) -> BoxFuture<'static, Vec<io::Result<()>>> {
         self.pools.sync_all(files)
-    }
-}
-
-fn open_durable(path: &Path) -> io::Result<Arc<dyn File>> {
-    let open = |flags: OFlags| {
-        let flags = i32::try_from(flags.bits()).expect("open flags are a C int");
-        OpenOptions::new().read(true).write(true).create(true).truncate(false).custom_flags(flags).open(path)
-    };
-    match open(OFlags::DIRECT | OFlags::DSYNC) {
-        // A file system without direct I/O still writes through.
-        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(Arc::new(RealFile::new(open(OFlags::DSYNC)?))),
-        Err(error) => Err(error),
-        Ok(file) => Ok(Arc::new(RealFile::new(file))),
     }
 }

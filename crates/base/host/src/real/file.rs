@@ -1,14 +1,13 @@
 //! A file of the machine, read and written at explicit positions.
 
-use super::syscall;
+use super::platform;
 use crate::disk::File;
-use rustix::fs::{Advice, FallocateFlags};
-use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
+use rustix::io::retry_on_intr;
 use std::fs;
 use std::io::{self, IoSlice, IoSliceMut};
-use std::num::NonZeroU64;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::Once;
 use std::time::Duration;
 
@@ -28,11 +27,18 @@ const WRITEBACK_PAUSE_MAX: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(super) struct RealFile {
     file: fs::File,
+    /// Whether each write must be on the device when it returns.
+    is_durable: bool,
 }
 
 impl RealFile {
     pub(super) fn new(file: fs::File) -> RealFile {
-        RealFile { file }
+        RealFile { file, is_durable: false }
+    }
+
+    pub(super) fn open_durable(path: &Path) -> io::Result<RealFile> {
+        let file = platform::open_durable(fs::File::options().read(true).write(true).create(true), path)?;
+        Ok(RealFile { file, is_durable: true })
     }
 }
 
@@ -46,10 +52,14 @@ impl File for RealFile {
     }
 
     fn write_at(&self, parts: &[IoSlice<'_>], at: u64) -> io::Result<usize> {
-        match parts {
-            [one] => Ok(retry_on_intr(|| rustix::io::pwrite(&self.file, one, at))?),
-            several => Ok(retry_on_intr(|| rustix::io::pwritev(&self.file, several, at))?),
+        let written = match parts {
+            [one] => retry_on_intr(|| rustix::io::pwrite(&self.file, one, at))?,
+            several => retry_on_intr(|| rustix::io::pwritev(&self.file, several, at))?,
+        };
+        if self.is_durable && !platform::WRITES_THROUGH {
+            self.sync()?;
         }
+        Ok(written)
     }
 
     fn len(&self) -> io::Result<u64> {
@@ -64,11 +74,7 @@ impl File for RealFile {
         if len == 0 {
             return Ok(());
         }
-        match retry_on_intr(|| rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, 0, len)) {
-            // A file system without reservations serves as well, only slower.
-            Err(Errno::OPNOTSUPP) | Ok(()) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+        platform::reserve(&self.file, len)
     }
 
     fn free_unused(&self) -> io::Result<()> {
@@ -82,11 +88,11 @@ impl File for RealFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        Ok(rustix::fs::fdatasync(&self.file)?)
+        platform::sync(&self.file)
     }
 
     fn start_writeback(&self, at: u64, len: u64) -> io::Result<()> {
-        syscall::start_writeback(self.file.as_fd(), at, len)
+        platform::start_writeback(self.file.as_fd(), at, len)
     }
 
     // `sync_file_range` could wait without polling. But it also consumes the error of a failed write, which `sync` must report.
@@ -94,7 +100,7 @@ impl File for RealFile {
         static REFUSED: Once = Once::new();
         let mut waited = Duration::ZERO;
         loop {
-            match syscall::pages_under_writeback(self.file.as_fd(), at, len) {
+            match platform::pages_under_writeback(self.file.as_fd(), at, len) {
                 Ok(0) => return,
                 Ok(_) => {}
                 Err(error) => {
@@ -111,7 +117,7 @@ impl File for RealFile {
     }
 
     fn read_ahead(&self, at: u64, len: u64) -> io::Result<()> {
-        rustix::fs::fadvise(&self.file, at, NonZeroU64::new(len), Advice::WillNeed)?;
+        platform::start_read_ahead(&self.file, at, len)?;
         // The advice returns before the device has answered; a byte of each stride waits for it.
         let mut byte = [0];
         for position in probes(at, len, u64::MAX) {
@@ -121,24 +127,11 @@ impl File for RealFile {
     }
 
     fn is_cached(&self, at: u64, len: u64) -> bool {
-        probes(at, len, PROBES_MAX).all(|position| self.is_byte_cached(position))
+        probes(at, len, PROBES_MAX).all(|position| platform::is_byte_cached(&self.file, position))
     }
 
     fn descriptor(&self) -> Option<BorrowedFd<'_>> {
         Some(self.file.as_fd())
-    }
-}
-
-impl RealFile {
-    fn is_byte_cached(&self, at: u64) -> bool {
-        let mut byte = [0];
-        let mut parts = [IoSliceMut::new(&mut byte)];
-        match rustix::io::preadv2(&self.file, &mut parts, at, ReadWriteFlags::NOWAIT) {
-            Ok(_) => true,
-            Err(Errno::AGAIN) => false,
-            // Without the flag, as on a memory file system, there is nothing to wait for.
-            Err(_) => true,
-        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The real outside of a Linux machine: tokio for sockets, timers and tasks, the page cache and named threads for disks.
+//! The real outside of a machine: tokio for sockets, timers and tasks, the page cache and named threads for disks.
 
 mod clock;
 mod crew;
@@ -6,8 +6,8 @@ mod disk;
 mod file;
 mod lane;
 mod lock;
-mod mount;
 mod net;
+pub mod platform;
 mod process;
 mod runtime;
 mod sync_pool;
@@ -18,6 +18,6 @@ mod tasks;
 mod tests;
 
 pub use disk::RealDisk;
-pub use process::{ProcessMetrics, raise_file_limit, refuse_huge_pages, user_id};
+pub use process::{ProcessMetrics, raise_file_limit, user_id};
 pub use runtime::{Runtime, host_of_caller, stop_signal};
 pub use syscall::refuse_name_plugins;

@@ -1,6 +1,7 @@
 //! TCP sockets of tokio without delay, with `sendfile` for regions of files.
 
 use super::crew::Shards;
+use super::platform;
 use super::runtime::inside;
 use crate::disk::File;
 use crate::net::{BoundPort, Listener, Net, Stream};
@@ -152,15 +153,15 @@ impl Stream for RealStream {
         len: usize,
     ) -> Poll<io::Result<usize>> {
         self.move_to_shard();
-        match file.descriptor() {
-            Some(descriptor) => self.poll_sendfile(cx, descriptor, at, len),
-            None => self.poll_copy(cx, file, at, len),
+        let Some(descriptor) = file.descriptor() else { return self.poll_copy(cx, file, at, len) };
+        match ready!(self.poll_sendfile(cx, descriptor, at, len)) {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => self.poll_copy(cx, file, at, len),
+            sent => Poll::Ready(sent),
         }
     }
 
     fn hold_back(&mut self, hold: bool) {
-        // Without it the pieces leave one by one, which is slower and nothing else.
-        let _ = rustix::net::sockopt::set_tcp_cork(&self.stream, hold);
+        platform::cork(self.stream.as_fd(), hold);
     }
 
     fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -191,10 +192,7 @@ impl RealStream {
     ) -> Poll<io::Result<usize>> {
         loop {
             ready!(self.stream.poll_write_ready(cx))?;
-            let send = || {
-                let mut position = at;
-                Ok(rustix::fs::sendfile(&self.stream, file, Some(&mut position), len)?)
-            };
+            let send = || platform::send_file(self.stream.as_fd(), file, at, len);
             match self.stream.try_io(Interest::WRITABLE, send) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

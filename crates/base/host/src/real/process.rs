@@ -16,6 +16,9 @@ const DISK_READ: Metric =
 const DISK_WRITE: Metric =
     Metric::gauge("kafka_server_kafkaserver_linux_disk_write_bytes", Unit::Bytes, "Bytes sent to devices");
 
+/// The most descriptors that macOS always grants. Its hard limit is infinite, which it refuses as a soft limit.
+const OPEN_MAX: u64 = 10_240;
+
 /// Places in `/proc/self/stat`, counted from the field after the command.
 const USER_TICKS: usize = 11;
 const SYSTEM_TICKS: usize = 12;
@@ -23,13 +26,6 @@ const THREAD_COUNT: usize = 17;
 const START_TICKS: usize = 19;
 const VIRTUAL_BYTES: usize = 20;
 const RESIDENT_PAGES: usize = 21;
-
-/// Keeps the memory of this process in pages of 4 KB, from the first lines of `main` on: with transparent huge pages an
-/// allocator's arenas take 2 MB for each touch of a few bytes, and an idle broker twice its memory.
-pub fn refuse_huge_pages() {
-    // A kernel that was built without them has nothing to refuse.
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
-}
 
 /// Collects the `process_*` metrics and the bytes read and written.
 #[derive(Debug)]
@@ -62,8 +58,9 @@ pub fn raise_file_limit() -> Option<u64> {
     if current == maximum {
         return current;
     }
-    match setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        Ok(()) => maximum,
+    let raised = maximum.or(current.max(Some(OPEN_MAX)));
+    match setrlimit(Resource::Nofile, Rlimit { current: raised, maximum }) {
+        Ok(()) => raised,
         Err(_) => current,
     }
 }

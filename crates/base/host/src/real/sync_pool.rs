@@ -3,6 +3,7 @@
 use crate::disk::File;
 use crate::tasks::BoxFuture;
 use parking_lot::Mutex;
+use rustix::fs::Dev;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ type Job = (Arc<dyn File>, oneshot::Sender<io::Result<()>>);
 /// The pools by device number. Lock order: a leaf, nothing else is taken under it.
 #[derive(Debug, Default)]
 pub(super) struct SyncPools {
-    by_device: Mutex<BTreeMap<u64, Pool>>,
+    by_device: Mutex<BTreeMap<Dev, Pool>>,
 }
 
 /// The threads of one device. Files wait in `queue`, which callers bound by waiting for what they have asked for.
@@ -113,7 +114,7 @@ impl Shared {
 }
 
 /// The number of the device that holds a file; 0 for files without a descriptor.
-fn device_of(file: &dyn File) -> u64 {
+fn device_of(file: &dyn File) -> Dev {
     let Some(descriptor) = file.descriptor() else { return 0 };
     rustix::fs::fstat(descriptor).map_or(0, |found| found.st_dev)
 }

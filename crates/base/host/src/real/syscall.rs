@@ -7,27 +7,34 @@
 use std::io;
 use std::os::fd::{AsRawFd, BorrowedFd};
 
-/// Starts writing the dirty pages of a range to the device and returns without waiting for them.
-pub(super) fn start_writeback(file: BorrowedFd<'_>, at: u64, len: u64) -> io::Result<()> {
-    let at = i64::try_from(at).map_err(|_| io::ErrorKind::InvalidInput)?;
-    let len = i64::try_from(len).map_err(|_| io::ErrorKind::InvalidInput)?;
-    // SAFETY: the descriptor is open for the length of the borrow, and no memory is passed.
-    let done = unsafe { libc::sync_file_range(file.as_raw_fd(), at, len, libc::SYNC_FILE_RANGE_WRITE) };
-    if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
-}
+#[cfg(all(target_os = "linux", not(feature = "posix")))]
+pub(super) mod linux {
+    use std::io;
+    use std::os::fd::{AsRawFd, BorrowedFd};
 
-/// Returns how many pages of a range are being written to the device. Fails before Linux 6.5.
-pub(super) fn pages_under_writeback(file: BorrowedFd<'_>, at: u64, len: u64) -> io::Result<u64> {
-    /// The number of `cachestat` on x86-64 and arm64.
-    const CACHESTAT: libc::c_long = 451;
-    /// The position of `nr_writeback` among the five counters of `struct cachestat`.
-    const WRITEBACK: usize = 2;
-    let range = [at, len];
-    let mut counters = [0_u64; 5];
-    let no_flags: libc::c_uint = 0;
-    // SAFETY: the descriptor is open for the length of the borrow. The kernel reads two and writes five 64-bit numbers.
-    let done = unsafe { libc::syscall(CACHESTAT, file.as_raw_fd(), range.as_ptr(), counters.as_mut_ptr(), no_flags) };
-    if done == 0 { Ok(counters[WRITEBACK]) } else { Err(io::Error::last_os_error()) }
+    /// Starts writing the dirty pages of a range to the device and returns without waiting for them.
+    pub(crate) fn start_writeback(file: BorrowedFd<'_>, at: u64, len: u64) -> io::Result<()> {
+        let at = i64::try_from(at).map_err(|_| io::ErrorKind::InvalidInput)?;
+        let len = i64::try_from(len).map_err(|_| io::ErrorKind::InvalidInput)?;
+        // SAFETY: the descriptor is open for the length of the borrow, and no memory is passed.
+        let done = unsafe { libc::sync_file_range(file.as_raw_fd(), at, len, libc::SYNC_FILE_RANGE_WRITE) };
+        if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    }
+
+    /// Returns how many pages of a range are being written to the device. Fails before Linux 6.5.
+    pub(crate) fn pages_under_writeback(file: BorrowedFd<'_>, at: u64, len: u64) -> io::Result<u64> {
+        /// The number of `cachestat` on x86-64 and arm64.
+        const CACHESTAT: libc::c_long = 451;
+        /// The position of `nr_writeback` among the five counters of `struct cachestat`.
+        const WRITEBACK: usize = 2;
+        let range = [at, len];
+        let mut counters = [0_u64; 5];
+        let no_flags: libc::c_uint = 0;
+        // SAFETY: the descriptor is open for the length of the borrow. The kernel reads two and writes five 64-bit numbers.
+        let done =
+            unsafe { libc::syscall(CACHESTAT, file.as_raw_fd(), range.as_ptr(), counters.as_mut_ptr(), no_flags) };
+        if done == 0 { Ok(counters[WRITEBACK]) } else { Err(io::Error::last_os_error()) }
+    }
 }
 
 /// Locks the whole file for writing, or fails with `WouldBlock`. The lock belongs to this open file, so that closing

@@ -37,7 +37,7 @@ fn no_page_is_under_writeback_after_the_wait_for_it() {
     write_all_at(&*file, &vec![7; 16 << 20], 0).unwrap();
     file.start_writeback(0, LEN).unwrap();
     file.wait_for_writeback(0, LEN);
-    match super::syscall::pages_under_writeback(file.descriptor().unwrap(), 0, LEN) {
+    match super::platform::pages_under_writeback(file.descriptor().unwrap(), 0, LEN) {
         Ok(pages) => assert_eq!(pages, 0),
         // An old kernel or a seccomp filter refuses the call. The wait has then ended at once.
         Err(error) => assert!(matches!(error.raw_os_error(), Some(libc::ENOSYS | libc::EPERM)), "{error}"),
@@ -154,15 +154,16 @@ fn many_files_are_synced_at_once() {
     let results = runtime.block_on(disk.sync_all(files));
     assert_eq!(results.len(), 20);
     assert!(results.iter().all(Result::is_ok));
-    assert!(!disk.boot_id().is_empty());
     assert!(disk.space(dir.path()).unwrap().free > 0);
 }
 
 #[test]
+#[cfg(all(target_os = "linux", not(feature = "posix")))]
 fn a_mount_keeps_its_id_and_each_directory_has_its_own() {
     let dir = tempfile::tempdir().unwrap();
     let (disk, inner) = (RealDisk::new(), dir.path().join("inner"));
     disk.create_dir_all(&inner).unwrap();
+    assert!(!disk.boot_id().is_empty());
     let id = disk.mount_id(dir.path());
     assert_eq!(disk.mount_id(dir.path()), id);
     assert_ne!(disk.mount_id(&inner), id, "a copy of a directory is another one");

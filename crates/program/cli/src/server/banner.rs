@@ -59,7 +59,7 @@ pub(super) struct Banner<'a> {
     /// Time from the start of the process to the first accepted connection.
     pub(crate) ready_after: Duration,
     /// Resident memory in bytes.
-    pub(crate) resident: u64,
+    pub(crate) resident: Option<u64>,
     /// Where clients connect.
     pub(crate) broker: SocketAddr,
     /// Where the controller listens.
@@ -84,10 +84,10 @@ pub(super) struct Banner<'a> {
 
 impl fmt::Display for Banner<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let megabytes = self.resident.div_ceil(1024 * 1024);
+        let memory = self.resident.map(|bytes| format!(" · {} MB", bytes.div_ceil(1024 * 1024))).unwrap_or_default();
         let version = env!("CARGO_PKG_VERSION");
         let ready = self.ready_after.as_millis();
-        writeln!(f, "ottla {version} · Kafka 4.4 protocol · ready in {ready} ms · {megabytes} MB")?;
+        writeln!(f, "ottla {version} · Kafka 4.4 protocol · ready in {ready} ms{memory}")?;
         for line in self.beside {
             writeln!(f, "{line}")?;
         }
@@ -151,7 +151,7 @@ mod tests {
     fn the_banner_says_what_a_newcomer_needs() {
         let banner = Banner {
             ready_after: Duration::from_millis(21),
-            resident: 14 * 1024 * 1024,
+            resident: Some(14 * 1024 * 1024),
             broker: "127.0.0.1:9092".parse().unwrap(),
             controller: Some("127.0.0.1:9093".parse().unwrap()),
             data: Path::new("./ottla-data"),

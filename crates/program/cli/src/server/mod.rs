@@ -28,7 +28,8 @@ pub(crate) use stop::{StopArguments, stop};
 
 use crate::configuration;
 use crate::failure::{Failure, While};
-use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
+use ottla_host::real::platform::terminate_with_parent;
+use rustix::process::{Pid, getppid};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -144,7 +145,7 @@ pub(crate) fn from_file_with(
 
 /// Asks the system for a SIGTERM when the parent process ends, however it ends.
 fn stop_with(parent: i32) -> Result<(), Failure> {
-    set_parent_process_death_signal(Some(Signal::TERM)).during(|| "watch the parent process".to_owned())?;
+    terminate_with_parent().during(|| "watch the parent process".to_owned())?;
     // A parent that ended before the call above sends nothing.
     match getppid().map(Pid::as_raw_nonzero) {
         Some(id) if id.get() == parent => Ok(()),

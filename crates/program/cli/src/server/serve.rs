@@ -149,12 +149,12 @@ fn show_banner(node: Node<'_>, start: &Start, data: &Path, formatted: bool, besi
     drop(writeln!(std::io::stdout(), "{banner}"));
 }
 
-/// Resident memory of this process in bytes; 0 where the system does not tell.
-fn resident() -> u64 {
+/// Resident memory of this process in bytes, on a system with `/proc`.
+fn resident() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kilobytes = line.and_then(|line| line.trim().trim_end_matches("kB").trim().parse::<u64>().ok());
-    kilobytes.unwrap_or_default() * 1024
+    Some(kilobytes? * 1024)
 }
 
 /// A start that failed, with who holds the port if one is taken.

@@ -47,7 +47,7 @@ pub(crate) fn stop(arguments: &StopArguments, reads: Reads) -> Result<(), Failur
     if arguments.node_id.is_some() && arguments.process_role.is_some() {
         output::line("When both node-id and process-role are provided, the value for node-id will take precedence");
     }
-    let brokers = running(reads).during(|| "list processes".to_owned())?;
+    let brokers = running(reads).during(|| "list the processes in /proc".to_owned())?;
     if brokers.is_empty() {
         output::line("No kafka server to stop");
         return Err(Failure::silent());

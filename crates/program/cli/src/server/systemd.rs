@@ -1,9 +1,8 @@
 //! Reports the state of a server to systemd, for units with `Type=notify`.
 
+use ottla_host::real::platform::named_socket;
 use std::ffi::OsStr;
 use std::io;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 /// The listeners accept clients.
@@ -20,8 +19,8 @@ pub(super) fn notify(state: &str) {
 }
 
 fn send(socket: &OsStr, state: &str) -> io::Result<()> {
-    let address = match socket.as_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
+    let address = match socket.to_str().and_then(|socket| socket.strip_prefix('@')) {
+        Some(name) => named_socket(name)?,
         None => SocketAddr::from_pathname(socket)?,
     };
     UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address).map(drop)
@@ -35,7 +34,7 @@ mod tests {
     fn state_reaches_a_path_and_an_abstract_name() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("notify");
-        let by_name = SocketAddr::from_abstract_name(path.as_os_str().as_bytes()).unwrap();
+        let by_name = named_socket(path.to_str().unwrap()).unwrap();
         let sockets = [(UnixDatagram::bind(&path), ""), (UnixDatagram::bind_addr(&by_name), "@")];
         for (socket, prefix) in sockets {
             send(format!("{prefix}{}", path.display()).as_ref(), READY).unwrap();

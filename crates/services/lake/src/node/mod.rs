@@ -75,8 +75,7 @@ impl Lake {
         let (ends, ended) = oneshot::channel();
         let half = std::thread::available_parallelism().map_or(1, NonZero::get).div_ceil(2);
         let work = move || {
-            // On Linux this concerns one thread, and those that it starts. A process that is nicer already stays so.
-            let _ = rustix::process::setpriority_process(None, NICENESS);
+            ottla_host::real::platform::set_thread_niceness(NICENESS);
             match Runtime::start(if config.rows.threads == 0 { half } else { config.rows.threads }) {
                 Ok(runtime) => {
                     let host = Host { loggers, ..runtime.host() };

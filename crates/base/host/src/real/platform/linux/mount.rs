@@ -17,7 +17,7 @@ const IN_SYSFS: [&str; 3] = ["ext4", "xfs", "f2fs"];
 const UNIQUE_ID: u32 = 0x4000;
 
 /// An id of `dir` and of the mount that it lies on, as `Disk::mount_id` describes it.
-pub(super) fn mount_id(dir: &Path) -> io::Result<String> {
+pub(crate) fn mount_id(dir: &Path) -> io::Result<String> {
     let found = fs::metadata(dir)?;
     let device = format!("{}:{}", rustix::fs::major(found.dev()), rustix::fs::minor(found.dev()));
     let mount = match of_device(&device) {
