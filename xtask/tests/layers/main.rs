@@ -40,7 +40,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("metadata", "java host wire messages"),
     ("raft", "host wire messages log metadata"),
     ("replica", "host wire messages log metadata"),
-    ("coordinator", "host wire messages metadata"),
+    ("coordinator", "java host wire messages metadata"),
     ("share", "host wire metadata"),
     ("objects", "host net"),
     ("tier", "java host wire messages log metadata objects"),

@@ -6,3 +6,4 @@ pub mod duration;
 pub mod float;
 pub mod hash;
 pub mod pattern;
+pub mod re2;

@@ -6,7 +6,6 @@ mod describe;
 mod kind;
 mod offsets;
 pub mod patterns;
-mod re2;
 mod request;
 mod settings;
 mod state;

@@ -7,7 +7,7 @@ use crate::groups::table::{self, Column, WIDE, width};
 use crate::output;
 use ottla_client::admin::GroupListing;
 use ottla_client::{Admin, Groups, RequestError, Wait};
-use regex_lite::Regex;
+use ottla_java::re2;
 
 /// The states a consumer group may be in.
 const STATES: [&str; 7] =
@@ -58,7 +58,7 @@ fn kind(listing: &GroupListing) -> &str {
 
 /// Says whether a regular expression can be subscribed to.
 pub(super) fn validate(regex: &str) {
-    match Regex::new(regex) {
+    match re2::compile(regex) {
         Ok(_) => output::line(format_args!("The regular expression `{regex}` is valid.")),
         Err(error) => output::line(format_args!("The regular expression `{regex}` is invalid: {error}.")),
     }

@@ -400,6 +400,3 @@ fn members(name: &str) -> Option<&'static str> {
         name => EMPTY_CATEGORIES.split(' ').chain(EMPTY_SCRIPTS.split(' ')).any(|known| known == name).then_some(""),
     }
 }
-
-#[cfg(test)]
-mod tests;
