@@ -3,6 +3,7 @@
 use super::reports::State;
 use crate::Fault;
 use crate::config::rows::Limits;
+use ottla_host::Backoff;
 use std::time::Duration;
 
 /// The faults in a row that show as RESTARTING.
@@ -37,7 +38,7 @@ impl Restarts {
         if (0..i64::from(self.faults)).contains(&limits.restarts_max) {
             return (failed, None);
         }
-        let wait = limits.backoff.saturating_mul(2u32.saturating_pow(self.faults - 1)).min(limits.backoff_max);
+        let wait = Backoff::up_to(limits.backoff, limits.backoff_max).after(self.faults);
         match failure.fault {
             Fault::Retry(_) if self.faults <= QUIET_FAULTS => (State::Restarting, Some(wait)),
             Fault::Retry(_) => (failed, Some(wait)),

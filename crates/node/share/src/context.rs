@@ -1,6 +1,6 @@
 //! What a share partition is told with every call: the time, and the settings of its group.
 
-use ottla_host::{Monotonic, WallClock};
+use ottla_host::{Backoff, Monotonic, WallClock};
 use ottla_metadata::settings::config::shares::ShareSettings;
 
 /// The circumstances of one call. Settings may differ from call to call.
@@ -22,8 +22,8 @@ impl Context<'_> {
         if settings.retry_backoff.is_zero() || deliveries < 1 {
             return Monotonic::default();
         }
-        let factor = 1_u32 << (deliveries - 1).min(31);
-        self.now + settings.retry_backoff.saturating_mul(factor).min(settings.retry_backoff_max)
+        let backoff = Backoff::up_to(settings.retry_backoff, settings.retry_backoff_max);
+        self.now + backoff.after(deliveries.unsigned_abs().into())
     }
 
     /// Returns whether the selection depends on the keys or timestamps of single records.

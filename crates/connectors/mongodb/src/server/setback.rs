@@ -2,7 +2,7 @@
 
 use mongodb::error::{Error, ErrorKind, WriteFailure};
 use ottla_connector::{Done, Fault, Wait, begin_wait, host};
-use ottla_host::Monotonic;
+use ottla_host::{Backoff, Monotonic};
 use std::time::Duration;
 
 pub(super) const COMMAND_NOT_FOUND: i32 = 59;
@@ -16,8 +16,7 @@ const PASSING: [i32; 34] = [
 const THROTTLED: i32 = 16500;
 const PASSING_LABELS: [&str; 4] =
     ["TransientTransactionError", "RetryableWriteError", "ResumableChangeStreamError", "RetryableError"];
-const FIRST_PAUSE: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::up_to(Duration::from_millis(10), Duration::from_secs(1));
 /// Setbacks that last for less than this, such as most conflicts, are not shown.
 const QUIET: Duration = Duration::from_secs(1);
 
@@ -33,7 +32,7 @@ pub(crate) enum Setback {
 #[derive(Default)]
 pub(crate) struct Patience {
     since: Option<Monotonic>,
-    pause: Duration,
+    failures: u32,
     shown: Option<(String, Wait)>,
 }
 
@@ -129,10 +128,11 @@ impl Patience {
         if now - *self.since.get_or_insert(now) >= QUIET {
             self.show_retry(&why);
         }
-        self.pause = (self.pause * 2).clamp(FIRST_PAUSE, PAUSE_MAX);
+        self.failures = self.failures.saturating_add(1);
+        let pause = BACKOFF.after(self.failures);
         // Writers that conflict must not return at the same time.
-        let jitter = Duration::from_micros(host.chance.below("mongodb pause", self.pause.as_micros() as u64 / 2));
-        host.sleep(self.pause - jitter).await;
+        let jitter = Duration::from_micros(host.chance.below("mongodb pause", pause.as_micros() as u64 / 2));
+        host.sleep(pause - jitter).await;
         Ok(())
     }
 

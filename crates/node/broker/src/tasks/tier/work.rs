@@ -3,6 +3,7 @@
 use crate::cluster::{ActiveController, Cluster};
 use crate::storage::Storage;
 use crate::tier::Tier;
+use ottla_host::Backoff;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use ottla_metadata::BrokerConfig;
@@ -85,7 +86,7 @@ impl Work {
     /// Returns the wait after so many failures in a row, from 0 on.
     pub(super) fn backoff(&self, failures: u32) -> Duration {
         self.setting(|config| {
-            let wait = config.backoff.saturating_mul(1 << failures.min(20)).min(config.backoff_max);
+            let wait = Backoff::up_to(config.backoff, config.backoff_max).after(failures.saturating_add(1));
             let chance = self.host.chance.below("tier retry", 2001) as f64 / 1000.0 - 1.0;
             wait.mul_f64(1.0 + config.jitter * chance)
         })

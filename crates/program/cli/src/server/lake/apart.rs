@@ -123,13 +123,8 @@ async fn serve(host: Host, file: &File) -> Result<(), Failure> {
 
 /// Waits for brokers that are down.
 async fn connect(member: &Member) -> Result<Client, ConnectError> {
-    loop {
-        let settings = member.client.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
-        match settings.connect().await {
-            Err(ConnectError::Cluster(error)) if error.may_pass() => {}
-            result => return result,
-        }
-    }
+    let settings = member.client.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
+    settings.connect_timeout(Duration::MAX).connect().await
 }
 
 async fn follow(host: &Host, admin: &Admin, file: &File, lake: &Lake) {
