@@ -7,6 +7,10 @@ use rustix::fs::fstat;
 use std::fmt;
 use std::io::{ErrorKind, Write};
 
+/// The warning of an unoptimized build, for all output that has a speed or a size.
+pub const DEBUG_BUILD: Option<&str> =
+    if cfg!(debug_assertions) { Some("unoptimized, not for measuring; build with --release for that") } else { None };
+
 /// Exit code when standard output takes no more, as Kafka's tools have it for whatever went wrong.
 const FAILED: i32 = 1;
 

@@ -1,7 +1,7 @@
 //! The only list of the tools. A tool is a module with `Arguments` and `run`, and a row here.
 
 use crate::failure::Failure;
-use crate::{access, cluster, groups, mirrors, records, topics};
+use crate::{access, cluster, groups, mirrors, output, records, topics};
 
 macro_rules! tools {
     ($($(#[$help:meta])+ $name:ident => $folder:ident::$module:ident,)+) => {
@@ -13,11 +13,20 @@ macro_rules! tools {
 
         /// Runs a tool to its end.
         pub fn run(tool: &Tool) -> Result<(), Failure> {
+            warn_of_debug_build(tool);
             match tool {
                 $(Tool::$name(arguments) => $folder::$module::run(arguments),)+
             }
         }
     };
+}
+
+fn warn_of_debug_build(tool: &Tool) {
+    use Tool::{ConsumerPerfTest, E2eLatency, ProducerPerfTest, ShareConsumerPerfTest};
+    let measures = matches!(tool, ConsumerPerfTest(_) | E2eLatency(_) | ProducerPerfTest(_) | ShareConsumerPerfTest(_));
+    if let Some(warning) = output::DEBUG_BUILD.filter(|_| measures) {
+        output::note(format_args!("This build is {warning}."));
+    }
 }
 
 tools! {

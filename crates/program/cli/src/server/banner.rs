@@ -76,6 +76,8 @@ pub(super) struct Banner<'a> {
     pub(crate) metrics: Option<SocketAddr>,
     /// The servers beside the broker.
     pub(super) beside: &'a [Line],
+    /// What to know about this build.
+    pub(super) build: Option<&'a str>,
     /// Whether the demo runs.
     pub(super) has_demo: bool,
     /// The path that this program was started by.
@@ -98,6 +100,9 @@ impl fmt::Display for Banner<'_> {
         self.data_line(f)?;
         if let Some(metrics) = self.metrics {
             writeln!(f, "  metrics     http://{}/metrics", shown(metrics))?;
+        }
+        if let Some(build) = self.build {
+            writeln!(f, "  build       {build}")?;
         }
         if self.has_demo {
             writeln!(f, "{DEMO}")?;
@@ -163,6 +168,7 @@ mod tests {
                 Line::at("REST proxy", "http://127.0.0.1:8082"),
                 Line::left_out("Connect", &"java has port 8083"),
             ],
+            build: Some("unoptimized"),
             has_demo: false,
             program: "target/release/ottla",
         };
@@ -174,6 +180,7 @@ ottla 0.1.0 · Kafka 4.4 protocol · ready in 21 ms · 14 MB
   controller  localhost:9093   for brokers of the same cluster, not for clients
   data        ./ottla-data     new, cluster 5L6g3nShT-eMCtK; acks survive a crash, not power loss (--durable)
   metrics     http://localhost:9404/metrics
+  build       unoptimized
 try   target/release/ottla console-producer --topic hello
       target/release/ottla console-consumer --topic hello --from-beginning
 Ctrl-C stops cleanly";

@@ -142,6 +142,7 @@ fn show_banner(node: Node<'_>, start: &Start, data: &Path, formatted: bool, besi
         durable: node.config.durable_acks,
         metrics: broker.http_address(),
         beside,
+        build: ottla_tools::output::DEBUG_BUILD,
         has_demo: start.beside.quick == Quick::Demo,
         program: &program,
     };

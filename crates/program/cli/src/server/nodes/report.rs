@@ -23,6 +23,8 @@ pub(super) struct Banner<'a> {
     pub(super) durable: bool,
     /// The first node's lines about the servers beside it.
     pub(super) beside: &'a [String],
+    /// What to know about this build.
+    pub(super) build: Option<&'a str>,
     /// Whether the demo runs.
     pub(super) has_demo: bool,
     /// The path that this program was started by.
@@ -47,6 +49,9 @@ impl fmt::Display for Banner<'_> {
         writeln!(f, "  cluster     {cluster_id}, {age}{durable}")?;
         for id in joining {
             writeln!(f, "  node {id} had no data: it copies that of the others and has no vote among the controllers")?;
+        }
+        if let Some(build) = self.build {
+            writeln!(f, "  build       {build}")?;
         }
         if self.has_demo {
             writeln!(f, "{DEMO}")?;
@@ -130,6 +135,7 @@ mod tests {
             directories: &directories,
             durable: false,
             beside: &[],
+            build: None,
             has_demo: false,
             program: "ottla".to_owned(),
         };
