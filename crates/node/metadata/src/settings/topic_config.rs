@@ -116,7 +116,9 @@ impl TopicConfig {
             compact: policy.iter().any(|one| one == "compact") && tiering.is_none(),
             min_cleanable_dirty_ppm: match read.value("min.cleanable.dirty.ratio") {
                 Value::Fraction(ratio) => (ratio * 1e6) as u32,
-                Value::Boolean(_) | Value::Number(_) | Value::Text(_) | Value::List(_) => 0,
+                Value::Boolean(_) | Value::Number(_) | Value::Text(_) | Value::List(_) => {
+                    unreachable!("the ratio is a fraction")
+                }
             },
             min_compaction_lag_ms: read.long("min.compaction.lag.ms"),
             max_compaction_lag_ms: read.long("max.compaction.lag.ms"),
@@ -176,7 +178,9 @@ impl Reader<'_> {
     fn long(&self, name: &'static str) -> i64 {
         match self.value(name) {
             Value::Number(number) => number,
-            Value::Boolean(_) | Value::Fraction(_) | Value::Text(_) | Value::List(_) => 0,
+            Value::Boolean(_) | Value::Fraction(_) | Value::Text(_) | Value::List(_) => {
+                unreachable!("{name} is a number")
+            }
         }
     }
 

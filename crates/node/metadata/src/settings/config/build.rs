@@ -35,14 +35,16 @@ struct Given<'a> {
 impl Given<'_> {
     fn value(&self, name: &'static str) -> Option<Value> {
         let setting = broker::find(name).expect("the names read here are rows of the table, as a test shows");
-        let text = self.given.get(name).map(String::as_str).or(setting.default.text())?;
-        setting.check(text).ok()
+        let given = self.given.get(name).and_then(|text| setting.check(text).ok());
+        given.or_else(|| setting.check(setting.default.text()?).ok())
     }
 
     fn number(&self, name: &'static str) -> i64 {
         match self.value(name) {
             Some(Value::Number(number)) => number,
-            Some(Value::Boolean(_) | Value::Fraction(_) | Value::Text(_) | Value::List(_)) | None => 0,
+            Some(Value::Boolean(_) | Value::Fraction(_) | Value::Text(_) | Value::List(_)) | None => {
+                unreachable!("{name} is a number that is required or has a default")
+            }
         }
     }
 

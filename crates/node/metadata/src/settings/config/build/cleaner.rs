@@ -8,7 +8,9 @@ use crate::settings::config::cleaner::CleanerConfig;
 fn fraction(read: &Given<'_>, name: &'static str) -> f64 {
     match read.value(name) {
         Some(Value::Fraction(number)) => number,
-        Some(Value::Boolean(_) | Value::Number(_) | Value::Text(_) | Value::List(_)) | None => 0.0,
+        Some(Value::Boolean(_) | Value::Number(_) | Value::Text(_) | Value::List(_)) | None => {
+            unreachable!("{name} is a fraction with a default")
+        }
     }
 }
 
