@@ -1,0 +1,89 @@
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  version:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+      - name: Check that the tag names the workspace's version
+        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+
+  linux:
+    needs: version
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 180
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install the tools for packages and images
+        run: |
+          apt-get update -q
+          apt-get install -qy rpm bash-static busybox-static ca-certificates tzdata zstd maven openjdk-17-jdk-headless
+          git config --global --add safe.directory "$PWD"
+      - run: cargo xtask package
+      - run: cargo xtask image
+      - run: cargo xtask image --java
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.runner }}
+          path: |
+            target/package/ottla*
+            target/package/licences.txt
+          if-no-files-found: error
+
+  macos:
+    needs: linux
+    strategy:
+      matrix:
+        runner: [macos-15, macos-15-intel]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # The licences of the libraries are collected with the packages for Linux.
+      - uses: actions/download-artifact@v5
+        with:
+          name: ubuntu-24.04
+          path: linux
+      - run: rustup default 1.95
+      - run: cargo build --locked --profile shipped --features mongodb
+      - name: Make the archive
+        run: |
+          name="ottla-${GITHUB_REF_NAME#v}-macos-$(uname -m)"
+          mkdir "$name"
+          cp target/shipped/ottla LICENSE linux/licences.txt "$name"
+          "$name/ottla" --version
+          tar -czf "$name.tar.gz" "$name"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.runner }}
+          path: ottla-*.tar.gz
+          if-no-files-found: error
+
+  draft:
+    needs: [linux, macos]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          merge-multiple: true
+      - run: sha256sum ottla* licences.txt > SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --notes "See CHANGELOG.md." ./*
+        env:
+          GH_TOKEN: ${{ github.token }}
