@@ -1,6 +1,6 @@
 //! The pages that explain the code name only crates, files and functions that exist.
 
-use crate::sources::{Source, crates, root, sources};
+use crate::sources::{Source, crates, folders, root, sources};
 use std::collections::BTreeSet;
 use std::fs;
 
@@ -112,11 +112,17 @@ fn rules_of_the_rust_client_have_the_tests_that_the_page_names() {
 }
 
 #[test]
-fn picture_of_the_house_has_each_crate_once() {
+fn picture_of_the_house_has_each_crate_in_its_folder() {
     let page = fs::read_to_string(root().join("docs/internals/architecture.md")).unwrap();
     let picture = page.split("```").nth(1).unwrap();
-    let rooms = picture.split('│').skip(1).flat_map(|room| words(room.lines().next().unwrap_or_default()));
-    let mut shown: Vec<&str> = rooms.collect();
-    shown.sort_unstable();
-    assert_eq!(shown, crates());
+    let mut shown = Vec::new();
+    for row in picture.lines() {
+        if let [group, names, _] = row.split('│').collect::<Vec<_>>()[..] {
+            shown.extend(names.split_whitespace().map(|name| root().join("crates").join(group.trim()).join(name)));
+        }
+    }
+    let mut found = folders();
+    shown.sort();
+    found.sort();
+    assert_eq!(shown, found);
 }
