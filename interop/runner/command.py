@@ -10,7 +10,7 @@ import shutil
 import tempfile
 
 from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, java_plugins, kerberos, lake, members, mongodb, mirrors, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, s3_sink, security, share, sinks, stored, streams,
+               figures, groups, image, java_plugins, kerberos, lake, members, mongodb, mirrors, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
 from .console import figures as console_figures
@@ -195,7 +195,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "kerberos-short": kerberos.run_short,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
-    "stored": lambda _options, folder, tally: stored.run(folder, tally) and tier_stored.run(folder / "tiered", tally),
+    "stored": lambda _options, folder, tally: all([stored.run(folder, tally), tier_stored.run(folder / "tiered", tally),
+                                                   stored_copies.run(folder / "copies", tally)]),
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "quick": quick.run,
     "quick-short": quick.run_short,

@@ -63,15 +63,9 @@ def _generated(page: str, part: str) -> str:
     return (REPOSITORY / "docs" / page).read_text().split(f"cargo xtask docs: {part} -->")[1].split("<!-- end")[0]
 
 
-def _sources(crate: str) -> list[str]:
-    """Returns the sources of a crate, which is either a public library or in a group."""
-    (manifest,) = [*CRATES.glob(f"{crate}/Cargo.toml"), *CRATES.glob(f"*/{crate}/Cargo.toml")]
-    return list(rust_items.sources(manifest.parent / "src"))
-
-
 def _literals(crate: str, pattern: str, beside: str = "") -> set[str]:
     """Returns the matches of a pattern in those sources of a crate that contain the word `beside`."""
-    sources = (code for code in _sources(crate) if beside in code)
+    sources = (code for code in rust_items.sources(rust_items.folder(crate) / "src") if beside in code)
     return {f"{crate} {name}" for code in sources for name in re.findall(pattern, code)}
 
 
@@ -107,7 +101,7 @@ def _served() -> Iterator[tuple[str, str, str]]:
 
 
 def _code(crate: str) -> str:
-    return "\n".join(_sources(crate))
+    return "\n".join(rust_items.sources(rust_items.folder(crate) / "src"))
 
 
 def _path_pattern(path: str) -> str:

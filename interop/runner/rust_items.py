@@ -19,6 +19,13 @@ def sources(folder: pathlib.Path) -> Iterator[str]:
             yield _code(path)
 
 
+def folder(crate: str) -> pathlib.Path:
+    """Returns the folder of a crate, which is either a public library or in a group."""
+    crates = pathlib.Path(__file__).parents[2] / "crates"
+    (manifest,) = [*crates.glob(f"{crate}/Cargo.toml"), *crates.glob(f"*/{crate}/Cargo.toml")]
+    return manifest.parent
+
+
 def public_items(crate: pathlib.Path, *exported: pathlib.Path) -> set[str]:
     """Returns a line for each exported name, function, variant, field and implementation of a trait.
 
@@ -68,16 +75,16 @@ def _exports(path: pathlib.Path, module: str) -> Iterator[str]:
     for name in re.findall(r"^pub mod (\w+);", code, re.MULTILINE):
         yield from _exports(_module_file(folder, name), f"{module}{name}::")
     if path.stem == "lib":
-        yield from _exported_modules(code, path.parents[2], module)
+        yield from _exported_modules(code, module)
 
 
-def _exported_modules(code: str, crates: pathlib.Path, module: str) -> Iterator[str]:
+def _exported_modules(code: str, module: str) -> Iterator[str]:
     """Yields the names in those crates, and modules of other crates, that a crate exports from its root."""
     for crate, name in re.findall(r"^pub use ottla_(?!client)(\w+) as (\w+);", code, re.MULTILINE):
-        yield from _exports(crates / crate / "src" / "lib.rs", f"{module}{name}::")
+        yield from _exports(folder(crate) / "src" / "lib.rs", f"{module}{name}::")
     for crate, used in re.findall(r"^pub use ottla_(\w+)::(\w+|\{[^}]*\});", code, re.MULTILINE):
         for name in re.findall(r"\w+", used):
-            file = _module_file(crates / crate / "src", name)
+            file = _module_file(folder(crate) / "src", name)
             yield from _exports(file, f"{module}{name}::") if file.exists() else ()
 
 
