@@ -9,7 +9,7 @@ use super::describe::Configs;
 
 /// Settings by which Kafka opens further listeners while it runs. This program does not: `advertised.listeners` is read-only,
 /// so clients could not use them.
-const FIXED: [&str; 4] =
+pub const FIXED: [&str; 4] =
     ["listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.mechanism.inter.broker.protocol"];
 
 /// Settings that exist only as dynamic ones, not in a broker's file.

@@ -12,6 +12,7 @@ use crate::visit::{Answer, Outcome, PageContext, Problem, Rights};
 use maud::{Markup, html};
 use ottla_client::admin::{ConfigKind, Configs, DocumentedSetting, Operation, Setting, SettingSource};
 use ottla_host::secrets::HIDDEN;
+use ottla_metadata::settings::dynamic::FIXED;
 
 /// Settings that are set come first.
 const SORT: &str = "source";
@@ -153,12 +154,22 @@ fn render_list(place: &PageAddress, data: &Data) -> Markup {
                 td.value { (value(setting, setting.value.as_deref(), setting.source)) }
                 td.quiet[setting.source == SettingSource::Default] { (source(setting.source)) }
                 td.wide.quiet.value { @if setting.source != SettingSource::Default { (default(setting)) } }
-                td.wide.quiet { @if setting.is_read_only { "after a restart" } @else { "immediately" } }
+                td.wide.quiet { (takes_effect(setting)) }
                 td.wide.quiet.meaning { (visible(&without_tags(doc))) }
             }
         }
     };
     html! { (table::bar(place, &cut.range, "Find a setting", html! {})) (table::table(place, &columns, SORT, rows)) }
+}
+
+fn takes_effect(setting: &Setting) -> &'static str {
+    if setting.is_read_only {
+        "after a restart"
+    } else if FIXED.contains(&setting.name.as_str()) {
+        "after a restart; immediately only on Apache Kafka"
+    } else {
+        "immediately"
+    }
 }
 
 fn render_one(place: &PageAddress, data: &Data, DocumentedSetting { setting, doc, .. }: &DocumentedSetting) -> Markup {
@@ -173,7 +184,7 @@ fn render_one(place: &PageAddress, data: &Data, DocumentedSetting { setting, doc
             }
             dt { "Default" } dd { (default(setting)) }
             dt { "Takes effect" }
-            dd { @if setting.is_read_only { "after a restart" } @else { "immediately" } }
+            dd { (takes_effect(setting)) }
         }
     };
     let right = if data.owner == Owner::Broker { "AlterConfigs on the cluster" } else { "AlterConfigs" };
