@@ -19,6 +19,7 @@ from .console import run as run_console
 from .console import run_short as run_console_short
 from .console import scale as console_scale
 from .growing import run as growing
+from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
 from .servers import Node
 from .tally import Tally
@@ -225,6 +226,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "cluster": cluster.run,
     "network": cuts.run,
     "growing": growing,
+    "hand-overs": hand_overs,
     "mixed": _mixed_lane,
 }
 

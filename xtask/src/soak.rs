@@ -23,6 +23,10 @@ const SUITES: &[(&str, &str)] = &[
         "OTTLA_SEEDS=100 cargo test --release -F ottla-host/planted -p ottla-broker --lib several::restarted",
     ),
     (
+        "Simulated changes of leader and shortened logs: 100 seeds",
+        "OTTLA_SEEDS=100 cargo test --release -F ottla-host/planted -p ottla-broker --lib -- several::planned several::shortened",
+    ),
+    (
         "The log against its model: 200,000 lives",
         "PROPTEST_CASES=200000 cargo test --release -F ottla-host/planted -p ottla-log a_log_holds_what_the_model_holds",
     ),

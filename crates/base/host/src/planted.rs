@@ -90,6 +90,10 @@ pub enum Bug {
     KeptEligible,
     /// The last known leader is elected while a replica is eligible.
     HastyLastLeader,
+    /// A broker whose log has come back shorter stays eligible to lead.
+    ShortenedLeader,
+    /// A leader goes on appending until a planned change has deposed it.
+    AbruptHandOver,
     /// A broker serves before it has followed the metadata to its own registration.
     EarlyUnfence,
     /// A follower of the metadata quorum fetches on before it has flushed what it has.
@@ -193,7 +197,7 @@ pub enum Bug {
 }
 
 /// All of them.
-pub const ALL: [Bug; 87] = [
+pub const ALL: [Bug; 89] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -231,6 +235,8 @@ pub const ALL: [Bug; 87] = [
     Bug::LostProducer,
     Bug::KeptEligible,
     Bug::HastyLastLeader,
+    Bug::ShortenedLeader,
+    Bug::AbruptHandOver,
     Bug::EarlyUnfence,
     Bug::EarlyFetch,
     Bug::UncountedMember,

@@ -2,7 +2,7 @@
 
 pub(crate) use ottla_log::{FirstBatch, Guard, Origin, ReadError, Refusal, Rest, Slice, TimestampOffset};
 pub(crate) use ottla_replica::{
-    AppendError, FetchError, Partition, ReadLimit, ReadOptions, RequiredAcks, Sequenced, Ticket, Unavailable, Written,
+    AppendError, FetchError, Partition, ReadLimit, ReadOptions, RequiredAcks, Ticket, Unavailable, Written,
 };
 
 pub(crate) mod groups {

@@ -12,6 +12,8 @@ mod brokers;
 mod cluster;
 mod context;
 mod coordinators;
+mod epoch_ends;
+mod hand_over;
 mod markers;
 mod metrics;
 mod mirror;

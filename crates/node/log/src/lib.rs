@@ -11,6 +11,7 @@ pub mod log;
 mod producers;
 pub mod removed;
 mod segment;
+pub mod shortened;
 mod view;
 
 pub use config::{LogConfig, Tiering};

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_host::Monotonic;
 use ottla_wire::Uuid;
-use ottla_wire::ids::{BrokerId, PartitionIndex};
+use ottla_wire::ids::{BrokerId, Offset, PartitionIndex};
 
 pub use partition::Question;
 pub use search::LogEnd;
@@ -105,6 +105,13 @@ impl Surveys {
     pub fn answer(&mut self, broker: BrokerId, question: &Question, found: Option<LogEnd>) {
         if let Some(survey) = self.open.get_mut(&(question.topic_id, question.index)) {
             survey.answer(broker, question, found);
+        }
+    }
+
+    /// Records the high watermark of a response. A replica that has lost committed records reports one above its log end.
+    pub fn note_committed(&mut self, broker: BrokerId, question: &Question, watermark: Offset) {
+        if let Some(survey) = self.open.get_mut(&(question.topic_id, question.index)) {
+            survey.note_committed(broker, watermark);
         }
     }
 

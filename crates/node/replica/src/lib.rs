@@ -9,8 +9,8 @@ mod sync;
 
 pub use partition::{
     AppendError, BrokerContext, Change, ChangeSignal, CopyError, FetchError, FetchedRecords, Identity, NotFollower,
-    Partition, Proposals, ReadLimit, ReadOptions, RequiredAcks, Sequenced, Ticket, TransactionEnd, Unavailable,
-    Watcher, Watching, Written,
+    Partition, Proposals, ReadLimit, ReadOptions, RequiredAcks, Ticket, TransactionEnd, Unavailable, Watcher, Watching,
+    Written,
 };
 
 #[cfg(test)]

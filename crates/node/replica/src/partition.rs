@@ -9,10 +9,12 @@ mod context;
 mod durability;
 mod follow;
 mod markers;
+mod pause;
 mod queue;
 mod removed;
 mod reports;
 mod role;
+mod starts;
 #[cfg(test)]
 mod tests;
 mod tier;
@@ -27,7 +29,6 @@ pub use context::{BrokerContext, Proposals};
 pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
 pub use watch::{Change, ChangeSignal, Watcher, Watching};
-pub use write::Sequenced;
 
 use crate::state::Replica;
 use durability::Durability;
@@ -59,6 +60,10 @@ pub struct Partition {
     cleaned: AtomicI64,
     /// Log end when it was last asked whether the log is idle.
     seen_end: AtomicI64,
+    /// The log starts here or later after a crash.
+    checkpointed_start: AtomicI64,
+    /// See [`Partition::lost_watermark`]; -1 for none.
+    lost_watermark: AtomicI64,
 
     queue: WriteQueue,
     durability: Durability,
@@ -89,6 +94,7 @@ impl Partition {
         watermark: Offset,
     ) -> Arc<Partition> {
         let view = log.view().clone();
+        let lost_watermark = if watermark > view.end() { watermark.0 } else { -1 };
         // Only committed records leave the disk.
         let least = if view.has_remote_records() { view.local_start() } else { view.start() };
         let watermark = watermark.clamp(least, view.end());
@@ -102,6 +108,8 @@ impl Partition {
             clock: host.clock.clone(),
             tasks: host.tasks.clone(),
             this: this.clone(),
+            checkpointed_start: AtomicI64::new(view.start().0),
+            lost_watermark: AtomicI64::new(lost_watermark),
             view,
             published: Published::new(watermark),
             cleaned: AtomicI64::new(cleaned),
@@ -150,6 +158,12 @@ impl Partition {
     #[must_use]
     pub fn watermark(&self) -> Offset {
         self.published.watermark()
+    }
+
+    /// Returns the checkpointed high watermark if the log has come back shorter than that, and no leader was elected since.
+    #[must_use]
+    pub fn lost_watermark(&self) -> Option<Offset> {
+        Some(Offset(self.lost_watermark.load(Ordering::SeqCst))).filter(|offset| offset.0 >= 0)
     }
 
     /// Last stable offset: no record before it belongs to an open transaction.
@@ -237,13 +251,15 @@ impl Partition {
     /// The topic is gone: everybody who waits is told.
     pub fn delete(&self) {
         self.published.delete();
+        self.queue.unpark();
         self.write_queued();
         self.ring();
     }
 
-    /// Another broker has the replica now: everybody who waits is told to look there.
+    /// Another broker has the replica now, or this one stops: everybody who waits is told to look there.
     pub fn move_away(&self) {
         self.published.move_away();
+        self.queue.unpark();
         self.write_queued();
         self.ring();
     }

@@ -9,6 +9,7 @@
 mod contacts;
 mod hand_over;
 mod leader;
+mod pause;
 mod proposal;
 
 #[cfg(test)]
@@ -177,6 +178,8 @@ pub struct Replica {
     partition_epoch: i32,
     watermark: Offset,
     hand_over: HandOver,
+    /// Until when this leader appends nothing, because a planned change will depose it.
+    paused_until: Option<Monotonic>,
 }
 
 impl Replica {
@@ -185,7 +188,7 @@ impl Replica {
     pub fn new(me: BrokerId, watermark: Offset, lag_max: std::time::Duration) -> Replica {
         let role = Role::Follower { leader: None, epoch: LeaderEpoch::UNKNOWN };
         let lag_max = u64::try_from(lag_max.as_nanos()).unwrap_or(u64::MAX);
-        Replica { me, lag_max, role, partition_epoch: -1, watermark, hand_over: HandOver::NONE }
+        Replica { me, lag_max, role, partition_epoch: -1, watermark, hand_over: HandOver::NONE, paused_until: None }
     }
 
     /// The part it plays.
@@ -303,6 +306,7 @@ impl Replica {
         self.partition_epoch = assignment.partition_epoch;
         let epoch_ends = self.leader_epoch() != assignment.leader_epoch || assignment.leader != Some(self.me);
         if self.leader().is_some() && epoch_ends {
+            self.paused_until = None;
             out.push(Effect::Resign);
         }
         if assignment.leader != Some(self.me) {

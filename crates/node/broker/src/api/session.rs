@@ -2,7 +2,6 @@
 
 mod pause;
 mod pipeline;
-mod sequence_gaps;
 mod writes;
 
 use crate::access::Caller;
@@ -12,7 +11,6 @@ use ottla_metadata::acl::Principal;
 use ottla_wire::ids::BrokerId;
 use pause::Pause;
 pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
-use sequence_gaps::SequenceGaps;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -53,8 +51,6 @@ pub(crate) struct ClientSession {
     pub(crate) pause: Pause,
     /// Partitions with unwritten batches from the connection's requests.
     pub(crate) writes: PendingWrites,
-    /// Partitions that have refused batches of this connection for a while.
-    pub(crate) sequence_gaps: SequenceGaps,
     /// The broker that sends its heartbeats by this connection.
     reporter: OnceLock<BrokerId>,
     /// Whether a request of this connection was refused with a warning.
@@ -107,7 +103,6 @@ impl ClientSession {
             pipeline: Pipeline::default(),
             pause: Pause::default(),
             writes: PendingWrites::default(),
-            sequence_gaps: SequenceGaps::default(),
             reporter: OnceLock::new(),
             was_warned_of: AtomicBool::new(false),
         }

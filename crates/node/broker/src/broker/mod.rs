@@ -21,9 +21,10 @@ use crate::net::limits::Limits;
 use crate::net::server::Server;
 use crate::outgoing::{self, OutgoingError};
 use crate::replication::Replicator;
+use crate::replication::shortened::disqualify;
 use crate::storage::Storage;
 use crate::timings::traces::Collector;
-use crate::{mirror, own_client, tasks};
+use crate::{hand_over, mirror, own_client, tasks};
 use arc_swap::ArcSwap;
 use dirs::Opened;
 use ottla_host::Host;
@@ -264,27 +265,7 @@ impl Broker {
             self.storage.host_nothing();
             return Ok(());
         }
-        let storage = self.storage.clone();
-        let (cordoning, image) = (storage.clone(), cx.cluster.image_cell.clone());
-        let own = Introduction {
-            endpoints: told(config, &self.addresses, ListenerKind::Broker),
-            directories: home.directories.clone(),
-            previous_epoch: self.previous_epoch(home.previous),
-            failed_directories: Box::new(move || storage.failed_directories()),
-            cordoned_directories: Box::new(move || cordoning.cordoned_directories(&image.load())),
-        };
-        let controller = (&cx.cluster.control, cx.cluster.controller.another("heartbeat"));
-        let registration = self.registration.get_or_init(|| Registration::begin(host, config, controller, own)).clone();
-        let timeout = config.quorum.registration_timeout_ms;
-        let late = host.tasks.sleep_until(host.clock.monotonic() + Duration::from_millis(timeout));
-        let epoch = tokio::select! {
-            biased;
-            epoch = registration.until_registered() => epoch,
-            () = late => return Err(MetadataError::Unregistered(timeout)),
-        };
-        self.note_epoch(epoch, &home).await;
-        let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
-        cx.cluster.control.membership.until_shown(|| is_shown(&cx.cluster.image())).await;
+        let registration = self.register(&home).await?;
         if self.storage.lacks_restored_log(&cx.cluster.image()) {
             let text = "the cluster is restored from tiered storage: empty this node's log directories, and format them \
                         with --from-tier";
@@ -302,6 +283,42 @@ impl Broker {
             self.serve(&registration).await;
         }
         Ok(())
+    }
+
+    /// Registers the broker. Afterwards its image shows the registration, and no shortened log can win a clean election.
+    async fn register(&self, home: &Home) -> Result<Arc<Registration>, MetadataError> {
+        let host = &self.server.host;
+        let cx = &self.server.cx;
+        let config = &cx.config;
+        // A sole broker has no other replicas to protect, and starts without reading its logs first.
+        let shortened =
+            if cx.cluster.control.leads_one_broker() { Ok(Vec::new()) } else { self.storage.find_shortened().await };
+        let shortened =
+            shortened.map_err(|error| MetadataError::Unusable(format!("a log directory cannot be listed: {error}")))?;
+        let storage = self.storage.clone();
+        let (cordoning, image) = (storage.clone(), cx.cluster.image_cell.clone());
+        let own = Introduction {
+            endpoints: told(config, &self.addresses, ListenerKind::Broker),
+            directories: home.directories.clone(),
+            previous_epoch: if shortened.is_empty() { self.previous_epoch(home.previous) } else { -1 },
+            failed_directories: Box::new(move || storage.failed_directories()),
+            cordoned_directories: Box::new(move || cordoning.cordoned_directories(&image.load())),
+        };
+        let controller = (&cx.cluster.control, cx.cluster.controller.another("heartbeat"));
+        let registration = self.registration.get_or_init(|| Registration::begin(host, config, controller, own)).clone();
+        let timeout = config.quorum.registration_timeout_ms;
+        let late = host.tasks.sleep_until(host.clock.monotonic() + Duration::from_millis(timeout));
+        let epoch = tokio::select! {
+            biased;
+            epoch = registration.until_registered() => epoch,
+            () = late => return Err(MetadataError::Unregistered(timeout)),
+        };
+        self.note_epoch(epoch, home).await;
+        let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
+        cx.cluster.control.membership.until_shown(|| is_shown(&cx.cluster.image())).await;
+        let disqualified = host.within(Duration::from_millis(timeout), disqualify(&cx.cluster, epoch, &shortened));
+        Box::pin(disqualified).await.ok_or(MetadataError::Unregistered(timeout))?;
+        Ok(registration)
     }
 
     /// Returns the epoch of the former process that the registration presents.
@@ -438,7 +455,12 @@ impl Broker {
     async fn leave(&self) {
         let Some(registration) = self.registration.get() else { return };
         if !self.server.cx.cluster.is_alone() {
+            let mut led = Vec::new();
+            self.storage.registry().each(|_, partition| led.extend(partition.leads().map(|()| partition.clone())));
+            let paused = hand_over::prepare(&self.server.host, led, registration.leave_max() + STOP_MAX).await;
             registration.leave().await;
+            // Batches still wait where this broker has not learnt of a successor.
+            paused.iter().filter(|partition| partition.leads().is_ok()).for_each(|partition| partition.move_away());
         }
         registration.end();
     }

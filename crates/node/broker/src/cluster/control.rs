@@ -1,6 +1,7 @@
 //! The controller of this node. While it leads the quorum, it decides and commits commands in sequence. It responds
 //! once the local broker has applied the change.
 
+mod announce;
 pub(super) mod duties;
 mod inquiry;
 mod unclean;
@@ -268,15 +269,7 @@ impl Control {
         if let Command::Heartbeat(beat) = command {
             sessions.heard(beat, now);
         }
-        let moment = Moment {
-            budget,
-            next_offset: next_offset.0,
-            chance: &*self.host.chance,
-            now,
-            sessions,
-            cluster_id: self.cluster_id(),
-            kraft_version: self.kraft_version(),
-        };
+        let moment = self.moment(sessions, *next_offset, budget, now);
         let decision = self.rules.decide(image, command, moment)?;
         self.meters.decided(&decision.records, self.host.clock.monotonic().since(now));
         let decided = |leader: &Leader| Decided {
@@ -311,6 +304,24 @@ impl Control {
         self.duties.notify_one();
         self.drafted.notify_one();
         Ok(Queued { epoch: leader.epoch, decided: decided(leader), committed: Some(last_of(pieces)) })
+    }
+
+    fn moment<'a>(
+        &'a self,
+        sessions: &'a Sessions,
+        next_offset: Offset,
+        budget: Budget<'a>,
+        now: Monotonic,
+    ) -> Moment<'a> {
+        Moment {
+            budget,
+            next_offset: next_offset.0,
+            chance: &*self.host.chance,
+            now,
+            sessions,
+            cluster_id: self.cluster_id(),
+            kraft_version: self.kraft_version(),
+        }
     }
 
     /// Resigns, because the draft contains uncommitted records. If this node leads again, it starts from the committed

@@ -129,9 +129,7 @@ impl Registration {
         self.control.membership.begin_leaving();
         self.lifecycle.lock().leave();
         self.wished.notify_one();
-        let quorum = &self.config.quorum;
-        let election_ms = quorum.fetch_timeout_ms + 2 * quorum.election_timeout_ms + quorum.request_timeout_ms;
-        let deadline = self.host.clock.monotonic() + LEAVE_MAX.max(Duration::from_millis(election_ms));
+        let deadline = self.host.clock.monotonic() + self.leave_max();
         tokio::select! {
             biased;
             () = self.until(Phase::Gone) => {}
@@ -142,6 +140,13 @@ impl Registration {
                 tracing::warn!("no controller lets this broker go: it stops, and others lead once it is missed");
             }
         }
+    }
+
+    /// Returns the longest time that [`Registration::leave`] takes.
+    pub(crate) fn leave_max(&self) -> Duration {
+        let quorum = &self.config.quorum;
+        let election_ms = quorum.fetch_timeout_ms + 2 * quorum.election_timeout_ms + quorum.request_timeout_ms;
+        LEAVE_MAX.max(Duration::from_millis(election_ms))
     }
 
     async fn until_quorum_is_down(&self) {

@@ -9,10 +9,12 @@ mod isr;
 mod metrics;
 mod operations;
 mod request;
+pub(crate) mod shortened;
+mod successors;
 mod wait;
 pub(crate) mod works;
 
-use crate::brokers;
+use crate::brokers::{self, Brokers};
 use crate::cluster::{ActiveController, Control};
 use crate::outgoing::Toward;
 use crate::storage::throttles::Throttles;
@@ -32,13 +34,15 @@ use ottla_host::tasks::TaskHandle;
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_replica::fetch::PartitionId;
 use ottla_replica::state::{Assignment, Contacts, Proposal};
-use ottla_replica::{Partition, Proposals};
+use ottla_replica::{Partition, Proposals, Written};
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use successors::OpenBatch;
+use tokio::sync::oneshot;
 
 /// Interval at which a throttled partition checks whether it may continue.
 const THROTTLE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
@@ -174,6 +178,7 @@ pub(crate) struct Replicator {
     for_each_leader: AtomicU64,
     lags: Arc<Lags>,
     isr_changes: Arc<IsrChanges>,
+    open_batches: Arc<Inbox<OpenBatch>>,
     state: Mutex<State>,
 }
 
@@ -213,12 +218,17 @@ impl Replicator {
         let isr_changes = Arc::<IsrChanges>::default();
         let sending = isr_changes.clone().run(around.clone(), controller);
         let sending = host.tasks.spawn("isr changes", Box::pin(sending));
+        let open_batches = Arc::new(Inbox::default());
+        let leaders = Brokers::new(host, config, control.outgoing(), "former-leader");
+        let settling = successors::run(around.clone(), leaders, open_batches.clone());
+        let settling = host.tasks.spawn("batches of a deposed leader", Box::pin(settling));
         Arc::new(Replicator {
             around,
             for_each_leader: AtomicU64::new(1),
             lags: Arc::default(),
             isr_changes,
-            state: Mutex::new(State { tasks: vec![sending], ..State::default() }),
+            open_batches,
+            state: Mutex::new(State { tasks: vec![sending, settling], ..State::default() }),
         })
     }
 
@@ -304,6 +314,11 @@ impl Replication for Replicator {
     fn fetched_by(&self, follower: BrokerId) {
         let now = self.around.host.clock.monotonic();
         self.around.contacts.lock().fetched(now, follower);
+    }
+
+    fn ask_successor(&self, partition: &Arc<Partition>, written: Written, confirmation: oneshot::Sender<()>) {
+        let heard_at = self.around.host.clock.monotonic();
+        self.open_batches.put(OpenBatch { partition: partition.clone(), written, confirmation, heard_at });
     }
 
     fn configure(&self, config: &BrokerConfig) {

@@ -38,12 +38,6 @@ impl Concern {
     }
 }
 
-/// Returns whether another broker leads, and `node` cannot win a clean election before it has caught up. Then no
-/// acknowledged record depends on its replica. The image is recent enough: it contains the registration of this process.
-fn can_refetch(fact: &Fact, node: BrokerId) -> bool {
-    fact.leader != NO_LEADER && !fact.isr.contains(node) && !fact.elr().contains(&node.0)
-}
-
 impl Storage {
     /// Applies a delta, after which the image may be published to clients. A change to topics waits until startup has
     /// opened all logs, so it never sees a partly opened topic.
@@ -175,7 +169,8 @@ impl Storage {
         for (index, Place { at, dir_name }, fact) in places {
             let assignment = assignment(fact, min_insync, hosted.mirror.as_deref());
             let (config, node) = (config.clone(), self.config.node_id);
-            let (told, can_refetch) = (fact.directory_of(node), can_refetch(fact, node));
+            let told = fact.directory_of(node);
+            let can_refetch = self.can_refetch(&PartitionName::new(&topic.name, index), fact);
             let one = Pending { hosted: hosted.clone(), index, dir_name, config, assignment, told, can_refetch };
             pending.entry(at).or_default().push_back(one);
         }

@@ -13,6 +13,7 @@ mod phase;
 pub(crate) mod report;
 mod room;
 mod settings;
+mod shortened;
 mod start;
 pub(crate) mod throttles;
 
@@ -34,8 +35,8 @@ use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
 use ottla_metadata::settings::config::tiering::TieringConfig;
 use ottla_metadata::{BrokerConfig, ConfigResource, Image};
 use ottla_replica::state::Assignment;
-use ottla_replica::{BrokerContext, Partition, Proposals};
-use ottla_wire::ids::BrokerId;
+use ottla_replica::{BrokerContext, Partition, Proposals, Written};
+use ottla_wire::ids::{BrokerId, ProducerId};
 use parking_lot::Mutex;
 pub(crate) use phase::Abandoned;
 use phase::Opening;
@@ -45,6 +46,7 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use throttles::Throttles;
+use tokio::sync::oneshot;
 
 /// Callback for changed settings.
 pub(crate) type SettingsFollower = Box<dyn Fn(&Arc<BrokerConfig>) + Send + Sync>;
@@ -63,6 +65,8 @@ struct Found {
     dir_name: String,
     /// Whether the image assigns the log to this broker.
     is_wanted: bool,
+    /// Whether the log was shortened, and now ends within a batch.
+    is_torn: bool,
 }
 
 /// The partitions of this broker on their disks.
@@ -116,6 +120,9 @@ pub(crate) trait Replication: Proposals {
     /// Called when a follower's fetch arrives.
     fn fetched_by(&self, follower: BrokerId);
 
+    /// See [`Storage::ask_successor`].
+    fn ask_successor(&self, partition: &Arc<Partition>, written: Written, confirmation: oneshot::Sender<()>);
+
     /// Applies changed settings.
     fn configure(&self, config: &BrokerConfig);
 
@@ -155,7 +162,7 @@ impl Storage {
                     DirKind::Current if partition.name.topic.as_ref() == "__cluster_metadata" => {}
                     DirKind::Current => match found.get_mut(&partition.name) {
                         None => {
-                            let log = Found { at, dir_name: partition.dir_name, is_wanted: false };
+                            let log = Found { at, dir_name: partition.dir_name, is_wanted: false, is_torn: false };
                             found.insert(partition.name, log);
                         }
                         Some(other) => {
@@ -278,6 +285,21 @@ impl Storage {
     /// Notes that a follower reaches this broker.
     pub(crate) fn note_fetch(&self, follower: BrokerId) {
         self.replication.get().iter().for_each(|replication| replication.fetched_by(follower));
+    }
+
+    /// Returns a confirmation that the new leader has committed a batch which this broker wrote as the leader. It fails if the
+    /// producer has to send the batch again.
+    pub(crate) fn ask_successor(&self, partition: &Arc<Partition>, written: Written) -> oneshot::Receiver<()> {
+        let (confirmation, confirmed) = oneshot::channel();
+        if let Some(replication) = self.replication.get() {
+            replication.ask_successor(partition, written, confirmation);
+        }
+        confirmed
+    }
+
+    /// Notes that a batch was refused before it got to its partition.
+    pub(crate) fn note_refused(&self, producer: ProducerId) {
+        self.context.note_refused(producer);
     }
 
     fn tell_assigned(&self, partition: &Arc<Partition>, assignment: &Assignment) {

@@ -25,8 +25,12 @@ pub(super) struct Checkpoint {
     now: fn(&Partition) -> Option<Offset>,
 }
 
-pub(super) static WATERMARKS: Checkpoint =
-    Checkpoint { file: HIGH_WATERMARK, at_start: LogDir::high_watermark, now: |partition| Some(partition.watermark()) };
+/// A shortened log keeps its former high watermark until a leader is elected, so that another restart does not hide the loss.
+pub(super) static WATERMARKS: Checkpoint = Checkpoint {
+    file: HIGH_WATERMARK,
+    at_start: LogDir::high_watermark,
+    now: |partition| Some(partition.lost_watermark().unwrap_or(partition.watermark())),
+};
 
 pub(super) static RECOVERY_POINTS: Checkpoint = Checkpoint {
     file: RECOVERY_POINT,

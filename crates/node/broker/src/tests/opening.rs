@@ -176,9 +176,9 @@ fn a_batch_behind_one_that_an_opening_log_has_refused_is_retried_and_not_called_
         let mut client = world.connect().await;
         assert_eq!(client.produce_in_sequence(world.slow, 1).await, NOT_LEADER_OR_FOLLOWER);
         world.sim.sleep(STALL).await;
-        assert_eq!(client.produce_in_sequence(world.slow, 2).await, NOT_LEADER_OR_FOLLOWER);
-        let other = world.connect().await.produce_in_sequence(world.slow, 2).await;
-        assert_eq!(other, OUT_OF_ORDER_SEQUENCE_NUMBER, "nothing was refused on this connection");
+        assert_eq!(client.produce_in_sequence(world.slow, 2).await, NOT_ENOUGH_REPLICAS);
+        let again = client.produce_in_sequence(world.slow, 2).await;
+        assert_eq!(again, OUT_OF_ORDER_SEQUENCE_NUMBER, "a gap that outlasts a retry is real");
         for sequence in [1, 2] {
             assert_eq!(client.produce_in_sequence(world.slow, sequence).await, 0);
         }

@@ -13,6 +13,7 @@ mod joining;
 mod lagging;
 mod misplaced;
 mod near;
+mod planned;
 mod ports;
 mod raised;
 mod remote;
@@ -22,6 +23,7 @@ mod replicated;
 mod restarted;
 mod separate;
 mod share_states;
+mod shortened;
 mod throttled;
 
 use crate::Broker;
@@ -38,6 +40,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
 
 const DIR: &str = "/data";
 const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
@@ -108,12 +111,28 @@ fn start(node: &Node, id: usize) {
 
 /// Starts a node with further settings.
 fn start_with(node: &Node, id: usize, further: Vec<(&'static str, &'static str)>) {
+    start_stoppable(node, id, further, Arc::default());
+}
+
+/// The signals of a clean stop.
+#[derive(Default)]
+struct Stop {
+    requested: Notify,
+    done: Notify,
+}
+
+fn start_stoppable(node: &Node, id: usize, further: Vec<(&'static str, &'static str)>, stop: Arc<Stop>) {
     let host = node.host();
     node.spawn("broker", async move {
         let broker =
             Broker::start(host, config(id, &further)).await.expect("a node starts whatever a crash left behind");
-        let _reason = broker.failed().await;
-        panic!("node {id} cannot go on");
+        tokio::select! {
+            biased;
+            reason = broker.failed() => panic!("node {id} cannot go on: {reason}"),
+            () = stop.requested.notified() => {}
+        }
+        broker.stop().await;
+        stop.done.notify_one();
     });
 }
 

@@ -256,6 +256,10 @@ impl LogDir {
         self.high_watermarks.get(name).copied()
     }
 
+    pub(crate) fn high_watermarks(&self) -> &Offsets {
+        &self.high_watermarks
+    }
+
     /// Checkpointed log start of a partition, as it was at opening.
     #[must_use]
     pub fn log_start(&self, name: &PartitionName) -> Option<Offset> {
@@ -329,6 +333,15 @@ impl LogDir {
     /// Call it on the log directory's thread.
     pub fn checkpoint_log_start(&self, name: &PartitionName, start: Offset) -> io::Result<()> {
         self.set_in_checkpoint(LOG_START, name, Some(start).filter(|start| *start > Offset(0)))
+    }
+
+    /// Writes the log starts of several partitions with one sync. Call it on the log directory's thread.
+    pub fn checkpoint_log_starts(&self, mut starts: Offsets) -> io::Result<()> {
+        self.change_checkpoint(LOG_START, |offsets| {
+            let has_changed = starts.iter().any(|(name, start)| offsets.get(name) != Some(start));
+            offsets.append(&mut starts);
+            has_changed
+        })
     }
 
     /// Removes a deleted partition from the checkpoints of compaction and of log starts. After a crash, they would say of a

@@ -39,7 +39,7 @@ pub struct Opening {
     pub recovery_point: Offset,
     /// First readable offset. If the first segment begins above it, the log starts there, unless it is tiered.
     pub log_start: Offset,
-    /// Whether a leader has all acknowledged records, and this replica must catch up before it can lead. A damaged end
+    /// Whether other replicas can supply the end of the log, and this one must catch up before it can lead. A damaged end
     /// is then truncated even after a clean shutdown, so that the records are fetched again.
     pub can_refetch: bool,
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ottla_host::Monotonic;
 use ottla_wire::Uuid;
-use ottla_wire::ids::{BrokerId, LeaderEpoch, PartitionIndex};
+use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 
 use super::search::{LogEnd, Search};
 use super::verdict::{Finding, Verdict};
@@ -15,7 +15,7 @@ use crate::image::{Image, Partition, Topic};
 /// Longest wait for replicas if the operator has put availability before records.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// Longest wait for the other replicas after the last leader is back. Machines that lost power together start at about the
-/// same time.
+/// same time. The wait has no limit while committed records are known to be missing.
 const LAST_LEADER_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Where a leader epoch ends in the log of one replica.
@@ -53,6 +53,8 @@ pub(super) struct Survey {
     partition_epoch: i32,
     cause: Cause,
     ends_at: Monotonic,
+    /// The high watermark that the last leader has reported.
+    committed: Offset,
     /// The replicas of registered brokers, in order of preference.
     replicas: Vec<Replica>,
 }
@@ -86,6 +88,7 @@ impl Survey {
             partition_epoch: partition.partition_epoch,
             cause,
             ends_at: now + wait,
+            committed: Offset(0),
             replicas: Vec::new(),
         }
     }
@@ -117,7 +120,21 @@ impl Survey {
     }
 
     pub(super) fn is_complete(&self, now: Monotonic) -> bool {
-        now >= self.ends_at || self.awaited().next().is_none()
+        (now >= self.ends_at && !self.lacks_committed()) || self.awaited().next().is_none()
+    }
+
+    /// Returns whether the last leader has committed records that no surveyed log has. An absent replica may have them, and
+    /// would remove them after an election.
+    fn lacks_committed(&self) -> bool {
+        let has_them =
+            |replica: &Replica| matches!(self.finding(replica), Finding::Holds(log) if log.end >= self.committed);
+        self.committed > Offset(0) && !self.replicas.iter().any(has_them)
+    }
+
+    pub(super) fn note_committed(&mut self, broker: BrokerId, watermark: Offset) {
+        if self.cause == Cause::LastLeader(broker) {
+            self.committed = self.committed.max(watermark);
+        }
     }
 
     pub(super) fn question(&self, broker: BrokerId) -> Option<Question> {

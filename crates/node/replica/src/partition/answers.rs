@@ -34,7 +34,7 @@ pub enum AppendError {
     #[error("the topic is a mirror that is being stopped, and takes records soon")]
     Switching,
     /// NOT_ENOUGH_REPLICAS, after which producers retry.
-    #[error("an earlier batch of the producer was refused, and has to be written first")]
+    #[error("an earlier batch of the producer may have been refused, and has to be written first")]
     Overtaking,
     /// The log refuses it.
     #[error(transparent)]

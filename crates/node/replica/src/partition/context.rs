@@ -1,13 +1,19 @@
 //! What all partitions of a broker share: which broker it is, and what it knows of the others.
 
 use crate::partition::Partition;
+use crate::partition::starts::RaisedStarts;
 use crate::state::{Eligible, Proposal};
 use arc_swap::ArcSwap;
 use ottla_host::striped::Striped;
-use ottla_wire::ids::BrokerId;
+use ottla_wire::ids::{BrokerId, ProducerId};
+use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
+
+/// Most refused producers that a broker remembers. Beyond that it forgets the lowest id, which is the oldest.
+const REFUSED_MAX: usize = 4096;
 
 /// Takes the ISRs that partitions propose to the controller (`AlterPartitionManager`).
 pub trait Proposals: Send + Sync {
@@ -29,14 +35,25 @@ pub struct BrokerContext {
     proposals: OnceLock<Arc<dyn Proposals>>,
     /// Equal copies, because each append and each fetch of a follower changes the reference count of one.
     eligible: Striped<ArcSwap<Eligible>>,
+    /// Idempotent producers of which this broker has refused a batch. Lock order: a leaf.
+    refused: Mutex<BTreeSet<ProducerId>>,
+    pub(super) raised_starts: RaisedStarts,
 }
 
 impl BrokerContext {
     /// A broker that knows of no others yet.
     #[must_use]
     pub fn new(broker: BrokerId, durable: bool, lag_max: Duration) -> Arc<BrokerContext> {
-        let (proposals, eligible) = (OnceLock::new(), Striped::default());
-        Arc::new(BrokerContext { broker, durable, lag_max, tier_due: Notify::new(), proposals, eligible })
+        Arc::new(BrokerContext {
+            broker,
+            durable,
+            lag_max,
+            tier_due: Notify::new(),
+            proposals: OnceLock::new(),
+            eligible: Striped::default(),
+            refused: Mutex::default(),
+            raised_starts: RaisedStarts::default(),
+        })
     }
 
     /// The only broker of a cluster.
@@ -56,6 +73,23 @@ impl BrokerContext {
         if let Some(proposals) = self.proposals.get() {
             proposals.propose(partition, proposal);
         }
+    }
+
+    /// Notes that a batch of `producer` was refused. Call it before the producer's next batch is submitted.
+    pub fn note_refused(&self, producer: ProducerId) {
+        if producer.0 < 0 {
+            return;
+        }
+        let mut refused = self.refused.lock();
+        if refused.len() >= REFUSED_MAX && !refused.contains(&producer) {
+            refused.pop_first();
+        }
+        refused.insert(producer);
+    }
+
+    /// Returns whether any broker may have refused a batch of `producer`. Only a sole broker can rule that out.
+    pub(super) fn may_have_refused(&self, producer: ProducerId) -> bool {
+        self.eligible().len() > 1 || self.refused.lock().contains(&producer)
     }
 
     /// The brokers that may join an ISR.

@@ -98,6 +98,7 @@ impl Partition {
 
     /// Where a follower's next fetch may begin. The offset in a fetch is a promise to the leader that everything before it
     /// is kept, so this waits until the log is journalled (`ottla.durable.acks`) and synced (`flush.messages`) up to there.
+    /// The log start is a promise too, and is checkpointed first.
     ///
     /// # Errors
     /// Why nothing can be promised.
@@ -107,6 +108,7 @@ impl Partition {
             until_journalled(self, position.end).await?;
         }
         self.flush_as_configured(position.end).await?;
+        self.checkpoint_start(position.start).await;
         self.is_readable()?;
         Ok(position)
     }

@@ -11,12 +11,13 @@ use crate::fetch::{Position, common_end};
 use crate::state::{Event, Role};
 use bytes::Bytes;
 use ottla_host::planted::{self, Bug};
-use ottla_log::dir::checkpoint::{CLEANER, RECOVERY_POINT};
+use ottla_log::dir::checkpoint::{CLEANER, HIGH_WATERMARK, RECOVERY_POINT};
 use ottla_log::epochs::EpochEnd;
 use ottla_wire::batch::{BatchHeader, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// What a leader has answered about a partition.
 #[derive(Clone, Debug)]
@@ -175,7 +176,7 @@ impl Partition {
     }
 
     /// Truncates the log, and puts right what is known of it elsewhere before anything is appended. A checkpoint that lay
-    /// beyond the new end would say of the records written there next that they are synced, or compacted.
+    /// beyond the new end would say of the records written there next that they are synced, committed or compacted.
     pub(super) fn truncate_writer(
         &self,
         writer: &mut Writer,
@@ -185,9 +186,11 @@ impl Partition {
         let truncated = truncate(&mut writer.log, self.clock.wall()).and_then(|()| {
             self.publish_progress(&writer.log);
             dir.lower_checkpoint(RECOVERY_POINT, self.view.name(), self.recovery_point())?;
+            dir.lower_checkpoint(HIGH_WATERMARK, self.view.name(), self.view.end())?;
             // The log may be opened with tiering. A start that is too high would then make the remote records before it
             // expire. One that is too low would promise records that no segment has.
             dir.checkpoint_log_start(self.view.name(), self.view.start())?;
+            self.checkpointed_start.store(self.view.start().0, Ordering::SeqCst);
             dir.lower_checkpoint(CLEANER, self.view.name(), self.cleaned().unwrap_or(Offset(0)))
         });
         if let Err(error) = truncated {

@@ -2,7 +2,7 @@
 
 use super::Partition;
 use super::answers::{AppendError, RequiredAcks, Written};
-use super::write::Turned;
+use super::write::DeferredBatches;
 use crate::state::{Effect, Replica};
 use crate::submit::{Submit, Weigh};
 use ottla_log::journal::Wake;
@@ -41,7 +41,7 @@ pub(super) struct Writer {
     pub(super) replica: Replica,
     pub(super) appended: Vec<Appended>,
     pub(super) effects: Vec<Effect>,
-    pub(super) turned: Turned,
+    pub(super) deferred: DeferredBatches,
     /// It is a replica of a mirror topic, as a leader or as a follower.
     pub(super) is_copy: bool,
 }
@@ -54,7 +54,7 @@ pub(super) struct Writer {
 /// - [`Partition::write`] alone completes a ticket, with the result of the append or with a refusal. It checks the role and
 ///   the leader epoch under the same lock, so a former leader appends nothing.
 /// - Each holder of the writer looks at the queue again after unlocking, so no batch stays behind (see `submit.rs`).
-/// - The gate only delays batches. If the directory is slow or the journal is full, it schedules the task that writes them.
+/// - The gate only delays batches. If the directory is slow, the journal is full or the leader pauses, a task writes them later.
 pub(super) struct WriteQueue {
     submit: Submit<Entry, Writer>,
     /// Whether a thread of the directory will write what waits.
@@ -68,7 +68,7 @@ impl WriteQueue {
             replica,
             appended: Vec::new(),
             effects: Vec::new(),
-            turned: Turned::default(),
+            deferred: DeferredBatches::default(),
             is_copy: false,
         };
         WriteQueue { submit: Submit::new(writer), handed_over: AtomicBool::new(false) }
@@ -110,7 +110,7 @@ impl WriteQueue {
     fn write_here(&self, partition: &Partition) {
         loop {
             self.submit.drive(
-                |writer| has_room(partition, writer),
+                |writer| !is_paused(partition, writer) && has_room(partition, writer),
                 |writer, group| {
                     partition.write(writer, group);
                     partition.waiting.progress.notify_waiters();
@@ -168,6 +168,11 @@ impl WriteQueue {
         }
     }
 
+    /// Lets the gate decide again. The caller then looks at the queue.
+    pub(super) fn unpark(&self) {
+        self.submit.unpark();
+    }
+
     pub(super) fn hold(&self) -> bool {
         self.submit.hold()
     }
@@ -192,6 +197,11 @@ impl Tries {
     }
 }
 
+/// Returns whether batches wait for a planned change of leader. A partition that is gone refuses them at once.
+fn is_paused(partition: &Partition, writer: &Writer) -> bool {
+    writer.replica.is_paused(|| partition.clock.monotonic()) && partition.leads().is_ok()
+}
+
 /// Whether the journal takes more at the moment. Where it does not, what waits stays in the queue, and the queue's
 /// bound makes the connections wait, until a task of its own goes on.
 fn has_room(partition: &Partition, writer: &Writer) -> bool {
@@ -208,6 +218,6 @@ fn has_room(partition: &Partition, writer: &Writer) -> bool {
 
 /// Writes what has waited for the journal.
 fn unpark(partition: &Arc<Partition>) {
-    partition.queue.submit.unpark();
+    partition.queue.unpark();
     partition.queue.write_queued(partition);
 }

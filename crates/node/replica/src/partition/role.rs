@@ -128,8 +128,8 @@ impl Partition {
         let moment = self.moment();
         writer.replica.step(&moment, event, &mut writer.effects);
         writer.is_copy = assignment.intake.is_copy();
-        if writer.replica.leader().is_none() {
-            writer.turned.forget_those_of_mirror();
+        if assignment.leader.is_some() {
+            self.lost_watermark.store(-1, Ordering::SeqCst);
         }
         self.await_tier_if_empty(writer);
         self.publish_role(writer);
@@ -293,7 +293,11 @@ impl Partition {
                     writer.log.drop_empty_epoch();
                     change = Some(Change::Other);
                 }
-                Effect::Resign => change = Some(Change::Other),
+                Effect::Resign => {
+                    writer.deferred.clear();
+                    self.queue.unpark();
+                    change = Some(Change::Other);
+                }
                 Effect::ProposeIsr(proposal) => {
                     if let Some(partition) = self.this.upgrade() {
                         self.context.propose(&partition, proposal);

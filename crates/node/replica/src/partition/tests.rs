@@ -3,6 +3,7 @@
 mod following;
 mod mirroring;
 mod order;
+mod pause;
 
 use super::{AppendError, Identity, Partition, RequiredAcks, Ticket, TransactionEnd, Unavailable};
 use crate::partition::BrokerContext;

@@ -3,8 +3,7 @@
 mod mirror;
 mod order;
 
-pub use order::Sequenced;
-pub(super) use order::Turned;
+pub(super) use order::DeferredBatches;
 
 use super::Partition;
 use super::answers::{AppendError, RequiredAcks, Ticket, Unavailable, Written, outcome};
@@ -12,7 +11,7 @@ use super::queue::{Entry, Writer};
 use super::watch::Change;
 use crate::state::Leader;
 use ottla_host::planted::{self, Bug};
-use ottla_log::{Append, Log, Origin};
+use ottla_log::{Append, Origin};
 use ottla_wire::batch::SharedBatch;
 use ottla_wire::ids::LeaderEpoch;
 use std::collections::VecDeque;
@@ -83,17 +82,43 @@ impl Partition {
 
     /// Appends a group, and completes the ticket of each of its entries.
     pub(super) fn write(&self, writer: &mut Writer, group: &mut VecDeque<Entry>) {
-        let Some(leader) = self.leads().ok().and_then(|()| writer.replica.leader()) else {
-            let why = self.leads().err().unwrap_or(Unavailable::NotLeader);
-            for entry in group.drain(..) {
-                complete(&mut writer.turned, &writer.log, entry, Err(why.into()));
+        while !group.is_empty() {
+            let count = self.admit(writer, group);
+            if count > 0 {
+                self.append(writer, group, count);
             }
-            return;
-        };
-        let epoch = leader.epoch();
+        }
+    }
+
+    /// Completes and removes entries that are not to be appended. Returns how many entries at the front are appended together.
+    fn admit(&self, writer: &mut Writer, group: &mut VecDeque<Entry>) -> usize {
+        let leads = self.leads();
         let is_yielding = writer.replica.is_yielding(|| self.clock.monotonic());
-        refuse_some(leader, is_yielding, &mut writer.turned, &writer.log, group);
-        let batches = group.iter().map(|entry| Append { batch: entry.batch.get(), origin: entry.origin });
+        let mut count = 0;
+        while let Some(entry) = group.get(count) {
+            let mut outcome = match leads.and(writer.replica.leader().ok_or(Unavailable::NotLeader)) {
+                Ok(leader) => mirror::outcome(leader, entry).or_else(|| refusal(leader, is_yielding, entry).map(Err)),
+                Err(why) => Some(Err(why.into())),
+            };
+            if outcome.is_none() && order::skips_unnoticed(&writer.log, entry) {
+                if count > 0 {
+                    // The entries before this one may make its producer known.
+                    break;
+                }
+                outcome = self.defers(writer, entry).then_some(Err(AppendError::Overtaking));
+            }
+            match outcome {
+                None => count += 1,
+                Some(outcome) => self.complete(writer, group.remove(count).expect("it was just looked at"), outcome),
+            }
+        }
+        count
+    }
+
+    /// Appends, completes and removes the first `count` entries.
+    fn append(&self, writer: &mut Writer, group: &mut VecDeque<Entry>, count: usize) {
+        let epoch = writer.replica.leader_epoch();
+        let batches = group.range(..count).map(|entry| Append { batch: entry.batch.get(), origin: entry.origin });
         writer.appended.clear();
         let end = self.view.end();
         self.view.log_dir().appends().note(
@@ -109,29 +134,18 @@ impl Partition {
             self.count(writer, self.view.end());
         }
         self.leave_aside(writer);
-        for (entry, appended) in group.drain(..).zip(&writer.appended) {
-            let outcome = outcome(*appended, epoch);
+        for (at, entry) in group.drain(..count).enumerate() {
+            let outcome = outcome(writer.appended[at], epoch);
             if let (RequiredAcks::Leader, Ok(written)) = (entry.acks, &outcome) {
                 writer.replica.acknowledge_alone(written.next_offset);
             }
-            complete(&mut writer.turned, &writer.log, entry, outcome);
+            self.complete(writer, entry, outcome);
         }
     }
-}
 
-/// Completes the entries of `group` that are not to be appended, and takes them out.
-fn refuse_some(leader: &Leader, is_yielding: bool, turned: &mut Turned, log: &Log, group: &mut VecDeque<Entry>) {
-    let mut at = 0;
-    while let Some(entry) = group.get(at) {
-        let outcome = mirror::outcome(leader, entry).or_else(|| refusal(leader, is_yielding, entry).map(Err));
-        let outcome = outcome.or_else(|| {
-            let is_held_back = entry.origin.is_client() && turned.holds_back(log, &entry.batch.get());
-            is_held_back.then_some(Err(AppendError::Overtaking))
-        });
-        match outcome {
-            None => at += 1,
-            Some(outcome) => complete(turned, log, group.remove(at).expect("it was just looked at"), outcome),
-        }
+    fn complete(&self, writer: &mut Writer, entry: Entry, outcome: Result<Written, AppendError>) {
+        let outcome = outcome.map_err(|error| self.refuse(writer, &entry, error));
+        let _ = entry.done.send(outcome);
     }
 }
 
@@ -143,14 +157,4 @@ fn refusal(leader: &Leader, is_yielding: bool, entry: &Entry) -> Option<AppendEr
         RequiredAcks::Leader if is_yielding => Some(Unavailable::NotLeader.into()),
         RequiredAcks::InSync(_) | RequiredAcks::Leader | RequiredAcks::Nothing => None,
     }
-}
-
-/// Completes the ticket of `entry`. Every refusal passes here under the writer's lock, so it is noted before the next batch is seen.
-fn complete(turned: &mut Turned, log: &Log, entry: Entry, outcome: Result<Written, AppendError>) {
-    if let Err(error) = outcome
-        && entry.origin.is_client()
-    {
-        turned.note(log, &entry.batch.get(), error);
-    }
-    let _ = entry.done.send(outcome);
 }

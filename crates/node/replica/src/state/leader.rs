@@ -12,7 +12,7 @@
 //! and a follower joins only at or after that end.
 //!
 //! Records that DeleteRecords has removed do not come back with another leader. The request is answered once every follower
-//! that is alive has fetched with a log start behind them ([`Leader::followers_start`]). A broker that is not alive is in no
+//! that is alive has fetched with a checkpointed log start behind them ([`Leader::followers_start`]). A broker that is not alive is in no
 //! ISR, and joins one only after it has taken over the log start of the leader.
 
 use super::{Assignment, Effect, Ends, FollowerFetch, Intake, IsrOutcome, Moment, Proposal};

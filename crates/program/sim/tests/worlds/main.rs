@@ -279,6 +279,8 @@ fn world_of(bug: Bug) -> Option<World> {
         Bug::ListedTruncation | Bug::AppendAfterStop | Bug::UnlimitedOffsets | Bug::HastySwitch => return None,
         Bug::EarlyTask | Bug::LostOffsets => streams_world,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
+        // The simulated clusters of `ottla-broker` plant these.
+        Bug::ShortenedLeader | Bug::AbruptHandOver => return None,
         Bug::UncountedMember
         | Bug::EarlyTakeBack
         | Bug::EarlyJoin

@@ -27,6 +27,8 @@ pub(crate) async fn handle(cx: &RequestContext, call: Call<'_, AlterPartitionReq
         epoch: request.broker_epoch,
         proposals: proposals.collect(),
     };
+    // A proposal can complete a reassignment that removes the leader.
+    cx.cluster.control.announce(&command).await;
     let outcomes = match cx.cluster.control.commit(&command).await {
         Ok(Answer::AlteredPartitions(outcomes)) => outcomes,
         Ok(_) => return refused(ErrorCode::UNKNOWN_SERVER_ERROR),

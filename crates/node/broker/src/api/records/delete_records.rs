@@ -1,7 +1,7 @@
 //! DeleteRecords: raises the log start on every replica; disk space is freed by retention (KIP-107).
 //!
 //! A partition completes once no replica on a live broker has the records, so that they cannot return after a leader
-//! change. The leader has its new log start in the checkpoint by then, so that a crash does not restore them.
+//! change. Each of them has its new log start in the checkpoint by then, so that a crash does not restore them.
 
 use crate::api::call::Call;
 use crate::api::records::{led, outcome};

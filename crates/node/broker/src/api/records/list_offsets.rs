@@ -1,9 +1,10 @@
 //! ListOffsets: offsets for timestamps and for special log positions (KIP-79, KIP-207, KIP-405, KIP-734, KIP-1005,
-//! KIP-1023).
+//! KIP-1023). Ottla's controllers also use it to announce a change of leader.
 
 use crate::api::call::Call;
 use crate::api::records::{fetch, led, outcome, replica};
 use crate::context::{Partition, RequestContext, TimestampOffset};
+use crate::hand_over::{self, ANNOUNCEMENT};
 use crate::partitions::TopicReplicas;
 use crate::threads::on_directory_thread;
 use crate::tier::fetch::{RemoteFault, RemoteReader};
@@ -12,7 +13,7 @@ use ottla_messages::list_offsets::{
     self, ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
 };
-use ottla_metadata::acl::Resource;
+use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use ottla_wire::version::Capability;
 use ottla_wire::{ApiVersion, ErrorCode};
@@ -24,6 +25,8 @@ use std::time::Duration;
 const CLIENT: i32 = -1;
 /// The replica id of a tool that asks any replica, also of a partition without a leader.
 const DEBUGGING: i32 = -2;
+/// Time for an announced change to be committed and to arrive here. Without it, the leader appends again.
+const CHANGE_MAX: Duration = Duration::from_secs(3);
 
 /// The log position that a timestamp selects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -68,13 +71,20 @@ pub(crate) async fn handle<'a>(
         ListOffsetsResponse { topics: Vec::with_capacity(topics.len()), ..ListOffsetsResponse::default() };
     let mut seen = BTreeSet::new();
     let mut remote_searches = Vec::new();
+    let mut announced = Vec::new();
     for topic in topics {
         let may = call.may(cx, Resource::Topic(&topic.name));
         let hosted = cx.partitions.topic(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in topic.partitions {
             let index = asked.partition_index;
-            let found = if !may {
+            let found = if asked.timestamp == ANNOUNCEMENT
+                && cx.access.allows(call.peer, Operation::ClusterAction, Resource::Cluster)
+            {
+                let partition = led(cx, hosted.as_deref(), &topic.name, index, asked.current_leader_epoch);
+                announced.extend(partition.clone());
+                partition.map(|_| None)
+            } else if !may {
                 Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
             } else if !seen.insert((topic.name.clone(), index)) {
                 Err(ErrorCode::INVALID_REQUEST)
@@ -94,6 +104,7 @@ pub(crate) async fn handle<'a>(
     for ((topic, at), found) in join_all(remote_searches).await {
         response.topics[topic].partitions[at] = found;
     }
+    hand_over::prepare(&cx.host, announced, CHANGE_MAX).await;
     response
 }
 

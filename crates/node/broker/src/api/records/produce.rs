@@ -24,7 +24,7 @@ use ottla_messages::produce::{
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::quota::Limited;
 use ottla_wire::ErrorCode;
-use ottla_wire::batch::{BatchError, DoorRules, SharedBatch, ValidBatch};
+use ottla_wire::batch::{BatchError, BatchHeader, DoorRules, SharedBatch, ValidBatch};
 use ottla_wire::codec::Compression;
 use std::sync::Arc;
 use waits::{await_commits, await_flushes};
@@ -33,6 +33,8 @@ use waits::{await_commits, await_flushes};
 struct Batch {
     partition: Arc<Partition>,
     progress: Progress,
+    /// Whether a leader recognizes the batch if it is sent again.
+    is_idempotent: bool,
     /// Indexes into the response.
     topic: usize,
     at: usize,
@@ -77,7 +79,6 @@ pub(crate) async fn handle<'a>(
     if !openings.is_empty() {
         Box::pin(open_transactions(cx, &call, &mut response, &mut batches, &openings)).await;
     }
-    call.peer.sequence_gaps.explain(&mut response);
     call.set_stage(Stage::Settled);
     await_flushes(&mut response, &batches).await;
     call.note(|timeline| {
@@ -127,14 +128,11 @@ async fn submit_topic<'a>(
                     let (partition, batch, at) = (partition.clone(), batch.clone(), request.batches.len());
                     request.openings.push(Opening { partition, batch, acks, at });
                 }
-                if let Some(refused) = call.peer.sequence_gaps.take_unseen(topic, data.index, batch.get().producer_id())
-                {
-                    Box::pin(partition.await_retry(refused)).await;
-                }
+                let is_idempotent = batch.get().has_producer_id();
                 let ticket = partition.submit(batch, Origin::Client, acks).await;
                 call.peer.writes.add(partition);
                 let (partition, progress) = (partition.clone(), Progress::Submitted(ticket));
-                request.batches.push(Batch { partition, progress, topic: place, at: answers.len() });
+                request.batches.push(Batch { partition, progress, is_idempotent, topic: place, at: answers.len() });
                 None
             }
             Err(rejected) => Some(rejected),
@@ -143,7 +141,9 @@ async fn submit_topic<'a>(
         answer.base_offset = -1;
         if let Some(rejected) = rejected {
             reject(&mut answer, rejected);
-            call.peer.sequence_gaps.note_unseen(topic, data, ErrorCode::from_code(answer.error_code));
+            if let Some(batch) = data.records.and_then(|records| BatchHeader::read(records.bytes()).ok()) {
+                cx.partitions.storage.note_refused(batch.producer_id());
+            }
         }
         answers.push(answer);
     }
@@ -264,7 +264,7 @@ fn record_error(fault: &ottla_wire::batch::RecordFault) -> BatchIndexAndErrorMes
 }
 
 async fn await_appends(response: &mut ProduceResponse<'_>, batches: &mut [Batch]) {
-    for Batch { partition, progress, topic, at } in batches {
+    for Batch { partition, progress, topic, at, .. } in batches {
         let Progress::Submitted(ticket) = progress else { continue };
         let appended = ticket.await;
         let answer = &mut response.responses[*topic].partition_responses[*at];
@@ -303,7 +303,7 @@ async fn open_transactions(
     }
     let confirmed = open_transaction::confirm(cx, call, &openings).await;
     for (opening, confirmed) in openings.into_iter().zip(confirmed) {
-        let Batch { partition, progress, topic, at } = &mut batches[opening.at];
+        let Batch { partition, progress, topic, at, .. } = &mut batches[opening.at];
         let answer = &mut response.responses[*topic].partition_responses[*at];
         answer.error_code = ErrorCode::NONE.code();
         answer.error_message = None;
@@ -314,6 +314,7 @@ async fn open_transactions(
                 *progress = Progress::Submitted(ticket);
             }
             Err(rejected) => {
+                cx.partitions.storage.note_refused(opening.batch.get().producer_id());
                 reject(answer, rejected);
                 *progress = Progress::Refused;
             }

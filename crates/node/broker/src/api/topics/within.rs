@@ -50,6 +50,9 @@ async fn submit_within(
     (timeout_ms, budget): (i32, Budget<'_>),
 ) -> Result<Answer, Refusal> {
     let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
-    let submitted = cx.host.within(timeout, cx.cluster.control.submit_within(&command, budget)).await;
+    let deadline = cx.host.clock.monotonic() + timeout;
+    cx.host.within(timeout, cx.cluster.control.announce(&command)).await;
+    let left = deadline.since(cx.host.clock.monotonic());
+    let submitted = cx.host.within(left, cx.cluster.control.submit_within(&command, budget)).await;
     submitted.unwrap_or_else(|| Err(ErrorCode::REQUEST_TIMED_OUT.into()))
 }

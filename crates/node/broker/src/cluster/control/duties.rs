@@ -60,6 +60,7 @@ async fn fence_silent(control: &Control) -> bool {
 /// Commits the periodic commands that are due. Returns whether all succeeded.
 async fn do_chores(control: &Control) -> bool {
     while let Some(command) = control.next_chore() {
+        control.announce(&command).await;
         if let Err(refusal) = control.commit(&command).await {
             tracing::warn!(%refusal, ?command, "the controller could not do one of its chores; it tries again later");
             return false;

@@ -1,24 +1,17 @@
 //! Sends the questions of surveys to a broker, which may be Apache Kafka.
-//!
-//! A question is a Fetch from beyond the end of the log. Every replica responds with the end of the request's last fetched
-//! epoch (KIP-595), or with OFFSET_OUT_OF_RANGE if it has only older epochs. No records are sent.
 
+use crate::epoch_ends::{VERSION, found, request};
 use crate::outgoing::{Outgoing, Toward};
 use ottla_client::{CallError, Connection, Identity, OpenError};
 use ottla_host::{Host, Monotonic};
-use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::image::{Broker, NodeEndpoint};
-use ottla_metadata::survey::{LogEnd, Question, Surveys};
-use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
-use ottla_wire::{ApiVersion, DecodeError, ErrorCode};
+use ottla_metadata::survey::{Question, Surveys};
+use ottla_wire::ids::{BrokerId, Offset};
+use ottla_wire::{DecodeError, ErrorCode};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 
-/// The replica id with which Apache Kafka lets any replica respond.
-const DEBUGGING_REPLICA: i32 = -2;
-/// The newest version with topic ids in which the replica id is a plain field.
-const VERSION: ApiVersion = ApiVersion(13);
 /// Most partitions of one request.
 const QUESTIONS_MAX: usize = 2_000;
 
@@ -68,8 +61,7 @@ impl Inquiry {
         if questions.is_empty() {
             return Ok(());
         }
-        let (endpoint, identity) = self.route(broker, attempt).ok_or(InquiryError::NoListener)?;
-        let connection = Connection::open(&self.host, (&endpoint.host, endpoint.port), identity, deadline).await?;
+        let connection = self.connect(broker, attempt, deadline).await?;
         loop {
             let mut refusal = None;
             for some in questions.chunks(QUESTIONS_MAX) {
@@ -83,6 +75,16 @@ impl Inquiry {
             }
             questions = next;
         }
+    }
+
+    pub(super) async fn connect(
+        &self,
+        broker: &Broker,
+        attempt: usize,
+        deadline: Monotonic,
+    ) -> Result<Connection, InquiryError> {
+        let (endpoint, identity) = self.route(broker, attempt).ok_or(InquiryError::NoListener)?;
+        Ok(Connection::open(&self.host, (&endpoint.host, endpoint.port), identity, deadline).await?)
     }
 
     fn route<'a>(&'a self, broker: &'a Broker, attempt: usize) -> Option<(&'a NodeEndpoint, &'a Identity)> {
@@ -108,6 +110,7 @@ async fn exchange(
     for topic in &response.responses {
         for data in &topic.partitions {
             let Some(question) = asked.get(&(topic.topic_id, data.partition_index)) else { continue };
+            surveys.note_committed(broker, question, Offset(data.high_watermark));
             match found(data) {
                 Ok(found) => surveys.answer(broker, question, found),
                 Err(code) => refusal = Some(code),
@@ -115,31 +118,4 @@ async fn exchange(
         }
     }
     Ok(refusal)
-}
-
-fn request(questions: &[Question]) -> FetchRequest<'static> {
-    let partition = |question: &Question| FetchPartition {
-        partition: question.index.0,
-        current_leader_epoch: question.current_epoch.0,
-        fetch_offset: i64::MAX,
-        last_fetched_epoch: question.epoch.0,
-        ..FetchPartition::default()
-    };
-    let topic = |same: &[Question]| FetchTopic {
-        topic_id: same[0].topic_id,
-        partitions: same.iter().map(partition).collect(),
-        ..FetchTopic::default()
-    };
-    let topics = questions.chunk_by(|one, next| one.topic_id == next.topic_id).map(topic).collect();
-    FetchRequest { replica_id: DEBUGGING_REPLICA, topics, ..FetchRequest::default() }
-}
-
-fn found(data: &PartitionData<'_>) -> Result<Option<LogEnd>, ErrorCode> {
-    let diverging = &data.diverging_epoch;
-    match ErrorCode::from_code(data.error_code) {
-        ErrorCode::OFFSET_OUT_OF_RANGE => Ok(None),
-        ErrorCode::NONE if diverging.epoch < 0 || diverging.end_offset < 0 => Err(ErrorCode::UNKNOWN_SERVER_ERROR),
-        ErrorCode::NONE => Ok(Some(LogEnd { epoch: LeaderEpoch(diverging.epoch), end: Offset(diverging.end_offset) })),
-        code => Err(code),
-    }
 }

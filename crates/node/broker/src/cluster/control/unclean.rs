@@ -42,7 +42,11 @@ impl Campaign {
         let awaited = self.surveys.get_mut().awaited();
         if !awaited.is_empty() && awaited != self.awaited {
             let brokers: Vec<i32> = awaited.iter().map(|id| id.0).collect();
-            tracing::warn!(?brokers, "unclean elections wait at most 30 s for brokers that may have more records");
+            tracing::warn!(
+                ?brokers,
+                "unclean elections wait for brokers that may have more records: at most 30 s, unless committed records are \
+                 known to be missing. Start these brokers, or accept the loss with `ottla leader-election --election-type unclean`"
+            );
         }
         self.awaited = awaited;
     }

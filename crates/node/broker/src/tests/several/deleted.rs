@@ -1,10 +1,13 @@
 //! Records that a client has deleted do not come back when another broker leads.
 
+use super::elected::start;
 use super::replicated::{partitions, produce, producer_id, whole_cluster};
+use super::separate::Cluster;
 use super::{NAMES, SECOND, ask};
 use ottla_client::Connection;
 use ottla_messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use ottla_metadata::ConfigResource;
 use ottla_sim::{Crash, Node, Sim, seeds};
 use std::time::Duration;
 
@@ -65,4 +68,26 @@ fn deleted_records_stay_deleted_when_another_broker_leads() {
             assert_eq!(first, KEPT_FROM, "seed {seed}: deleted records are back");
         });
     }
+}
+
+#[test]
+fn deleted_records_stay_deleted_when_a_killed_follower_leads() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2]]).await;
+        let id = producer_id(&sim, &cluster.client).await;
+        let connection = cluster.connect(1).await;
+        for sequence in 0..RECORDS {
+            produce(&sim, &connection, 0, id, sequence).await.expect("all is well");
+        }
+        cluster.set(&ConfigResource::topic("t"), "min.insync.replicas", "2").await;
+        assert_eq!(delete(&sim, &connection).await, (0, KEPT_FROM));
+        for id in [1, 2] {
+            cluster.broker(id).crash(Crash::Process);
+            cluster.broker(id).restart();
+        }
+        sim.sleep(12 * SECOND).await;
+        start(&cluster, &[2]).await;
+        assert_eq!(first_offset(&sim, &cluster.connect(2).await).await, Some(KEPT_FROM));
+    });
 }

@@ -14,10 +14,10 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::ProducerId;
 use std::path::Path;
 
-const RECORDS: usize = 10;
+pub(super) const RECORDS: usize = 10;
 
 /// Starts a cluster in which broker 1 leads `t-0`, and all three brokers have its acknowledged records.
-async fn written(sim: Sim, min_insync: &str) -> Cluster {
+pub(super) async fn written(sim: Sim, min_insync: &str) -> Cluster {
     let cluster = Cluster::start(sim, Vec::new()).await;
     cluster.create("t", &[&[1, 2, 3]]).await;
     set(&cluster, "min.insync.replicas", min_insync).await;
@@ -27,6 +27,13 @@ async fn written(sim: Sim, min_insync: &str) -> Cluster {
 
 async fn set(cluster: &Cluster, name: &str, value: &str) {
     assert_eq!(cluster.set(&ConfigResource::topic("t"), name, value).await, ErrorCode::NONE);
+}
+
+pub(super) async fn set_elr_level(cluster: &Cluster, max_version_level: i16) {
+    let update =
+        FeatureUpdateKey { feature: ELR_VERSION.into(), max_version_level, upgrade_type: 2, ..Default::default() };
+    let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
+    assert_eq!(cluster.call(1, 2, &request).await.body().expect("a whole response").error_code, 0);
 }
 
 async fn write(cluster: &Cluster, count: usize) {
@@ -45,7 +52,7 @@ async fn write(cluster: &Cluster, count: usize) {
 }
 
 /// Kills a broker and waits until it is fenced.
-async fn kill(cluster: &Cluster, id: usize) {
+pub(super) async fn kill(cluster: &Cluster, id: usize) {
     cluster.broker(id).crash(Crash::Process);
     cluster.broker(id).restart();
     cluster.sim.sleep(12 * SECOND).await;
@@ -65,7 +72,7 @@ fn lose_power(cluster: &Cluster, id: usize, left: usize) {
     node.restart();
 }
 
-async fn start(cluster: &Cluster, order: &[usize]) {
+pub(super) async fn start(cluster: &Cluster, order: &[usize]) {
     for id in order {
         cluster.start_broker(*id);
         cluster.sim.sleep(3 * SECOND).await;
@@ -73,11 +80,11 @@ async fn start(cluster: &Cluster, order: &[usize]) {
 }
 
 /// Returns the leader according to a broker; 0 if there is none.
-async fn leader(cluster: &Cluster, asked: usize) -> usize {
+pub(super) async fn leader(cluster: &Cluster, asked: usize) -> usize {
     partitions(&cluster.sim, &cluster.connect(asked).await).await.expect("the broker responds")[0].0
 }
 
-async fn assert_nothing_is_lost(cluster: &Cluster) {
+pub(super) async fn assert_nothing_is_lost(cluster: &Cluster) {
     cluster.sim.sleep(15 * SECOND).await;
     assert_eq!([1, 2, 3].map(|id| cluster.batches(id, 0)), [RECORDS; 3]);
 }
@@ -91,7 +98,7 @@ async fn without_leader(cluster: &Cluster) {
     start(cluster, &[2, 3]).await;
 }
 
-async fn elect_unclean(cluster: &Cluster) {
+pub(super) async fn elect_unclean(cluster: &Cluster) {
     let request = ElectLeadersRequest { election_type: 1, topic_partitions: None, ..Default::default() };
     let reply = cluster.call(2, 2, &request).await;
     assert_eq!(reply.body().expect("a whole response").replica_election_results[0].partition_result[0].error_code, 0);
@@ -149,14 +156,7 @@ fn unclean_election_takes_the_longest_log_at_either_feature_level() {
     for max_version_level in [0, 1] {
         Sim::run(1, async move |sim: Sim| {
             let cluster = written(sim, "1").await;
-            let update = FeatureUpdateKey {
-                feature: ELR_VERSION.into(),
-                max_version_level,
-                upgrade_type: 2,
-                ..Default::default()
-            };
-            let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
-            assert_eq!(cluster.call(1, 2, &request).await.body().expect("a whole response").error_code, 0);
+            set_elr_level(&cluster, max_version_level).await;
             without_leader(&cluster).await;
             assert_eq!(leader(&cluster, 2).await, 0);
             elect_unclean(&cluster).await;

@@ -1,6 +1,6 @@
 //! A cluster of three brokers with a separate controller, so that brokers can fail while the quorum works.
 
-use super::{DIR, NAMES, SECOND, ask, format_disk, start_with};
+use super::{DIR, NAMES, SECOND, Stop, ask, format_disk, start_stoppable, start_with};
 use ottla_client::{Connection, Reply};
 use ottla_messages::api::Request;
 use ottla_messages::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
@@ -8,9 +8,10 @@ use ottla_messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
 use ottla_metadata::ConfigResource;
-use ottla_sim::{Node, Sim};
+use ottla_sim::{Crash, Node, Sim};
 use ottla_wire::batch::Batches;
 use ottla_wire::{ApiVersion, ErrorCode};
+use std::sync::Arc;
 
 type Settings = Vec<(&'static str, &'static str)>;
 
@@ -22,6 +23,7 @@ const PROTOCOLS: (&str, &str) =
 pub(super) struct Cluster {
     pub(super) sim: Sim,
     brokers: [Node; NAMES.len()],
+    stops: [Arc<Stop>; NAMES.len()],
     pub(super) controller: Node,
     pub(super) client: Node,
     settings: Settings,
@@ -46,6 +48,7 @@ impl Cluster {
         ]);
         let cluster = Cluster {
             brokers: NAMES.map(|name| sim.node(name)),
+            stops: Default::default(),
             controller,
             client: sim.node("client"),
             sim,
@@ -64,7 +67,16 @@ impl Cluster {
     }
 
     pub(super) fn start_broker(&self, id: usize) {
-        start_with(self.broker(id), id, self.settings.clone());
+        start_stoppable(self.broker(id), id, self.settings.clone(), self.stops[id - 1].clone());
+    }
+
+    /// Stops a broker cleanly, and ends its process.
+    pub(super) async fn stop_broker(&self, id: usize) {
+        let stop = &self.stops[id - 1];
+        stop.requested.notify_one();
+        self.client.host().within(60 * SECOND, stop.done.notified()).await.expect("a stop takes a bounded time");
+        self.broker(id).crash(Crash::Process);
+        self.broker(id).restart();
     }
 
     /// Starts a broker on another machine, with one more setting.

@@ -1,8 +1,8 @@
-//! The first batches of a producer that the log does not know.
+//! Batches that skip sequence numbers.
 
 use super::following::{OTHER, assignment, fetch_all, replica};
 use super::{BATCH_BYTES, ME};
-use crate::partition::{AppendError, Partition, RequiredAcks, Sequenced, Unavailable};
+use crate::partition::{AppendError, Partition, RequiredAcks, Unavailable};
 use bytes::Bytes;
 use ottla_log::{Origin, Refusal};
 use ottla_sim::Sim;
@@ -80,12 +80,32 @@ fn no_batch_overtakes_a_first_one_that_found_the_disk_full() {
 }
 
 #[test]
-fn a_refused_batch_holds_back_neither_another_producer_nor_a_new_epoch() {
+fn no_batch_overtakes_a_first_one_that_another_broker_has_refused() {
+    Sim::run(7, async |sim: Sim| assert_order_is_kept(&*leader(&sim).await).await);
+}
+
+#[test]
+fn gap_is_reported_when_its_batch_comes_again() {
     Sim::run(7, async |sim: Sim| {
         let partition = leader(&sim).await;
-        partition.await_retry(Sequenced::of(&batch(7, 0, 0).get()).expect("it is idempotent")).await;
-        assert_eq!(write(&partition, batch(8, 0, 5)).await, Ok(0));
-        assert_eq!(write(&partition, batch(7, 1, 5)).await, Ok(1));
+        assert_eq!(write(&partition, batch(7, 0, 0)).await, Ok(0));
+        assert_eq!(write(&partition, batch(7, 0, 2)).await, Err(AppendError::Overtaking));
+        assert_eq!(
+            write(&partition, batch(7, 0, 2)).await,
+            Err(Refusal::OutOfOrderSequence { last: 0, found: 2 }.into())
+        );
+        assert_eq!(write(&partition, batch(7, 1, 2)).await, Err(AppendError::Overtaking));
+    });
+}
+
+#[test]
+fn first_batches_in_one_group_need_no_retry() {
+    Sim::run(7, async |sim: Sim| {
+        let partition = leader(&sim).await;
+        for sequence in 0..2 {
+            drop(partition.submit(batch(7, 0, sequence), Origin::Client, RequiredAcks::InSync(2)).await);
+        }
+        assert_eq!(write(&partition, batch(7, 0, 2)).await, Ok(2));
     });
 }
 
@@ -93,7 +113,6 @@ fn a_refused_batch_holds_back_neither_another_producer_nor_a_new_epoch() {
 fn a_producer_that_has_given_up_its_first_batch_goes_on() {
     Sim::run(7, async |sim: Sim| {
         let partition = leader(&sim).await;
-        partition.await_retry(Sequenced::of(&batch(7, 0, 0).get()).expect("it is idempotent")).await;
         for sequence in 1..=16 {
             assert_eq!(write(&partition, batch(7, 0, sequence)).await, Err(AppendError::Overtaking));
         }
@@ -105,7 +124,6 @@ fn a_producer_that_has_given_up_its_first_batch_goes_on() {
 fn a_first_batch_that_does_not_come_again_costs_one_retry() {
     Sim::run(7, async |sim: Sim| {
         let partition = leader(&sim).await;
-        partition.await_retry(Sequenced::of(&batch(7, 0, 0).get()).expect("it is idempotent")).await;
         for sequence in 50..52 {
             assert_eq!(write(&partition, batch(7, 0, sequence)).await, Err(AppendError::Overtaking));
         }

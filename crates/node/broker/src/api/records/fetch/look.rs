@@ -155,6 +155,15 @@ pub(super) fn look(
         };
         return Ok(Look { preferred, told, stable, ..Look::failed(ErrorCode::NONE) });
     }
+    if spec.offset == i64::MAX
+        && spec.last_fetched_epoch >= 0
+        && let Some(watermark) = partition.lost_watermark()
+    {
+        // The controller surveys the logs for an election, and must learn that this one has lost committed records.
+        let found = divergence(partition, spec);
+        let look = found.map_or_else(Look::failed, |diverging| Look { diverging, ..Look::failed(ErrorCode::NONE) });
+        return Ok(Look { told: Told { watermark: watermark.0, ..told }, ..look });
+    }
     if let Some(diverging) = divergence(partition, spec)? {
         return Ok(Look { diverging: Some(diverging), told, stable, ..Look::failed(ErrorCode::NONE) });
     }
