@@ -3,6 +3,13 @@
 groups:
   - name: ottla
     rules:
+      - alert: OttlaFinding
+        expr: max by (job, finding, severity) (ottla_health_findings) > 0
+        for: 5m
+        annotations:
+          summary: "The cluster has the finding {{ $labels.finding }}"
+          description: "Run ottla health, which names the object, the consequence and the next command."
+
       - alert: KafkaNodeDown
         expr: up{job=~"(kafka|ottla).*"} == 0
         for: 1m

@@ -134,7 +134,11 @@ class Story:
             self.prometheus.wait_for("count(count_over_time(kafka_brokers[5m]) >= 8) == 4 and count(kafka_consumergroup_lag)")
         consumer.close()
         fired = {series["metric"]["alertname"] for series in self.prometheus.query('last_over_time(ALERTS{alertstate="firing"}[5m])')}
-        assert fired <= self.ignored, fired
+        # Some topics of this cluster have one replica, which is a finding.
+        assert fired <= self.ignored | {"OttlaFinding"}, fired
+        self.prometheus.wait_for('ALERTS{alertname="OttlaFinding", alertstate="firing", finding="single-replica"}')
+        assert not self.prometheus.query('ottla_health_findings{severity="critical"}')
+        self.fired.add("OttlaFinding")
 
     def names(self) -> None:
         """Runs while the quota's use is still recent."""

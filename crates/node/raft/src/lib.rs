@@ -8,6 +8,7 @@ pub mod format;
 pub mod log;
 pub mod quorum_state;
 pub mod records;
+pub mod recovery;
 pub mod snapshot;
 pub mod state;
 

@@ -255,14 +255,14 @@ impl Seen {
 }
 
 /// Whole batches of a file, each read into memory of its own; none larger than [`BATCH_BYTES_MAX`] and some room.
-struct FileBatches<'a> {
-    file: &'a dyn File,
-    at: u64,
-    len: u64,
+pub(crate) struct FileBatches<'a> {
+    pub(crate) file: &'a dyn File,
+    pub(crate) at: u64,
+    pub(crate) len: u64,
 }
 
 impl FileBatches<'_> {
-    fn next(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
+    pub(crate) fn next(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
         if self.at >= self.len {
             return Ok(None);
         }

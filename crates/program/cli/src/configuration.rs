@@ -43,7 +43,14 @@ pub(crate) fn add(settings: &mut BTreeMap<String, String>, overrides: &[String])
 /// The configuration that settings make once config providers have given their parts, or all that is wrong with them.
 pub(crate) fn checked(settings: &BTreeMap<String, String>) -> Result<BrokerConfig, Failure> {
     let Resolved { values, provided, .. } = resolved(settings)?;
-    BrokerConfig::parse_provided(&values, &provided).map_err(|errors| Failure::new(errors.to_string()))
+    let mut config = BrokerConfig::parse_provided(&values, &provided).map_err(Failure::of)?;
+    if config.listeners.iter().any(|listener| listener.advertised.is_none()) {
+        match ottla_tools::machine::name() {
+            Ok(name) => config.machine_name = name,
+            Err(nameless) => config.warnings.push(nameless.to_string()),
+        }
+    }
+    Ok(config)
 }
 
 /// Replaces references by the values of the config providers, if Java's options allow those.

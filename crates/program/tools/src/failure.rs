@@ -6,12 +6,13 @@ use std::fmt;
 #[derive(Debug)]
 pub struct Failure {
     text: String,
+    code: u8,
 }
 
 impl Failure {
     /// A failure with its text: what happened, to which thing, and what to do.
     pub fn new(text: impl Into<String>) -> Failure {
-        Failure { text: text.into() }
+        Failure { text: text.into(), code: 1 }
     }
 
     /// A failure with the text of an error.
@@ -21,7 +22,12 @@ impl Failure {
 
     /// A failure that has been told already.
     pub fn silent() -> Failure {
-        Failure { text: String::new() }
+        Failure::new("")
+    }
+
+    /// Returns the same failure with another exit code.
+    pub(crate) fn with_code(self, code: u8) -> Failure {
+        Failure { code, ..self }
     }
 
     /// Whether there is something left to tell.
@@ -31,7 +37,7 @@ impl Failure {
 
     /// The exit code of the process.
     pub fn code(&self) -> u8 {
-        1
+        self.code
     }
 }
 

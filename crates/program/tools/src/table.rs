@@ -88,6 +88,8 @@ tools! {
     Balance => cluster::balance,
     /// Move all leaders and replicas off a broker, so that it can be switched off.
     Drain => cluster::drain,
+    /// Say what needs the operator: ends with 0 if nothing does, 1 if something does, and 2 if that is unknown.
+    Health => cluster::health,
     /// Say why a topic or a partition is under-replicated, offline or moving, and what to do.
     Explain => cluster::explain,
     /// Say where the time of requests goes, and what to do about it.

@@ -9,11 +9,18 @@ pub(crate) use topic::Overview;
 use crate::facts::{Facts, Partition, State};
 use crate::words::{bytes, counted, factor_command, ids, seconds};
 use choices::Choices;
+use ottla_client::TopicPartition;
 use ottla_wire::ids::BrokerId;
 use std::fmt;
 
-/// Below this many free bytes a disk counts as full.
-const FULL_BYTES: u64 = 128 << 20;
+/// What the rules of health have found. An explanation adds the details of replicas, and calls nothing healthy against them.
+#[derive(Clone, Default, Debug)]
+pub struct Verdict {
+    /// Whether a finding affects the topic or the partition.
+    pub has_findings: bool,
+    /// The replicas that lie on a full disk.
+    pub full: Vec<(TopicPartition, BrokerId)>,
+}
 
 /// The state of a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,7 +29,7 @@ pub(crate) struct Explanation {
     pub(crate) sentence: String,
     /// For a partition without a leader: what each replica holds, and what is lost if it is elected.
     pub(crate) replicas: Vec<String>,
-    /// What the operator should do; None if nothing.
+    /// What the operator should do; None if only the findings say so.
     pub(crate) advice: Option<String>,
 }
 
@@ -35,8 +42,8 @@ pub(crate) struct Replica {
     pub(crate) bytes: Option<u64>,
     /// Bytes a second by which it grows.
     pub(crate) growth: u64,
-    /// Free bytes on its disk.
-    pub(crate) free: Option<u64>,
+    /// Whether its disk refuses records.
+    pub(crate) is_full: bool,
     /// A log directory of the broker that is offline.
     pub(crate) failed_dir: Option<String>,
     /// The lower of the throttles of this replica and of the leader, in bytes a second.
@@ -48,6 +55,7 @@ pub(crate) struct Sight<'a> {
     pub(crate) facts: &'a Facts,
     pub(crate) partition: &'a Partition,
     pub(crate) min_isr: usize,
+    pub(crate) has_findings: bool,
     pub(crate) replicas: Vec<(BrokerId, Replica)>,
     /// Without a leader: the brokers outside of the ISR that could lead without loss, the most promising first.
     pub(crate) eligible: Vec<BrokerId>,
@@ -68,6 +76,7 @@ impl Sight<'_> {
         let (clauses, advice): (Vec<_>, Vec<_>) = behind.iter().map(|id| self.cause(*id)).unzip();
         let because = if clauses.is_empty() { String::new() } else { format!(": {}", clauses.join("; ")) };
         let advice = advice.into_iter().flatten().next().or_else(|| self.general_advice());
+        let advice = advice.or_else(|| (!self.has_findings).then(|| "There is nothing to do.".to_owned()));
         let sentence = format!("{place} {}{because}.", self.state());
         Explanation { sentence, replicas: Choices(&self.holdings).lines(), advice }
     }
@@ -84,6 +93,8 @@ impl Sight<'_> {
             format!("is under-replicated, with {in_sync}")
         } else if let Some(preferred) = replicas.first().filter(|first| *first != leader) {
             format!("has {in_sync}, but broker {leader} leads in place of the preferred broker {preferred}")
+        } else if self.has_findings {
+            format!("is led by broker {leader}, with {in_sync}")
         } else {
             format!("is healthy: broker {leader} leads, with {in_sync}")
         }
@@ -146,7 +157,7 @@ impl Sight<'_> {
         if let (None, Some(path)) = (replica.bytes, &replica.failed_dir) {
             let advice = format!("Repair or replace that disk, then restart broker {id}.");
             (format!("the log directory {path} of broker {id} is offline"), Some(advice))
-        } else if replica.free.is_some_and(|free| free < FULL_BYTES) {
+        } else if replica.is_full {
             (format!("the disk of broker {id} is full"), Some(format!("Free some space on broker {id}.")))
         } else if has_leader {
             self.lag(id, &replica)
@@ -196,9 +207,9 @@ impl Sight<'_> {
 
 impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}", self.sentence)?;
-        self.replicas.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
-        f.write_str(self.advice.as_deref().unwrap_or("There is nothing to do."))
+        f.write_str(&self.sentence)?;
+        self.replicas.iter().try_for_each(|line| write!(f, "\n  {line}"))?;
+        self.advice.iter().try_for_each(|advice| write!(f, "\n{advice}"))
     }
 }
 

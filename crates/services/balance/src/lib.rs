@@ -19,6 +19,7 @@ pub mod words;
 
 pub use cluster::{Cluster, Edit, Owner, Remote};
 pub use error::Error;
+pub use explain::Verdict;
 pub use plan::{Racks, Refusal};
 pub use run::ways::{Assignment, FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS, Moving, Ways};
 pub use run::{BALANCER_ENABLE, Balancer, Copied, FactorPlan, FactorStep, Job, explain_name};

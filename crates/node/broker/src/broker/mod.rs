@@ -430,7 +430,8 @@ impl Broker {
         let config = &self.server.cx.config;
         let endpoints = told(config, &self.addresses, ListenerKind::Broker);
         let own = endpoints.iter().find(|endpoint| endpoint.listener == config.inter_broker_listener)?;
-        let host = if own.host.is_empty() { "localhost" } else { &own.host };
+        let is_named = config.listeners.iter().any(|it| it.name == own.listener && it.advertised.is_some());
+        let host = if is_named { &own.host } else { "localhost" };
         Some(own_client::settings_toward(config, host, own.port))
     }
 

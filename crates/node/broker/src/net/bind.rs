@@ -66,7 +66,7 @@ fn foreign(at: &Endpoint, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{error}. {remedy}"))
 }
 
-/// Returns each listener's advertised address: the configured one, else the bound one.
+/// Returns each listener's advertised address: the configured one, else the machine's name with the bound port.
 pub(crate) fn told(
     config: &BrokerConfig,
     addresses: &[(Arc<str>, SocketAddr)],
@@ -76,7 +76,8 @@ pub(crate) fn told(
     listeners
         .map(|(listener, (_, address))| {
             let told = listener.advertised.as_ref();
-            let bound = if address.ip().is_unspecified() { "localhost".to_owned() } else { address.ip().to_string() };
+            let bound =
+                if address.ip().is_unspecified() { config.machine_name.clone() } else { address.ip().to_string() };
             NodeEndpoint {
                 listener: listener.name.clone(),
                 host: told.map_or(bound, |told| told.host.clone()),

@@ -76,6 +76,8 @@ pub struct BrokerConfig {
     pub reads_by_rack: bool,
     /// `listeners` with what belongs to them.
     pub listeners: Vec<Listener>,
+    /// The host that a listener without one announces. It is `localhost` until the program sets the name of the machine.
+    pub machine_name: String,
     /// `inter.broker.listener.name`.
     pub inter_broker_listener: String,
     /// `log.dirs`, at least one.

@@ -117,6 +117,11 @@ impl State {
     /// Whether this replica stands for election. One whose removal is not committed still does, though it has no vote: its
     /// log may be the only one that is complete enough to win.
     pub(super) fn may_stand(&self) -> bool {
+        // Two lost controllers that return are a majority of their former voters. If they elected each other in an epoch
+        // after the recovery, their log would replace the recovered one.
+        if self.has_missed_recovery() && !self.voters.last().is_only(&self.me) {
+            return false;
+        }
         let written = self.voters.last_offset();
         let is_pending = written.is_some_and(|written| self.committed.is_none_or(|committed| written >= committed));
         self.is_voter() || (is_pending && self.voters.before_last().contains(&self.me))

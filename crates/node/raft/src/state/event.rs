@@ -305,6 +305,8 @@ pub enum Breach {
         /// We knew.
         known: Offset,
     },
+    /// The quorum was recovered offline while this replica ran, so records that it has applied may be gone.
+    Recovered,
     /// An invariant of the state itself.
     Invariant(&'static str),
 }
@@ -320,6 +322,10 @@ impl fmt::Display for Breach {
             Breach::TruncationBelowCommitted { to, committed } => {
                 write!(f, "the leader wants the log cut to {to}, but records up to {committed} are committed")
             }
+            Breach::Recovered => f.write_str(
+                "the quorum was recovered from one controller while this node ran; start this node again, and it takes \
+                 the recovered metadata",
+            ),
             Breach::CalledInvalid { by } => write!(f, "node {by} calls a raft request of this node invalid"),
             Breach::LogWentBack { said, known } => {
                 write!(f, "the metadata log ends at {said}, but it had ended at {known}")

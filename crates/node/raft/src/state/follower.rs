@@ -301,6 +301,10 @@ impl State {
             }
             Found::Records { .. } => {}
             Found::Diverging(at) => self.cut(at, out),
+            // A running broker would delete the topics that the recovered metadata lacks. A start only sets them aside.
+            Found::Snapshot(_) if self.has_missed_recovery() && self.committed.is_some() => {
+                out.push(Effect::Fatal(Breach::Recovered));
+            }
             Found::Snapshot(snapshot) => self.want_snapshot(snapshot),
         }
     }

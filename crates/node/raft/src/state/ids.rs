@@ -31,6 +31,15 @@ impl fmt::Display for OffsetAndEpoch {
     }
 }
 
+/// An offline recovery continues at the next multiple of this epoch. Elections alone would take years to get there.
+pub const EPOCHS_PER_RECOVERY: i32 = 100_000_000;
+
+/// Returns how many offline recoveries lie before an epoch.
+#[must_use]
+pub fn recoveries_before(epoch: LeaderEpoch) -> i32 {
+    epoch.0 / EPOCHS_PER_RECOVERY
+}
+
 /// A replica of the metadata log: node and directory (KIP-853). A node with an emptied disk is another replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaKey {

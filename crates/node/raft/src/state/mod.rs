@@ -20,7 +20,7 @@ mod tests;
 
 use event::{Answer, Body, Breach, CallId, Effect, Election, Event, Leadership, Request};
 use facts::LogFacts;
-use ids::{Endpoint, ReplicaKey, Voter, VoterHistory, VoterSet};
+use ids::{Endpoint, ReplicaKey, Voter, VoterHistory, VoterSet, recoveries_before};
 use ottla_host::Monotonic;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use peers::{Peers, Timing};
@@ -307,6 +307,11 @@ impl State {
         self.voters.last().ids().filter(|id| *id != self.me.id)
     }
 
+    /// Returns whether the quorum was recovered offline, and this log is still that of the quorum before.
+    fn has_missed_recovery(&self) -> bool {
+        recoveries_before(self.epoch) > recoveries_before(self.log.last_epoch())
+    }
+
     fn is_reachable(&self, node: BrokerId) -> bool {
         self.told.contains_key(&node) || self.voters.last().get(node).is_some()
     }
@@ -319,6 +324,13 @@ impl State {
     fn enter(&mut self, epoch: LeaderEpoch, role: Role, out: &mut Vec<Effect>) {
         self.epoch = epoch;
         self.role = role;
+        if self.has_missed_recovery()
+            && !self.may_stand()
+            && let Role::Unattached(role) = &mut self.role
+        {
+            // The timer was set in the former epoch. It would stay due forever.
+            role.election = None;
+        }
         self.peers.reset();
         self.persist(out);
         self.publish(out);

@@ -84,7 +84,8 @@ pub(crate) fn run(arguments: &ConsoleArguments) -> Result<(), Failure> {
     settings.extend(arguments.bootstrap_server.clone().map(|brokers| (BOOTSTRAP.to_owned(), brokers)));
     settings.extend(arguments.listen.as_ref().map(|origin| (LISTENERS.to_owned(), origin.to_string())));
     if !settings.keys().any(|name| name.ends_with(BOOTSTRAP)) {
-        settings.insert(BOOTSTRAP.to_owned(), LOCAL.to_owned());
+        let brokers = connection::named_brokers(&settings).unwrap_or(LOCAL).to_owned();
+        settings.insert(BOOTSTRAP.to_owned(), brokers);
     }
     if is_off(&settings) {
         return Err(Failure::new(format!("{LISTENERS} is empty; name a URL such as http://localhost:8080")));

@@ -7,6 +7,7 @@ pub(crate) mod connect;
 pub(crate) mod console;
 mod daemon;
 mod demo;
+mod health;
 mod holder;
 #[cfg_attr(not(feature = "lake"), path = "lake/absent.rs")]
 pub(crate) mod lake;

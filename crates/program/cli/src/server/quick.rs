@@ -27,11 +27,13 @@ pub(super) fn settings(arguments: &QuickStart) -> Result<BTreeMap<String, String
     let controller = controller(listen)?;
     settings.insert("listeners".to_owned(), format!("PLAINTEXT://{listen},CONTROLLER://{controller}"));
     settings.insert("controller.quorum.bootstrap.servers".to_owned(), controller);
-    settings.insert("log.dirs".to_owned(), arguments.data.display().to_string());
     if arguments.durable {
         settings.insert("ottla.durable.acks".to_owned(), "true".to_owned());
     }
     configuration::add(&mut settings, &arguments.overrides)?;
+    // A node prefers `log.dirs`, whose default must not hide a `log.dir` of the user.
+    let data = settings.get("log.dir").cloned().unwrap_or_else(|| arguments.data.display().to_string());
+    settings.entry("log.dirs".to_owned()).or_insert(data);
     add_kind(&mut settings, arguments);
     Ok(settings)
 }

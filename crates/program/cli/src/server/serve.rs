@@ -4,7 +4,7 @@ use super::banner::{Banner, Line};
 use super::beside::{Beside, Node, Quick, Services};
 use super::demo::Demo;
 use super::holder::holder;
-use super::{console, registry, systemd};
+use super::{console, health, registry, systemd};
 use crate::failure::{Failure, While};
 use crate::tools::storage;
 use ottla_broker::{Broker, StartError};
@@ -63,6 +63,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
             started = Broker::start(host.clone(), config) => started.map_err(|error| explained(&error))?,
         };
         broker.add_metrics(Box::new(ProcessMetrics));
+        health::add_metric(&own, &broker);
         let node = Node { config: &own, broker: &broker, host: &host };
         let ended = Box::pin(serve_beside(node, start, formatted, signal)).await;
         systemd::notify(systemd::STOPPING);

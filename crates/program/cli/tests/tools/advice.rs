@@ -1,7 +1,8 @@
 //! Tools that give advice, for a user who may not see everything.
 
+use super::nodes::{ottla, printed};
 use super::process::Server;
-use super::{said, tool};
+use super::{said, tool, until};
 
 const OPEN: [&str; 2] = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -68,4 +69,64 @@ fn replication_factor_is_checked_before_anything_changes() {
     assert!(refusal(&server, "topics --alter --topic orders --replication-factor 0").contains("between 1 and"));
     assert!(refusal(&server, "topics --alter --topic orders --replication-factor 2").contains("Add a broker first"));
     assert!(run(&server, "topics --alter --topic orders --replication-factor 1").ends_with("has 1 replica.\n"));
+}
+
+/// Returns the exit code of `ottla health`, and the names of its findings.
+fn health(server: &Server) -> String {
+    let done = tool(server, "health", &["--json"]).output().unwrap();
+    let report: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
+    let names = report["findings"].as_array().unwrap().iter().map(|finding| finding["name"].as_str().unwrap());
+    format!("{} {}", done.status.code().unwrap(), names.collect::<Vec<_>>().join(","))
+}
+
+fn until_health(server: &Server, code: &str, name: &str) {
+    until(|| Some(health(server)).filter(|said| !(said.starts_with(code) && said.contains(name))));
+}
+
+#[test]
+fn health_does_not_take_a_hidden_topic_for_a_healthy_one() {
+    until_health(&server_with("Create"), "2", "not-checked");
+}
+
+#[test]
+fn health_and_explain_agree_on_a_table_that_does_not_run() {
+    let lake = tempfile::tempdir().unwrap();
+    let location = format!("ottla.lake.location={}", lake.path().display());
+    let server = Server::start_with(&["offsets.topic.num.partitions=1", &location]);
+    run(&server, "topics --create --topic orders");
+    until(|| Some(health(&server)).filter(|said| said.contains("table-") || said.starts_with('2')));
+    super::order(&server, 0..1);
+    let table = "ottla.lake.enable=true,ottla.lake.format=json,ottla.lake.errors=stop";
+    run(&server, &format!("configs --alter --topic orders --add-config {table}"));
+    until_health(&server, "1", "table-stopped");
+    let text = run(&server, "explain orders-0");
+    assert!(text.contains("table-stopped") && !text.contains("nothing to do"), "{text}");
+}
+
+#[test]
+fn address_of_a_file_goes_before_the_default_and_after_the_option() {
+    let server = Server::start_with(&[]);
+    let id = run(&server, "cluster cluster-id");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let path = file.path().to_str().unwrap();
+    run(&server, "topics --create --topic only-here");
+    for setting in ["bootstrap.servers", "metadata.broker.list"] {
+        std::fs::write(path, format!("{setting}={}", server.address)).unwrap();
+        assert_eq!(printed(&ottla(&["cluster", "cluster-id", "--command-config", path]).output().unwrap()), id);
+        assert_eq!(printed(&ottla(&["topics", "--list", "--command-config", path]).output().unwrap()), "only-here\n");
+    }
+    std::fs::write(path, "bootstrap.servers=no address").unwrap();
+    assert_eq!(run(&server, &format!("topics --list --command-config {path}")), "only-here\n");
+}
+
+#[test]
+fn deletion_reads_a_name_as_a_name_and_names_all_that_it_hit() {
+    let server = Server::start_with(&[]);
+    for topic in ["shop.orders", "shop-orders", "shop-carts"] {
+        run(&server, &format!("topics --create --topic {topic}"));
+    }
+    let delete = |topic| printed(&tool(&server, "topics", &["--delete", "--topic", topic]).output().unwrap());
+    assert!(delete("shop.orders").contains("Deleted topic shop.orders."));
+    assert!(delete("shop.orders").contains("shop-orders is left alone"));
+    assert_eq!(delete("shop-.*"), "Deleted topic shop-carts.\nDeleted topic shop-orders.\n");
 }

@@ -13,6 +13,7 @@ mod nodes;
 mod perf;
 mod pipes;
 mod process;
+mod recovery;
 mod scripts;
 mod stored;
 mod streams_reset;
@@ -39,6 +40,16 @@ fn said(server: &Server, name: &str, arguments: &[&str]) -> String {
     let done = tool(server, name, arguments).output().unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     String::from_utf8(done.stdout).unwrap()
+}
+
+/// Repeats `obstacle` until it returns None, and fails with its last text.
+#[track_caller]
+fn until(mut obstacle: impl FnMut() -> Option<String>) {
+    let since = Instant::now();
+    while let Some(text) = obstacle() {
+        assert!(since.elapsed() < PATIENCE, "{text}");
+        std::thread::sleep(Duration::from_millis(200));
+    }
 }
 
 /// A consumer that does not outlive the test.

@@ -18,7 +18,7 @@ const ORDERS: usize = 20;
 const SAFE: &str = "broker 1 may be stopped\n";
 const NO_MAJORITY: &str = "__cluster_metadata-0 would have no leader: 1 of 3 controllers would run";
 
-fn ottla(arguments: &[&str]) -> Command {
+pub(super) fn ottla(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
     command.args(arguments).stdin(Stdio::null());
     command
@@ -133,7 +133,7 @@ fn free_ports() -> u16 {
     bases.find(|base| (*base..base + PORTS_NEEDED).all(is_free)).expect("some ports are free")
 }
 
-fn printed(done: &Output) -> String {
+pub(super) fn printed(done: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&done.stdout), String::from_utf8_lossy(&done.stderr))
 }
 
@@ -146,7 +146,7 @@ fn refusal(settings: &str) -> String {
 }
 
 /// A node that was started by hand.
-struct Node(Child);
+pub(super) struct Node(pub(super) Child);
 
 impl Drop for Node {
     fn drop(&mut self) {

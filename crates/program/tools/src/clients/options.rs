@@ -12,7 +12,7 @@ use std::time::Duration;
 #[derive(Debug)]
 pub(crate) struct Options {
     /// All settings, for the client.
-    pub(super) settings: BTreeMap<String, String>,
+    pub(crate) settings: BTreeMap<String, String>,
     /// `group.id`; None to read all partitions alone.
     pub(super) group: Option<String>,
     /// `max.poll.interval.ms`.

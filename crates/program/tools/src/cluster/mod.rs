@@ -8,6 +8,7 @@ pub(crate) mod configs;
 pub(crate) mod drain;
 pub(crate) mod explain;
 pub(crate) mod features;
+pub(crate) mod health;
 pub(crate) mod levels;
 pub(crate) mod log_dirs;
 pub(crate) mod metadata_quorum;

@@ -1,6 +1,6 @@
 //! `ottla why-slow`: watches the running brokers for some seconds, and prints where the time of requests goes.
 
-use crate::connection::Bootstrap;
+use crate::connection::{Bootstrap, limit_waits};
 use crate::failure::Failure;
 use crate::{output, units};
 use ottla_balance::timings::{Latency, Measured, Response, STAGES, Window, causes, millis};
@@ -40,11 +40,7 @@ fn watching_time(text: &str) -> Result<Duration, &'static str> {
 /// Prints the causes, and then the figures of each broker.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let mut properties = arguments.bootstrap.properties()?;
-    if !properties.contains_key("default.api.timeout.ms") {
-        let timeout =
-            properties.entry("request.timeout.ms".to_owned()).or_insert_with(|| TIMEOUT_MS.to_owned()).clone();
-        properties.insert("default.api.timeout.ms".to_owned(), timeout);
-    }
+    limit_waits(&mut properties, TIMEOUT_MS);
     let admin = arguments.bootstrap.admin_with(&properties)?;
     let mut ids: Vec<BrokerId> = admin.list(Brokers::all()).wait()?.iter().map(|broker| broker.id).collect();
     ids.sort_unstable();

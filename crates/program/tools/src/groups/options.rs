@@ -2,20 +2,22 @@
 
 use super::ended::{Ended, count, exclude, usage};
 use super::reset::{Plan, Target, print_table, sheet};
-use crate::connection::{Bootstrap, Properties};
+use crate::connection::{Bootstrap, Properties, set_option, timeout};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::Admin;
+use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// The actions, the groups that they concern, and how they print.
 #[derive(clap::Args, Debug)]
 pub(super) struct Options {
     #[command(flatten)]
     pub(super) bootstrap: Bootstrap,
-    /// Milliseconds to wait for a coordinator that is still loading.
-    #[arg(long, default_value = "30000")]
-    pub(super) timeout: u64,
+    /// Milliseconds to wait for a coordinator that is still loading; default.api.timeout.ms or 30000 without it.
+    #[arg(long)]
+    timeout: Option<u64>,
     /// List the groups.
     #[arg(long)]
     pub(super) list: bool,
@@ -66,8 +68,13 @@ impl Options {
     /// Returns the settings of the client.
     pub(super) fn properties(&self) -> Result<Properties, Failure> {
         let mut properties = self.bootstrap.properties()?;
-        properties.insert("default.api.timeout.ms".to_owned(), self.timeout.to_string());
+        set_option(&mut properties, DEFAULT_API_TIMEOUT_MS.name, self.timeout, "30000");
         Ok(properties)
+    }
+
+    /// Returns how long to wait for a coordinator.
+    pub(super) fn timeout(&self) -> Result<Duration, Failure> {
+        Ok(timeout(&self.properties()?, &DEFAULT_API_TIMEOUT_MS))
     }
 
     /// Connects.

@@ -54,7 +54,7 @@ impl Target {
                 Ok(false) => troubles.push(Failure::new(format!(
                     "{} has no mirrors: --bootstrap-server names the cluster that gets the copies, and its brokers have \
                      to be of this release of Ottla",
-                    bootstrap.bootstrap_server
+                    bootstrap.servers(&properties)?
                 ))),
                 Err(error) => troubles.push(refused(error)),
             }

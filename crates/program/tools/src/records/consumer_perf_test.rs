@@ -2,7 +2,7 @@
 
 use super::reading_speed::{Measuring, Sum};
 use crate::clients::{Change, Consumer, Options, Subscription};
-use crate::connection::Properties;
+use crate::connection::{Properties, set_option};
 use crate::failure::Failure;
 use crate::output;
 use crate::when::now_ms;
@@ -28,9 +28,9 @@ pub struct Arguments {
     /// The group to read in; a new one without it.
     #[arg(long)]
     group: Option<String>,
-    /// Bytes that one answer has of a partition at most.
-    #[arg(long, default_value_t = 1024 * 1024)]
-    fetch_size: i32,
+    /// Bytes that one answer has of a partition at most; 1048576 without it.
+    #[arg(long)]
+    fetch_size: Option<i32>,
     /// Start with the next record to come where the group has no offset.
     #[arg(long)]
     from_latest: bool,
@@ -57,7 +57,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     // How long it took until the group gave partitions, which is no time of reading.
     let joined = Rc::new(Cell::new(Duration::ZERO));
     let shared = Rc::clone(&joined);
-    let mut consumer = Consumer::start(&measuring.bootstrap.bootstrap_server, subscription, options, move |change| {
+    let brokers = measuring.bootstrap.servers(&options.settings)?;
+    let mut consumer = Consumer::start(&brokers, subscription, options, move |change| {
         if matches!(change, Change::Assigned(_)) && shared.get().is_zero() {
             shared.set(started.elapsed());
         }
@@ -104,13 +105,15 @@ fn line(times: &str, total: Sum, interval: Sum, joining: Duration) -> String {
 impl Arguments {
     fn settings(&self) -> Result<Properties, Failure> {
         let mut settings = self.measuring.settings()?;
+        // The group of an application's file is never joined, because the test would commit offsets in its place.
         let group = self.group.clone().unwrap_or_else(|| format!("perf-consumer-{}", now_ms() % 100_000));
-        let fixed = [
-            ("group.id", group),
-            ("max.partition.fetch.bytes", self.fetch_size.to_string()),
-            ("auto.offset.reset", if self.from_latest { "latest" } else { "earliest" }.to_owned()),
-        ];
-        settings.extend(fixed.map(|(key, value)| (key.to_owned(), value)));
+        if let Some(written) = settings.insert("group.id".to_owned(), group).filter(|_| self.group.is_none()) {
+            output::note(format_args!(
+                "WARN The test reads in a new group. Add --group {written} to read in that one."
+            ));
+        }
+        set_option(&mut settings, "max.partition.fetch.bytes", self.fetch_size, "1048576");
+        set_option(&mut settings, "auto.offset.reset", self.from_latest.then_some("latest"), "earliest");
         settings.entry("client.id".to_owned()).or_insert_with(|| "perf-consumer-client".to_owned());
         Ok(settings)
     }

@@ -2,7 +2,7 @@
 
 use super::reading_speed::{Measuring, Race, Sum};
 use crate::clients::{Stop, member};
-use crate::connection::Properties;
+use crate::connection::{Properties, set_option};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::{ShareConsumer, Wait};
@@ -22,9 +22,9 @@ pub struct Arguments {
     /// The share group. A new group starts at the end of the topic, unless its share.auto.offset.reset says otherwise.
     #[arg(long, default_value = "perf-share-consumer")]
     group: String,
-    /// Bytes that one response has at most.
-    #[arg(long, default_value_t = 1024 * 1024)]
-    fetch_size: i32,
+    /// Bytes that one response has at most; 1048576 without it.
+    #[arg(long)]
+    fetch_size: Option<i32>,
     /// Print a line for each consumer at the end.
     #[arg(long)]
     show_consumer_stats: bool,
@@ -119,7 +119,11 @@ impl Arguments {
     /// Returns the settings of each consumer.
     fn members(&self) -> Result<Vec<Properties>, Failure> {
         let mut settings = self.measuring.settings()?;
-        settings.insert("fetch.max.bytes".to_owned(), self.fetch_size.to_string());
+        set_option(&mut settings, "fetch.max.bytes", self.fetch_size, "1048576");
+        if let Some(written) = settings.remove("group.id").filter(|written| *written != self.group) {
+            let group = &self.group;
+            output::note(format_args!("WARN The test reads in {group}. Add --group {written} to read in that one."));
+        }
         let id = settings.remove("client.id").unwrap_or_else(|| "perf-share-consumer-client".to_owned());
         let of_thread = |number| {
             let id = if self.threads == 1 { id.clone() } else { format!("{id}-{number}") };

@@ -3,7 +3,7 @@
 
 use super::events::{data, print};
 use crate::clients::{Change, Consumer, Options, Record, Subscription};
-use crate::connection::{Bootstrap, required};
+use crate::connection::{Bootstrap, required, set_option};
 use crate::failure::Failure;
 use ottla_client::TopicPartition;
 use serde_json::{Value, json};
@@ -22,9 +22,9 @@ pub struct Arguments {
     /// The topic to read.
     #[arg(long)]
     topic: String,
-    /// classic or consumer.
-    #[arg(long, default_value = "classic")]
-    group_protocol: String,
+    /// classic or consumer; classic without it.
+    #[arg(long)]
+    group_protocol: Option<String>,
     /// The broker's assignor, with the protocol consumer.
     #[arg(long)]
     group_remote_assignor: Option<String>,
@@ -49,12 +49,12 @@ pub struct Arguments {
     /// Accepted; leaving the group takes one request.
     #[arg(long)]
     close_timeout: Option<i32>,
-    /// earliest, latest or none: where to start where the group has no offset.
-    #[arg(long, default_value = "earliest")]
-    reset_policy: String,
-    /// The class that shares the partitions, with the protocol classic.
-    #[arg(long, default_value = "org.apache.kafka.clients.consumer.RangeAssignor")]
-    assignment_strategy: String,
+    /// earliest, latest or none: where to start where the group has no offset; earliest without it.
+    #[arg(long)]
+    reset_policy: Option<String>,
+    /// The class that shares the partitions, with the protocol classic; RangeAssignor without it.
+    #[arg(long)]
+    assignment_strategy: Option<String>,
     /// The same under its old name.
     #[arg(long = "consumer.config", hide = true)]
     consumer_config: Option<String>,
@@ -73,7 +73,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let options = Options::read(&arguments.settings()?)?;
     print("startup_complete", json!({}));
     let subscription = Subscription::Topic(arguments.topic.clone());
-    let mut consumer = Consumer::start(&arguments.bootstrap.bootstrap_server, subscription, options, told)?;
+    let brokers = arguments.bootstrap.servers(&options.settings)?;
+    let mut consumer = Consumer::start(&brokers, subscription, options, told)?;
     let ended = read(arguments, &mut consumer);
     if consumer.is_stopped() {
         print("shutdown_requested", json!({}));
@@ -144,16 +145,19 @@ fn commit(arguments: &Arguments, consumer: &mut Consumer, ranges: &BTreeMap<i32,
 impl Arguments {
     fn settings(&self) -> Result<BTreeMap<String, String>, Failure> {
         let mut settings = self.bootstrap.properties_or("consumer.config", self.consumer_config.as_deref())?;
-        let is_modern = self.group_protocol.eq_ignore_ascii_case("consumer");
+        set_option(&mut settings, "group.protocol", self.group_protocol.as_ref(), "classic");
+        set_option(&mut settings, "auto.offset.reset", self.reset_policy.as_ref(), "earliest");
+        set_option(&mut settings, "enable.auto.commit", self.enable_autocommit.then_some(true), "false");
+        let is_modern = settings.get("group.protocol").is_some_and(|name| name.eq_ignore_ascii_case("consumer"));
+        if !is_modern {
+            let range = "org.apache.kafka.clients.consumer.RangeAssignor";
+            set_option(&mut settings, "partition.assignment.strategy", self.assignment_strategy.as_ref(), range);
+        }
         let given = [
-            ("group.protocol", Some(self.group_protocol.clone())),
             ("group.remote.assignor", self.group_remote_assignor.clone().filter(|_| is_modern)),
-            ("partition.assignment.strategy", Some(self.assignment_strategy.clone()).filter(|_| !is_modern)),
             ("session.timeout.ms", self.session_timeout.map(|ms| ms.to_string())),
             ("group.id", Some(self.group_id.clone())),
             ("group.instance.id", self.group_instance_id.clone()),
-            ("enable.auto.commit", Some(self.enable_autocommit.to_string())),
-            ("auto.offset.reset", Some(self.reset_policy.clone())),
         ];
         settings.extend(given.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))));
         Ok(settings)

@@ -114,7 +114,6 @@ impl Arguments {
     fn settings(&self) -> Result<Settings, Failure> {
         let file = self.bootstrap.properties_or("producer.config", self.producer_config.as_deref())?;
         let fixed = [
-            ("bootstrap.servers", self.bootstrap.bootstrap_server.clone()),
             ("acks", self.acks.to_string()),
             // As in Kafka's tool: a record that was refused is told, not sent again.
             ("retries", "0".to_owned()),
@@ -123,6 +122,7 @@ impl Arguments {
         let mut settings: std::collections::BTreeMap<String, String> =
             fixed.map(|(key, value)| (key.to_owned(), value)).into();
         settings.extend(file);
+        self.bootstrap.add_servers(&mut settings)?;
         Settings::read(self.topic.clone(), settings)
     }
 }

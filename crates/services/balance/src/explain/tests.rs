@@ -16,7 +16,15 @@ fn explained(in_sync: usize, third: Replica, change: fn(&mut Facts)) -> String {
 
 fn sight(facts: &Facts) -> Sight<'_> {
     let partition = &facts.partitions[0];
-    Sight { facts, partition, min_isr: 2, replicas: Vec::new(), eligible: Vec::new(), holdings: Vec::new() }
+    Sight {
+        facts,
+        partition,
+        min_isr: 2,
+        has_findings: false,
+        replicas: Vec::new(),
+        eligible: Vec::new(),
+        holdings: Vec::new(),
+    }
 }
 
 #[test]
@@ -60,6 +68,13 @@ fn healthy_partition_needs_nothing() {
 }
 
 #[test]
+fn partition_with_a_finding_is_not_called_healthy() {
+    let facts = Facts::of("---", &["1,2,3"]);
+    let text = Sight { has_findings: true, ..sight(&facts) }.explain().to_string();
+    assert_eq!(text, "t-0 is led by broker 1, with 3 of 3 replicas in sync.");
+}
+
+#[test]
 fn cause_of_a_missing_replica_is_named() {
     let causes = [
         (Replica { growth: 40 * MB, ..Replica::default() }, "is 1.2 GB behind and catches up in about 40 s."),
@@ -67,7 +82,7 @@ fn cause_of_a_missing_replica_is_named() {
         (Replica { throttle: Some(12 * MB), ..Replica::default() }, "to 12.0 MB/s, and catches up in about 10 min."),
         (Replica { throttle: Some(MB), ..Replica::default() }, "to 1.0 MB/s, while producers write 10.0 MB/s."),
         (Replica { failed_dir: Some("/d".to_owned()), ..Replica::default() }, "directory /d of broker 3 is offline."),
-        (Replica { free: Some(MB), ..Replica::default() }, "the disk of broker 3 is full."),
+        (Replica { is_full: true, ..Replica::default() }, "the disk of broker 3 is full."),
     ];
     for (replica, end) in causes {
         let text = explained(2, replica, |_| {});

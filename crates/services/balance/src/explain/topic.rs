@@ -1,5 +1,6 @@
 //! The state of a whole topic, and which of its partitions need an explanation.
 
+use super::Verdict;
 use crate::facts::Partition;
 use crate::words::counted;
 use ottla_client::TopicPartition;
@@ -36,7 +37,7 @@ impl Health {
             Health::UnderReplicated => "under-replicated",
             Health::Moving => "moving",
             Health::NotPreferred => "not led by the preferred broker",
-            Health::Healthy => "healthy",
+            Health::Healthy => "in sync",
         }
     }
 }
@@ -51,11 +52,14 @@ pub(crate) struct Overview {
 
 impl Overview {
     /// Returns None if the topic has none of the partitions.
-    pub(crate) fn of(topic: &str, partitions: &[Partition]) -> Option<Overview> {
+    pub(crate) fn of(topic: &str, partitions: &[Partition], verdict: &Verdict) -> Option<Overview> {
         let mut own: Vec<&Partition> = partitions.iter().filter(|partition| partition.place.topic == topic).collect();
         own.sort_by_key(|partition| (Health::of(partition), partition.isr.len()));
         let count = counted(own.len(), "partition");
-        let sentence = if Health::of(own.first()?) == Health::Healthy {
+        let is_whole = Health::of(own.first()?) == Health::Healthy;
+        let sentence = if is_whole && verdict.has_findings {
+            format!("{topic} has {count}, with all replicas in sync.")
+        } else if is_whole {
             format!("{topic} is healthy: it has {count}, with all replicas in sync.\nThere is nothing to do.")
         } else {
             let states = own.chunk_by(|one, next| Health::of(one) == Health::of(next));
@@ -69,22 +73,27 @@ impl Overview {
 
 #[cfg(test)]
 mod tests {
-    use super::Overview;
+    use super::{Overview, Verdict};
     use crate::facts::Facts;
     use ottla_wire::ids::BrokerId;
 
     #[test]
     fn partitions_are_counted_by_state_and_the_worst_comes_first() {
         let mut partitions = Facts::of("---", &["1,2,3"; 5]).partitions;
-        assert!(Overview::of("t", &partitions).unwrap().sentence.starts_with("t is healthy: it has 5 partitions"));
+        assert!(
+            Overview::of("t", &partitions, &Verdict::default())
+                .unwrap()
+                .sentence
+                .starts_with("t is healthy: it has 5 partitions")
+        );
         partitions[1].leader = Some(BrokerId(2));
         partitions[2].isr.truncate(2);
         partitions[3].isr.truncate(1);
         partitions[4].leader = None;
-        let Overview { sentence, troubled } = Overview::of("t", &partitions).unwrap();
-        let states = "1 without a leader, 2 under-replicated, 1 not led by the preferred broker, 1 healthy";
+        let Overview { sentence, troubled } = Overview::of("t", &partitions, &Verdict::default()).unwrap();
+        let states = "1 without a leader, 2 under-replicated, 1 not led by the preferred broker, 1 in sync";
         assert_eq!(sentence, format!("t has 5 partitions: {states}."));
         assert_eq!(troubled.iter().map(|place| place.partition).collect::<Vec<_>>(), [4, 3, 2, 1]);
-        assert!(Overview::of("other", &partitions).is_none());
+        assert!(Overview::of("other", &partitions, &Verdict::default()).is_none());
     }
 }

@@ -4,7 +4,7 @@ use super::observe::{growth, items, min_isr, placement, settings, size, value};
 use super::ways::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS};
 use crate::cluster::{Cluster, Owner};
 use crate::error::Error;
-use crate::explain::{Explanation, Holding, Overview, Replica, Sight};
+use crate::explain::{Explanation, Holding, Overview, Replica, Sight, Verdict};
 use crate::facts::{Facts, Partition};
 use crate::words::counted;
 use ottla_client::admin::Setting;
@@ -19,18 +19,18 @@ const SAMPLE: Duration = Duration::from_secs(1);
 const EXPLAINED_MAX: usize = 3;
 
 /// Explains a partition such as `orders-3`, or a topic, in paragraphs. A name that fits both gets both explanations.
-pub fn explain_name(cluster: &dyn Cluster, name: &str) -> Result<Vec<String>, Error> {
+pub fn explain_name(cluster: &dyn Cluster, name: &str, verdict: &Verdict) -> Result<Vec<String>, Error> {
     let facts = placement(cluster)?;
     let place =
         name.rsplit_once('-').and_then(|(topic, number)| Some(TopicPartition::new(topic, number.parse().ok()?)));
     let mut paragraphs = Vec::new();
     if let Some(place) = place.as_ref().filter(|place| facts.partition(place).is_some()) {
-        paragraphs.push(explain(cluster, place)?.to_string());
+        paragraphs.push(explain(cluster, place, verdict)?.to_string());
     }
-    if let Some(Overview { sentence, troubled }) = Overview::of(name, &facts.partitions) {
+    if let Some(Overview { sentence, troubled }) = Overview::of(name, &facts.partitions, verdict) {
         paragraphs.push(format!("The topic {sentence}"));
         for place in troubled.iter().take(EXPLAINED_MAX) {
-            paragraphs.push(explain(cluster, place)?.to_string());
+            paragraphs.push(explain(cluster, place, verdict)?.to_string());
         }
         if let Some(next) = troubled.get(EXPLAINED_MAX) {
             let more = counted(troubled.len() - EXPLAINED_MAX, "more partition");
@@ -44,16 +44,16 @@ pub fn explain_name(cluster: &dyn Cluster, name: &str) -> Result<Vec<String>, Er
 }
 
 /// Explains the state of a partition. Fails if it does not exist.
-pub(crate) fn explain(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explanation, Error> {
+pub(crate) fn explain(cluster: &dyn Cluster, place: &TopicPartition, verdict: &Verdict) -> Result<Explanation, Error> {
     let fenced =
         || cluster.brokers().map(|all| all.iter().filter(|it| it.is_fenced).map(|it| it.id).collect::<BTreeSet<_>>());
     let before = fenced()?;
-    let explanation = explain_once(cluster, place)?;
+    let explanation = explain_once(cluster, place, verdict)?;
     // A request to a silent broker waits until it is fenced. What was read before that is out of date.
-    if fenced()? == before { Ok(explanation) } else { explain_once(cluster, place) }
+    if fenced()? == before { Ok(explanation) } else { explain_once(cluster, place, verdict) }
 }
 
-fn explain_once(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explanation, Error> {
+fn explain_once(cluster: &dyn Cluster, place: &TopicPartition, verdict: &Verdict) -> Result<Explanation, Error> {
     let facts = placement(cluster)?;
     let partition = facts.partition(place).ok_or_else(|| Error::UnknownPartition(place.clone()))?;
     let topic = settings(cluster, Owner::Topic(place.topic.clone()))?;
@@ -71,11 +71,20 @@ fn explain_once(cluster: &dyn Cluster, place: &TopicPartition) -> Result<Explana
         for (id, replica) in &mut replicas {
             let Replica { bytes, is_unknown, .. } = look(cluster, place, *id)?;
             replica.is_unknown = is_unknown;
+            replica.is_full = verdict.full.contains(&(place.clone(), *id));
             replica.growth = growth([replica.bytes, bytes].map(Option::unwrap_or_default), SAMPLE);
             replica.bytes = bytes;
         }
     }
-    let mut sight = Sight { facts: &facts, partition, min_isr, replicas, eligible: Vec::new(), holdings: Vec::new() };
+    let mut sight = Sight {
+        facts: &facts,
+        partition,
+        min_isr,
+        has_findings: verdict.has_findings,
+        replicas,
+        eligible: Vec::new(),
+        holdings: Vec::new(),
+    };
     if partition.leader.is_none() {
         sight.eligible = cluster.eligible(place)?;
         sight.holdings = holdings(cluster, &facts, partition);
@@ -105,7 +114,7 @@ fn look(cluster: &dyn Cluster, place: &TopicPartition, id: BrokerId) -> Result<R
             seen.failed_dir = Some(dir.path);
         } else if let Some(replica) = dir.replicas.iter().find(|replica| replica.place == *place && !replica.is_future)
         {
-            (seen.bytes, seen.free) = (Some(size(replica.bytes)), dir.usable_bytes.map(size));
+            seen.bytes = Some(size(replica.bytes));
         }
     }
     Ok(seen)

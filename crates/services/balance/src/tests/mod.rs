@@ -190,7 +190,8 @@ fn progress_rises_over_all_groups_to_the_bytes_of_the_plan() {
 #[test]
 fn name_is_explained_as_a_topic_or_as_a_partition() {
     let world = with_single();
-    let explained = |name| crate::explain_name(&world, name).map(|paragraphs| paragraphs.join("|"));
+    let explained =
+        |name| crate::explain_name(&world, name, &crate::Verdict::default()).map(|paragraphs| paragraphs.join("|"));
     assert!(explained("topic-000").unwrap().starts_with("The topic topic-000 is healthy"));
     assert!(explained("single-0").unwrap().starts_with("single-0 is healthy"));
     assert!(matches!(explained("other"), Err(Error::UnknownTopic(_))));
@@ -284,7 +285,8 @@ fn balance_plans_no_move_that_would_stop_producers() {
 fn explanation_is_not_older_than_the_fencing_that_it_has_waited_for() {
     let world = with_single();
     world.0.borrow_mut().silent = Some(BrokerId(1));
-    let explanation = crate::run::explain(&world, &TopicPartition::new("single", 0)).unwrap();
+    let explanation =
+        crate::run::explain(&world, &TopicPartition::new("single", 0), &crate::Verdict::default()).unwrap();
     assert!(explanation.sentence.contains("has no leader"), "{}", explanation.sentence);
 }
 

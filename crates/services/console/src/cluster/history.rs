@@ -308,6 +308,14 @@ mod tests {
     }
 
     #[test]
+    fn deleted_records_in_a_kept_segment_do_not_inflate_the_traffic() {
+        let mut facts = crate::cluster::sample::facts("topic t\npartition log=1099..1100 bytes=110000 rate=10");
+        let start = crate::cluster::facts::Extent { bytes: 100_000, offsets: 1000 };
+        std::sync::Arc::make_mut(&mut facts.topics[0]).partitions[0].growth_start = Some(start);
+        assert_eq!(Traffic::of(&facts).written, Total::Exactly(1000.0));
+    }
+
+    #[test]
     fn traffic_counts_only_local_offsets_for_the_size_and_is_a_bound_without_a_leader() {
         let written = |text| Traffic::of(&crate::cluster::sample::facts(text)).written;
         assert_eq!(written("topic t\npartition log=0..1000 local=990 bytes=500 rate=2"), Total::Exactly(100.0));

@@ -1,21 +1,19 @@
 //! A cluster as the console knows it: its clients, the survey, and each user's view of the facts.
 
-pub(crate) mod facts;
-pub(crate) mod findings;
 pub(crate) mod history;
 #[cfg(test)]
 pub(crate) mod sample;
 mod survey;
-mod total;
 mod view;
 
-pub(crate) use total::Total;
+pub(crate) use ottla_health::facts::{self, Total};
 pub(crate) use view::{Seen, View};
 
 use crate::settings::ClusterConfig;
 use facts::Facts;
 use ottla_client::admin::{Authorized, Operation, Topics};
 use ottla_client::{Client, ConnectError, RequestError};
+use ottla_health::survey::{REQUEST_TIMEOUT_MS, list_groups};
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{Host, WallClock};
 use parking_lot::Mutex;
@@ -186,13 +184,13 @@ fn client_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
 fn survey_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
     const TIMEOUT: &str = "request.timeout.ms";
     let config = client_config(host, cluster);
-    if cluster.client.contains_key(TIMEOUT) { config } else { config.set(TIMEOUT, survey::REQUEST_TIMEOUT_MS) }
+    if cluster.client.contains_key(TIMEOUT) { config } else { config.set(TIMEOUT, REQUEST_TIMEOUT_MS) }
 }
 
 async fn names(host: &Host, user: &Client, config: &ClusterConfig, facts: &Facts) -> Result<Names, RequestError> {
     let admin = user.admin();
     let rights = admin.describe(Authorized::cluster()).await?;
-    let groups = Box::pin(survey::list_groups(host, user, &facts.brokers)).await.groups;
+    let groups = Box::pin(list_groups(host, user, &facts.brokers)).await.groups;
     Ok(Names {
         topics: admin.list(Topics::all()).await?.into_iter().map(|topic| topic.name).collect(),
         groups: groups.into_iter().map(|group| group.name).collect(),

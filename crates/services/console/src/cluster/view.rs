@@ -1,11 +1,13 @@
 //! The facts that one user may see. They are a reduced copy, so that no page or finding can reach another name.
 
 use super::facts::{Change, Facts, Gap, GroupFacts, Progress, Subject};
-use super::findings::{self, Finding};
 use super::history::{PRODUCE, Window};
 use super::survey::Past;
+use ottla_balance::tables::GROUP_PREFIX;
+use ottla_health::findings::{self, Finding};
 use ottla_host::Monotonic;
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -177,12 +179,15 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         without_login: facts.without_login.iter().copied().filter(|_| names.describes_cluster).collect(),
         connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
         mirrors: Vec::new(),
+        tables: facts.tables.clone(),
+        unlisted: BTreeMap::new(),
         is_registry_silent: facts.is_registry_silent,
         changes: facts.changes.iter().filter(is_seen).cloned().collect(),
         has_rates: facts.has_rates,
         fault: facts.fault.clone(),
     };
     note_gaps(&mut reduced, facts, names);
+    reduce_tables(&mut reduced, names);
     // The troubles of a mirror may name any topic or group.
     if names.describes_configs
         && reduced.topics.len() == facts.topics.len()
@@ -194,6 +199,14 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
     reduced
 }
 
+/// The state of a table comes from its group, so a user needs to see both the topic and that group.
+fn reduce_tables(reduced: &mut Facts, names: &Names) {
+    reduced.tables.retain(|topic, _| has(&names.topics, topic));
+    let of_topics = reduced.tables.len();
+    reduced.tables.retain(|topic, _| has(&names.groups, &format!("{GROUP_PREFIX}{topic}")));
+    reduced.lacks(Gap::Tables, reduced.tables.len() < of_topics);
+}
+
 fn note_gaps(reduced: &mut Facts, whole: &Facts, names: &Names) {
     let has_fewer = reduced.topics.len() < whole.topics.len() || reduced.groups.len() < whole.groups.len();
     // The rights alone decide for a user who may not list the cluster, who must not learn whether other names exist.
@@ -201,7 +214,8 @@ fn note_gaps(reduced: &mut Facts, whole: &Facts, names: &Names) {
     reduced.lacks(Gap::Disks, !names.describes_cluster);
     reduced.lacks(Gap::Quorum, !names.describes_cluster);
     reduced.lacks(Gap::Timings, !names.describes_configs);
-    reduced.lacks(Gap::Connectors, names.has_connect && !names.sees_connectors);
+    let has_connect = names.has_connect || names.describes_cluster && !whole.connect.connectors.is_empty();
+    reduced.lacks(Gap::Connectors, has_connect && !names.sees_connectors);
 }
 
 #[cfg(test)]
@@ -233,7 +247,7 @@ mod tests {
                 sees_connectors,
                 describes_configs: true,
             };
-            assert_eq!(super::reduce(&facts, &names).connect.failed.len(), usize::from(sees_connectors));
+            assert_eq!(super::reduce(&facts, &names).connect.connectors.len(), usize::from(sees_connectors));
         }
     }
 
@@ -251,11 +265,8 @@ mod tests {
         let view = View::new(&whole.0.facts, Some(&names), &whole.0.past);
         let all = format!("{:?} {:?}", *view, view.findings());
         assert!(all.contains("audit") && all.contains("billing"));
-        assert!(super::findings::unchecked(&whole).is_empty());
-        assert_eq!(
-            super::findings::unchecked(&view).join(", "),
-            "topics and groups that you may not describe, disks, the quorum, request times and certificates, connectors"
-        );
+        let unchecked = "you may not describe; disks; the quorum; request times and certificates; connectors.";
+        assert!(all.contains(unchecked) && !format!("{:?}", whole.findings()).contains("NotChecked"));
         for other in ["orders", "reporting", "mailer", "/var/lib", "Latency", "CLIENTS"] {
             assert!(format!("{:?}", *whole).contains(other) && !all.contains(other), "{other}");
         }

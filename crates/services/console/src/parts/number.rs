@@ -3,6 +3,8 @@
 use jiff::civil::DateTime;
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, Render, html};
+use ottla_health::words;
+pub(crate) use ottla_health::words::counted;
 use ottla_host::WallClock;
 use std::fmt;
 
@@ -83,68 +85,27 @@ impl Render for Time {
 
 /// Returns all digits: `1,203,311`.
 pub(crate) fn exact(number: i64) -> Figure {
-    let digits = number.unsigned_abs().to_string();
-    let mut text = String::from(if number < 0 { "-" } else { "" });
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    Figure::new(text)
+    Figure::new(words::exact(number))
 }
 
 /// Returns a count that is rounded from 10,000 on: `8.7 M`.
 pub(crate) fn count(number: i64) -> Figure {
-    if number.unsigned_abs() < 10_000 {
-        exact(number)
-    } else {
-        Figure { text: scaled(number as f64, &["", "k", "M", "G", "T", "P", "E"]), exact: Some(number) }
-    }
+    Figure { text: words::count(number), exact: (number.unsigned_abs() >= words::ROUNDED_FROM).then_some(number) }
 }
 
 /// Returns a size in powers of 1,000: `3.6 GB`.
 pub(crate) fn bytes(number: i64) -> Figure {
-    if number.unsigned_abs() < 1000 {
-        return Figure { text: format!("{number} B"), exact: Some(number) };
-    }
-    Figure { text: scaled(number as f64, &["B", "kB", "MB", "GB", "TB", "PB", "EB"]), exact: Some(number) }
+    Figure { text: words::bytes(number), exact: Some(number) }
 }
 
 /// Returns a rate without its unit of time. Only a rate below 10 has a fraction.
 pub(crate) fn rate(number: f64) -> Figure {
-    match number {
-        ..=0.0 => exact(0),
-        ..0.095 => Figure::new(format!("{:.2}", number.max(0.01))),
-        ..9.95 => Figure::new(format!("{number:.1}")),
-        _ => count(number.round() as i64),
-    }
-}
-
-fn scaled(mut number: f64, units: &[&str; 7]) -> String {
-    let mut unit = 0;
-    while number.abs() >= 999.95 && unit < 6 {
-        (number, unit) = (number / 1000.0, unit + 1);
-    }
-    format!("{number:.1} {}", units[unit])
+    Figure { text: words::rate(number), ..count(number.max(0.0).round() as i64) }
 }
 
 /// Returns a length of time in at most two units: `2 h 10 min`.
 pub(crate) fn span_ms(ms: i64) -> Figure {
-    let seconds = ms / 1000;
-    let two = |large: i64, unit: &str, small: i64, next: &str| match small {
-        0 => format!("{large} {unit}"),
-        _ if unit == "d" => format!("{large} {unit} {small} {next}"),
-        _ => format!("{large} {unit} {small:02} {next}"),
-    };
-    Figure::new(match seconds {
-        _ if ms <= 0 => "0 s".to_owned(),
-        0 => format!("{ms} ms"),
-        ..60 => format!("{seconds} s"),
-        60..3600 => two(seconds / 60, "min", seconds % 60, "s"),
-        3600..172_800 => two(seconds / 3600, "h", seconds / 60 % 60, "min"),
-        _ => two(seconds / 86_400, "d", seconds / 3600 % 24, "h"),
-    })
+    Figure::new(words::span_ms(ms))
 }
 
 /// Returns a short length of time: `4.1 ms`.
@@ -187,12 +148,6 @@ pub(crate) fn as_parameter(shown: &str, now: WallClock) -> Option<String> {
 
 fn within_cycle(at: WallClock) -> DateTime {
     jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0).saturating_add(SignedDuration::from_millis(at.0.rem_euclid(CYCLE_MS)))
-}
-
-/// Returns a count with its noun: `1 topic`, `10,000 topics`.
-pub(crate) fn counted(number: impl TryInto<i64>, noun: &str) -> String {
-    let number = number.try_into().unwrap_or(i64::MAX);
-    format!("{} {noun}{}", exact(number), if number == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

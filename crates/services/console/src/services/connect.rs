@@ -10,7 +10,7 @@ pub(super) const KIND: Kind = Kind {
     title: "Connect",
     prefix: "ottla.console.connect.",
     probe: "/connector-plugins?runtime=builtin",
-    page: "/connectors",
+    server: ottla_health::facts::Server::Connect,
     has_own_codes: false,
 };
 /// The setting by which Ottla's workers run the Java original of a built-in connector, and its value.

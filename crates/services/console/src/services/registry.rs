@@ -13,7 +13,7 @@ pub(crate) const KIND: Kind = Kind {
     title: "The schema registry",
     prefix: "ottla.console.schema.registry.",
     probe: "/config",
-    page: "/schemas",
+    server: ottla_health::facts::Server::Registry,
     has_own_codes: true,
 };
 

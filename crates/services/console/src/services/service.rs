@@ -25,8 +25,8 @@ pub(crate) struct Kind {
     pub(crate) prefix: &'static str,
     /// A path that needs a login if the service has any.
     pub(crate) probe: &'static str,
-    /// The console's page about it.
-    pub(crate) page: &'static str,
+    /// Its name among the facts.
+    pub(crate) server: ottla_health::facts::Server,
     /// Whether a missing object has an `error_code` such as 40401. A plain 404 then means that the URL is wrong.
     pub(crate) has_own_codes: bool,
 }

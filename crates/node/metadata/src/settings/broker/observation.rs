@@ -16,6 +16,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("kafka.metrics.reporters", Kind::List, "").low().without_effect(NO_REPORTERS),
     Setting::new("kafka.metrics.polling.interval.secs", Kind::Int, "10").valid(Valid::AtLeast(1)).low().without_effect(COMPUTED),
     Setting::new("telemetry.max.bytes", Kind::Int, "1048576").valid(Valid::AtLeast(1)).low().without_effect(COMPUTED),
+    Setting::new("ottla.health.interval.ms", Kind::Int, "15000").valid(Valid::AtLeast(0)).low().doc("Least time between two surveys of the cluster for the metric ottla_health_findings. They run only while the metrics are scraped; 0 turns them off."),
     Setting::new("ottla.traces.endpoint", Kind::String, "").low().doc("URL to which traces of sampled requests are sent by OTLP over HTTP, such as http://localhost:4318/v1/traces; empty for none."),
     Setting::new("ottla.traces.per.second", Kind::Int, "10").valid(Valid::Between(1, 1000)).low().doc("Maximum number of requests that are traced per second."),
     Setting::new("ottla.traces.min.duration.ms", Kind::Int, "0").valid(Valid::AtLeast(0)).low().doc("Only requests that take at least this time are traced. The time for which a fetch waits for records is not counted."),

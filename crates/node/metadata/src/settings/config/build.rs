@@ -144,6 +144,7 @@ pub(super) fn build(given: &Configs, plugins: &Configs, mut warnings: Vec<String
             configured: read.given.contains_key("ottla.http.listener"),
         },
         listeners,
+        machine_name: "localhost".to_owned(),
         given: read.given.clone(),
         provided: BTreeSet::new(),
         warnings,

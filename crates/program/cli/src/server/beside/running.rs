@@ -225,7 +225,8 @@ impl<'a> Services<'a> {
         }
         if let Some((part, worker)) = worker {
             settings.insert(console::WORKER_URL.to_owned(), registry::reachable(part.origin.clone()).to_string());
-            settings.insert("ottla.console.connect.topic".to_owned(), connect::config_topic(worker).to_owned());
+            let topic = settings.entry("ottla.console.connect.topic".to_owned());
+            topic.or_insert_with(|| connect::config_topic(worker).to_owned());
         }
         let own = checked::<Console>(&settings, &embedded.source)?;
         if let Some((part, _)) = registry {

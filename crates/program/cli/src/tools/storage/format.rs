@@ -146,11 +146,11 @@ fn plan(config: &BrokerConfig, cluster_id: String) -> Plan {
 }
 
 /// Where other controllers reach this one.
-fn endpoints(config: &BrokerConfig) -> Vec<Endpoint> {
+pub(super) fn endpoints(config: &BrokerConfig) -> Vec<Endpoint> {
     let controllers = config.listeners.iter().filter(|listener| listener.controller);
     let reached = controllers.map(|listener| {
         let at = listener.advertised.as_ref().unwrap_or(&listener.bind);
-        let host = if at.host.is_empty() { "localhost".to_owned() } else { at.host.clone() };
+        let host = listener.advertised.as_ref().map_or(&config.machine_name, |at| &at.host).clone();
         Endpoint { listener: listener.name.clone(), host, port: at.port }
     });
     reached.collect()

@@ -3,6 +3,7 @@
 mod credentials;
 mod format;
 mod info;
+mod recover;
 mod restore;
 mod seed;
 mod voters;
@@ -35,6 +36,8 @@ enum Command {
     },
     /// Format the log directories of a configuration.
     Format(format::Arguments),
+    /// Make this stopped controller the only voter, after the majority of the controllers is lost for good.
+    RecoverQuorum(recover::Arguments),
     /// Print the feature levels that a release begins with.
     VersionMapping {
         /// The release, such as 4.1; the newest if there is none.
@@ -62,6 +65,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         Command::Info { config } => info::print(&host, &configuration::load(config, &[])?),
         Command::Format(arguments) => format::run(&runtime, arguments),
+        Command::RecoverQuorum(arguments) => recover::run(&runtime, arguments),
         Command::VersionMapping { release_version } => print_mapping(release_version.as_deref()),
         Command::FeatureDependencies { feature } => print_dependencies(feature),
     }

@@ -111,13 +111,25 @@ fn remove(admin: &Admin, wanted: &Bindings, is_sure: bool) -> Result<(), Trouble
             continue;
         }
         if entries.is_empty() {
-            admin.delete(filter(pattern)).wait()?;
+            delete(admin, filter(pattern))?;
         }
         for entry in entries {
             let one = filter(pattern).principal(&entry.principal).host(&entry.host);
             let one = one.operation(Operation::of(entry.operation)).allowing(is_allowed(entry));
-            admin.delete(one).wait()?;
+            delete(admin, one)?;
         }
+    }
+    Ok(())
+}
+
+/// Deletes the ACLs that a filter matches, and names them on standard error. A filter may match many resources.
+fn delete(admin: &Admin, filter: AclFilter) -> Result<(), Trouble> {
+    let removed = by_resource(admin.delete(filter).wait()?);
+    if removed.is_empty() {
+        output::note("A filter matches no ACL, and has removed nothing.");
+    }
+    for (pattern, entries) in &removed {
+        output::note(format_args!("Removed ACLs of resource `{pattern}`:\n{}", Lines(entries)));
     }
     Ok(())
 }
@@ -153,8 +165,12 @@ fn print(bindings: &Bindings) {
 
 /// Returns the ACLs of the resources that a pattern means, or all.
 fn find(admin: &Admin, pattern: Option<&Pattern>) -> Result<Bindings, Trouble> {
+    Ok(by_resource(admin.list(pattern.map_or_else(AclFilter::all, filter)).wait()?))
+}
+
+fn by_resource(acls: Vec<Acl>) -> Bindings {
     let mut found = Bindings::new();
-    for acl in admin.list(pattern.map_or_else(AclFilter::all, filter)).wait()? {
+    for acl in acls {
         let permission = if acl.allows { Permission::Allow } else { Permission::Deny };
         let entry = Entry {
             principal: acl.principal,
@@ -165,7 +181,7 @@ fn find(admin: &Admin, pattern: Option<&Pattern>) -> Result<Bindings, Trouble> {
         let (resource_type, pattern_type) = (acl.kind as i8, acl.pattern as i8);
         found.entry(Pattern { resource_type, name: acl.name, pattern_type }).or_default().insert(entry);
     }
-    Ok(found)
+    found
 }
 
 fn is_confirmed(question: &str) -> Result<bool, Trouble> {

@@ -2,6 +2,7 @@
 
 use crate::connection::{self, Connection, Properties, Trouble};
 use crate::failure::{Failure, While};
+use crate::machine;
 use crate::output;
 use crate::properties;
 use ottla_client::Wait;
@@ -102,17 +103,23 @@ fn listeners(properties: &Properties) -> Result<Vec<Endpoint>, Failure> {
     for name in names.split(',').map(|name| name.trim().to_uppercase()) {
         let listener = all.iter().find(|endpoint| endpoint.listener == name);
         let missing = || Failure::new(format!("Cannot find information about controller listener name: {name}"));
-        found.push(listener.ok_or_else(missing)?.clone());
+        let mut listener = listener.ok_or_else(missing)?.clone();
+        if ["", "0.0.0.0", "::"].contains(&listener.host.as_str()) {
+            listener.host = machine::name().unwrap_or_else(|nameless| {
+                output::note(format_args!("WARN {nameless}"));
+                "localhost".to_owned()
+            });
+        }
+        found.push(listener);
     }
     Ok(found)
 }
 
-/// Reads `NAME://host:port`; without a host it is localhost.
+/// Reads `NAME://host:port`.
 fn listener(text: &str) -> Option<Endpoint> {
     let (name, address) = text.trim().split_once("://")?;
     let (host, port) = address.rsplit_once(':')?;
     let host = host.trim_start_matches('[').trim_end_matches(']');
-    let host = if host.is_empty() { "localhost" } else { host };
     Some(Endpoint { listener: name.to_uppercase(), host: host.to_owned(), port: port.parse().ok()? })
 }
 
@@ -175,6 +182,6 @@ mod tests {
         };
         assert_eq!(found(&properties), ("::1".to_owned(), 9193));
         properties.remove("advertised.listeners");
-        assert_eq!(found(&properties), ("localhost".to_owned(), 9093));
+        assert_eq!(found(&properties), (crate::machine::name().unwrap_or_else(|_| "localhost".to_owned()), 9093));
     }
 }

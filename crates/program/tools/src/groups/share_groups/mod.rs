@@ -15,7 +15,6 @@ use crate::connection::Properties;
 use crate::failure::Failure;
 use ottla_client::admin::Configs;
 use ottla_client::{Admin, RequestError, Wait};
-use std::time::Duration;
 
 /// The type of the groups.
 const KIND: &str = "Share";
@@ -28,7 +27,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if !arguments.inspect && !arguments.redrive {
         return Ended::finish(act(arguments), "share");
     }
-    let timeout = Duration::from_millis(arguments.options.timeout);
+    let timeout = arguments.options.timeout()?;
     let client = arguments.options.bootstrap.client(&arguments.options.properties()?, timeout)?;
     let groups = chosen(&client.admin(), arguments)?;
     if arguments.redrive {

@@ -10,7 +10,6 @@ use ottla_client::admin::{DeadLetters, LeftOut, RangeError, RedriveError, Redriv
 use ottla_client::{Client, Wait};
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// What the first Ctrl-C leaves behind.
 const STOPPED: &str = "Stopped. Nothing goes on in the cluster. Run the command again for the remaining dead letters.";
@@ -42,7 +41,7 @@ fn send(client: &Client, group: &str, arguments: &Arguments, stop: &Stop) -> Res
         shown.show(Amount { done, total });
         if stop.is_asked() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    let letters = DeadLetters::of(group).timeout(Duration::from_millis(arguments.options.timeout)).watch(watch);
+    let letters = DeadLetters::of(group).timeout(arguments.options.timeout()?).watch(watch);
     let letters = arguments.to.iter().fold(letters, DeadLetters::to);
     let mut list = |LeftOut { letter, place, offset, why }| {
         progress.line(format_args!("Not sent: offset {offset} of {place} (letter {letter}): {why}."));

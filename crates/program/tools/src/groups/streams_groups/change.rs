@@ -126,7 +126,8 @@ fn delete_topics(admin: &Admin, topics: &[String]) -> Result<(), Ended> {
                     Trouble::from(error)
                 )));
             }
-            Ok(_) | Err(_) => {}
+            Ok(()) => output::note(format_args!("Deleted topic {topic}.")),
+            Err(_) => {}
         }
     }
     Ok(())

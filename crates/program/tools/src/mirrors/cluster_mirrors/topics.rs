@@ -86,6 +86,8 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
         target.change(name, &ends)?;
         stopping::stop(target, &view, selected)?;
         output::line(format_args!("Stopped {}. Producers can write now.", words::topics(&view.topics)));
+        // A stop cannot be undone, and the line above names only the first topics.
+        view.topics.iter().for_each(|topic| output::note(format_args!("Topic {} is no longer a copy.", topic.name)));
         print_losses(&view);
         let names: Vec<String> = view.topics.iter().map(|topic| ottla_java::pattern::quote(&topic.name)).collect();
         let stopped = Patterns::parse("--topics", &names.join(",")).map_err(Failure::of)?;

@@ -35,7 +35,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         skips: arguments.skip_message_on_error,
         unreadable: None,
     };
-    let mut consumer = Consumer::start(&printing.bootstrap.bootstrap_server, subscription, options, |_| {})?;
+    let brokers = printing.bootstrap.servers(&options.settings)?;
+    let mut consumer = Consumer::start(&brokers, subscription, options, |_| {})?;
     let mut session = Session { patience: printing.patience(), last: Instant::now(), printer };
     let ended = session.read(&mut consumer);
     consumer.end();

@@ -1,7 +1,7 @@
 //! The options of `ottla console-producer`, as `kafka-console-producer` has them, and what they come to.
 
 use crate::clients::Settings;
-use crate::connection::{Bootstrap, renamed};
+use crate::connection::{Bootstrap, renamed, set_option};
 use crate::failure::Failure;
 use crate::properties::{self, pairs};
 use std::collections::BTreeMap;
@@ -19,8 +19,8 @@ pub struct Arguments {
     #[arg(long)]
     pub(super) sync: bool,
     /// none, gzip, snappy, lz4 or zstd; gzip if no codec is named.
-    #[arg(long, num_args = 0..=1, default_missing_value = "gzip", default_value = "none")]
-    compression_codec: String,
+    #[arg(long, num_args = 0..=1, default_missing_value = "gzip")]
+    compression_codec: Option<String>,
     /// Bytes gathered for one batch; 16384 without it.
     #[arg(long, visible_alias = "max-partition-memory-bytes")]
     batch_size: Option<u64>,
@@ -103,21 +103,20 @@ impl Arguments {
         settings.extend(pairs(given.1)?);
         let number = |value: Option<u64>| value.map(|value| value.to_string());
         let options = [
-            ("bootstrap.servers", Some(self.bootstrap.bootstrap_server.clone())),
-            ("compression.type", Some(self.compression_codec.clone())),
+            ("compression.type", self.compression_codec.clone()),
             ("batch.size", number(self.batch_size)),
             ("linger.ms", number(self.timeout)),
             ("request.timeout.ms", number(self.request_timeout_ms)),
             ("acks", self.request_required_acks.clone()),
-            ("retries", number(self.message_send_max_retries)),
             ("retry.backoff.ms", number(self.retry_backoff_ms)),
             ("max.block.ms", number(self.max_block_ms)),
-            // Lines keep their order.
-            ("max.in.flight.requests.per.connection", Some("1".to_owned())),
         ];
         settings.extend(options.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))));
         settings.entry("client.id".to_owned()).or_insert_with(|| "console-producer".to_owned());
-        settings.entry("retries".to_owned()).or_insert_with(|| "10".to_owned());
+        set_option(&mut settings, "retries", self.message_send_max_retries, "10");
+        // Lines keep their order.
+        set_option(&mut settings, "max.in.flight.requests.per.connection", None::<u8>, "1");
+        self.bootstrap.add_servers(&mut settings)?;
         Settings::read(self.topic.clone(), settings)
     }
 }
@@ -144,6 +143,13 @@ mod tests {
         assert!(settings.contains(r#""linger.ms": "7""#) && settings.contains(r#""acks": "-1""#), "{settings}");
         assert!(typed("--command-property batch.size=x").settings().is_err());
         assert!(typed("--command-property a=1 --producer-property a=1").settings().is_err());
+    }
+
+    #[test]
+    fn a_setting_goes_before_the_default_of_an_option() {
+        let line = "--command-property compression.type=lz4 --command-property bootstrap.servers=staging:1";
+        let settings = format!("{:?}", typed(line).settings().unwrap());
+        assert!(settings.contains("lz4") && settings.contains("staging:1"), "{settings}");
     }
 
     #[test]

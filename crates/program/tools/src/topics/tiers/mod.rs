@@ -3,7 +3,7 @@
 mod report;
 mod survey;
 
-use crate::connection::{Bootstrap, timeout};
+use crate::connection::{Bootstrap, limit_waits, timeout};
 use crate::failure::Failure;
 use crate::{output, units};
 use ottla_balance::tiering::REMEDY;
@@ -31,10 +31,7 @@ pub struct TierArguments {
 /// Prints the tiered topics, or the partitions of one, and what follows if their copies lag.
 pub fn print_tiers(arguments: &TierArguments) -> Result<(), Failure> {
     let mut properties = arguments.bootstrap.properties()?;
-    if !properties.contains_key("default.api.timeout.ms") {
-        let limit = properties.entry("request.timeout.ms".to_owned()).or_insert_with(|| TIMEOUT_MS.to_owned()).clone();
-        properties.insert("default.api.timeout.ms".to_owned(), limit);
-    }
+    limit_waits(&mut properties, TIMEOUT_MS);
     let client = arguments.bootstrap.client(&properties, timeout(&properties, &DEFAULT_API_TIMEOUT_MS))?;
     let survey = Survey::read(&client, arguments.topic.as_deref())?;
     if survey.partitions.is_empty() {

@@ -88,15 +88,28 @@ pub(super) fn alter(admin: &Admin, arguments: &Arguments, topics: &[TopicDescrip
 /// Raises the number of partitions.
 fn grow(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription], count: i32) -> Result<(), Failure> {
     let grown = |topic: &TopicDescription| placed(Topic::named(&topic.name).partitions(count), arguments);
-    let topics = topics.iter().map(grown).collect::<Result<Vec<Topic>, Failure>>()?;
-    let results = admin.alter(topics).wait()?;
-    results.into_iter().try_for_each(|result| result.map_err(refused))
+    let wanted = topics.iter().map(grown).collect::<Result<Vec<Topic>, Failure>>()?;
+    report("Added partitions to", topics, admin.alter(wanted).wait()?)
 }
 
 /// Deletes the topics.
 pub(super) fn delete(admin: &Admin, topics: &[TopicDescription]) -> Result<(), Failure> {
-    let topics: Vec<Topic> = topics.iter().map(|topic| Topic::named(&topic.name)).collect();
-    let results = admin.delete(topics).wait()?;
+    let named: Vec<Topic> = topics.iter().map(|topic| Topic::named(&topic.name)).collect();
+    let results = admin.delete(named).wait().inspect_err(|_| {
+        topics.iter().for_each(|topic| output::note(format_args!("Topic {} may have been deleted.", topic.name)));
+    })?;
+    report("Deleted", topics, results)
+}
+
+/// Names each topic with its result, and returns the first failure. Standard output stays empty, as that of Kafka's tool.
+fn report(done: &str, topics: &[TopicDescription], results: Vec<Result<(), RequestError>>) -> Result<(), Failure> {
+    for (topic, result) in topics.iter().zip(&results) {
+        match result {
+            Ok(()) => output::note(format_args!("{done} topic {}.", topic.name)),
+            Err(error) if topics.len() > 1 => output::note(format_args!("Failed for topic {}: {error}", topic.name)),
+            Err(_) => {}
+        }
+    }
     results.into_iter().try_for_each(|result| result.map_err(refused))
 }
 

@@ -32,9 +32,9 @@ fn settings_refused(arguments: &Arguments) -> String {
     let settings = grouped.collect::<Vec<_>>().join(",");
     format!(
         "Option combination \"[[bootstrap-server], [config]]\" can't be used with option \"[alter]\" (To alter topic \
-         configurations, the kafka-configs tool can be used.)\nottla configs --bootstrap-server {} --alter --topic \
+         configurations, the kafka-configs tool can be used.)\nottla configs{} --alter --topic \
          {topic} --add-config {settings}",
-        arguments.bootstrap.bootstrap_server
+        arguments.bootstrap.as_typed()
     )
 }
 
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn altering_settings_is_refused_with_the_command_that_does_it() {
-        let typed = "topics --alter --topic a --config retention.ms=5 --config cleanup.policy=compact,delete";
+        let typed = "topics --bootstrap-server localhost:9092 --alter --topic a --config retention.ms=5 --config cleanup.policy=compact,delete";
         let text = settings_refused(&Typed::parse_from(typed.split(' ')).arguments);
         assert_eq!(
             text.lines().last(),

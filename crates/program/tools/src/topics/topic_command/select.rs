@@ -2,6 +2,7 @@
 
 use super::Arguments;
 use crate::failure::{Failure, While};
+use crate::output;
 use ottla_client::admin::{TopicDescription, Topics};
 use ottla_client::{Admin, Wait};
 use ottla_java::pattern::Pattern;
@@ -19,6 +20,17 @@ pub(super) fn topics(admin: &Admin, arguments: &Arguments) -> Result<Vec<TopicDe
             found.push(topic);
         }
     }
+    if let Some(text) = &arguments.topic
+        && (arguments.delete || arguments.alter)
+        && chosen.id.is_none()
+    {
+        for spared in found.extract_if(.., |topic| is_lookalike(text, &topic.name)) {
+            output::note(format_args!(
+                "Topic {} is left alone, because {text} is read as a name. Write '({text})' for the regular expression.",
+                spared.name
+            ));
+        }
+    }
     let named =
         arguments.topic_id.as_ref().map(|id| ("TopicId", id)).or(arguments.topic.as_ref().map(|name| ("Topic", name)));
     match named {
@@ -27,6 +39,13 @@ pub(super) fn topics(admin: &Admin, arguments: &Arguments) -> Result<Vec<TopicDe
         }
         Some(_) | None => Ok(found),
     }
+}
+
+/// Returns whether `text` is a list of plain names without this topic, which it matches only because a dot matches everything.
+fn is_lookalike(text: &str, topic: &str) -> bool {
+    let text = text.trim_matches(['"', '\'']);
+    let is_plain = text.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-,".contains(letter));
+    is_plain && text.split(',').all(|name| name != topic)
 }
 
 /// What the arguments choose.

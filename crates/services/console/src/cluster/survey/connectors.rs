@@ -1,6 +1,6 @@
-//! The connectors that have failed, or have stopped with the built-in worker.
+//! The connectors as their workers report them.
 
-use crate::cluster::facts::{ConnectFacts, FailedConnector};
+use crate::cluster::facts::{ConnectFacts, ConnectorFacts};
 use crate::services::Presence;
 use crate::services::connect::{Connector, Workers};
 use crate::settings::ClusterConfig;
@@ -31,9 +31,7 @@ pub(super) async fn read(
         return Some(ConnectFacts { stopped, ..ConnectFacts::default() });
     }
     Some(match host.within(WAIT_MAX, Box::pin(Workers { host, service }.connectors())).await {
-        Some(Ok(all)) => {
-            ConnectFacts { failed: all.iter().filter(|it| it.has_failed()).map(failed).collect(), ..Default::default() }
-        }
+        Some(Ok(all)) => ConnectFacts { connectors: all.iter().map(states).collect(), ..Default::default() },
         Some(Err(error)) => unknown(error.to_string()),
         None if before.is_late => {
             let seconds = WAIT_MAX.as_secs();
@@ -44,8 +42,7 @@ pub(super) async fn read(
     })
 }
 
-/// Leaves the traces out, because they may repeat secrets.
-fn failed(connector: &Connector) -> FailedConnector {
-    let failed_tasks = connector.tasks().filter(|task| task.has_failed()).count();
-    FailedConnector { name: connector.name.clone(), tasks: connector.tasks().count(), failed_tasks }
+fn states(connector: &Connector) -> ConnectorFacts {
+    let tasks = connector.tasks().map(|task| task.state.clone()).collect();
+    ConnectorFacts { name: connector.name.clone(), state: connector.state().to_uppercase(), tasks }
 }

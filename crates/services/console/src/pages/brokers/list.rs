@@ -5,6 +5,7 @@ use crate::cluster::history::{PRODUCE, RESPONSE};
 use crate::cluster::{Total, View};
 use crate::pages::menus::{BROKERS_BUTTONS, buttons, offered};
 use crate::pages::sections::cells::{self, known};
+use crate::pages::sections::step::Step;
 use crate::pages::sections::{obstacles, past};
 use crate::parts::PageAddress;
 use crate::parts::number::{Figure, bytes, counted, exact, latency_ms, span_ms};
@@ -88,14 +89,14 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 
 pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     let loads = loads(view);
-    let about_brokers = view.findings().iter().filter(|finding| finding.step.1.starts_with("/brokers"));
+    let about_brokers = view.findings().iter().filter(|finding| Step::of(view, finding).path.starts_with("/brokers"));
     let changes = offered(BROKERS_BUTTONS, |_| obstacles::of_metadata(view).is_none());
     let body = html! {
         div.title {
             h1 { "Brokers " small { (counted(view.brokers.len(), "broker")) " in the cluster " (visible(&view.cluster_id)) } }
             (buttons(place, &place.link(""), &changes, rights))
         }
-        (cells::findings(place, &about_brokers.collect::<Vec<_>>()))
+        (cells::findings(place, view, &about_brokers.collect::<Vec<_>>()))
         div.table.beside { table {
             thead { tr { td {} @for broker in &view.brokers { th scope="col" { a href=(place.broker(BrokerId(broker.id))) { "Broker " (broker.id) } } } } }
             tbody { @for (label, cell) in ROWS {

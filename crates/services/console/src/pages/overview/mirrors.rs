@@ -1,13 +1,13 @@
 //! The lag of each mirror, and of its topics that are furthest behind.
 
 use crate::cluster::Total;
-use crate::cluster::findings::MIRROR_BEHIND_MS;
 use crate::pages::sections::cells;
 use crate::parts::PageAddress;
 use crate::parts::number::{counted, span_ms};
 use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use maud::{Markup, html};
+use ottla_health::jobs::MIRROR_BEHIND_MS;
 use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, State};
 use ottla_mirror::overview::{Lag, MirrorView, PartitionView, TopicView};
 use std::cmp::Reverse;

@@ -2,7 +2,6 @@
 
 use super::mirrors;
 use crate::cluster::facts::{Change, Gap, GroupFacts, Subject};
-use crate::cluster::findings::unchecked;
 use crate::cluster::history::{LAG, PRODUCE, READ, Traffic, WRITTEN};
 use crate::cluster::{Total, View};
 use crate::pages::groups;
@@ -14,6 +13,7 @@ use crate::parts::text::visible;
 use crate::parts::{PageAddress, table};
 use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
 use maud::{Markup, html};
+use ottla_health::findings::{Finding, Kind};
 
 const FINDINGS_SHOWN: usize = 12;
 /// The same after a click on the link below them.
@@ -33,8 +33,9 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     }
     let topics = view.topics.iter().filter(|topic| !topic.is_internal).count();
     let shown = if place.query.flag("all") { FINDINGS_MAX } else { FINDINGS_SHOWN };
-    let unchecked = unchecked(view);
-    let headline = match view.findings().len() {
+    let (unchecked, findings): (Vec<&Finding>, Vec<_>) =
+        view.findings().iter().partition(|it| it.kind == Kind::NotChecked);
+    let headline = match findings.len() {
         0 if unchecked.is_empty() => "Nothing needs you".to_owned(),
         0 => "Nothing that could be checked needs you".to_owned(),
         1 => "1 thing needs you".to_owned(),
@@ -42,9 +43,9 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     };
     let body = html! {
         h1 { (headline) " " small { "in " (counted(topics, "topic")) ", " (counted(view.groups.len(), "group")) ", " (counted(view.brokers.len(), "broker")) } }
-        (cells::findings(place, &view.findings().iter().take(shown).collect::<Vec<_>>()))
-        @if shown == FINDINGS_SHOWN && view.findings().len() > shown { p.empty { a.link href=(place.with(&[("all", "true")])) { "Show more" } } }
-        @if !unchecked.is_empty() { p.quiet { "Not checked, because a right is missing or a request has failed: " (unchecked.join("; ")) "." } }
+        (cells::findings(place, view, &findings[..shown.min(findings.len())]))
+        @if shown == FINDINGS_SHOWN && findings.len() > shown { p.empty { a.link href=(place.with(&[("all", "true")])) { "Show more" } } }
+        @for finding in &unchecked { p.quiet { (finding.evidence) } }
         section { (past::heading(place, "Cluster")) (plots(place, view)) }
         (mirrors::section(place, &view.mirrors))
         section { (furthest_behind(place, view)) }

@@ -1,13 +1,14 @@
 //! What several of these pages show in the same way: findings, links to names, and figures that may be unknown.
 
+use super::step::Step;
 use crate::cluster::facts::{Facts, Position, Subject};
-use crate::cluster::findings::{Finding, is_near_loss};
 use crate::cluster::{Total, View};
 use crate::parts::PageAddress;
 use crate::parts::number::{Figure, counted, exact, rate, span_ms};
 use crate::parts::picture::{self, Tone};
 use crate::parts::text::visible;
 use maud::{Markup, html};
+use ottla_health::findings::{Finding, Kind, Severity, is_near_loss};
 use ottla_wire::ids::BrokerId;
 
 /// Lag from which its figure is amber.
@@ -15,18 +16,20 @@ const BEHIND_MS: i64 = 60_000;
 /// Names in one cell.
 const NAMES_MAX: usize = 3;
 
-pub(crate) fn findings(place: &PageAddress, findings: &[&Finding]) -> Markup {
+pub(crate) fn findings(place: &PageAddress, facts: &Facts, findings: &[&Finding]) -> Markup {
     html! {
         ul.findings {
             @for finding in findings {
-                @let (step, path) = &finding.step;
-                @let cause = finding.subject.as_ref().map_or_else(|| place.link(path), |subject| link(place, subject));
-                li class=(finding.tone.class()) {
+                @let step = Step::of(facts, finding);
+                @let path = &step.path;
+                @let is_bad = finding.severity == Severity::Critical || finding.kind == Kind::ClusterUnreachable;
+                @let cause = finding.subject().as_ref().map_or_else(|| place.link(path), |subject| link(place, subject));
+                li class=((if is_bad { Tone::Bad } else { Tone::Warn }).class()) {
                     div {
                         p { @if place.is_within(&cause) { (visible(&finding.sentence)) } @else { a href=(cause) { (visible(&finding.sentence)) } } }
                         p { (visible(&finding.evidence)) }
                     }
-                    @if place.link(path) != place.here() { a.link href=(place.link(path)) { (step) } }
+                    @if place.link(path) != place.here() { a.link href=(place.link(path)) { (step.label) } }
                 }
             }
         }
@@ -37,7 +40,8 @@ pub(crate) fn findings(place: &PageAddress, findings: &[&Finding]) -> Markup {
 pub(crate) fn findings_about(place: &PageAddress, view: &View, subject: &Subject) -> Markup {
     findings(
         place,
-        &view.findings().iter().filter(|finding| finding.subject.as_ref() == Some(subject)).collect::<Vec<_>>(),
+        view,
+        &view.findings().iter().filter(|finding| finding.subject().as_ref() == Some(subject)).collect::<Vec<_>>(),
     )
 }
 

@@ -6,3 +6,4 @@ pub(super) mod guard;
 pub(super) mod obstacles;
 pub(super) mod past;
 pub(super) mod settings;
+pub(super) mod step;

@@ -6,10 +6,11 @@ use crate::parts::PageAddress;
 use crate::visit::{Page, Rights};
 use maud::html;
 use ottla_client::admin::Operation;
+use ottla_health::findings::Kind;
 
 /// Returns whether there is nothing else to show.
 pub(crate) fn is_due(view: &View) -> bool {
-    view.topics.iter().all(|topic| topic.is_internal) && view.findings().is_empty()
+    view.topics.iter().all(|topic| topic.is_internal) && view.findings().iter().all(|it| it.kind == Kind::NotChecked)
 }
 
 pub(crate) fn render(place: &PageAddress, rights: Rights) -> Page {

@@ -1,0 +1,46 @@
+//! The metadata with which a recovered cluster starts: all brokers are stopped, and no number is given out twice.
+
+use ottla_messages::records::metadata::{MetadataRecord, PartitionRecord, ProducerIdsRecord};
+use ottla_metadata::Image;
+use ottla_metadata::image::NO_LEADER;
+
+/// More changes of one partition than the survivor can have missed. Logs and clients may have seen those epochs.
+const EPOCH_LEAP: i32 = 10_000;
+/// More producer ids than the survivor can have missed. A second owner's records would be dropped as duplicates.
+const PRODUCER_ID_LEAP: i64 = 100_000_000;
+
+/// Returns the records of the snapshot. `lost` are the other controllers, which may have been brokers too.
+pub(super) fn records(image: &Image, lost: &[i32]) -> Vec<MetadataRecord<'static>> {
+    let has_eligible = image.feature("eligible.leader.replicas.version") > 0;
+    let mut records: Vec<_> = image.to_records().filter(|it| !matches!(it, MetadataRecord::ProducerIds(_))).collect();
+    for record in &mut records {
+        if let MetadataRecord::RegisterBroker(broker) = record {
+            broker.fenced = true;
+        } else if let MetadataRecord::Partition(partition) = record {
+            // A broker that starts leaves each ISR that has another member. Without this step, only lost brokers would remain.
+            if has_eligible {
+                make_isr_eligible(partition);
+            } else if partition.isr.iter().any(|id| !lost.contains(id)) {
+                partition.isr.retain(|id| !lost.contains(id));
+            }
+            partition.leader = NO_LEADER.0;
+            partition.leader_epoch = partition.leader_epoch.saturating_add(EPOCH_LEAP);
+            partition.partition_epoch = partition.partition_epoch.saturating_add(EPOCH_LEAP);
+        }
+    }
+    let given = image.producer_ids();
+    records.push(MetadataRecord::ProducerIds(ProducerIdsRecord {
+        broker_id: given.broker,
+        broker_epoch: given.broker_epoch,
+        next_producer_id: given.next.saturating_add(PRODUCER_ID_LEAP),
+    }));
+    records
+}
+
+/// Each in-sync replica has all committed records, so the first one that returns with an intact log may lead (KIP-966).
+fn make_isr_eligible(partition: &mut PartitionRecord) {
+    partition.eligible_leader_replicas.get_or_insert_default().append(&mut partition.isr);
+    if partition.leader != NO_LEADER.0 {
+        partition.last_known_elr = Some(vec![partition.leader]);
+    }
+}

@@ -1,0 +1,129 @@
+//! `ottla health`: the findings and the jobs of a cluster, for people and for scripts.
+
+use crate::connection::Bootstrap;
+use crate::failure::Failure;
+use crate::output;
+use crate::survey::{Surveyor, next_command, paragraph, printable};
+use ottla_health::facts::{Facts, Subject};
+use ottla_health::findings::{self, Finding, Kind, Object, Severity};
+use ottla_health::jobs::{self, Job};
+use ottla_health::survey::StatusTopics;
+use ottla_health::words::{counted, span_ms};
+use serde_json::{Value, json};
+
+/// The exit code if nothing was found, but not everything could be read.
+const UNKNOWN: u8 = 2;
+
+/// Say what needs the operator: ends with 0 if nothing does, 1 if something does, and 2 if that is unknown.
+#[derive(clap::Args, Debug)]
+pub struct Arguments {
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    /// Print one JSON object.
+    #[arg(long)]
+    json: bool,
+    /// Leave out the findings with these names, such as single-replica,group-idle-members.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
+    ignore: Vec<Kind>,
+    /// The status.storage.topic of Connect's workers, if its name lacks the words connect and status; may be repeated.
+    #[arg(long, value_name = "TOPIC")]
+    connect_status_topic: Vec<String>,
+}
+
+fn kind(name: &str) -> Result<Kind, &'static str> {
+    match Kind::named(name) {
+        Some(Kind::ClusterUnreachable) => Err("nothing is known of a cluster that does not respond"),
+        kind => kind.ok_or("no finding has this name"),
+    }
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let facts = read(arguments).unwrap_or_else(|why| Facts { fault: Some(why.to_string()), ..Facts::default() });
+    let mut findings = findings::find(&facts);
+    let ignored = findings.extract_if(.., |finding| arguments.ignore.contains(&finding.kind)).count();
+    let worst = findings.iter().map(|finding| finding.severity).min();
+    let jobs = jobs::all(&facts);
+    if arguments.json {
+        output::line(json!({
+            "status": worst.map_or("ok", Severity::name),
+            "cluster_id": facts.fault.is_none().then_some(&facts.cluster_id),
+            "findings": findings.iter().map(|it| finding_as_json(it, &arguments.bootstrap)).collect::<Value>(),
+            "ignored": ignored,
+            "jobs": jobs.iter().map(job_as_json).collect::<Value>(),
+        }));
+    } else {
+        let ignored = if ignored > 0 { format!(" Ignored: {}.", counted(ignored, "finding")) } else { String::new() };
+        output::line(headline(&facts, &findings) + &ignored);
+        for finding in &findings {
+            let command = printable(&next_command(finding, &arguments.bootstrap));
+            output::line(format_args!("\n{}\n  Next: {command}", paragraph(finding)));
+        }
+        print_jobs(&facts, &jobs);
+    }
+    match worst {
+        None => Ok(()),
+        Some(Severity::Critical | Severity::Warning) => Err(Failure::silent()),
+        Some(Severity::Unknown) => Err(Failure::silent().with_code(UNKNOWN)),
+    }
+}
+
+fn read(arguments: &Arguments) -> Result<Facts, Failure> {
+    let named = &arguments.connect_status_topic;
+    let status_topics = if named.is_empty() { StatusTopics::Usual } else { StatusTopics::Named(named.clone()) };
+    Surveyor::connect(arguments.bootstrap.settings()?)?.all(status_topics).map_err(Failure::of)
+}
+
+fn headline(facts: &Facts, findings: &[Finding]) -> String {
+    match findings.iter().filter(|finding| finding.severity != Severity::Unknown).count() {
+        0 if findings.is_empty() => format!(
+            "Nothing needs you in {}, {} and {}.",
+            counted(facts.topics.iter().filter(|topic| !topic.is_internal).count(), "topic"),
+            counted(facts.groups.len(), "group"),
+            counted(facts.brokers.len(), "broker")
+        ),
+        0 => "It is unknown whether something needs you.".to_owned(),
+        1 => "1 thing needs you.".to_owned(),
+        things => format!("{things} things need you."),
+    }
+}
+
+fn print_jobs(facts: &Facts, jobs: &[Job]) {
+    let row = |job: &Job| {
+        let since = job.worst().and_then(|trouble| trouble.since);
+        let since = since.map_or("-".to_owned(), |at| span_ms(facts.at.0.saturating_sub(at.0)) + " ago");
+        [job.kind.name().to_owned(), printable(&job.name), job.state().name().to_owned(), since]
+    };
+    if !jobs.is_empty() {
+        output::line("");
+        output::table(&["JOB", "NAME", "STATE", "SINCE"], &jobs.iter().map(row).collect::<Vec<_>>());
+    }
+}
+
+fn finding_as_json(finding: &Finding, bootstrap: &Bootstrap) -> Value {
+    let object = match &finding.object {
+        Object::Cluster => json!({ "kind": "cluster", "name": null }),
+        Object::Part(Subject::Broker(id)) => json!({ "kind": "broker", "name": id.to_string() }),
+        Object::Part(Subject::Topic(name)) => json!({ "kind": "topic", "name": &**name }),
+        Object::Part(Subject::Group(name)) => json!({ "kind": "group", "name": &**name }),
+        Object::Job(name) => json!({ "kind": "job", "name": name }),
+    };
+    json!({
+        "name": finding.kind.name(),
+        "severity": finding.severity.name(),
+        "object": object,
+        "topics": finding.affected.iter().map(|affected| &*affected.topic).collect::<Value>(),
+        "summary": finding.sentence,
+        "consequence": finding.evidence,
+        "command": next_command(finding, bootstrap),
+    })
+}
+
+fn job_as_json(job: &Job) -> Value {
+    json!({
+        "kind": job.kind.name(),
+        "name": job.name,
+        "state": job.state().name(),
+        "since_ms": job.worst().and_then(|trouble| trouble.since).map(|at| at.0),
+        "reason": job.worst().map(|trouble| &trouble.reason),
+    })
+}

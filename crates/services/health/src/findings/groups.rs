@@ -1,0 +1,173 @@
+//! Rules about groups. A group has at most one finding about its lag: the worst.
+
+use super::{Affected, Finding, Kind, Severity};
+use crate::facts::{Facts, GroupFacts, GroupKind, Position, Subject};
+use crate::words::{bytes, counted, quoted, rate, span_ms};
+
+const DAY_MS: i64 = 86_400_000;
+/// Less lag is normal for a group that commits seldom.
+const BEHIND_MS: i64 = 120_000;
+/// A group that reads at least this part of what is written keeps its distance.
+const KEEPING_UP: f32 = 0.9;
+/// The part of a topic's records from which one partition counts as its only one, and the least rate for that.
+const ONE_SHARE: f32 = 0.95;
+const ONE_RATE: f32 = 10.0;
+
+fn about(group: &GroupFacts, kind: Kind, severity: Severity, what: &str, evidence: &str) -> Finding {
+    let tool = match group.kind {
+        GroupKind::Classic | GroupKind::Consumer => "consumer-groups",
+        GroupKind::Share => "share-groups",
+        GroupKind::Streams => "streams-groups",
+    };
+    let command = format!("ottla {tool} --describe --group {}", quoted(&group.name));
+    Finding::new(kind, severity, &format!("{} {what}", group.name), evidence, &command)
+        .about(Subject::Group(group.name.clone()))
+}
+
+fn topic_of(position: &Position) -> Vec<Affected> {
+    vec![Affected::whole(&position.topic)]
+}
+
+/// Returns whether the verdict on a group depends on its pace, which only a second round shows.
+pub fn needs_rates(facts: &Facts) -> bool {
+    facts.groups.iter().filter(|group| group.members != Some(0)).any(|group| {
+        current(group).any(|position| position.behind_ms >= Some(BEHIND_MS))
+            || loses_by_time(facts, group).or_else(|| loses_by_size(facts, group)).is_some()
+    })
+}
+
+pub(super) fn behind(facts: &Facts, findings: &mut Vec<Finding>) {
+    // Each run of the console consumer leaves a group behind that never reads again.
+    let is_left = |group: &GroupFacts| group.members == Some(0) && group.name.starts_with("console-consumer-");
+    for group in facts.groups.iter().filter(|group| !is_left(group) && group.progress().lag().bound() > Some(0)) {
+        let rules = [has_lost, loses_by_time, loses_by_size, falls_behind];
+        findings.extend(rules.into_iter().find_map(|rule| rule(facts, group)));
+    }
+}
+
+fn current(group: &GroupFacts) -> impl Iterator<Item = &Position> {
+    group.positions.iter().filter(|position| !position.is_left)
+}
+
+/// Returns whether the group reads faster in this partition than records come.
+fn catches_up(facts: &Facts, position: &Position) -> bool {
+    let written = facts.partition(&position.topic, position.partition).and_then(|partition| partition.rate);
+    position.rate.zip(written).is_some_and(|(read, written)| read > written)
+}
+
+fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let lost =
+        |position: &Position| Some(facts.partition(&position.topic, position.partition)?.log?.start - position.next);
+    let lost = |position: &Position| lost(position).filter(|lost| *lost > 0 && position.lag > Some(0));
+    let first = current(group).find(|position| lost(position).is_some())?;
+    let gaps = || current(group).filter(|it| it.topic == first.topic).filter_map(lost);
+    let offsets = counted(gaps().fold(0, i64::saturating_add), "offset");
+    let evidence = format!("The topic {} has deleted {offsets} that the group had not read.", first.topic);
+    // A consumer that has read all records of a transaction commits the offset of its marker.
+    if gaps().all(|gap| gap == 1) {
+        let evidence = evidence + " A single offset of a partition may have been a transaction marker.";
+        return Some(
+            about(group, Kind::GroupLostRecords, Severity::Warning, "may have lost records", &evidence)
+                .affecting(topic_of(first)),
+        );
+    }
+    let severity = if group.members == Some(0) { Severity::Warning } else { Severity::Critical };
+    Some(about(group, Kind::GroupLostRecords, severity, "has lost records", &evidence).affecting(topic_of(first)))
+}
+
+fn loses_by_time(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let near = current(group).filter(|position| !catches_up(facts, position)).filter_map(|position| {
+        let (kept, behind) = (facts.topic(&position.topic)?.settings?.retention_ms?, position.behind_ms?);
+        (behind > 0 && is_near_loss(behind, kept)).then_some((kept - behind, behind, kept, position))
+    });
+    let (left, behind, kept, position) = near.min_by_key(|(left, ..)| *left)?;
+    let what =
+        if left > 0 { format!("loses records in {}", span_ms(left)) } else { "is about to lose records".to_owned() };
+    let evidence =
+        format!("It is {} behind in {}, which keeps records for {}.", span_ms(behind), position.topic, span_ms(kept));
+    let moves =
+        if left > 0 && position.rate > Some(0.0) { " The loss comes later if the group keeps reading." } else { "" };
+    Some(
+        about(group, Kind::GroupNearRetentionTime, Severity::Critical, &what, &(evidence + moves))
+            .affecting(topic_of(position)),
+    )
+}
+
+/// Returns whether retention deletes a record of this age within a day, and within a quarter of its life.
+pub fn is_near_loss(behind_ms: i64, retention_ms: i64) -> bool {
+    retention_ms - behind_ms < DAY_MS.min(retention_ms / 4)
+}
+
+fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    current(group).filter(|position| !catches_up(facts, position)).find_map(|position| {
+        let limit = facts.topic(&position.topic)?.settings?.retention_bytes?;
+        let partition = facts.partition(&position.topic, position.partition)?;
+        let kept = partition.local_offsets().filter(|kept| *kept > 0)?;
+        let unread = (partition.bytes? as f64 * position.lag? as f64 / kept as f64) as i64;
+        (unread > limit / 10 * 9).then(|| {
+            let Position { topic, partition, .. } = position;
+            let evidence = format!(
+                "It has not read {} of {topic}-{partition}, whose retention.bytes is {}.",
+                bytes(unread),
+                bytes(limit)
+            );
+            about(group, Kind::GroupNearRetentionSize, Severity::Critical, "is about to lose records", &evidence)
+                .affecting(topic_of(position))
+        })
+    })
+}
+
+/// A group without members is left out: it may be a job that runs once a day, and the rules above cover its loss.
+fn falls_behind(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let slow = current(group).filter(|_| group.members != Some(0)).filter_map(|position| {
+        let (written, read) = (facts.partition(&position.topic, position.partition)?.rate?, position.rate?);
+        (position.behind_ms? >= BEHIND_MS && (read == 0.0 || read < written * KEEPING_UP))
+            .then_some((position, read, written))
+    });
+    let (position, read, written) = slow.max_by_key(|(position, ..)| position.behind_ms)?;
+    let (Position { topic, partition, .. }, behind) = (position, span_ms(position.behind_ms?));
+    let (what, pace) = match read {
+        0.0 => ("makes no progress", "Its committed offset there does not advance.".to_owned()),
+        _ => (
+            "falls behind",
+            format!("It reads {} records a second there, and {} are written.", rate(read.into()), rate(written.into())),
+        ),
+    };
+    let evidence = format!("It is {behind} behind in {topic}-{partition}. {pace}");
+    Some(about(group, Kind::GroupBehind, Severity::Warning, what, &evidence).affecting(topic_of(position)))
+}
+
+pub(super) fn one_partition(facts: &Facts, findings: &mut Vec<Finding>) {
+    // The members of a share group read one partition together.
+    for group in facts.groups.iter().filter(|group| group.members > Some(1) && group.kind != GroupKind::Share) {
+        let mut topics = group.by_topic().filter_map(|positions| facts.topic(&positions[0].topic));
+        findings.extend(topics.find_map(|topic| {
+            let all = topic.rate().exact()? as f32;
+            let is_only = |rate: f32| topic.partitions.len() > 1 && all >= ONE_RATE && rate >= all * ONE_SHARE;
+            let only = topic.partitions.iter().position(|partition| partition.rate.is_some_and(is_only))?;
+            let evidence = format!(
+                "Partition {only} gets nearly all of the {} records a second of {}, so one member does the work. Producers may use one key.",
+                rate(all.into()),
+                topic.name
+            );
+            let what = "reads from one partition only";
+            let finding = about(group, Kind::GroupOnePartition, Severity::Warning, what, &evidence);
+            Some(finding.affecting(vec![Affected::whole(&topic.name)]))
+        }));
+    }
+}
+
+pub(super) fn idle_members(facts: &Facts, findings: &mut Vec<Finding>) {
+    for group in facts.groups.iter().filter(|group| group.idle_members > 0) {
+        let what = format!("has {} without a partition", counted(group.idle_members, "member"));
+        let working = group.members.unwrap_or(0).saturating_sub(group.idle_members);
+        let evidence = match working {
+            0 => "No member has an assignment. The topics that they subscribe to may not exist.".to_owned(),
+            _ => format!(
+                "All partitions are assigned to {}. Add partitions, or run fewer members.",
+                counted(working, "member")
+            ),
+        };
+        findings.push(about(group, Kind::GroupIdleMembers, Severity::Warning, &what, &evidence));
+    }
+}

@@ -1,0 +1,108 @@
+//! The stable names of findings. Scripts and alert rules depend on them.
+
+use crate::jobs::{JobKind, JobState};
+
+macro_rules! kinds {
+    ($($(#[$doc:meta])+ $kind:ident = $name:literal,)+) => {
+        /// What a rule has found.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum Kind {
+            $($(#[$doc])+ $kind,)+
+            /// A job does not run as it should.
+            Job(JobKind, JobState),
+        }
+
+        impl Kind {
+            const PLAIN: &[Kind] = &[$(Kind::$kind,)+];
+
+            /// Returns its name, such as `disk-full` or `table-stopped`.
+            pub fn name(self) -> String {
+                match self {
+                    $(Kind::$kind => $name.to_owned(),)+
+                    Kind::Job(job, state) => format!("{}-{}", job.name(), state.name()),
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// No broker responds.
+    ClusterUnreachable = "cluster-unreachable",
+    /// Partitions wait for silent brokers, and no controller can replace those.
+    WritesStopped = "writes-stopped",
+    /// The quorum has no leader that responds.
+    NoActiveController = "no-active-controller",
+    /// A voter does not fetch.
+    QuorumIncomplete = "quorum-incomplete",
+    /// Partitions can be neither read nor written.
+    NoLeader = "no-leader",
+    /// Partitions refuse `acks=all`.
+    BelowMinIsr = "below-min-isr",
+    /// Partitions have no second replica.
+    SingleReplica = "single-replica",
+    /// A replica that has lost records may lead again.
+    EligibleLeadersOff = "eligible-leaders-off",
+    /// A broker is fenced or missing.
+    BrokerDown = "broker-down",
+    /// A broker is not fenced and does not respond.
+    BrokerSilent = "broker-silent",
+    /// A running broker is missing from an ISR.
+    BrokerOutOfSync = "broker-out-of-sync",
+    /// A broker delays requests.
+    BrokerSlow = "broker-slow",
+    /// A log directory is offline.
+    DiskFailed = "disk-failed",
+    /// A log directory refuses records.
+    DiskFull = "disk-full",
+    /// A log directory will soon refuse records.
+    DiskFilling = "disk-filling",
+    /// A listener's certificate ends soon, or has ended.
+    CertificateExpiring = "certificate-expiring",
+    /// An open transaction holds up consumers.
+    TransactionBlocking = "transaction-blocking",
+    /// Unread records were deleted.
+    GroupLostRecords = "group-lost-records",
+    /// `retention.ms` will delete unread records.
+    GroupNearRetentionTime = "group-near-retention-time",
+    /// `retention.bytes` will delete unread records.
+    GroupNearRetentionSize = "group-near-retention-size",
+    /// A group reads more slowly than records come.
+    GroupBehind = "group-behind",
+    /// One member does all the work.
+    GroupOnePartition = "group-one-partition",
+    /// Members have no partition.
+    GroupIdleMembers = "group-idle-members",
+    /// The connectors could not be listed.
+    ConnectUnknown = "connect-unknown",
+    /// The schema registry does not respond.
+    RegistrySilent = "registry-silent",
+    /// Connect bypasses the ACLs.
+    ConnectWithoutLogin = "connect-without-login",
+    /// The schema registry bypasses the ACLs.
+    RegistryWithoutLogin = "registry-without-login",
+    /// Some facts could not be read.
+    NotChecked = "not-checked",
+}
+
+impl Kind {
+    /// Returns the kind with this name.
+    pub fn named(name: &str) -> Option<Kind> {
+        let jobs = JobKind::ALL.into_iter().flat_map(|job| JobState::TROUBLED.map(|state| Kind::Job(job, state)));
+        Kind::PLAIN.iter().copied().chain(jobs).find(|kind| kind.name() == name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Kind;
+
+    #[test]
+    fn manual_has_each_name() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operate/health.md");
+        let manual = std::fs::read_to_string(path).unwrap();
+        for name in Kind::PLAIN.iter().map(|kind| kind.name()) {
+            assert!(manual.contains(&format!("`{name}`")), "{name}");
+        }
+    }
+}

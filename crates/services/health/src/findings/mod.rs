@@ -1,0 +1,94 @@
+//! The rules that turn facts into findings.
+
+mod brokers;
+mod disks;
+mod finding;
+mod groups;
+mod kind;
+mod quorum;
+mod services;
+mod timings;
+mod topics;
+mod unchecked;
+
+pub use finding::{Affected, Finding, Object, Severity};
+pub use groups::{is_near_loss, needs_rates};
+pub use kind::Kind;
+
+use crate::facts::{Facts, Gap};
+
+/// Among findings of one severity, those of an earlier rule come first.
+const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
+    topics::writes_stopped,
+    quorum::silent,
+    topics::without_leader,
+    topics::below_min_isr,
+    brokers::down,
+    disks::troubled,
+    quorum::incomplete,
+    timings::certificates,
+    services::troubled_jobs,
+    groups::behind,
+    timings::slow,
+    topics::held_by_transaction,
+    services::silent,
+    services::without_login,
+    brokers::out_of_sync,
+    groups::one_partition,
+    groups::idle_members,
+    quorum::eligible_leaders,
+    topics::one_replica,
+    unchecked::gaps,
+];
+
+/// Returns all findings, the worst first. That the cluster does not respond comes before all, because it outdates them.
+pub fn find(facts: &Facts) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for rule in RULES {
+        rule(facts, &mut findings);
+    }
+    findings.sort_by_key(|finding| finding.severity);
+    brokers::unreachable(facts).into_iter().chain(findings).collect()
+}
+
+/// Returns the findings that affect a topic, or one of its partitions. Their sentences leave the other topics out.
+pub fn find_for(facts: &Facts, topic: &str, partition: Option<i32>) -> Vec<Finding> {
+    let mut own = facts.clone();
+    own.topics.retain(|it| *it.name == *topic);
+    own.groups.retain(|group| !group.progress_in(topic).positions.is_empty());
+    own.gaps.retain(|gap| matches!(gap, Gap::Disks | Gap::Quorum | Gap::Mirrors));
+    find(&own).into_iter().filter(|finding| finding.affects(topic, partition)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Finding, find, find_for};
+    use crate::sample::facts;
+
+    /// A script has a title, facts, `----`, and three lines for each finding.
+    #[test]
+    fn rules_follow_their_scripts() {
+        let mut wrong = Vec::new();
+        let scripts =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/src/findings/scripts.txt")).unwrap();
+        for script in scripts.split("\n# ").skip(1) {
+            let (title, rest) = script.split_once('\n').unwrap();
+            let (given, expected) = rest.split_once("----").unwrap();
+            let lines = find(&facts(given)).into_iter().map(|finding| {
+                let Finding { kind, severity, sentence, evidence, command, .. } = finding;
+                format!("{} {}: {sentence}\n  {evidence}\n  {command}\n", severity.name(), kind.name())
+            });
+            let found: String = lines.collect();
+            wrong.extend((found.trim() != expected.trim()).then(|| format!("# {title}\n{found}")));
+        }
+        assert!(wrong.is_empty(), "these scripts have other findings:\n{}", wrong.join("\n"));
+    }
+
+    #[test]
+    fn full_disk_affects_only_the_partitions_on_it() {
+        let facts =
+            facts("broker 1\ndisk /a total=9GB free=0\ntopic a\npartition full=1\npartition\ntopic b\npartition");
+        let count = |topic, partition| find_for(&facts, topic, partition).len();
+        assert_eq!([count("a", None), count("a", Some(0)), count("a", Some(1)), count("b", None)], [1, 1, 0, 0]);
+    }
+}

@@ -1,0 +1,53 @@
+//! Rules about jobs, and about the servers beside the brokers.
+
+use super::{Affected, Finding, Kind, Object, Severity};
+use crate::facts::{Facts, Server};
+use crate::jobs::{self, JobState};
+
+const ASK_CONNECT: &str = "curl WORKER-URL/connectors";
+const ASK_REGISTRY: &str = "curl REGISTRY-URL/subjects";
+
+pub(super) fn troubled_jobs(facts: &Facts, findings: &mut Vec<Finding>) {
+    for job in jobs::all(facts) {
+        for trouble in job.troubles {
+            let severity = match trouble.state {
+                JobState::Stopped => Severity::Critical,
+                JobState::Waiting | JobState::Differs => Severity::Warning,
+                JobState::Unknown => Severity::Unknown,
+                JobState::Running | JobState::Paused => continue,
+            };
+            findings.push(Finding {
+                kind: Kind::Job(job.kind, trouble.state),
+                severity,
+                object: Object::Job(job.name.clone()),
+                affected: trouble.topics.iter().map(Affected::whole).collect(),
+                sentence: trouble.sentence,
+                evidence: trouble.reason,
+                command: job.command.clone(),
+            });
+        }
+    }
+}
+
+pub(super) fn silent(facts: &Facts, findings: &mut Vec<Finding>) {
+    if let Some(fault) = &facts.connect.fault {
+        let sentence = "The state of the connectors is unknown";
+        findings.push(Finding::new(Kind::ConnectUnknown, Severity::Unknown, sentence, fault, ASK_CONNECT));
+    }
+    if facts.is_registry_silent {
+        let sentence = "The schema registry does not respond to the console";
+        let evidence = "Records with a schema cannot be decoded unless that schema is cached. Start the registry, or \
+                        correct ottla.console.schema.registry.url.";
+        findings.push(Finding::new(Kind::RegistrySilent, Severity::Warning, sentence, evidence, ASK_REGISTRY));
+    }
+}
+
+pub(super) fn without_login(facts: &Facts, findings: &mut Vec<Finding>) {
+    let evidence = "Anyone who reaches its port bypasses the ACLs of this cluster. Set ottla.login.enable=true in its \
+                    settings; inside a broker, schema.registry.ottla.login.enable=true.";
+    let open = |kind, sentence, command| Finding::new(kind, Severity::Warning, sentence, evidence, command);
+    findings.extend(facts.without_login.iter().map(|server| match server {
+        Server::Connect => open(Kind::ConnectWithoutLogin, "Connect has no login", ASK_CONNECT),
+        Server::Registry => open(Kind::RegistryWithoutLogin, "The schema registry has no login", ASK_REGISTRY),
+    }));
+}

@@ -1,0 +1,50 @@
+//! What the rules could not look at. No finding about it does not mean that it is well.
+
+use super::{Finding, Kind, Severity};
+use crate::facts::{Facts, Gap, GroupFacts};
+
+pub(super) fn gaps(facts: &Facts, findings: &mut Vec<Finding>) {
+    let names = unchecked(facts);
+    if !names.is_empty() {
+        let evidence =
+            format!("Not checked, because a right is missing or a request has failed: {}.", names.join("; "));
+        let sentence = "Not everything could be checked";
+        findings.push(Finding::new(Kind::NotChecked, Severity::Unknown, sentence, &evidence, "ottla acls --list"));
+    }
+}
+
+/// Returns whether a running group lags, and nothing shows by how much time. That takes the right to read its topics.
+fn lacks_age(group: &GroupFacts) -> bool {
+    let lagging = || group.positions.iter().filter(|position| position.lag > Some(0) && !position.is_left);
+    group.members > Some(0) && lagging().next().is_some() && lagging().all(|position| position.behind_ms.is_none())
+}
+
+/// Returns a name for each thing that the facts lack, because a right is missing or a request has failed.
+fn unchecked(facts: &Facts) -> Vec<&'static str> {
+    let mut partitions = facts.topics.iter().flat_map(|topic| &topic.partitions);
+    let lacks_offsets = partitions.any(|partition| partition.leader.is_some() && partition.log.is_none());
+    let mut disks = facts.brokers.iter().flat_map(|broker| &broker.disks);
+    let of_parts = [
+        ("the settings of some topics", facts.topics.iter().any(|topic| topic.settings.is_none())),
+        ("the offsets of some partitions", lacks_offsets),
+        ("the offsets of some groups", facts.groups.iter().any(|group| group.is_unknown)),
+        ("the age of some unread records", facts.groups.iter().any(|group| lacks_age(group))),
+        ("the free space of some disks", disks.any(|disk| !disk.has_failed && disk.free_bytes.is_none())),
+    ];
+    let of_parts = of_parts.into_iter().filter_map(|(name, is_missing)| is_missing.then_some(name));
+    facts.gaps.iter().map(|gap| name(*gap)).chain(of_parts).collect()
+}
+
+fn name(gap: Gap) -> &'static str {
+    match gap {
+        Gap::Names => "topics and groups that you may not describe",
+        Gap::Groups => "groups whose coordinator is not available",
+        Gap::Disks => "disks",
+        Gap::Quorum => "the quorum",
+        Gap::Timings => "request times and certificates",
+        Gap::Features => "feature levels",
+        Gap::Connectors => "connectors",
+        Gap::Tables => "tables",
+        Gap::Mirrors => "mirrors",
+    }
+}

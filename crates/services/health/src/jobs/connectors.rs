@@ -1,0 +1,61 @@
+//! Connectors as jobs.
+
+use super::{Job, JobKind, JobState, Trouble};
+use crate::facts::{ConnectFacts, ConnectorFacts};
+use crate::words::counted;
+
+const FAILED: &str = "FAILED";
+const UNASSIGNED: &str = "UNASSIGNED";
+
+pub(super) fn jobs(connect: &ConnectFacts) -> impl Iterator<Item = Job> {
+    let listed = connect.connectors.iter().map(|connector| {
+        let is_paused = ["PAUSED", "STOPPED"].contains(&connector.state.as_str());
+        let trouble = failure(connector).or_else(|| without_worker(connect, connector).filter(|_| !is_paused));
+        Job { is_paused, ..job(&connector.name, trouble) }
+    });
+    listed.chain(connect.stopped.iter().map(|name| job(name, Some(left_behind(name)))))
+}
+
+fn job(name: &str, trouble: Option<Trouble>) -> Job {
+    Job {
+        kind: JobKind::Connector,
+        name: name.to_owned(),
+        is_paused: false,
+        troubles: Vec::from_iter(trouble),
+        command: "curl 'WORKER-URL/connectors?expand=status'".to_owned(),
+    }
+}
+
+fn failure(connector: &ConnectorFacts) -> Option<Trouble> {
+    let tasks = counted(connector.tasks.len(), "task");
+    let what = match connector.tasks.iter().filter(|state| *state == FAILED).count() {
+        0 if connector.state != FAILED => return None,
+        0 => "The connector instance is".to_owned(),
+        1 if connector.tasks.len() == 1 => "Its task is".to_owned(),
+        1 => format!("One of its {tasks} is"),
+        failed => format!("{failed} of its {tasks} are"),
+    };
+    let reason = format!(
+        "{what} in the state FAILED. Correct the cause that the trace names, and restart it. By default, Ottla's workers \
+         also retry by themselves, and Apache Kafka's do not."
+    );
+    Some(Trouble::new(JobState::Stopped, format!("The connector {} has failed", connector.name), reason))
+}
+
+fn without_worker(connect: &ConnectFacts, connector: &ConnectorFacts) -> Option<Trouble> {
+    let sentence = format!("The connector {} has no worker", connector.name);
+    if connect.lacks_workers {
+        let reason = "It moves no records, because no worker of Connect runs. Start one.";
+        return Some(Trouble::new(JobState::Stopped, sentence, reason.to_owned()));
+    }
+    let reason =
+        "It or one of its tasks is UNASSIGNED. That is normal during a rebalance. If it lasts, check the workers.";
+    let is_unassigned = connector.tasks.iter().chain([&connector.state]).any(|state| state == UNASSIGNED);
+    is_unassigned.then(|| Trouble::new(JobState::Waiting, sentence, reason.to_owned()))
+}
+
+fn left_behind(name: &str) -> Trouble {
+    let reason = "That worker has given its port to another process, which does not take its connectors. Restart ottla to \
+                  run them again; its worker takes a free port if the usual one is taken.";
+    Trouble::new(JobState::Stopped, format!("The connector {name} stopped with the built-in worker"), reason.to_owned())
+}

@@ -1,0 +1,112 @@
+//! The connectors, from the status topics of Connect. That needs no address of a worker, and works while all are down.
+
+use super::RESPONSE_MAX;
+use crate::facts::{ConnectorFacts, Facts, Gap, TopicFacts};
+use ottla_client::Client;
+use ottla_host::Host;
+use ottla_wire::Uuid;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The topics that `status.storage.topic` of the workers names.
+#[derive(Clone, Default, Debug)]
+pub enum StatusTopics {
+    /// The compacted topics whose names have both `connect` and `status`.
+    #[default]
+    Usual,
+    /// These topics. The list is empty if the caller asks the workers.
+    Named(Vec<String>),
+}
+
+/// What the rounds have read of each status topic.
+#[derive(Default)]
+pub(super) struct Statuses(BTreeMap<String, Reading>);
+
+struct Reading {
+    id: Uuid,
+    /// The topic is read again only when one of these has moved.
+    ends: Vec<i64>,
+    connectors: Vec<ConnectorFacts>,
+}
+
+impl Statuses {
+    pub(super) async fn fill(&mut self, host: &Host, client: &Client, wanted: &StatusTopics, facts: &mut Facts) {
+        let names: Vec<String> = match wanted {
+            StatusTopics::Usual => {
+                facts.topics.iter().filter(|it| is_usual(it)).map(|it| it.name.to_string()).collect()
+            }
+            StatusTopics::Named(names) => names.clone(),
+        };
+        let mut known = std::mem::take(&mut self.0);
+        for name in names {
+            match read(host, client, facts.topic(&name).map(|topic| &**topic), known.remove(&name)).await {
+                Some(reading) => {
+                    facts.connect.connectors.extend_from_slice(&reading.connectors);
+                    self.0.insert(name, reading);
+                }
+                None => facts.lacks(Gap::Connectors, true),
+            }
+        }
+        // A worker that is killed leaves its connectors in the state RUNNING.
+        let sees_all_groups = !facts.gaps.contains(&Gap::Groups) && !facts.gaps.contains(&Gap::Names);
+        let has_workers = facts.groups.iter().any(|group| group.protocol == "connect" && group.state != "empty");
+        // The workers of a mirror's copy of the topic run beside the source.
+        facts.connect.lacks_workers = sees_all_groups && !has_workers && !self.has_copy(facts);
+    }
+
+    fn has_copy(&self, facts: &Facts) -> bool {
+        let mut mirrored = facts.mirrors.iter().flat_map(|mirror| &mirror.topics);
+        mirrored.any(|topic| topic.settings.state.is_copy() && self.0.contains_key(&topic.name))
+    }
+}
+
+/// A topic of users such as `connection-status` may be large, so `connect` has to be a word of the name.
+fn is_usual(topic: &TopicFacts) -> bool {
+    topic.name.contains("status")
+        && topic.name.split(['-', '_', '.']).any(|word| word == "connect")
+        && topic.settings.is_none_or(|settings| settings.is_compacted)
+}
+
+async fn read(host: &Host, client: &Client, topic: Option<&TopicFacts>, known: Option<Reading>) -> Option<Reading> {
+    let topic = topic?;
+    let ends: Vec<i64> = topic.partitions.iter().map(|partition| Some(partition.log?.end)).collect::<Option<_>>()?;
+    if let Some(known) = known.filter(|known| known.id == topic.id && known.ends == ends) {
+        return Some(known);
+    }
+    let table = host.within(RESPONSE_MAX, Box::pin(client.table(&topic.name))).await?.ok()?;
+    Some(Reading { id: topic.id, ends, connectors: connectors(&table.rows::<Vec<u8>, Vec<u8>>().ok()?) })
+}
+
+fn connectors(rows: &[(Vec<u8>, Vec<u8>)]) -> Vec<ConnectorFacts> {
+    let states = || {
+        rows.iter().filter_map(|(key, value)| {
+            let status: Value = serde_json::from_slice(value).ok()?;
+            Some((str::from_utf8(key).ok()?, status["state"].as_str()?.to_owned()))
+        })
+    };
+    let mut found = BTreeMap::new();
+    for (key, state) in states() {
+        if let Some(name) = key.strip_prefix("status-connector-") {
+            found.insert(name, ConnectorFacts { name: name.to_owned(), state, tasks: Vec::new() });
+        }
+    }
+    for (key, state) in states() {
+        let task = key.strip_prefix("status-task-").and_then(|rest| rest.rsplit_once('-'));
+        if let Some(connector) = task.and_then(|(name, _)| found.get_mut(name)) {
+            connector.tasks.push(state);
+        }
+    }
+    found.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn tasks_belong_to_their_connector_and_those_of_a_deleted_one_are_left_out() {
+        let keys = ["status-task-a-1-0", "status-connector-a-1", "status-task-gone-0", "status-topic-t:connector-a-1"];
+        let found = super::connectors(&keys.map(|key| (key.into(), br#"{"state":"FAILED"}"#.to_vec())));
+        assert_eq!(found.len(), 1);
+        assert_eq!(found[0].name, "a-1");
+        assert_eq!(found[0].tasks, ["FAILED"]);
+    }
+}

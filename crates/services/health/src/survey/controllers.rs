@@ -1,0 +1,97 @@
+//! The requests of a round about the cluster as a whole: its quorum, its features, and the rights of the login.
+
+use super::RESPONSE_MAX;
+use crate::facts::{EligibleLeaders, Facts, Gap, QuorumFacts};
+use ottla_client::admin::{Authorized, FeatureLevels, Features, Operation};
+use ottla_client::{Admin, CallError, RequestError, Route};
+use ottla_host::Host;
+use ottla_messages::api::ApiKey;
+use ottla_messages::describe_quorum::{DescribeQuorumRequest, ReplicaState, RequestPartitionData, RequestTopicData};
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
+use std::collections::BTreeMap;
+
+/// A voter that has not fetched for this long does not keep up.
+const VOTER_SILENCE_MS: i64 = 5000;
+/// The level of `metadata.version` that eligible leader replicas need: 4.0-IV1.
+const ELIGIBLE_LEADERS_SINCE: i16 = 23;
+
+/// Fills in the quorum and the features, and notes what the login may not see.
+pub(super) async fn fill(host: &Host, admin: &Admin, facts: &mut Facts) {
+    // The broker that the metadata calls the controller may be dead while the quorum is well.
+    let running = facts.brokers.iter().find(|broker| broker.response_ms.is_some());
+    let route = running.map_or(Route::Any, |broker| Route::Broker(BrokerId(broker.id)));
+    match host.within(RESPONSE_MAX, quorum(admin, &route)).await {
+        Some(Ok(described)) => facts.quorum = Some(described),
+        // A cluster with ZooKeeper has no quorum.
+        Some(Err(RequestError::NoAnswer(CallError::Unsupported { .. }))) => {}
+        Some(Err(error)) if error.may_pass() => {
+            facts.quorum_fault = Some(format!("DescribeQuorum has failed: {error}"))
+        }
+        Some(Err(_)) => facts.lacks(Gap::Quorum, true),
+        None => {
+            facts.quorum_fault = Some(format!("DescribeQuorum got no response within {} s.", RESPONSE_MAX.as_secs()))
+        }
+    }
+    let features = host.within(RESPONSE_MAX, admin.describe(Features)).await.and_then(Result::ok);
+    facts.lacks(Gap::Features, features.is_none());
+    facts.eligible_leaders = features.as_ref().map_or(EligibleLeaders::Unknown, eligible_leaders);
+    let rights = host.within(RESPONSE_MAX, admin.describe(Authorized::cluster())).await.and_then(Result::ok);
+    let may = |operation| rights.is_some_and(|rights| rights.allows(operation));
+    // Without Describe on the cluster, brokers list only some groups, and nothing shows whether topics are missing.
+    facts.lacks(Gap::Names, !may(Operation::Describe));
+    facts.lacks(Gap::Timings, !may(Operation::DescribeConfigs));
+}
+
+async fn quorum(admin: &Admin, route: &Route) -> Result<QuorumFacts, RequestError> {
+    let topic =
+        RequestTopicData { topic_name: "__cluster_metadata".into(), partitions: vec![RequestPartitionData::default()] };
+    let reply = admin.ask_in(None, route, &DescribeQuorumRequest { topics: vec![topic] }).await?;
+    let unreadable = |error| RequestError::Unreadable { peer: "a broker".into(), api: ApiKey::DescribeQuorum, error };
+    let response = reply.body().map_err(unreadable)?;
+    let found = response.topics.first().and_then(|topic| topic.partitions.first()).filter(|_| response.error_code == 0);
+    let Some(quorum) = found.filter(|quorum| quorum.error_code == 0) else {
+        let code = ErrorCode::from_code(found.map_or(response.error_code, |quorum| quorum.error_code));
+        return Err(RequestError::Refused { subject: "the quorum".to_owned(), code, message: None });
+    };
+    // Times are compared with that of the leader, whose clock has made them. Kafka before 3.3 reports only offsets.
+    let now = quorum.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().filter(|now| *now >= 0);
+    let keeps_up = |voter: &ReplicaState| match now {
+        _ if voter.replica_id == quorum.leader_id => true,
+        Some(now) => voter.last_fetch_timestamp > (now - VOTER_SILENCE_MS).max(-1),
+        None => voter.log_end_offset >= quorum.high_watermark,
+    };
+    Ok(QuorumFacts {
+        leader: quorum.leader_id,
+        observers: quorum.observers.iter().map(|observer| observer.replica_id).collect(),
+        voters: quorum.current_voters.iter().map(|voter| (voter.replica_id, keeps_up(voter))).collect(),
+    })
+}
+
+fn eligible_leaders(features: &BTreeMap<String, FeatureLevels>) -> EligibleLeaders {
+    let metadata = features.get("metadata.version").map_or(0, |levels| levels.finalized);
+    match features.get("eligible.leader.replicas.version") {
+        Some(levels) if levels.finalized > 0 => EligibleLeaders::On,
+        Some(levels) if levels.max > 0 && metadata >= ELIGIBLE_LEADERS_SINCE => EligibleLeaders::Off,
+        Some(levels) if levels.max > 0 => EligibleLeaders::Barred,
+        Some(_) | None => EligibleLeaders::Unknown,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EligibleLeaders, FeatureLevels, eligible_leaders};
+
+    #[test]
+    fn eligible_leaders_follow_from_both_features() {
+        let of = |metadata, eligible: Option<i16>| {
+            let levels = [("metadata.version", Some(metadata)), ("eligible.leader.replicas.version", eligible)];
+            let known = levels.into_iter().filter_map(|(name, level)| {
+                Some((name.to_owned(), FeatureLevels { finalized: level?, min: 0, max: 1 }))
+            });
+            eligible_leaders(&known.collect())
+        };
+        assert_eq!([of(23, Some(1)), of(23, Some(0))], [EligibleLeaders::On, EligibleLeaders::Off]);
+        assert_eq!([of(22, Some(0)), of(21, None)], [EligibleLeaders::Barred, EligibleLeaders::Unknown]);
+    }
+}

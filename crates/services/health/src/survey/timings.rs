@@ -1,0 +1,80 @@
+//! Reads the timings of the brokers in each round, and subtracts an earlier reading.
+
+use crate::facts::{BrokerFacts, Facts};
+use ottla_balance::timings::Window;
+use ottla_client::Admin;
+use ottla_client::admin::{Timings, TimingsDescription};
+use ottla_host::{Host, Monotonic};
+use ottla_wire::ids::BrokerId;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A window covers one to two times this span, or the time since the round before.
+const SPAN: Duration = Duration::from_secs(15);
+/// Longest wait for one broker.
+const READING_MAX: Duration = Duration::from_secs(2);
+/// Pause after a broker has refused, or has had no timings. Each refusal is a line in the broker's log.
+const RETRY: Duration = Duration::from_secs(600);
+
+/// What the survey remembers of each broker.
+#[derive(Default)]
+pub(super) struct Readings(BTreeMap<i32, Known>);
+
+enum Known {
+    /// The older and the newer reading, and the time of the newer one.
+    Read(Box<[TimingsDescription; 2]>, Monotonic),
+    /// It is asked again at this time.
+    Lacking(Monotonic),
+}
+
+impl Readings {
+    /// Fills in the timings and the certificates of the brokers that respond.
+    pub(super) async fn fill(&mut self, host: &Host, admin: &Admin, brokers: &mut [BrokerFacts], before: &Facts) {
+        // A broker that comes back may run another release.
+        self.0.retain(|id, _| brokers.iter().any(|broker| broker.id == *id && !broker.is_down));
+        for broker in brokers.iter_mut().filter(|broker| broker.response_ms.is_some()) {
+            broker.earlier_response_ms = before.broker(broker.id).and_then(|known| known.response_ms);
+            let now = host.clock.monotonic();
+            if matches!(self.0.get(&broker.id), Some(Known::Lacking(due)) if now < *due) {
+                continue;
+            }
+            match host.within(READING_MAX, admin.describe(Timings::of(BrokerId(broker.id)))).await {
+                Some(Ok(Some(reading))) => {
+                    broker.certificates.clone_from(&reading.certificates);
+                    broker.timings = Some(self.window(broker.id, reading, now));
+                }
+                Some(Err(error)) if error.code().is_none() => {}
+                Some(Ok(None) | Err(_)) => drop(self.0.insert(broker.id, Known::Lacking(now + RETRY))),
+                None => {}
+            }
+        }
+    }
+
+    /// Adds a reading. The window of a broker's first one is empty.
+    fn window(&mut self, broker: i32, reading: TimingsDescription, now: Monotonic) -> Window {
+        let Some(Known::Read(earlier, at)) = self.0.get_mut(&broker) else {
+            self.0.insert(broker, Known::Read(Box::new([reading.clone(), reading]), now));
+            return Window::default();
+        };
+        if now - *at >= SPAN {
+            earlier.swap(0, 1);
+            (earlier[1], *at) = (reading.clone(), now);
+        }
+        Window::between(&earlier[0], &reading)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Monotonic, Readings, TimingsDescription};
+
+    #[test]
+    fn window_covers_the_last_quarter_to_half_of_a_minute() {
+        let mut readings = Readings::default();
+        let counts = [0, 5, 15, 25, 30, 90].map(|second: u64| {
+            let reading = TimingsDescription::parse(&format!("copies {} 0", 1000 + second));
+            readings.window(1, reading, Monotonic(second * 1_000_000_000)).copies.count
+        });
+        assert_eq!(counts, [0, 5, 15, 25, 15, 60]);
+    }
+}
