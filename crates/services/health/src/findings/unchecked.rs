@@ -9,7 +9,10 @@ pub(super) fn gaps(facts: &Facts, findings: &mut Vec<Finding>) {
         let evidence =
             format!("Not checked, because a right is missing or a request has failed: {}.", names.join("; "));
         let sentence = "Not everything could be checked";
-        findings.push(Finding::new(Kind::NotChecked, Severity::Unknown, sentence, &evidence, "ottla acls --list"));
+        // While a broker is away, the cause is probably that and no right.
+        let all_respond = facts.brokers.iter().all(|broker| broker.response_ms.is_some());
+        let command = if all_respond { "ottla acls --list" } else { "ottla health" };
+        findings.push(Finding::new(Kind::NotChecked, Severity::Unknown, sentence, &evidence, command));
     }
 }
 

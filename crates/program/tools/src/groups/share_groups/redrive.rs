@@ -10,6 +10,7 @@ use ottla_client::admin::{DeadLetters, LeftOut, RangeError, RedriveError, Redriv
 use ottla_client::{Client, Wait};
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// What the first Ctrl-C leaves behind.
 const STOPPED: &str = "Stopped. Nothing goes on in the cluster. Run the command again for the remaining dead letters.";
@@ -21,7 +22,7 @@ const ABANDONED: &str = "Stopped at once. A transaction may be open, and holds b
 pub(super) fn run(client: &Client, groups: &[String], arguments: &Arguments) -> Result<(), Failure> {
     let stop = Stop::listen_with_last_words(if arguments.options.execute { ABANDONED } else { "" })?;
     for group in groups {
-        let sent = send(client, group, arguments, &stop).map_err(failure)?;
+        let sent = send(client, group, arguments, &stop, arguments.options.timeout()?).map_err(failure)?;
         if sent.is_empty() && !stop.is_asked() {
             output::line(format_args!("The group {group} has no dead letters to send back."));
         }
@@ -33,7 +34,13 @@ pub(super) fn run(client: &Client, groups: &[String], arguments: &Arguments) -> 
     Ok(())
 }
 
-fn send(client: &Client, group: &str, arguments: &Arguments, stop: &Stop) -> Result<Vec<SentBack>, RedriveError> {
+fn send(
+    client: &Client,
+    group: &str,
+    arguments: &Arguments,
+    stop: &Stop,
+    timeout: Duration,
+) -> Result<Vec<SentBack>, RedriveError> {
     let progress = Arc::new(Progress::new(|Amount { done, total }| format!("{done} of {total} dead letters")));
     let shown = Arc::clone(&progress);
     let stop = stop.clone();
@@ -41,7 +48,7 @@ fn send(client: &Client, group: &str, arguments: &Arguments, stop: &Stop) -> Res
         shown.show(Amount { done, total });
         if stop.is_asked() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    let letters = DeadLetters::of(group).timeout(arguments.options.timeout()?).watch(watch);
+    let letters = DeadLetters::of(group).timeout(timeout).watch(watch);
     let letters = arguments.to.iter().fold(letters, DeadLetters::to);
     let mut list = |LeftOut { letter, place, offset, why }| {
         progress.line(format_args!("Not sent: offset {offset} of {place} (letter {letter}): {why}."));
