@@ -130,11 +130,13 @@ fn recover(
     log: &mut dyn MetadataLog,
     config: &QuorumConfig,
 ) -> Result<Recovered, StartError> {
-    let snapshots = tidy_snapshots(disk, dir, log.start())?;
+    let mut snapshots = tidy_snapshots(disk, dir, log.start())?;
     if let Some(latest) = snapshots.last()
         && is_ahead(log, *latest)
     {
         log.restart_at(*latest)?;
+        // A leader takes its oldest snapshot for the start of its log. With an older one, no follower would ever match it.
+        snapshots = tidy_snapshots(disk, dir, log.start())?;
     }
     let mut recovered = Recovered {
         snapshots,

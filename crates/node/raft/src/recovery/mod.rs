@@ -69,7 +69,7 @@ impl Recovery {
         let controllers = recorded.chain(configured.iter().copied()).chain(image.controllers().map(|it| it.id));
         let lost: Vec<i32> = controllers.filter(|id| *id != me).map(|id| id.0).collect();
         let release = image.metadata_version();
-        let records = restart::records(image, &lost).into_iter();
+        let records = restart::records(image, me.0, &lost).into_iter();
         Ok(Recovery {
             id: beyond(remains).ok_or(RecoveryError::Exhausted(remains.end))?,
             kraft: is_dynamic

@@ -10,13 +10,18 @@ const EPOCH_LEAP: i32 = 10_000;
 const PRODUCER_ID_LEAP: i64 = 100_000_000;
 
 /// Returns the records of the snapshot. `lost` are the other controllers, which may have been brokers too.
-pub(super) fn records(image: &Image, lost: &[i32]) -> Vec<MetadataRecord<'static>> {
+pub(super) fn records(image: &Image, survivor: i32, lost: &[i32]) -> Vec<MetadataRecord<'static>> {
     let has_eligible = image.feature("eligible.leader.replicas.version") > 0;
     let mut records: Vec<_> = image.to_records().filter(|it| !matches!(it, MetadataRecord::ProducerIds(_))).collect();
     for record in &mut records {
         if let MetadataRecord::RegisterBroker(broker) = record {
             broker.fenced = true;
         } else if let MetadataRecord::Partition(partition) = record {
+            // A survivor that has missed metadata has missed records too, and its own log cannot show that. So it
+            // leaves the lead to another in-sync broker, which would otherwise truncate what the survivor lacks.
+            if partition.isr.iter().any(|id| *id != survivor && !lost.contains(id)) {
+                partition.isr.retain(|id| *id != survivor);
+            }
             // A broker that starts leaves each ISR that has another member. Without this step, only lost brokers would remain.
             if has_eligible {
                 make_isr_eligible(partition);

@@ -57,6 +57,12 @@ fn survivor_votes_alone_and_no_number_is_used_again() {
 }
 
 #[test]
+fn survivor_leaves_the_lead_to_a_broker_that_may_be_ahead() {
+    let after = recovered(&log_with(&ELIGIBLE, &[]), &THREE[..2]).unwrap();
+    assert_eq!(after.image.partition("t", PartitionIndex(0)).unwrap().elr(), [2, 3]);
+}
+
+#[test]
 fn lost_controllers_leave_the_isr_without_eligible_leaders() {
     let after = recovered(&log_with(&ELIGIBLE[..1], &[]), &THREE).unwrap();
     assert_eq!(after.image.partition("t", PartitionIndex(0)).unwrap().isr.numbers(), [1]);
