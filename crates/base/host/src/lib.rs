@@ -12,6 +12,7 @@ pub mod panics;
 pub mod planted;
 pub mod properties;
 pub mod real;
+pub mod reserves;
 pub mod secrets;
 pub mod setting;
 pub mod striped;
@@ -45,6 +46,8 @@ pub struct Host {
     pub chance: Arc<dyn Chance>,
     /// Levels of the log.
     pub loggers: Arc<dyn Loggers>,
+    /// The budgets for disk space, descriptors and memory.
+    pub reserves: Arc<reserves::Reserves>,
 }
 
 impl Host {

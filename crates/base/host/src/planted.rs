@@ -38,6 +38,16 @@ pub enum Bug {
     IgnoredSyncError,
     /// A write that took only a part counts as whole.
     IgnoredShortWrite,
+    /// Records may take the last byte of a disk, and there is no ballast.
+    UnreservedDisk,
+    /// Connections may take the last descriptor, and EMFILE counts as a failed disk.
+    UncountedConnections,
+    /// Requests may take 512 MiB, whatever the process has.
+    FixedRequestMemory,
+    /// An appended request keeps its memory, and a follower's fetch waits for that memory.
+    StarvedFollower,
+    /// The requests of a client are dropped when it closes its connection.
+    DroppedRequest,
     /// In durable mode the watermark passes what the journal does not hold yet.
     EarlyWatermark,
     /// A leader that was deposed goes on until the next decision about its partition.
@@ -193,7 +203,7 @@ pub enum Bug {
 }
 
 /// All of them.
-pub const ALL: [Bug; 87] = [
+pub const ALL: [Bug; 92] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -205,6 +215,11 @@ pub const ALL: [Bug; 87] = [
     Bug::TrustedTail,
     Bug::IgnoredSyncError,
     Bug::IgnoredShortWrite,
+    Bug::UnreservedDisk,
+    Bug::UncountedConnections,
+    Bug::FixedRequestMemory,
+    Bug::StarvedFollower,
+    Bug::DroppedRequest,
     Bug::EarlyWatermark,
     Bug::LateEpochFence,
     Bug::EarlyAnswer,

@@ -12,6 +12,7 @@ use ottla_connector::class::{self, Invalid, below};
 use ottla_connector::context::Context;
 use ottla_connector::plugin::{Connector, Instance, Opened};
 use ottla_host::properties::providers::Resolved;
+use ottla_host::reserves::MemoryUse;
 use ottla_host::setting::Effect;
 use ottla_host::{BoxFuture, Host, panics};
 use ottla_wire::ErrorCode;
@@ -152,7 +153,10 @@ impl Job {
         let mut common = Common::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
         // The leader fences transactional ids by the name as it is written, neither trimmed nor resolved.
         common.name = written.get(NAME.name).cloned().unwrap_or(common.name);
-        let limits = Limits::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
+        let mut limits = Limits::read(&resolved.values).map_err(|fault| hidden(&fault.0))?;
+        if !resolved.values.contains_key("task.buffer.bytes") {
+            limits.buffer_bytes = limits.buffer_bytes.min(shared.host.reserves.memory_for(MemoryUse::ConnectTask));
+        }
         if let Some(violation) = shared.policy.violations(written).first() {
             return Err(Fault::stuck(violation));
         }

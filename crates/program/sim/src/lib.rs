@@ -22,6 +22,7 @@
 pub mod clock;
 pub mod disk;
 mod exec;
+mod limits;
 pub mod net;
 mod node;
 pub mod random;
@@ -34,6 +35,7 @@ mod tests;
 
 pub use clock::SimClock;
 pub use disk::{Crash, Fault, FaultRates, Met, SimDisk};
+pub use limits::SimLimits;
 pub use node::Node;
 pub use random::Random;
 pub use sim::{Outcome, Sim, seeds};

@@ -6,6 +6,7 @@ use crate::exec::{Exec, SimTasks};
 use crate::net::{Network, SimNet};
 use crate::random::Random;
 use ottla_host::clock::Clock;
+use ottla_host::reserves::Reserves;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{Chance, Host, Tasks};
 use parking_lot::Mutex;
@@ -174,10 +175,11 @@ impl Node {
         let host = Host {
             clock: Arc::new(machine.clock.clone()),
             disk: Arc::new(machine.disk.clone()),
-            net: Arc::new(SimNet::new(Arc::clone(&machine.network), machine.id)),
+            net: Arc::new(SimNet::new(Arc::clone(&machine.network), machine.id, machine.disk.limits().clone())),
             tasks: Arc::clone(&tasks) as _,
             chance: Arc::new(SimChance { seed: machine.seed ^ life.number, streams: Mutex::default() }),
             loggers: Arc::new(ottla_host::loggers::NoLoggers),
+            reserves: Reserves::new(machine.disk.limits().clone()),
         };
         life.running = Some(Running { host, tasks });
     }

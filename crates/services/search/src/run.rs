@@ -11,6 +11,7 @@ use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
 use ottla_client::{Batch, Client, RequestError, Topic, TopicPartition};
+use ottla_host::reserves::MemoryUse;
 use ottla_host::{Host, Monotonic};
 use ottla_schema::client::{SchemaCache, SubjectVersion};
 use ottla_wire::ErrorCode;
@@ -22,6 +23,8 @@ use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
 /// One search runs on each. Further searches wait, in the order in which they came.
 const THREADS: [&str; 4] = ["search-0", "search-1", "search-2", "search-3"];
+/// The memory that is planned for one search: its hits, and its windows of records.
+const SEARCH_BYTES: usize = 32 << 20;
 /// A window that takes longer is halved, so that a search ends soon after its time.
 const SLOW_WINDOW: Duration = Duration::from_millis(500);
 /// How long after its time a search may go on in order to see each partition once.
@@ -100,7 +103,9 @@ impl Limits {
 impl Searches {
     /// It starts no thread and opens no connection before the first search.
     pub fn new(host: Host, masks: Masks, schemas: Option<Arc<SchemaCache>>) -> Searches {
-        let (turns, idle_threads) = (Semaphore::new(THREADS.len()), Mutex::new(THREADS.to_vec()));
+        let count = (host.reserves.memory_for(MemoryUse::Search) / SEARCH_BYTES).clamp(1, THREADS.len());
+        let turns = Semaphore::new(count);
+        let idle_threads = Mutex::new(THREADS[..count].to_vec());
         Searches { host, masks, schemas, turns, idle_threads }
     }
 

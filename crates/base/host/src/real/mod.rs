@@ -5,6 +5,7 @@ mod crew;
 mod disk;
 mod file;
 mod lane;
+mod limits;
 mod lock;
 mod mount;
 mod net;
@@ -18,6 +19,7 @@ mod tasks;
 mod tests;
 
 pub use disk::RealDisk;
+pub use limits::process_reserves;
 pub use process::{ProcessMetrics, raise_file_limit, refuse_huge_pages, user_id};
 pub use runtime::{Runtime, host_of_caller, stop_signal};
 pub use syscall::refuse_name_plugins;

@@ -3,6 +3,7 @@
 use super::clock::{RealChance, RealClock};
 use super::crew::{SHARD_THREADS, Shards, shards_for};
 use super::disk::RealDisk;
+use super::limits::process_reserves;
 use super::net::RealNet;
 use super::tasks::RealTasks;
 use crate::Host;
@@ -112,6 +113,7 @@ fn host_on(runtime: &Handle, shards: Option<Arc<Shards>>, clock: RealClock) -> H
         tasks: Arc::new(RealTasks::new(runtime.clone(), shards, clock)),
         chance: Arc::new(RealChance),
         loggers: Arc::new(NoLoggers),
+        reserves: process_reserves(),
     }
 }
 

@@ -12,6 +12,7 @@ use hyper::service::service_fn;
 use hyper::{HeaderMap, StatusCode};
 use ottla_host::Host;
 use ottla_host::net::{Listener, Stream};
+use ottla_host::reserves::{Rank, Seat};
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
@@ -85,6 +86,7 @@ pub struct Server {
     host: Host,
     connections_max: usize,
     refused_max: usize,
+    rank: Rank,
     body_bytes_max: usize,
     /// A permit for each KiB of large bodies in memory.
     room: Semaphore,
@@ -99,6 +101,7 @@ impl Server {
             host: host.clone(),
             connections_max: 64,
             refused_max: 0,
+            rank: Rank::Client,
             body_bytes_max: SMALL_BODY_BYTES,
             room,
             tls: None,
@@ -113,6 +116,11 @@ impl Server {
     /// Responds to connections beyond the limit with 503 and `Retry-After` before they are closed.
     pub fn responds_when_full(self) -> Server {
         Server { refused_max: REFUSED_MAX, ..self }
+    }
+
+    /// Serves connections for a short time even if clients have used up the descriptors of the process, as probes need it.
+    pub fn admits_guests(self) -> Server {
+        Server { rank: Rank::Guest, ..self }
     }
 
     /// Sets the size of a body beyond which the response is 413. A body that is declared larger is not read.
@@ -140,6 +148,7 @@ impl Server {
                 server.host.sleep(ACCEPT_PAUSE).await;
                 continue;
             };
+            let Some(seat) = server.host.reserves.seat(server.rank, server.host.clock.monotonic()) else { continue };
             let (handler, port) = if open.receiver_count() < server.connections_max {
                 (Some(handler.clone()), open.subscribe())
             } else if refused.receiver_count() < server.refused_max {
@@ -150,7 +159,7 @@ impl Server {
             server
                 .host
                 .tasks
-                .spawn("http connection", Box::pin(server.clone().serve_until_closed(stream, handler, port)));
+                .spawn("http connection", Box::pin(server.clone().serve_until_closed(stream, seat, handler, port)));
         }
     }
 
@@ -158,13 +167,14 @@ impl Server {
     async fn serve_until_closed<H: Handler>(
         self: Arc<Self>,
         stream: Box<dyn Stream>,
+        seat: Seat,
         handler: Option<Arc<H>>,
         mut port: watch::Receiver<()>,
     ) {
         tokio::select! {
             biased;
             _ = port.changed() => {}
-            () = self.host.sleep(REFUSAL_MAX), if handler.is_none() => {}
+            () = self.host.sleep(REFUSAL_MAX), if handler.is_none() || seat.is_guest() => {}
             served = self.serve_connection(stream, handler.as_deref()) => {
                 if let Err(error) = served {
                     tracing::debug!(%error, "http connection ended");

@@ -140,7 +140,7 @@ pub struct NetworkLimits {
     pub request_bytes_max: usize,
     /// `socket.listen.backlog.size`.
     pub backlog: u32,
-    /// `queued.max.request.bytes`; None for no limit.
+    /// `queued.max.request.bytes`; None for a share of the memory of the process.
     pub in_flight_bytes_max: Option<usize>,
     /// `max.connections`.
     pub connections_max: usize,

@@ -3,6 +3,7 @@
 use super::content::{Capture, PAGE};
 use super::fault::{Fault, Operation};
 use super::world::{World, eio, enospc};
+use crate::limits::Descriptor;
 use ottla_host::disk::{DirLock, File, Open};
 use parking_lot::{Mutex, MutexGuard};
 use std::fmt;
@@ -18,6 +19,7 @@ pub(super) struct SimFile {
     pub(super) path: PathBuf,
     pub(super) how: Open,
     pub(super) generation: u64,
+    pub(super) _descriptor: Descriptor,
 }
 
 impl fmt::Debug for SimFile {

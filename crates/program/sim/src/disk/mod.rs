@@ -13,6 +13,7 @@ mod tests;
 pub use fault::{Crash, Fault, FaultRates, Met};
 
 use crate::clock::SimClock;
+use crate::limits::{Descriptor, SimLimits};
 use content::Capture;
 use fault::Operation;
 use file::SimFile;
@@ -40,19 +41,24 @@ pub type Sleep = Arc<dyn Fn(Duration) -> BoxFuture<'static, ()> + Send + Sync>;
 pub struct SimDisk {
     world: Arc<Mutex<World>>,
     sleep: Option<Sleep>,
+    limits: Arc<SimLimits>,
 }
 
 impl SimDisk {
     /// An empty disk whose accidents follow from `seed`. On its own its asynchronous syncs end at once.
     #[must_use]
     pub fn new(seed: u64) -> SimDisk {
-        SimDisk { world: Arc::new(Mutex::new(World::new(seed, SimClock::new()))), sleep: None }
+        SimDisk {
+            world: Arc::new(Mutex::new(World::new(seed, SimClock::new()))),
+            sleep: None,
+            limits: SimLimits::new(),
+        }
     }
 
     /// A disk of a simulated node: operations take time on `clock`, and syncs wait by `sleep`.
     #[must_use]
     pub fn with_time(seed: u64, clock: SimClock, sleep: Sleep) -> SimDisk {
-        SimDisk { world: Arc::new(Mutex::new(World::new(seed, clock))), sleep: Some(sleep) }
+        SimDisk { world: Arc::new(Mutex::new(World::new(seed, clock))), sleep: Some(sleep), limits: SimLimits::new() }
     }
 
     /// Number of operations so far that change the disk: writes, syncs, creations, renames, removals, resizes.
@@ -84,6 +90,13 @@ impl SimDisk {
     /// Starts the node again. Planned crashes and faults are forgotten, rates are kept.
     pub fn restart(&self) {
         self.world.lock().restart();
+        self.limits.restart();
+    }
+
+    /// Returns the limits of the process that uses the disk. Its files and its sockets share them.
+    #[must_use]
+    pub fn limits(&self) -> &Arc<SimLimits> {
+        &self.limits
     }
 
     /// Sets how often faults come by themselves.
@@ -137,8 +150,15 @@ impl SimDisk {
         self.world.lock().clock.clone()
     }
 
-    fn handle(&self, id: u64, path: &Path, how: Open, generation: u64) -> Arc<dyn File> {
-        let file = Arc::new(SimFile { world: Arc::clone(&self.world), id, path: path.to_owned(), how, generation });
+    fn handle(&self, id: u64, path: &Path, how: Open, generation: u64, descriptor: Descriptor) -> Arc<dyn File> {
+        let file = Arc::new(SimFile {
+            world: Arc::clone(&self.world),
+            id,
+            path: path.to_owned(),
+            how,
+            generation,
+            _descriptor: descriptor,
+        });
         self.world.lock().register(&file);
         file
     }
@@ -179,6 +199,7 @@ impl Disk for SimDisk {
     fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
         let mut world = self.world.lock();
         let generation = world.check_up()?;
+        let descriptor = self.limits.open()?;
         let place = world.names.place(path)?;
         let id = match (place.found, how) {
             (Some(_), Open::CreateNew) => return Err(io::ErrorKind::AlreadyExists.into()),
@@ -191,7 +212,7 @@ impl Disk for SimDisk {
             }
         };
         drop(world);
-        Ok(self.handle(id, path, how, generation))
+        Ok(self.handle(id, path, how, generation, descriptor))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
@@ -207,6 +228,7 @@ impl Disk for SimDisk {
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<Entry>> {
+        let _descriptor = self.limits.open()?;
         let world = self.world.lock();
         world.check_up()?;
         let dir = world.names.find(path).ok_or(io::ErrorKind::NotFound)?;
@@ -269,6 +291,7 @@ impl Disk for SimDisk {
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        let _descriptor = self.limits.open()?;
         let mut world = self.world.lock();
         world.check_up()?;
         let dir = world.names.find(path).ok_or(io::ErrorKind::NotFound)?;

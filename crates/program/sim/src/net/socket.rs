@@ -2,6 +2,7 @@
 
 use super::pipe::{Found, Pipe};
 use super::{Ends, Network, State, Waiting};
+use crate::limits::{Descriptor, SimLimits};
 use bytes::BytesMut;
 use ottla_host::BoxFuture;
 use ottla_host::disk::File;
@@ -24,11 +25,12 @@ const READ_ROOM: usize = 4096;
 pub(crate) struct SimNet {
     network: Arc<Network>,
     node: u64,
+    limits: Arc<SimLimits>,
 }
 
 impl SimNet {
-    pub(crate) fn new(network: Arc<Network>, node: u64) -> SimNet {
-        SimNet { network, node }
+    pub(crate) fn new(network: Arc<Network>, node: u64, limits: Arc<SimLimits>) -> SimNet {
+        SimNet { network, node, limits }
     }
 
     async fn pause(&self, time: Duration) {
@@ -85,11 +87,18 @@ impl Net for SimNet {
         }
         state.listeners.insert(address, Waiting { node: self.node, ..Waiting::default() });
         let life = state.nodes.get(&self.node).map_or(0, |machine| machine.life);
-        Ok(Box::new(SimListener { network: Arc::clone(&self.network), node: self.node, life, address }))
+        Ok(Box::new(SimListener {
+            network: Arc::clone(&self.network),
+            node: self.node,
+            life,
+            address,
+            limits: self.limits.clone(),
+        }))
     }
 
     fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
+            let descriptor = self.limits.open()?;
             let delay = self.network.state.lock().delay();
             self.pause(delay).await;
             let joined = self.join(host, port);
@@ -99,7 +108,7 @@ impl Net for SimNet {
             let ends = joined?;
             // The answer takes its way back.
             self.pause(delay).await;
-            Ok(Box::new(SimStream { network: Arc::clone(&self.network), ends }) as Box<dyn Stream>)
+            Ok(Box::new(SimStream { network: Arc::clone(&self.network), ends, descriptor }) as Box<dyn Stream>)
         })
     }
 }
@@ -109,6 +118,7 @@ struct SimListener {
     node: u64,
     life: u64,
     address: SocketAddr,
+    limits: Arc<SimLimits>,
 }
 
 impl BoundPort for SimListener {
@@ -134,11 +144,12 @@ impl Listener for SimListener {
         let Some(waiting) = state.listeners.get_mut(&self.address) else {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         };
+        let descriptor = self.limits.open()?;
         let Some(ends) = waiting.connections.pop_front() else {
             waiting.waker = Some(cx.waker().clone());
             return Poll::Pending;
         };
-        Poll::Ready(Ok(Box::new(SimStream { network: Arc::clone(&self.network), ends })))
+        Poll::Ready(Ok(Box::new(SimStream { network: Arc::clone(&self.network), ends, descriptor })))
     }
 }
 
@@ -161,6 +172,7 @@ impl Drop for SimListener {
 struct SimStream {
     network: Arc<Network>,
     ends: Ends,
+    descriptor: Descriptor,
 }
 
 impl Stream for SimStream {
@@ -173,6 +185,7 @@ impl Stream for SimStream {
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>> {
+        self.descriptor.set_buffered(buffer.len());
         if buffer.len() == buffer.capacity() {
             buffer.reserve(READ_ROOM);
         }

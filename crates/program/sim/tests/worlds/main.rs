@@ -277,6 +277,12 @@ fn world_of(bug: Bug) -> Option<World> {
         | Bug::LateMirrorCommit => return None,
         // Tests of `ottla-mirror` and `ottla-replica` plant these.
         Bug::ListedTruncation | Bug::AppendAfterStop | Bug::UnlimitedOffsets | Bug::HastySwitch => return None,
+        // The simulated clusters of `ottla-broker` plant these.
+        Bug::UnreservedDisk
+        | Bug::UncountedConnections
+        | Bug::FixedRequestMemory
+        | Bug::StarvedFollower
+        | Bug::DroppedRequest => return None,
         Bug::EarlyTask | Bug::LostOffsets => streams_world,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
         Bug::UncountedMember

@@ -17,6 +17,7 @@ use crate::table::{Context, Indexes, Job};
 use ottla_client::Client;
 use ottla_client::admin::ClusterId;
 use ottla_host::Host;
+use ottla_host::reserves::MemoryUse;
 use ottla_host::tasks::TaskHandle;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -128,7 +129,10 @@ async fn prepare(host: &Host, config: &LakeConfig, member: &Member, client: &Cli
         Catalog::Rest(_) => "a foreign catalog".to_owned(),
     };
     let state_dir = config.rows.state_dir.clone().unwrap_or_else(std::env::temp_dir);
-    let memory_bytes = config.rows.memory_bytes;
+    let mut memory_bytes = config.rows.memory_bytes;
+    if !config.given.contains_key("ottla.lake.memory.bytes") {
+        memory_bytes = memory_bytes.min(host.reserves.memory_for(MemoryUse::Lake));
+    }
     let indexes = Indexes::new(state_dir.join(&member.directory), memory_bytes / MEMORY_PER_KEY);
     let id = client.admin().describe(ClusterId).await;
     let id = id.map_err(|error| TableError::Unavailable(format!("the brokers do not respond: {error}")))?;

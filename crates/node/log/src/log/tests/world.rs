@@ -83,6 +83,7 @@ pub(super) fn host(disk: &SimDisk) -> Host {
         tasks: Arc::new(Nothing),
         chance: Arc::new(Nothing),
         loggers: Arc::new(ottla_host::loggers::NoLoggers),
+        reserves: ottla_host::reserves::Reserves::new(disk.limits().clone()),
     }
 }
 

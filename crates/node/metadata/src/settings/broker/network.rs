@@ -35,7 +35,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("connections.max.idle.ms", Kind::Long, "600000").doc("The broker closes a connection that has been idle for this time."),
     Setting::new("connection.failed.authentication.delay.ms", Kind::Int, "100").valid(Valid::AtLeast(0)).low().doc("Delay before the broker responds to a failed login."),
     Setting::new("queued.max.requests", Kind::Int, "500").valid(Valid::AtLeast(1)).high().without_effect("a connection stops being read at 16 unanswered requests"),
-    Setting::new("queued.max.request.bytes", Kind::Long, "-1").doc("Maximum size of all requests in memory. At the limit, the broker stops reading from connections; -1 for no limit."),
+    Setting::new("queued.max.request.bytes", Kind::Long, "-1").doc("Memory for the requests of clients and their responses. At the limit, the broker stops reading large requests; -1 for a quarter of the memory of the process."),
     Setting::new("num.network.threads", Kind::Int, "3").valid(Valid::AtLeast(1)).high().cluster_wide().without_effect(THREADS),
     Setting::new("security.inter.broker.protocol", Kind::String, "PLAINTEXT").valid(Valid::OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"])).doc("Security protocol between brokers if inter.broker.listener.name is unset."),
     Setting::new("inter.broker.listener.name", Kind::String, "").null().doc("Name of the listener for traffic between brokers."),

@@ -64,7 +64,8 @@ impl Numbers {
 #[test]
 fn ten_thousand_idle_connections_cost_little_and_nobody_waits() {
     const IDLE: usize = 10_000;
-    const NEEDED: u64 = IDLE as u64 + 500;
+    // The broker keeps a part of its descriptors for logs and other nodes.
+    const NEEDED: u64 = IDLE as u64 + 5_000;
     if let Some(limit) = ottla_host::real::raise_file_limit().filter(|limit| *limit < NEEDED) {
         println!("skipped: {NEEDED} open files are needed, the system allows {limit} (ulimit -Hn)");
         return;
