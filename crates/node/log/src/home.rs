@@ -1,8 +1,8 @@
 //! Where a partition's files lie: its directory inside a log directory.
 
-use crate::dir::LogDir;
 use crate::dir::files::Slot;
 use crate::dir::names::{FileKind, PartitionName};
+use crate::dir::{Claim, LogDir};
 use arc_swap::ArcSwap;
 use ottla_host::disk::Open;
 use ottla_host::{Disk, File};
@@ -14,6 +14,8 @@ use std::sync::{Arc, OnceLock};
 #[derive(Debug)]
 pub(crate) struct Home {
     name: PartitionName,
+    /// The claim of its records on a full disk.
+    pub(crate) claim: Claim,
     first: Place,
 }
 
@@ -36,7 +38,7 @@ impl Place {
 impl Home {
     pub(crate) fn new(log_dir: Arc<LogDir>, name: PartitionName, dir_name: &str) -> Home {
         let path = log_dir.path().join(dir_name);
-        Home { name, first: Place::new(log_dir, path) }
+        Home { claim: Claim::of_topic(&name.topic), name, first: Place::new(log_dir, path) }
     }
 
     fn place(&self) -> &Place {
@@ -82,6 +84,14 @@ impl Home {
 
     /// A file of a segment through the cache of open files.
     pub(crate) fn open(&self, slot: &Arc<Slot>, base: i64, kind: FileKind, how: Open) -> io::Result<Arc<dyn File>> {
-        self.log_dir().files().get(slot, || self.disk().open(&self.file_path(base, kind), how))
+        let spares = &self.log_dir().spares;
+        // Readers can ask for any number of files, so only the writer gets the spare descriptors.
+        let claim = if how == Open::Create { self.claim.max(Claim::Upkeep) } else { self.claim };
+        spares.files.get(slot, || spares.retry(claim, || spares.disk.open(&self.file_path(base, kind), how)))
+    }
+
+    /// Writes to an index or a producer snapshot, which may use the ballast.
+    pub(crate) fn write_derived(&self, file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
+        self.log_dir().write_all_at(self.claim.max(Claim::Upkeep), file, bytes, at)
     }
 }

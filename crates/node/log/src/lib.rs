@@ -15,7 +15,7 @@ mod view;
 
 pub use config::{LogConfig, Tiering};
 pub use dir::names::PartitionName;
-pub use dir::{Flush, LogDir, PendingDeletion, SyncFailed};
+pub use dir::{Claim, Flush, LogDir, PendingDeletion, SyncFailed};
 pub use log::{Append, Appended, BehindError, Log, TierEnd};
 pub use producers::{EPOCH_JUMP, FirstBatch, Guard, Origin, Refusal};
 pub use segment::aborted::AbortedTransaction;

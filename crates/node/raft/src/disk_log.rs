@@ -2,11 +2,14 @@
 
 use crate::log::{LogError, MetadataLog};
 use crate::state::ids::OffsetAndEpoch;
-use ottla_host::disk::read_exact_at;
+use ottla_host::disk::{File, read_exact_at};
+use ottla_host::reserves::Shortage;
 use ottla_host::{BoxFuture, WallClock};
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::{FollowError, OpenError, Opening, plan_retention};
-use ottla_log::{Append, Appended, Flush, Log, LogConfig, LogDir, Origin, PartitionName, PendingDeletion, Refusal};
+use ottla_log::{
+    Append, Appended, Claim, Flush, Log, LogConfig, LogDir, Origin, PartitionName, PendingDeletion, ReadError, Refusal,
+};
 use ottla_wire::batch::ValidBatch;
 use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex, Uuid};
 use std::io;
@@ -92,7 +95,10 @@ impl DiskLog {
 
     /// Takes back what of a group was written when not all of it was.
     fn take_back(&mut self, end: Offset, refusal: Refusal, now: WallClock) -> LogError {
-        if let Err(error) = self.log.truncate_to(end, now) {
+        let has_written = self.end() > end;
+        if let Err(error) = self.log.truncate_to(end, now)
+            && (has_written || Shortage::of(&error).is_none())
+        {
             return LogError::Failed(format!("{refusal}, and what was written cannot be taken back: {error}"));
         }
         match refusal {
@@ -119,7 +125,16 @@ fn failed(what: &str, error: &io::Error) -> LogError {
     LogError::Failed(format!("{what}: {error}"))
 }
 
+/// Returns the error of a step that has changed nothing, so that it can be repeated after a shortage.
+pub(crate) fn unchanged(what: &str, error: &io::Error) -> LogError {
+    if Shortage::of(error).is_some() { LogError::DiskFull } else { failed(what, error) }
+}
+
 impl MetadataLog for DiskLog {
+    fn write_beside(&self, file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
+        self.dir.write_all_at(Claim::Quorum, file, bytes, at)
+    }
+
     fn start(&self) -> Offset {
         self.log.view().start()
     }
@@ -169,6 +184,7 @@ impl MetadataLog for DiskLog {
     }
 
     fn truncate(&mut self, to: Offset) -> Result<(), LogError> {
+        self.dir.check_headroom(Claim::Quorum).map_err(|error| unchanged("truncate", &error))?;
         let now = self.now();
         self.settled = None;
         self.log.truncate_to(to, now).map_err(|error| failed("truncate", &error))?;
@@ -177,7 +193,13 @@ impl MetadataLog for DiskLog {
 
     fn read(&self, from: Offset, max_bytes: u32) -> Result<Vec<u8>, LogError> {
         let slice = self.log.view().read(from, self.end(), max_bytes, true);
-        let slice = slice.map_err(|error| LogError::Failed(error.to_string()))?;
+        let slice = slice.map_err(|error| {
+            if let ReadError::Io(error) = &error {
+                unchanged("read", error)
+            } else {
+                LogError::Failed(error.to_string())
+            }
+        })?;
         let mut bytes = vec![0; slice.length as usize];
         if let Some(file) = &slice.file {
             read_exact_at(&**file, &mut bytes, slice.position).map_err(|error| failed("read", &error))?;
@@ -189,7 +211,7 @@ impl MetadataLog for DiskLog {
         let end = self.end();
         let flush = match self.log.flush(true) {
             Ok(flush) => flush,
-            Err(error) => return Box::pin(async move { Err(failed("flush", &error)) }),
+            Err(error) => return Box::pin(async move { Err(unchanged("flush", &error)) }),
         };
         let Some(mut flush) = flush else { return Box::pin(async move { Ok(end) }) };
         let shape = self.shape();
@@ -230,6 +252,7 @@ impl MetadataLog for DiskLog {
     }
 
     fn restart_at(&mut self, snapshot: OffsetAndEpoch) -> Result<(), LogError> {
+        self.dir.check_headroom(Claim::Quorum).map_err(|error| unchanged("empty the log", &error))?;
         let now = self.now();
         self.settled = None;
         self.log.truncate_fully(snapshot.offset, now).map_err(|error| failed("empty the log", &error))

@@ -1,23 +1,30 @@
 //! The metadata log as raft needs it: whole batches in, whole batches out, flushed before it counts.
 
 use crate::state::ids::OffsetAndEpoch;
+use ottla_host::disk::{File, write_all_at};
 use ottla_host::{BoxFuture, WallClock};
 use ottla_wire::batch::Batches;
 use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::io;
 
-/// Why the metadata log does not go on. Every kind ends the process.
+/// Why the metadata log does not go on.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum LogError {
-    /// Nothing was written; with room it would be.
-    #[error("the disk is full")]
+    /// Nothing was changed, for lack of space or descriptors.
+    #[error("the disk is full, or the node has too many open files")]
     DiskFull,
-    /// The log directory failed.
+    /// The log directory failed, which ends the process.
     #[error("{0}")]
     Failed(String),
 }
 
 /// The log of partition `__cluster_metadata-0`.
 pub trait MetadataLog: Send {
+    /// Writes to a file beside the log, with the log's claim on a full disk.
+    fn write_beside(&self, file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
+        write_all_at(file, bytes, at)
+    }
+
     /// First offset kept.
     fn start(&self) -> Offset;
 

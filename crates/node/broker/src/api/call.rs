@@ -8,6 +8,7 @@ use crate::api::session::{ClientSession, Stage};
 pub(crate) use crate::api::throttle::{self, Throttle};
 use crate::timings::{Stopwatch, Timeline};
 use bytes::Bytes;
+use ottla_host::BoxFuture;
 use ottla_messages::api::{Api, ApiInfo, ApiKey, Request};
 use ottla_messages::header::{RequestHeader, ResponseHeader};
 use ottla_metadata::quota::Limited;
@@ -53,6 +54,8 @@ pub(crate) enum Outcome {
     Silence,
     /// The connection must be closed.
     Close(String),
+    /// The request needs its frame no longer, and this future finishes it.
+    Detached(BoxFuture<'static, Outcome>),
 }
 
 /// A decoded request for its handler.
@@ -72,7 +75,7 @@ pub(crate) struct Call<'a, R> {
     /// Whether the client is over a quota.
     pub(crate) throttle: &'a Throttle,
     /// None unless the request is timed.
-    pub(crate) stopwatch: Option<&'a Stopwatch>,
+    pub(crate) stopwatch: Option<&'a Arc<Stopwatch>>,
 }
 
 impl<R> Call<'_, R> {
@@ -206,7 +209,7 @@ macro_rules! handled_by {
                     regions: &regions,
                     operation: row.operation,
                     throttle: &throttle,
-                    stopwatch: work.stopwatch.as_deref(),
+                    stopwatch: work.stopwatch.as_ref(),
                 };
                 let handled = $handled;
                 let client = (opened.header.client_id.as_deref().unwrap_or_default(), row.operation);

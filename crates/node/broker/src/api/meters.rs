@@ -29,8 +29,11 @@ const REFUSED: Metric = Metric::counter(
     Unit::Count,
     "Client connections that failed to authenticate",
 );
-const IN_FLIGHT_BYTES: Metric =
-    Metric::gauge("kafka_network_socketserver_memorypoolused", Unit::Bytes, "Bytes of requests that are not answered");
+const IN_FLIGHT_BYTES: Metric = Metric::gauge(
+    "kafka_network_socketserver_memorypoolused",
+    Unit::Bytes,
+    "Memory that requests and unsent responses hold",
+);
 
 /// Counts of one API.
 struct OfApi {

@@ -71,7 +71,7 @@ pub(crate) async fn serve(table: Table, peer: Arc<ClientSession>, frame: Bytes) 
             Ok(Served { response: Bytes::from(answer.bytes).slice(PREFIX..), is_misplaced })
         }
         Outcome::Answer(_) => Err(format!("an answer to {} has record data", row.key)),
-        Outcome::Silence => Err(format!("{} has no answer", row.key)),
+        Outcome::Silence | Outcome::Detached(_) => Err(format!("{} has no answer", row.key)),
         Outcome::Close(reason) => Err(reason),
     }
 }

@@ -57,6 +57,8 @@ pub(crate) struct ClientSession {
     pub(crate) sequence_gaps: SequenceGaps,
     /// The broker that sends its heartbeats by this connection.
     reporter: OnceLock<BrokerId>,
+    /// Whether the other end has fetched as a follower, with the right to do so.
+    is_follower: AtomicBool,
     /// Whether a request of this connection was refused with a warning.
     was_warned_of: AtomicBool,
 }
@@ -109,6 +111,7 @@ impl ClientSession {
             writes: PendingWrites::default(),
             sequence_gaps: SequenceGaps::default(),
             reporter: OnceLock::new(),
+            is_follower: AtomicBool::new(false),
             was_warned_of: AtomicBool::new(false),
         }
     }
@@ -124,6 +127,16 @@ impl ClientSession {
     pub(crate) fn set_reporter(&self, broker: BrokerId) {
         // A broker keeps its id for as long as its process runs.
         let _ = self.reporter.set(broker);
+    }
+
+    /// Records that the other end is a broker that replicates from this one.
+    pub(crate) fn set_follower(&self) {
+        self.is_follower.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether the connection counts as a link between nodes.
+    pub(crate) fn is_node(&self) -> bool {
+        self.kind == ListenerKind::Controller || self.is_follower.load(Ordering::Relaxed)
     }
 
     /// Returns whether this is the connection's first warning, so that repeated invalid requests cannot flood the log.

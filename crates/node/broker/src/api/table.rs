@@ -8,6 +8,7 @@ use crate::api::row::{On, Row, Table, route};
 use crate::api::session::ListenerKind;
 use crate::context::RequestContext;
 use ottla_host::BoxFuture;
+use ottla_host::planted::{self, Bug};
 use ottla_messages::api::{Api, ApiKey, Request};
 use ottla_metadata::acl::Operation;
 
@@ -121,6 +122,41 @@ pub(crate) static TABLE: Table = rows! {
 /// Returns whether `key` is that of Produce, whose requests may append together.
 pub(crate) fn is_produce(key: i16) -> bool {
     key == i16::from(ApiKey::Produce)
+}
+
+/// The budget of memory that pays for a request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Traffic {
+    /// Records, and most other requests of clients.
+    Clients,
+    /// Requests that writes and memberships depend on, and that therefore must not wait for the memory of writes.
+    Cluster,
+}
+
+impl Traffic {
+    pub(crate) fn of(key: i16) -> Traffic {
+        use ApiKey::{
+            AddPartitionsToTxn, ConsumerGroupHeartbeat, Heartbeat, ListOffsets, OffsetForLeaderEpoch,
+            ShareGroupHeartbeat, StreamsGroupHeartbeat,
+        };
+        if is_produce(key) || planted::active(Bug::StarvedFollower) {
+            return Traffic::Clients;
+        }
+        // Fetch is among these, by its row for controllers.
+        let mut rows =
+            TABLE.iter().skip_while(|row| i16::from(row.key) < key).take_while(|row| i16::from(row.key) == key);
+        let is_vital = rows.any(|row| {
+            row.operation == Operation::ClusterAction
+                || matches!(row.key, ListOffsets | OffsetForLeaderEpoch | AddPartitionsToTxn)
+                || matches!(row.key, Heartbeat | ConsumerGroupHeartbeat | ShareGroupHeartbeat | StreamsGroupHeartbeat)
+        });
+        if is_vital { Traffic::Cluster } else { Traffic::Clients }
+    }
+}
+
+/// Returns whether a request of the table's `row` changes nothing more once it is settled.
+pub(crate) fn only_waits_when_settled(row: usize) -> bool {
+    matches!(TABLE[row].key, ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch)
 }
 
 /// A request that has begun, and its row of the table.

@@ -5,6 +5,7 @@ use crate::net::bind::limits_by_address;
 use crate::net::limits::{Bounds, Limits};
 use crate::storage::Storage;
 use ottla_host::Host;
+use ottla_host::reserves::MemoryUse;
 use ottla_metadata::BrokerConfig;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -16,15 +17,26 @@ use std::time::Duration;
 /// Returns the initial limits. Startup fails if a host name cannot be resolved.
 pub(super) async fn at_start(host: &Host, config: &BrokerConfig) -> Result<Bounds, StartError> {
     let by_address = limits_by_address(host, config).await.map_err(StartError::Overrides)?;
-    Ok(bounds(config, by_address))
+    let bounds = bounds(host, config, by_address);
+    if bounds.request_bytes_max < config.network.request_bytes_max {
+        let bytes = bounds.request_bytes_max;
+        tracing::info!(
+            bytes,
+            "a request may take a quarter of the memory of this process, which is less than socket.request.max.bytes"
+        );
+    }
+    Ok(bounds)
 }
 
-fn bounds(config: &BrokerConfig, per_ip_overrides: BTreeMap<IpAddr, usize>) -> Bounds {
+fn bounds(host: &Host, config: &BrokerConfig, per_ip_overrides: BTreeMap<IpAddr, usize>) -> Bounds {
     let network = &config.network;
-    let defaults = Bounds::default();
+    let in_flight_bytes_max =
+        network.in_flight_bytes_max.unwrap_or_else(|| host.reserves.memory_for(MemoryUse::Requests));
+    let is_given = config.given.contains_key("socket.request.max.bytes");
     Bounds {
-        request_bytes_max: network.request_bytes_max,
-        in_flight_bytes_max: network.in_flight_bytes_max.unwrap_or(defaults.in_flight_bytes_max),
+        request_bytes_max: network.request_bytes_max.min(if is_given { usize::MAX } else { in_flight_bytes_max }),
+        in_flight_bytes_max,
+        cluster_bytes_max: host.reserves.memory_for(MemoryUse::ClusterRequests),
         connections_max: network.connections_max,
         connections_by_listener: by_listener(config, "max.connections"),
         connections_per_ip_max: network.connections_per_ip_max,
@@ -51,7 +63,7 @@ pub(super) fn follow(host: &Host, storage: &Storage, limits: &Arc<Limits>) {
     let known = Mutex::new(storage.settings().network.connections_per_ip_overrides.clone());
     storage.follow_settings(Box::new(move |config| {
         let former = limits.bounds().per_ip_overrides.clone();
-        limits.set_bounds(bounds(config, former));
+        limits.set_bounds(bounds(&host, config, former));
         let wanted = &config.network.connections_per_ip_overrides;
         if *known.lock() == *wanted {
             return;

@@ -9,8 +9,8 @@ use ottla_metadata::BrokerConfig;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Maximum number of open log files in total.
-const FILES_MAX: usize = 4096;
+/// Open files of a directory that has only the metadata log.
+const METADATA_FILES_MAX: usize = 16;
 
 /// The directories that work.
 pub(super) struct Opened {
@@ -44,13 +44,14 @@ pub(super) fn open(host: &Host, config: &BrokerConfig) -> Result<Opened, StartEr
     let wanted = Path::new(&config.metadata_log_dir);
     let metadata = match dirs.iter().find(|dir| dir.path() == wanted) {
         Some(dir) => dir.clone(),
-        None => LogDir::open(host, wanted, FILES_MAX)?,
+        None => LogDir::open(host, wanted, METADATA_FILES_MAX)?,
     };
     Ok(Opened { dirs, has_failed, metadata })
 }
 
 fn open_one(host: &Host, config: &BrokerConfig, path: &str) -> Result<Arc<LogDir>, DirError> {
-    let dir = LogDir::open(host, Path::new(path), FILES_MAX / config.log_dirs.len().max(1))?;
+    let dir =
+        LogDir::open(host, Path::new(path), host.reserves.descriptors().log_files / config.log_dirs.len().max(1))?;
     if config.durable_acks {
         let io = |error| DirError::Io { path: dir.path().to_owned(), error };
         dir.start_journal(SECTION_BYTES).map_err(io)?;

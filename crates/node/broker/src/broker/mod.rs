@@ -177,6 +177,7 @@ impl Broker {
         let mut tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
         tasks.extend(tasks::tier::start(&server.cx.cluster, &storage, &server.cx.coordinators));
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
+        tasks.extend(storage.dirs().iter().chain(&metadata_dir).map(tasks::keep_reserves));
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));
         let mut broker = Broker {

@@ -57,6 +57,7 @@ impl Broker {
             let limits = &server.limits;
             rates.collect(&server.cx, (server.meters.created.get(), limits.connections() as u64), scrape);
             server.meters.put(limits.connections(), limits.in_flight_bytes(), scrape);
+            metrics::reserves::collect(&server.host.reserves, limits, scrape);
         }));
         self.show_gathered();
         let task = http::serve(self.server.host.clone(), socket, self.shown.clone());

@@ -81,6 +81,7 @@ impl HostOrder {
 impl Follower {
     async fn run(mut self, mut hosting: oneshot::Receiver<Done>) {
         let newsstand = self.newsstand.clone();
+        let storage = self.followers.storage.clone();
         loop {
             tokio::select! {
                 biased;
@@ -103,6 +104,10 @@ impl Follower {
                         }
                     }
                     Err(_) => return self.control.end_following(),
+                },
+                delta = storage.next_postponed() => match storage.apply(&self.image, &delta).await {
+                    Ok(()) => self.show(),
+                    Err(Abandoned) => return self.control.end_following(),
                 },
             }
         }

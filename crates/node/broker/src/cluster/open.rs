@@ -166,7 +166,8 @@ pub(crate) async fn open(
     let edge = Edge { cluster_id: home.cluster_id.clone(), listener: config.quorum.listener.clone() };
     let identity = control.outgoing().identity(Toward::Controllers, "raft");
     let peers = Network::new(host, (edge, identity), settings.timing.request, control);
-    Ok(Quorum::start(host, &metadata_dir(dir), Box::new(log), (settings, Arc::new(peers))).await?)
+    // With the host of the directory, votes draw on its ballast and its spare descriptors.
+    Ok(Quorum::start(dir.host(), &metadata_dir(dir), Box::new(log), (settings, Arc::new(peers))).await?)
 }
 
 fn segment_limits(config: &BrokerConfig) -> SegmentLimits {

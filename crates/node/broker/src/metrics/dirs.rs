@@ -1,8 +1,8 @@
 //! The state and the free space of the log directories.
 
 use crate::context::RequestContext;
-use ottla_host::disk::Space;
 use ottla_host::metric::{Metric, Scrape, Unit};
+use ottla_log::dir::DirSpace;
 use parking_lot::Mutex;
 use std::time::Duration;
 
@@ -18,13 +18,23 @@ const OFFLINE: Metric =
 const IS_OFFLINE: Metric =
     of_dir("kafka_log_logmanager_logdirectoryoffline", Unit::State, "1 if the log directory has failed");
 const FREE: Metric = of_dir("ottla_log_directory_free_bytes", Unit::Bytes, "Free space of the directory's file system");
+const USABLE: Metric = of_dir(
+    "ottla_log_directory_usable_bytes",
+    Unit::Bytes,
+    "Space that producers can still write; 0 while records are refused",
+);
+const BALLAST: Metric = of_dir(
+    "ottla_log_directory_ballast_bytes",
+    Unit::Bytes,
+    "Space that the node holds for its own writes on a full disk",
+);
 const SIZE: Metric = of_dir("ottla_log_directory_size_bytes", Unit::Bytes, "Size of the directory's file system");
 
 /// The space of the log directories at the last refresh.
 #[derive(Default)]
 pub(crate) struct Dirs {
     /// Lock order: a leaf.
-    spaces: Mutex<Vec<(String, Space)>>,
+    spaces: Mutex<Vec<(String, DirSpace)>>,
 }
 
 impl Dirs {
@@ -46,8 +56,10 @@ impl Dirs {
         }
         scrape.put(&OFFLINE, &[], f64::from(offline));
         for (path, space) in self.spaces.lock().iter() {
-            scrape.put(&FREE, &[path], space.free as f64);
-            scrape.put(&SIZE, &[path], space.total as f64);
+            scrape.put(&FREE, &[path], space.file_system.free as f64);
+            scrape.put(&SIZE, &[path], space.file_system.total as f64);
+            scrape.put(&USABLE, &[path], space.usable as f64);
+            scrape.put(&BALLAST, &[path], space.ballast as f64);
         }
     }
 }

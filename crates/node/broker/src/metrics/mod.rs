@@ -8,6 +8,7 @@ pub(crate) mod late;
 mod mirrors;
 pub(crate) mod rates;
 mod requests;
+pub(crate) mod reserves;
 mod share_states;
 pub(crate) mod shares;
 mod tier;

@@ -6,6 +6,7 @@ use crate::api::table;
 use crate::authentication::Login;
 use crate::net::end::End;
 use crate::net::inbox::FrameError;
+use crate::net::memory::Account;
 use crate::net::server::Server;
 use bytes::{Buf, Bytes, BytesMut};
 use ottla_host::net::Stream;
@@ -16,6 +17,8 @@ use std::time::Duration;
 
 /// Buffer space reserved for each read.
 const READ_BYTES: usize = 4 << 10;
+/// Bytes of a usual login. A larger one needs memory of the clients' budget, and never waits for it.
+const LOGIN_BYTES: usize = 16 << 10;
 /// Size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
@@ -110,12 +113,14 @@ impl Entry<'_> {
         match begun.future.await {
             Outcome::Answer(answer) => self.send(&answer.bytes).await,
             Outcome::Silence => Ok(()),
+            Outcome::Detached(_) => Err(End::Request("records are not taken before authentication".to_owned())),
             Outcome::Close(reason) => Err(End::Request(reason)),
         }
     }
 
     /// Returns the next frame, without its length prefix. Memory for it is taken as its bytes arrive.
     async fn frame(&mut self, bytes_max: usize) -> Result<Bytes, End> {
+        let mut account = Account::new(&self.server.limits.client_memory);
         loop {
             if let Some(length) = self.received.first_chunk::<LENGTH_BYTES>() {
                 let announced = i32::from_be_bytes(*length);
@@ -133,6 +138,14 @@ impl Entry<'_> {
                 }
             }
             self.received.reserve(READ_BYTES);
+            if self.received.len() > LOGIN_BYTES {
+                account.set(self.received.capacity());
+                if !account.budget().is_ample(0) {
+                    return Err(End::Request(
+                        "memory is too short for so large a request before authentication".to_owned(),
+                    ));
+                }
+            }
             if poll_fn(|task| self.stream.poll_read(task, &mut self.received)).await? == 0 {
                 return Err(End::Closed);
             }

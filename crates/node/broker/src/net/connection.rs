@@ -8,21 +8,25 @@
 //! can add their batches. The first connection to resume writes for all. A connection that is alone, or has read a
 //! large request, does not yield.
 
+mod closing;
 mod flight;
+mod intake;
+mod stall;
 mod watches;
 
 use crate::api::call::{Outcome, Work};
 use crate::api::session::{ClientSession, REQUESTS_MAX, Stage};
-use crate::api::table;
+use crate::api::table::{self, Traffic};
 use crate::net::end::End;
-use crate::net::inbox::{Front, Inbox};
-use crate::net::limits::BytesWait;
+use crate::net::inbox::{FREE_BYTES, Front, Inbox};
 use crate::net::outbox::Outbox;
 use crate::net::server::Server;
 use bytes::{Bytes, BytesMut};
 use flight::{Flight, State};
+use intake::Accounts;
 use ottla_host::net::Stream;
 use ottla_host::{BoxFuture, Monotonic};
+use stall::StallWatch;
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
@@ -61,9 +65,16 @@ pub(crate) struct Connection {
     flights: VecDeque<Flight>,
     watches: Watches,
     next_slot: usize,
-    /// Bytes reserved from the global limit for the first frame in the inbox.
-    front_counted: usize,
-    bytes_wait: Option<BytesWait>,
+    accounts: Accounts,
+    /// Memory of the responses that the last write has left in the outbox.
+    unsent_bytes: usize,
+    stall: StallWatch,
+    /// Whether the last read found no further byte of a partial request.
+    awaits_rest: bool,
+    /// Whether a write has shown that the client has left.
+    is_unwritable: bool,
+    /// Whether the listener may close the connection at any moment.
+    is_guest: bool,
     /// Timer for the end of the client's throttle time.
     pause: Option<BoxFuture<'static, ()>>,
     /// The connection has yielded since it queued batches that are still unwritten.
@@ -101,8 +112,12 @@ impl Connection {
             outbox: Outbox::default(),
             flights: VecDeque::new(),
             next_slot: 0,
-            front_counted: 0,
-            bytes_wait: None,
+            accounts: Accounts::new(&server.limits),
+            unsent_bytes: 0,
+            stall: StallWatch::default(),
+            awaits_rest: false,
+            is_unwritable: false,
+            is_guest: false,
             pause: None,
             has_gathered: false,
             ending: None,
@@ -116,40 +131,42 @@ impl Connection {
         }
     }
 
+    /// Makes this the connection of a guest, and returns its session.
+    pub(super) fn become_guest(&mut self) -> Arc<ClientSession> {
+        self.is_guest = true;
+        self.peer.clone()
+    }
+
     fn turn(&mut self, task: &mut Context<'_>) -> Turn {
         // Write queued batches before anything can close the connection, even if no request waits for them.
         if std::mem::take(&mut self.has_gathered) {
             self.serve(task);
             return Turn::Again;
         }
-        let sent = match self.outbox.poll_flush(&mut *self.stream, task) {
-            Poll::Ready(Ok(())) => true,
-            Poll::Ready(Err(error)) => return Turn::End(error.into()),
-            Poll::Pending => false,
+        let sent = match self.send(task) {
+            Ok(sent) => sent,
+            Err(end) => return Turn::End(end),
         };
         self.watches.sent(&self.peer, self.outbox.sent_count());
-        if sent && self.flights.is_empty() {
+        if (sent && self.flights.is_empty()) || self.is_abandoned() {
             match self.ending.take() {
                 None => {}
                 Some(End::Stopping) => return self.part(task),
                 Some(end) => return Turn::End(end),
             }
         }
-        let read = match self.read(task) {
-            Ok(read) => read,
-            Err(end) => return Turn::End(end),
-        };
+        let read = self.read(task);
         self.begin_all(task);
         if !self.peer.writes.is_empty() && self.flights.back().is_some_and(|last| last.bytes < LARGE_REQUEST) {
             self.has_gathered = true;
             return Turn::Gather;
         }
         let served = self.serve(task);
-        if self.flights.is_empty() {
+        if self.flights.iter().all(|flight| flight.bytes == 0) {
             self.inbox.rest(self.server.buffers.local());
         }
         let ended = self.ending.is_some() && self.flights.is_empty() && self.outbox.is_empty();
-        if read || served || ended { Turn::Again } else { Turn::Wait }
+        if read || served || ended || self.is_abandoned() { Turn::Again } else { Turn::Wait }
     }
 
     /// Closes the write side after the last response, then discards input until the peer closes too. Unread bytes would
@@ -177,36 +194,49 @@ impl Connection {
         }
     }
 
-    /// Reads once if more requests are allowed. Returns whether bytes arrived.
-    fn read(&mut self, task: &mut Context<'_>) -> Result<bool, End> {
-        let is_full = self.flights.len() >= REQUESTS_MAX || self.outbox.bytes() > OUTBOX_BYTES_MAX;
-        if self.ending.is_some() || is_full || self.is_paused(task) {
+    /// Reads once if more requests are allowed. Returns whether bytes or their end arrived.
+    fn read(&mut self, task: &mut Context<'_>) -> bool {
+        self.awaits_rest = false;
+        if !self.takes_requests() || self.is_paused(task) {
             self.watches.first_read = None;
-            return Ok(false);
+            self.accounts.of_inbox().leave_queue();
+            return false;
         }
         let front = match self.inbox.front(self.server.limits.bounds().request_bytes_max) {
             Ok(front) => front,
             Err(error) => {
                 self.ending = Some(error.into());
-                return Ok(true);
+                return true;
             }
         };
-        if !self.count_front(front, task) || matches!(front, Front::Whole { .. }) {
-            return Ok(false);
+        if matches!(front, Front::Whole { .. }) || self.poll_room(front, task).is_pending() {
+            return false;
         }
-        let buffer = self.inbox.room(front, self.server.buffers.local(), |bytes| self.stream.room_for(bytes));
-        match self.stream.poll_read(task, buffer) {
-            Poll::Ready(Ok(0)) => Err(End::Closed),
-            Poll::Ready(Ok(_)) => {
+        match self.stream.poll_read(task, self.inbox.buffer()) {
+            Poll::Ready(Ok(0)) => self.ending = Some(End::Closed),
+            Poll::Ready(Ok(bytes)) => {
+                self.stall.note_moved(bytes);
                 self.last_read = self.server.host.clock.monotonic();
                 if front == Front::Nothing || self.watches.first_read.is_none() {
                     self.watches.first_read = Some(self.last_read);
                 }
-                Ok(true)
             }
-            Poll::Ready(Err(error)) => Err(error.into()),
-            Poll::Pending => Ok(false),
+            Poll::Ready(Err(error)) => self.ending = Some(error.into()),
+            Poll::Pending => {
+                self.awaits_rest = !self.inbox.buffer().is_empty();
+                return false;
+            }
         }
+        true
+    }
+
+    /// Returns whether a further request may begin. While memory is short, a client has to read its responses first.
+    fn takes_requests(&self) -> bool {
+        let in_memory = self.outbox.memory_bytes();
+        self.ending.is_none()
+            && self.flights.len() < REQUESTS_MAX
+            && self.outbox.bytes() <= OUTBOX_BYTES_MAX
+            && (in_memory <= FREE_BYTES || self.server.limits.client_memory.is_ample(in_memory))
     }
 
     /// Returns whether the connection is muted because its client exceeds a quota (KIP-219).
@@ -228,37 +258,15 @@ impl Connection {
         false
     }
 
-    /// Runs a turn and charges its time to the client's quota, if there are quotas.
+    /// Runs a turn, pays for its memory, and charges its time to the client's quota, if there are quotas.
     fn counted_turn(&mut self, task: &mut Context<'_>) -> Turn {
         let begin = self.peer.cx.access.quotas.exist().then(|| self.server.host.clock.monotonic());
         let turn = self.turn(task);
+        self.pay();
         if let Some(begin) = begin {
             self.peer.pause.has_worked(self.server.host.clock.monotonic().since(begin));
         }
         turn
-    }
-
-    /// Reserves the first frame's bytes from the global limit. Returns false while they are unavailable.
-    fn count_front(&mut self, front: Front, task: &mut Context<'_>) -> bool {
-        let (Front::Part { length } | Front::Whole { length, .. }) = front else { return true };
-        if self.front_counted > 0 || self.server.limits.take_bytes(length) {
-            self.front_counted = length;
-            self.bytes_wait = None;
-            return true;
-        }
-        loop {
-            let wait = self.bytes_wait.get_or_insert_with(|| self.server.limits.wait_for_bytes());
-            let freed = wait.freed.as_mut().poll(task).is_ready();
-            if self.server.limits.take_bytes(length) {
-                self.front_counted = length;
-                self.bytes_wait = None;
-                return true;
-            }
-            if !freed {
-                return false;
-            }
-            self.bytes_wait = None;
-        }
     }
 
     /// Writes partitions, polls requests in flight and starts new ones until no more can start. Returns whether
@@ -280,7 +288,7 @@ impl Connection {
 
     fn begin_all(&mut self, task: &mut Context<'_>) -> bool {
         let mut begun = false;
-        while self.ending.is_none() && self.flights.len() < REQUESTS_MAX && self.outbox.bytes() <= OUTBOX_BYTES_MAX {
+        while self.takes_requests() {
             let front = match self.inbox.front(self.server.limits.bounds().request_bytes_max) {
                 Ok(front) => front,
                 Err(error) => {
@@ -289,10 +297,17 @@ impl Connection {
                 }
             };
             let Front::Whole { length, key } = front else { break };
-            if self.is_paused(task) || !self.may_begin(key) || !self.count_front(front, task) {
+            self.accounts.of_inbox().leave_queue();
+            self.accounts.traffic = Traffic::of(key);
+            self.stall.excuse();
+            if self.is_paused(task) || !self.may_begin(key) {
                 break;
             }
-            self.front_counted = 0;
+            if self.is_guest && table::is_produce(key) {
+                // The connection may be closed before the response, and the producer would send its records again.
+                self.ending = Some(End::Crowded);
+                break;
+            }
             let frame = self.inbox.take(length);
             self.begin(frame);
             begun = true;
@@ -328,7 +343,8 @@ impl Connection {
             Err(reason) => (State::Ended(Outcome::Close(reason)), None),
             Ok(begun) => (State::Running(begun.future), Some(begun.row)),
         };
-        let mut flight = Flight { state, slot, bytes, row, arrived: self.last_read, stopwatch };
+        let mut flight =
+            Flight { state, slot, bytes, traffic: self.accounts.traffic, row, arrived: self.last_read, stopwatch };
         flight.poll(&mut Context::from_waker(Waker::noop()), &*self.server.host.clock);
         self.flights.push_back(flight);
     }
@@ -345,12 +361,10 @@ impl Connection {
         let now = self.server.host.clock.monotonic();
         let meters = &self.server.meters;
         while let Some(Flight { state: State::Ended(_), .. }) = self.flights.front() {
-            let Some(Flight { state: State::Ended(outcome), bytes, row, arrived, stopwatch, .. }) =
-                self.flights.pop_front()
+            let Some(Flight { state: State::Ended(outcome), row, arrived, stopwatch, .. }) = self.flights.pop_front()
             else {
                 break;
             };
-            self.server.limits.give_bytes(bytes);
             if let Some(row) = row {
                 meters.answered(row, u64::try_from(now.since(arrived).as_micros()).unwrap_or(u64::MAX));
             }
@@ -360,14 +374,15 @@ impl Connection {
                     self.outbox.push(answer);
                     if let Some(reason) = self.peer.login.as_ref().and_then(|login| login.failure()) {
                         self.ending = Some(End::Unauthenticated(reason.to_owned()));
-                        self.drop_flights();
+                        self.flights.clear();
                         break;
                     }
                 }
                 Outcome::Silence => {}
+                Outcome::Detached(_) => unreachable!("a flight goes on with the rest of a detached request"),
                 Outcome::Close(reason) => {
                     self.ending = Some(End::Request(reason));
-                    self.drop_flights();
+                    self.flights.clear();
                     break;
                 }
             }
@@ -376,12 +391,6 @@ impl Connection {
             }
         }
         true
-    }
-
-    fn drop_flights(&mut self) {
-        for flight in self.flights.drain(..) {
-            self.server.limits.give_bytes(flight.bytes);
-        }
     }
 
     /// Ends the connection if it has been idle too long, and otherwise arms the idle timer.
@@ -433,18 +442,11 @@ impl Future for Connection {
                 Turn::Wait => this.check_idle(task),
                 Turn::End(end) => Some(end),
             };
-            let Some(end) = end else { return Poll::Pending };
+            let Some(end) = end.or_else(|| this.check_stall(task)) else { return Poll::Pending };
             this.server.log_end(&end.or_refused_token(this.peer.login.as_deref()), this.peer.address);
             return Poll::Ready(());
         }
         task.waker().wake_by_ref();
         Poll::Pending
-    }
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.drop_flights();
-        self.server.limits.give_bytes(self.front_counted);
     }
 }

@@ -13,6 +13,10 @@ pub(crate) enum End {
     Closed,
     #[error("it was silent for longer than connections.max.idle.ms")]
     Idle,
+    #[error("the client has stalled within a request or a response, whose memory others need")]
+    Stalled,
+    #[error("the process has too many connections")]
+    Crowded,
     #[error("the broker stops")]
     Stopping,
     #[error(transparent)]
@@ -47,7 +51,7 @@ impl End {
     /// Returns whether the client was rejected. Any client that reaches the port can cause this at will.
     pub(crate) fn is_refusal(&self) -> bool {
         match self {
-            End::Closed | End::Idle | End::Stopping | End::Socket(_) => false,
+            End::Closed | End::Idle | End::Stalled | End::Crowded | End::Stopping | End::Socket(_) => false,
             End::Frame(_) | End::Request(_) | End::Unauthenticated(_) | End::Handshake(_) | End::Slow(_) => true,
         }
     }
@@ -55,8 +59,8 @@ impl End {
     /// Logs that the connection to `peer` ends. [`Server::log_end`] keeps the number of lines small.
     pub(super) fn log(&self, peer: SocketAddr) {
         match self {
-            End::Closed | End::Stopping => tracing::debug!(%peer, reason = %self, "connection ends"),
-            End::Idle | End::Socket(_) => tracing::info!(%peer, reason = %self, "connection ends"),
+            End::Closed | End::Crowded | End::Stopping => tracing::debug!(%peer, reason = %self, "connection ends"),
+            End::Idle | End::Stalled | End::Socket(_) => tracing::info!(%peer, reason = %self, "connection ends"),
             End::Unauthenticated(_) | End::Slow(_) => tracing::info!(%peer, reason = %self, "connection closed by us"),
             End::Frame(_) | End::Request(_) | End::Handshake(_) => {
                 tracing::warn!(%peer, reason = %self, "connection closed by us")

@@ -38,7 +38,7 @@ impl Shown {
 
 /// Serves the port for as long as the task runs.
 pub(crate) async fn serve(host: Host, socket: Box<dyn Listener>, shown: Arc<Shown>) {
-    Server::new(&host).serve(socket, Arc::new(Port { host, shown })).await;
+    Server::new(&host).admits_guests().serve(socket, Arc::new(Port { host, shown })).await;
 }
 
 struct Port {

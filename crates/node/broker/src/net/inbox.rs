@@ -16,13 +16,19 @@ const FRAMES_BYTES: usize = 128 << 10;
 const EXPECTED_MAX: usize = 512 << 10;
 /// A larger frame gets its memory by doubling while its bytes really arrive.
 const RESERVE_MAX: usize = 1 << 20;
+/// A buffer of this size costs a connection nothing, so that small requests and the keys of large ones can always be read.
+pub(crate) const FREE_BYTES: usize = 2 << 10;
+/// While memory is short, a buffer grows to this size and then doubles.
+const FIRST_GROWTH: usize = 16 << 10;
 /// Size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
 /// Why the bytes are not a sequence of frames.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum FrameError {
-    #[error("a request of {length} bytes was announced, socket.request.max.bytes allows {limit}")]
+    #[error(
+        "a request of {length} bytes was announced, socket.request.max.bytes and the memory of the broker allow {limit}"
+    )]
     TooLong { length: i32, limit: usize },
     #[error("a request with the length {length} was announced, too short for its header")]
     TooShort { length: i32 },
@@ -57,12 +63,14 @@ pub(crate) struct Inbox {
     buffer: BytesMut,
     /// Bytes that the next frame probably does not exceed, with its length.
     expected: usize,
+    /// Size of the allocation that `buffer` is a part of.
+    allocated: usize,
 }
 
 impl Inbox {
     /// Returns an inbox that begins with bytes that were read before.
     pub(crate) fn of(received: BytesMut) -> Inbox {
-        Inbox { buffer: received, expected: 0 }
+        Inbox { allocated: received.capacity(), buffer: received, expected: 0 }
     }
 
     /// Inspects the first frame. Frames over `limit` bytes are rejected before memory is allocated for them.
@@ -112,17 +120,47 @@ impl Inbox {
             // A buffer that ended with a frame fits the next ones too, and is still in the processor's cache once its frames are done.
             if room < missing && !(held == 0 && self.buffer.try_reclaim(room_for(missing))) {
                 let frames = (FRAMES_BYTES / frame).max(1);
-                let mut next =
-                    BytesMut::with_capacity(room_for((frames * frame).min(held + missing.max(FRAMES_BYTES))));
-                next.extend_from_slice(&self.buffer);
-                self.buffer = next;
+                self.move_to(room_for((frames * frame).min(held + missing.max(FRAMES_BYTES))));
             }
         } else if self.buffer.capacity() == 0 {
             self.buffer = pool.take();
+            self.allocated = self.buffer.capacity();
         } else if room < ROOM_MIN {
             self.buffer.reserve(READ_BYTES - ROOM_MIN);
+            self.allocated = self.buffer.capacity();
         }
         &mut self.buffer
+    }
+
+    /// Returns the next size of a full buffer while memory is short, or None if it has room. `length` is that of the first
+    /// frame, or 0 before its key has arrived.
+    pub(crate) fn least_capacity(&self, length: usize) -> Option<usize> {
+        let held = self.buffer.len();
+        (held == self.buffer.capacity())
+            .then(|| (LENGTH_BYTES + length).min(FIRST_GROWTH.max(2 * held)).max(FREE_BYTES))
+    }
+
+    /// Moves the bytes into a new buffer.
+    pub(crate) fn move_to(&mut self, capacity: usize) {
+        let mut next = BytesMut::with_capacity(capacity);
+        next.extend_from_slice(&self.buffer);
+        self.buffer = next;
+        self.allocated = capacity;
+    }
+
+    /// Returns the buffer to read into.
+    pub(crate) fn buffer(&mut self) -> &mut BytesMut {
+        &mut self.buffer
+    }
+
+    /// Returns the API key of the first frame, if it has arrived.
+    pub(crate) fn key(&self) -> Option<i16> {
+        Some(i16::from_be_bytes(*self.buffer.get(LENGTH_BYTES..)?.first_chunk()?))
+    }
+
+    /// Returns the memory that counts against a budget.
+    pub(crate) fn paid_bytes(&self) -> usize {
+        self.allocated.saturating_sub(FREE_BYTES)
     }
 
     /// Gives an empty buffer back, so that an idle connection holds none.
@@ -131,6 +169,7 @@ impl Inbox {
             return;
         }
         let buffer = std::mem::take(&mut self.buffer);
+        self.allocated = 0;
         // Large frames take no buffers from the pool, so theirs would only fill it.
         if self.expected < LARGE_FRAME {
             pool.put(buffer);

@@ -1,13 +1,12 @@
 //! Limits on the number of connections, their creation rate and the bytes of their requests.
 
+use crate::net::memory::MemoryBudget;
 use arc_swap::{ArcSwap, Guard};
 use ottla_host::Monotonic;
-use ottla_host::striped::Padded;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
@@ -17,8 +16,10 @@ use tokio::sync::futures::Notified;
 pub struct Bounds {
     /// Longest request in bytes (`socket.request.max.bytes`).
     pub request_bytes_max: usize,
-    /// Bytes of unanswered requests over all connections (`queued.max.request.bytes`).
+    /// Memory for the requests of all clients (`queued.max.request.bytes`).
     pub in_flight_bytes_max: usize,
+    /// Further memory for fetches, heartbeats and the requests between nodes.
+    pub cluster_bytes_max: usize,
     /// Connections at one time (`max.connections`), for clients and for the controller each.
     pub connections_max: usize,
     /// The same for the listeners that have a value of their own.
@@ -35,19 +36,12 @@ pub struct Bounds {
     pub idle_max: Option<Duration>,
 }
 
-impl Bounds {
-    /// Raises the in-flight limit so that one request always fits.
-    fn with_room(mut self) -> Bounds {
-        self.in_flight_bytes_max = self.in_flight_bytes_max.max(self.request_bytes_max);
-        self
-    }
-}
-
 impl Default for Bounds {
     fn default() -> Bounds {
         Bounds {
             request_bytes_max: 100 << 20,
             in_flight_bytes_max: 512 << 20,
+            cluster_bytes_max: 128 << 20,
             connections_max: usize::MAX,
             connections_by_listener: BTreeMap::new(),
             connections_per_ip_max: usize::MAX,
@@ -88,10 +82,8 @@ pub(crate) enum Share {
 /// Tracks usage against the limits. Lock order: `open` is a leaf, held for a few instructions.
 pub(crate) struct Limits {
     bounds: ArcSwap<Bounds>,
-    /// Each request writes it twice, and reads the fields beside it more often.
-    in_flight_bytes: Padded<AtomicUsize>,
-    waiting_for_bytes: AtomicUsize,
-    bytes_freed: Arc<Notify>,
+    pub(crate) client_memory: Arc<MemoryBudget>,
+    pub(crate) cluster_memory: Arc<MemoryBudget>,
     /// Notified whenever a connection closes.
     closed: Notify,
     open: Mutex<Open>,
@@ -132,10 +124,9 @@ impl Created {
 impl Limits {
     pub(crate) fn new(bounds: Bounds) -> Limits {
         Limits {
-            bounds: ArcSwap::new(Arc::new(bounds.with_room())),
-            in_flight_bytes: Padded::default(),
-            waiting_for_bytes: AtomicUsize::new(0),
-            bytes_freed: Arc::default(),
+            client_memory: MemoryBudget::new(bounds.in_flight_bytes_max),
+            cluster_memory: MemoryBudget::new(bounds.cluster_bytes_max),
+            bounds: ArcSwap::new(Arc::new(bounds)),
             closed: Notify::new(),
             open: Mutex::default(),
         }
@@ -147,7 +138,7 @@ impl Limits {
 
     /// Replaces the limits. Open connections stay open.
     pub(crate) fn set_bounds(&self, bounds: Bounds) {
-        self.bounds.store(Arc::new(bounds.with_room()));
+        self.bounds.store(Arc::new(bounds));
         // Waiting connections may fit under the new limits.
         self.closed.notify_waiters();
     }
@@ -204,7 +195,7 @@ impl Limits {
 
     /// Returns the bytes of requests in flight.
     pub(crate) fn in_flight_bytes(&self) -> usize {
-        self.in_flight_bytes.load(Ordering::Relaxed)
+        self.client_memory.used() + self.cluster_memory.used()
     }
 
     /// Returns how long a listener has to wait before it takes a further connection, by `max.connection.creation.rate`.
@@ -223,37 +214,6 @@ impl Limits {
         }
         Duration::ZERO
     }
-
-    /// Takes `bytes` for a request if they are free.
-    pub(crate) fn take_bytes(&self, bytes: usize) -> bool {
-        let limit = self.bounds().in_flight_bytes_max;
-        // An attempt that is undone wakes all waiters, and their attempts would wake each other without end.
-        let has_waiters = self.waiting_for_bytes.load(Ordering::SeqCst) > 0;
-        if has_waiters && self.in_flight_bytes.load(Ordering::SeqCst) + bytes > limit {
-            return false;
-        }
-        let taken = self.in_flight_bytes.fetch_add(bytes, Ordering::SeqCst);
-        if taken + bytes > limit {
-            self.give_bytes(bytes);
-            return false;
-        }
-        true
-    }
-
-    /// Releases the bytes of a completed request.
-    pub(crate) fn give_bytes(&self, bytes: usize) {
-        self.in_flight_bytes.fetch_sub(bytes, Ordering::SeqCst);
-        if self.waiting_for_bytes.load(Ordering::SeqCst) > 0 {
-            self.bytes_freed.notify_waiters();
-        }
-    }
-
-    /// Registers a waiter for freed bytes. Call it before the last attempt to reserve them, so that no release is
-    /// missed.
-    pub(crate) fn wait_for_bytes(self: &Arc<Self>) -> BytesWait {
-        self.waiting_for_bytes.fetch_add(1, Ordering::SeqCst);
-        BytesWait { freed: Box::pin(self.bytes_freed.clone().notified_owned()), limits: self.clone() }
-    }
 }
 
 impl Open {
@@ -262,18 +222,6 @@ impl Open {
             Share::Clients | Share::Brokers => &mut self.total,
             Share::Controllers => &mut self.controllers,
         }
-    }
-}
-
-/// A connection waiting until others have given bytes back.
-pub(crate) struct BytesWait {
-    pub(crate) freed: std::pin::Pin<Box<tokio::sync::futures::OwnedNotified>>,
-    limits: Arc<Limits>,
-}
-
-impl Drop for BytesWait {
-    fn drop(&mut self) {
-        self.limits.waiting_for_bytes.fetch_sub(1, Ordering::SeqCst);
     }
 }
 
@@ -314,7 +262,6 @@ mod tests {
     use ottla_host::Monotonic;
     use std::net::{IpAddr, Ipv4Addr};
     use std::sync::Arc;
-    use std::task::{Context, Waker};
 
     fn ip(last: u8) -> IpAddr {
         Ipv4Addr::new(10, 0, 0, last).into()
@@ -371,26 +318,5 @@ mod tests {
         assert_eq!(pause("OTHER", Share::Clients, now), 750);
         assert_eq!(pause("OTHER", Share::Brokers, now), 0, "clients must not cut brokers off");
         assert_eq!(pause("OWN", Share::Clients, 8_000_000_000), 0);
-    }
-
-    #[test]
-    fn waiter_is_woken_by_freed_bytes_and_not_by_a_failed_attempt() {
-        let limits =
-            Arc::new(Limits::new(Bounds { request_bytes_max: 10, in_flight_bytes_max: 10, ..Bounds::default() }));
-        assert!(limits.take_bytes(10));
-        let mut wait = limits.wait_for_bytes();
-        let mut is_woken = || wait.freed.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
-        assert!(!limits.take_bytes(1) && !is_woken());
-        limits.give_bytes(10);
-        assert!(is_woken() && limits.take_bytes(1));
-    }
-
-    #[test]
-    fn bytes_in_flight_are_bounded_but_one_request_always_fits() {
-        let limits = Limits::new(Bounds { request_bytes_max: 10, in_flight_bytes_max: 5, ..Bounds::default() });
-        assert!(limits.take_bytes(10));
-        assert!(!limits.take_bytes(1));
-        limits.give_bytes(10);
-        assert!(limits.take_bytes(1));
     }
 }

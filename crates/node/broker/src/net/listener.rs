@@ -5,10 +5,12 @@ use crate::authentication::{Demand, Identity, Login};
 use crate::net::authenticate::{Entry, before_requests};
 use crate::net::connection::Connection;
 use crate::net::end::End;
+use crate::net::guests::Guests;
 use crate::net::limits::{Permit, Refused, Share};
 use crate::net::server::Server;
 use bytes::BytesMut;
 use ottla_host::net::{Listener, Stream};
+use ottla_host::reserves::{Rank, Seat};
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
@@ -36,6 +38,7 @@ pub(crate) async fn accept_all(server: Arc<Server>, endpoint: Endpoint, mut sock
     let stop = stop.notified();
     tokio::pin!(stop);
     stop.as_mut().enable();
+    let mut guests = Guests::default();
     while !server.is_stopping() {
         let accepted = tokio::select! {
             biased;
@@ -43,7 +46,7 @@ pub(crate) async fn accept_all(server: Arc<Server>, endpoint: Endpoint, mut sock
             accepted = poll_fn(|task| socket.poll_accept(task)) => accepted,
         };
         match accepted {
-            Ok(stream) => start(&server, &endpoint, stream).await,
+            Ok(stream) => start(&server, &endpoint, stream, &mut guests).await,
             Err(error) => {
                 tracing::warn!(listener = %endpoint.name, %error, "cannot take a connection");
                 pause(&server, ACCEPT_PAUSE).await;
@@ -52,7 +55,12 @@ pub(crate) async fn accept_all(server: Arc<Server>, endpoint: Endpoint, mut sock
     }
 }
 
-async fn start(server: &Arc<Server>, endpoint: &Endpoint, stream: Box<dyn Stream>) {
+async fn start(server: &Arc<Server>, endpoint: &Endpoint, stream: Box<dyn Stream>, guests: &mut Guests) {
+    let highest = match endpoint.share {
+        Share::Clients => Rank::Guest,
+        Share::Brokers | Share::Controllers => Rank::Node,
+    };
+    let Some(seat) = server.host.reserves.seat(highest, server.host.clock.monotonic()) else { return };
     let wait = server.limits.creation_pause(&endpoint.name, endpoint.share, server.host.clock.monotonic());
     if !wait.is_zero() {
         pause(server, wait).await;
@@ -60,16 +68,16 @@ async fn start(server: &Arc<Server>, endpoint: &Endpoint, stream: Box<dyn Stream
     if let Some(wait) =
         stream.peer_addr().ok().and_then(|address| server.cx.access.quotas.hold_connection(address.ip()))
     {
-        server.run(close_after(server.clone(), wait, stream));
+        server.run(close_after(server.clone(), wait, stream, seat));
         return;
     }
-    if let Err(error) = try_start(server, endpoint, stream).await {
+    if let Err(error) = try_start(server, endpoint, stream, seat, guests).await {
         tracing::debug!(listener = %endpoint.name, %error, "a connection was gone before it was served");
     }
 }
 
 /// Delays closing a connection from an address over its rate limit, so that the client does not reconnect immediately.
-async fn close_after(server: Arc<Server>, wait: Duration, stream: Box<dyn Stream>) {
+async fn close_after(server: Arc<Server>, wait: Duration, stream: Box<dyn Stream>, _seat: Seat) {
     tokio::select! {
         biased;
         () = server.stop.notified() => {}
@@ -111,15 +119,27 @@ async fn permitted(server: &Arc<Server>, endpoint: &Endpoint, address: SocketAdd
     }
 }
 
-async fn try_start(server: &Arc<Server>, endpoint: &Endpoint, stream: Box<dyn Stream>) -> io::Result<()> {
+async fn try_start(
+    server: &Arc<Server>,
+    endpoint: &Endpoint,
+    stream: Box<dyn Stream>,
+    seat: Seat,
+    guests: &mut Guests,
+) -> io::Result<()> {
     let address = stream.peer_addr()?;
     let Some(permit) = permitted(server, endpoint, address).await else { return Ok(()) };
     server.meters.created.add(1);
     let ends = (address, stream.local_addr()?);
     let arrival = Arrival { server: server.clone(), endpoint: endpoint.clone(), ends };
+    let visit = seat.is_guest().then(|| guests.welcome(&server.host));
     let server = server.clone();
     server.clone().run(async move {
         let _permit = permit;
+        let _seat = seat;
+        if let Some(visit) = visit {
+            let served = Box::pin(visit.serve(&server.host, Box::pin(arrival.admit(stream)))).await;
+            return served.unwrap_or_else(|end| server.log_end(&end, address));
+        }
         match arrival.admit(stream).await {
             Ok(connection) => connection.await,
             Err(end) => server.log_end(&end, address),

@@ -26,6 +26,16 @@ impl Answer {
         self.bytes.len() + self.cuts.iter().map(|cut| cut.length as usize).sum::<usize>()
     }
 
+    /// Returns the bytes of the response that are not in files.
+    fn memory_bytes(&self) -> usize {
+        let in_memory = |region: &Region| match region {
+            Region::Bytes(bytes) => bytes.len(),
+            Region::Chunk(bytes) => bytes.len(),
+            Region::File(_) => 0,
+        };
+        self.bytes.len() + self.regions.iter().map(in_memory).sum::<usize>()
+    }
+
     fn has_files(&self) -> bool {
         self.regions.iter().any(|region| matches!(region, Region::File(_)))
     }
@@ -61,6 +71,10 @@ pub(crate) struct Outbox {
     bytes: usize,
     /// Responses that are sent whole.
     sent_count: u64,
+    /// Bytes of all responses held that are not in files.
+    memory_bytes: usize,
+    /// Bytes sent since `take_moved`.
+    moved: usize,
     spare: Vec<Vec<u8>>,
 }
 
@@ -73,6 +87,21 @@ impl Outbox {
     /// Returns the bytes of responses that are not sent whole.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Returns the memory of the responses that are not sent whole.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.memory_bytes
+    }
+
+    /// Returns the bytes that were sent since the last call.
+    pub(crate) fn take_moved(&mut self) -> usize {
+        std::mem::take(&mut self.moved)
+    }
+
+    /// Drops all responses, because the client has left.
+    pub(crate) fn discard(&mut self) {
+        *self = Outbox { sent_count: self.queued_count(), ..Outbox::default() };
     }
 
     /// Returns the number of responses that were sent whole.
@@ -93,6 +122,7 @@ impl Outbox {
     /// Appends a response to the queue.
     pub(crate) fn push(&mut self, answer: Answer) {
         self.bytes += answer.total();
+        self.memory_bytes += answer.memory_bytes();
         self.answers.push_back(answer);
     }
 
@@ -109,6 +139,7 @@ impl Outbox {
                 Some(Part::Bytes(_)) => ready!(self.poll_bytes(stream, task))?,
                 None => 0,
             };
+            self.moved += written;
             self.advance(written);
         }
         if self.holding {
@@ -190,6 +221,7 @@ impl Outbox {
     fn drop_first(&mut self) {
         let Some(mut answer) = self.answers.pop_front() else { return };
         self.bytes -= answer.total();
+        self.memory_bytes -= answer.memory_bytes();
         self.sent_count += 1;
         if self.spare.len() < SPARE_MAX && answer.bytes.capacity() <= SPARE_BYTES_MAX {
             answer.bytes.clear();

@@ -22,14 +22,14 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Initial and maximum backoff while the image lacks a reported assignment.
 const PAUSES: Backoff = Backoff::up_to(Duration::from_millis(100), Duration::from_secs(10));
 
-/// Interval between free space checks of the log directories.
+/// Interval between checks whether a log directory has filled.
 const ROOM_LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Reports assignments while the broker runs. Each is resent until the image contains it.
 pub(super) async fn report(around: Arc<Around>, storage: Arc<Storage>, controller: ActiveController) {
     let mut pauses = PAUSES.pauses();
     loop {
-        storage.look_for_room(&around.image.load_full()).await;
+        storage.follow_room(&around.image.load());
         let misplaced = storage.misplaced(REPLICAS_MAX);
         if misplaced.is_empty() {
             let next_look = around.host.clock.monotonic() + ROOM_LOOK_INTERVAL;

@@ -15,6 +15,7 @@ pub(crate) mod works;
 use crate::brokers;
 use crate::cluster::{ActiveController, Control};
 use crate::outgoing::Toward;
+use crate::partitions::Registry;
 use crate::storage::throttles::Throttles;
 use crate::storage::{Replication, Storage};
 use crate::tier::fetch::RemoteReader;
@@ -29,6 +30,7 @@ use ottla_client::Identity;
 use ottla_host::Host;
 use ottla_host::metric::{Scrape, SharedCounter};
 use ottla_host::tasks::TaskHandle;
+use ottla_log::Claim;
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_replica::fetch::PartitionId;
 use ottla_replica::state::{Assignment, Contacts, Proposal};
@@ -36,8 +38,8 @@ use ottla_replica::{Partition, Proposals};
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Interval at which a throttled partition checks whether it may continue.
@@ -86,6 +88,8 @@ struct Around {
     listener: String,
     image: Arc<ArcSwap<Image>>,
     control: Arc<Control>,
+    /// A weak reference avoids a cycle, because the partitions hold the replication.
+    registry: Weak<Registry>,
     throttles: Arc<Throttles>,
     timings: Arc<Timings>,
     /// None without remote storage.
@@ -107,21 +111,32 @@ impl Around {
         self.image.load().broker(broker).map(|broker| broker.epoch)
     }
 
-    /// Pauses a partition that is out of sync and over its replication quota, or whose disk is nearly full. Other
-    /// partitions continue. Returns the length of the pause.
+    /// Pauses a partition that is out of sync and over its replication quota. Other partitions continue.
+    /// Returns the length of the pause.
     async fn throttle(&self, partition: &Partition, bytes: usize) -> Duration {
         let mut paused = Duration::ZERO;
-        let lacks_room = || partition.view().log_dir().lacks_room();
         let mut rest = self.throttles.received(partition, self.host.clock.monotonic(), bytes);
-        while (!rest.is_zero() || lacks_room()) && !self.is_in_sync(partition) {
-            // The limit may be lifted at any time, and space may be freed.
-            let rest_min = if lacks_room() { THROTTLE_LOOK_INTERVAL } else { Duration::ZERO };
-            let pause = rest.max(rest_min).min(THROTTLE_LOOK_INTERVAL);
+        while !rest.is_zero() && !self.is_in_sync(partition) {
+            // The limit may be lifted at any time.
+            let pause = rest.min(THROTTLE_LOOK_INTERVAL);
             self.host.sleep(pause).await;
             paused += pause;
             rest = self.throttles.received(partition, self.host.clock.monotonic(), 0);
         }
         paused
+    }
+
+    /// Returns whether a replica stays behind, because its disk is nearly full and the ISR is large enough without it.
+    fn saves_room(&self, partition: &Partition) -> bool {
+        if !partition.view().log_dir().lacks_room() || Claim::of_topic(partition.topic()) != Claim::Records {
+            return false;
+        }
+        let Some(hosted) = self.registry.upgrade().and_then(|registry| registry.by_id(partition.topic_id())) else {
+            return false;
+        };
+        let image = self.image.load();
+        let fact = image.partition(partition.topic(), partition.index());
+        fact.is_some_and(|fact| !fact.isr.contains(self.node) && fact.isr.as_slice().len() >= hosted.min_insync)
     }
 
     fn is_in_sync(&self, partition: &Partition) -> bool {
@@ -204,6 +219,7 @@ impl Replicator {
             listener: config.inter_broker_listener.clone(),
             image: image.clone(),
             control: control.clone(),
+            registry: Arc::downgrade(storage.registry()),
             throttles: storage.throttles().clone(),
             remote: storage.remote().cloned(),
             timings: timings.clone(),

@@ -2,12 +2,23 @@
 
 use super::Around;
 use super::request::{self, EARLIEST, LATEST};
+use bytes::Bytes;
 use ottla_client::Connection;
-use ottla_replica::fetch::{Effect, Event, PartitionId};
-use ottla_replica::{CopyError, FetchedRecords, Partition};
+use ottla_log::log::FollowError;
+use ottla_log::{Claim, Refusal};
+use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
+use ottla_replica::{CopyError, FetchedRecords, Partition, Unavailable};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Pause before each fetch of a replica that stays behind on a nearly full disk.
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
+/// Pause before the first fetch into such a disk. It is too short for the leader to believe that it is cut off.
+const REJOIN_PAUSE: Duration = Duration::from_secs(2);
+/// Pause before a sync that has lacked space or descriptors is repeated.
+const SHORTAGE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Result of a partition operation in a leader epoch.
 #[derive(Clone, Copy)]
@@ -28,10 +39,26 @@ pub(super) fn id_of(partition: &Partition) -> PartitionId {
     PartitionId { topic: partition.topic_id(), index: partition.index() }
 }
 
+/// Returns [`Partition::promised`]. A sync that fails while the partition stays online has met a shortage, and is repeated.
+async fn promised(partition: &Arc<Partition>) -> Result<Position, Unavailable> {
+    loop {
+        match partition.promised().await {
+            Err(Unavailable::Offline) if partition.is_readable().is_ok() => {
+                partition.view().log_dir().host().sleep(SHORTAGE_PAUSE).await;
+            }
+            promised => return promised,
+        }
+    }
+}
+
 /// Reads the log position of a partition that becomes a follower.
 pub(super) async fn follow(partition: Arc<Partition>, epoch: LeaderEpoch) -> Done {
+    if partition.view().log_dir().lacks_room() && Claim::of_topic(partition.topic()) == Claim::Records {
+        // A leader that has just handed over would rejoin the ISR before the first write, and then hold that write up.
+        partition.view().log_dir().host().sleep(REJOIN_PAUSE).await;
+    }
     let id = id_of(&partition);
-    let event = match partition.promised().await {
+    let event = match promised(&partition).await {
         Ok(at) => Event::Follow { epoch, at, watermark: partition.watermark() },
         // Its directory has failed, or its topic was deleted.
         Err(_) => Event::Leave,
@@ -51,6 +78,13 @@ pub(super) async fn carry_out(
     // When an append of records began, plus the time for which it was throttled.
     let mut began = None;
     let done = match (effect, fetched) {
+        (Effect::Append { .. }, Some(fetched)) if around.saves_room(&partition) => {
+            // The fetches go on, because retention needs the watermark and the log start that they bring.
+            let taken = partition.append_fetched(FetchedRecords { batches: Bytes::new(), ..fetched }).await;
+            drop(fetched.batches);
+            around.host.sleep(FULL_DISK_PAUSE).await;
+            taken
+        }
         (Effect::Append { .. }, Some(fetched)) => {
             let bytes = fetched.batches.len();
             let before = (bytes > 0).then(now);
@@ -71,7 +105,8 @@ pub(super) async fn carry_out(
     };
     let finished = finish(&partition, epoch, done.is_err().then_some(ErrorCode::UNKNOWN_SERVER_ERROR)).await;
     if let (Err(error), Event::Failed { .. }) = (done, finished.event)
-        && !matches!(error, CopyError::Changed)
+        // The log directory reports a full disk, once for all its partitions.
+        && !matches!(error, CopyError::Changed | CopyError::Append(FollowError::Storage(Refusal::DiskFull)))
     {
         tracing::warn!(partition = %partition.view().name(), %error, "copying from the leader fails; it is tried again");
     }
@@ -84,7 +119,7 @@ pub(super) async fn carry_out(
 /// Returns the result of an operation that has failed with `code`, or has succeeded, once the log is as durable as the
 /// next fetch promises.
 pub(super) async fn finish(partition: &Arc<Partition>, epoch: LeaderEpoch, code: Option<ErrorCode>) -> Done {
-    let event = match (code, partition.promised().await) {
+    let event = match (code, promised(partition).await) {
         (_, Err(_)) => Event::Leave,
         (None, Ok(at)) => Event::Moved { epoch, at },
         (Some(code), Ok(at)) => Event::Failed { epoch, at, code },

@@ -70,7 +70,9 @@ impl Storage {
         let preferred = online().find(|(_, dir)| preferred.as_ref().is_some_and(|to| Arc::ptr_eq(&dir.dir, to)));
         // A cordoned directory is the last resort: the controller may have placed the replica before it knew of the cordon.
         let settings = self.settings();
-        let emptiest = || online().min_by_key(|(_, dir)| (settings.is_cordoned(dir.dir.path()), dir.partitions));
+        let emptiest = || {
+            online().min_by_key(|(_, dir)| (settings.is_cordoned(dir.dir.path()), dir.dir.lacks_room(), dir.partitions))
+        };
         let chosen = assigned.or(preferred).or_else(emptiest);
         if chosen.is_none() {
             tracing::error!(partition = %name, "no log directory is online for the partition");

@@ -3,6 +3,7 @@
 use super::open::{Pending, open_log};
 use super::{LogDir, Storage};
 use crate::partitions::PartitionSlot;
+use ottla_host::reserves::Shortage;
 use ottla_replica::{Identity, Partition};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
@@ -69,8 +70,13 @@ impl Storage {
         let log = match open_log(dir, pending, &self.host) {
             Ok(log) => log,
             Err(error) => {
-                tracing::error!(partition = %name, error, "the partition is offline");
-                self.broken.lock().insert(name);
+                if Shortage::of(&error).is_some() {
+                    self.release_place(dir);
+                    self.postpone(pending, &error);
+                } else {
+                    tracing::error!(partition = %name, %error, "the partition is offline");
+                    self.broken.lock().insert(name);
+                }
                 pending.hosted.put(pending.index, PartitionSlot::Broken);
                 return;
             }

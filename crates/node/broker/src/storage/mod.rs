@@ -10,6 +10,7 @@ mod lanes;
 pub(crate) mod moves;
 mod open;
 mod phase;
+mod postponed;
 pub(crate) mod report;
 mod room;
 mod settings;
@@ -39,6 +40,7 @@ use ottla_wire::ids::BrokerId;
 use parking_lot::Mutex;
 pub(crate) use phase::Abandoned;
 use phase::Opening;
+use postponed::Postponed;
 use room::GivenUp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -98,6 +100,7 @@ pub(crate) struct Storage {
     remote: OnceLock<Arc<RemoteReader>>,
     misplaced: Misplaced,
     given_up: GivenUp,
+    postponed: Postponed,
     moves: Moves,
     throttles: Arc<Throttles>,
     /// The mirror partitions that this broker leads.
@@ -201,6 +204,7 @@ impl Storage {
             remote: OnceLock::new(),
             misplaced: Misplaced::default(),
             given_up: GivenUp::default(),
+            postponed: Postponed::default(),
             moves,
             copies: Arc::default(),
             running: ArcSwap::new(config.clone()),
@@ -336,10 +340,10 @@ impl Storage {
         }
     }
 
-    /// Takes the deletions that are due.
+    /// Takes the deletions that are due. A full disk does not wait for `file.delete.delay.ms`.
     pub(crate) fn take_due(&self) -> Vec<(Arc<LogDir>, PendingDeletion)> {
         let now = self.host.clock.wall();
-        self.doomed.lock().extract_if(.., |(_, doomed)| doomed.due <= now).collect()
+        self.doomed.lock().extract_if(.., |(dir, doomed)| doomed.due <= now || dir.lacks_room()).collect()
     }
 }
 

@@ -3,13 +3,16 @@
 use crate::partitions::TopicReplicas;
 use ottla_host::Host;
 use ottla_log::dir::names::DirKind;
-use ottla_log::log::Opening;
-use ottla_log::{Log, LogConfig, LogDir, PartitionName};
+use ottla_log::log::{OpenError, Opening};
+use ottla_log::{Claim, Log, LogConfig, LogDir, PartitionName};
 use ottla_replica::state::Assignment;
 use ottla_wire::Uuid;
 use ottla_wire::ids::PartitionIndex;
 use std::io;
 use std::sync::Arc;
+
+/// The blocks of a new log: its directory and its `partition.metadata`.
+const NEW_LOG_BYTES: u64 = 8 << 10;
 
 /// Parameters of a log that is yet to be opened or created.
 pub(crate) struct Pending {
@@ -32,28 +35,26 @@ impl Pending {
     }
 }
 
-pub(super) fn open_log(dir: &Arc<LogDir>, pending: &Pending, host: &Host) -> Result<Log, String> {
+pub(super) fn open_log(dir: &Arc<LogDir>, pending: &Pending, host: &Host) -> io::Result<Log> {
     let (name, topic_id, now) = (pending.name(), pending.hosted.id, host.clock.wall());
     let Some(dir_name) = &pending.dir_name else {
+        dir.admit(Claim::of_topic(&name.topic).max(Claim::Copies), NEW_LOG_BYTES)?;
         let made = Log::create(dir, &name, Some(topic_id), pending.config.clone(), now);
-        return made.map_err(|error| {
-            dir.fail_unless_full("make the directory of a partition", &error);
-            error.to_string()
-        });
+        return made.inspect_err(|error| dir.fail_unless_full("make the directory of a partition", error));
     };
     let opening = Opening { can_refetch: pending.can_refetch, ..Opening::of(dir, &name) };
     let opened = Log::open(dir, (&name, dir_name), opening, pending.config.clone(), now);
-    let mut log = opened.map_err(|error| error.to_string())?;
+    let mut log = opened
+        .map_err(|error| if let OpenError::Io { error, .. } = error { error } else { io::Error::other(error) })?;
     match log.topic_id() {
         // The log belongs to a deleted topic of the same name.
         Some(id) if id != topic_id => {
             drop(log);
-            set_aside(host, dir, &name, dir_name).map_err(|error| error.to_string())?;
-            let made = Log::create(dir, &name, Some(topic_id), pending.config.clone(), now);
-            made.map_err(|error| error.to_string())
+            set_aside(host, dir, &name, dir_name)?;
+            Log::create(dir, &name, Some(topic_id), pending.config.clone(), now)
         }
         Some(_) => Ok(log),
-        None => log.assign_topic_id(topic_id).map(|()| log).map_err(|error| error.to_string()),
+        None => log.assign_topic_id(topic_id).map(|()| log),
     }
 }
 
@@ -61,7 +62,7 @@ pub(super) fn open_log(dir: &Arc<LogDir>, pending: &Pending, host: &Host) -> Res
 pub(super) fn set_aside(host: &Host, dir: &LogDir, name: &PartitionName, dir_name: &str) -> io::Result<()> {
     let to = name.dir_name(DirKind::Stray, &unique(host));
     tracing::warn!(partition = %name, dir = %dir.path().display(), to, "a log that the cluster does not know is set aside");
-    host.disk.rename(&dir.path().join(dir_name), &dir.path().join(to))
+    dir.host().disk.rename(&dir.path().join(dir_name), &dir.path().join(to))
 }
 
 /// Returns 32 hexadecimal digits that make a directory name unique.

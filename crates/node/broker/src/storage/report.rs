@@ -3,8 +3,8 @@
 use super::Storage;
 use crate::threads::on_directory_thread;
 use arc_swap::ArcSwap;
-use ottla_host::disk::Space;
 use ottla_log::LogDir;
+use ottla_log::dir::DirSpace;
 use ottla_metadata::Image;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(crate) struct DirReport {
 /// Contents of an online directory.
 pub(crate) struct DirContent {
     /// Disk space of its file system.
-    pub(crate) space: Space,
+    pub(crate) space: DirSpace,
     /// Replicas by topic.
     pub(crate) topics: BTreeMap<Arc<str>, Vec<ReplicaReport>>,
 }
@@ -56,9 +56,9 @@ impl Storage {
             let dir = dirs.iter().find(|dir| *dir.path() == **configured && !dir.is_offline());
             let space = match dir {
                 Some(dir) => {
-                    let (disk, place) = (dir.host().disk.clone(), dir.path().to_owned());
+                    let own = dir.clone();
                     // A stalled file system blocks only its own thread.
-                    on_directory_thread(&self.host, dir, move || disk.space(&place)).await.map_err(|error| {
+                    on_directory_thread(&self.host, dir, move || own.measure_space()).await.map_err(|error| {
                         tracing::warn!(dir = path, %error, "the file system does not tell how much room there is");
                     })
                 }

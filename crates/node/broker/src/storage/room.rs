@@ -17,17 +17,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub(super) struct GivenUp(AtomicBool);
 
 impl Storage {
-    /// Checks the free space of the log directories, and queues the replicas to report to the controller.
-    pub(crate) async fn look_for_room(&self, image: &Image) {
-        for dir in self.dirs() {
-            let (lane, own) = (dir.lane().to_owned(), dir.clone());
-            let look = move || {
-                if let Err(error) = own.look_for_room() {
-                    tracing::debug!(dir = %own.path().display(), %error, "the free space of a log directory is not known");
-                }
-            };
-            self.host.tasks.offload(&lane, Box::new(look)).await;
-        }
+    /// Queues the replicas to report to the controller, because their directories have filled or have room again.
+    pub(crate) fn follow_room(&self, image: &Image) {
         if self.dirs().iter().any(|dir| dir.lacks_room()) || self.given_up.0.load(Ordering::Relaxed) {
             self.give_up_or_take_back(image);
         }
@@ -57,8 +48,9 @@ impl Storage {
     }
 }
 
-/// Returns whether this broker leads and another active, in-sync broker could take over.
+/// Returns whether this broker leads and another active, in-sync broker could take over. One with a full disk could not.
 fn can_be_spared(image: &Image, fact: &Fact, me: BrokerId) -> bool {
     let is_alive = |id: &BrokerId| *id != me && image.broker(*id).is_some_and(|broker| broker.is_active());
-    fact.leader == me && fact.isr.as_slice().iter().any(is_alive)
+    fact.leader == me
+        && fact.isr.as_slice().iter().any(|id| is_alive(id) && fact.directory_of(*id) != Some(DIRECTORY_LOST))
 }

@@ -8,6 +8,7 @@ use crate::storage::Storage;
 use crate::storage::cleaner::{Look, Taken};
 use crate::threads::on_thread;
 use ottla_host::Host;
+use ottla_host::reserves::MemoryUse;
 use ottla_log::compact::{CompactError, Compaction, Group, Limits, Plan, Progress};
 use ottla_log::log::Swapped;
 use ottla_log::{Log, LogDir};
@@ -161,8 +162,12 @@ impl Worker {
 
     async fn compact(&self, partition: &Arc<Partition>, plan: Plan) -> Result<ottla_log::compact::Stats, Ended> {
         let threads = self.config.threads.max(1);
+        let mut keys_bytes = self.config.dedupe_bytes;
+        if !self.storage.settings().given.contains_key("log.cleaner.dedupe.buffer.size") {
+            keys_bytes = keys_bytes.min(self.host.reserves.memory_for(MemoryUse::Compaction));
+        }
         let limits = Limits {
-            keys_bytes: self.config.dedupe_bytes / threads,
+            keys_bytes: keys_bytes / threads,
             keys_load_ppm: self.config.dedupe_load_ppm,
             buffer_bytes: self.config.io_buffer_bytes / threads,
         };

@@ -2,7 +2,7 @@
 
 use super::checkpoints::{self, CLEANED, LOG_STARTS, RECOVERY_POINTS, WATERMARKS};
 use super::facts::{InDir, by_dir};
-use super::{SYNC_GROUP, mover, sync_flushes};
+use super::{SYNC_GROUP, mover, sync_flushes, sync_group};
 use crate::storage::Storage;
 use crate::threads::on_directory_thread;
 use ottla_host::Host;
@@ -57,7 +57,7 @@ async fn close_dir(storage: &Arc<Storage>, of_dir: &InDir) {
         0..SYNC_GROUP => (Vec::new(), [together, apart].concat()),
         _ => (together, apart),
     };
-    for group in apart.chunks(SYNC_GROUP) {
+    for group in apart.chunks(sync_group(host)) {
         close_group(host, dir, group).await;
     }
     close_together(host, dir, together).await;

@@ -7,14 +7,16 @@ mod cleaners;
 mod close;
 mod facts;
 mod mover;
+mod reserves;
 mod retention;
 pub(crate) mod tier;
 
 pub(crate) use checkpoints::write_log_starts;
 pub(crate) use close::close;
+pub(crate) use reserves::keep_reserves;
 
 use crate::storage::Storage;
-use crate::threads::{on_directory_thread, on_thread};
+use crate::threads::on_directory_thread;
 use checkpoints::{LOG_STARTS, RECOVERY_POINTS, WATERMARKS};
 use facts::{InDir, by_dir};
 use ottla_host::Host;
@@ -27,6 +29,8 @@ use std::time::Duration;
 
 /// Partitions whose files are synced together.
 const SYNC_GROUP: usize = 64;
+/// Descriptors for work that a process has for each partition of such a group. A sync opens about seven files.
+const DESCRIPTORS_PER_SYNC: usize = 16;
 
 /// A task of the table.
 struct Row {
@@ -41,6 +45,11 @@ static TABLE: &[Row] = &[
         name: "log retention",
         interval: |config| millis(config.tasks.retention_check_ms),
         run: |storage| Box::pin(async move { retention::delete_uncompacted(&storage).await }),
+    },
+    Row {
+        name: "log retention on a full disk",
+        interval: |config| millis(config.tasks.retention_check_ms).and(millis(5_000)),
+        run: |storage| Box::pin(async move { retention::make_room(&storage).await }),
     },
     Row {
         name: "copies of removed records",
@@ -94,6 +103,10 @@ static TABLE: &[Row] = &[
     },
 ];
 
+fn sync_group(host: &Host) -> usize {
+    (host.reserves.descriptors().work / DESCRIPTORS_PER_SYNC).clamp(1, SYNC_GROUP)
+}
+
 fn millis(millis: u64) -> Option<Duration> {
     (millis < i64::MAX as u64).then(|| Duration::from_millis(millis.max(1)))
 }
@@ -125,16 +138,15 @@ fn look_at_followers(storage: &Storage) {
 }
 
 async fn remove_doomed(storage: &Storage) {
-    let host = storage.host().clone();
     for (dir, doomed) in storage.take_due() {
-        let disk = host.disk.clone();
-        let lane = dir.lane().to_owned();
-        let work = move || {
-            if let Err(error) = doomed.remove(&*disk) {
-                dir.fail("remove deleted files", &error);
+        let disk = dir.host().disk.clone();
+        let work = move || doomed.remove(&*disk).map_err(|error| (doomed, error));
+        if let Err((doomed, error)) = on_directory_thread(storage.host(), &dir, work).await {
+            dir.fail_unless_full("remove deleted files", &error);
+            if !dir.is_offline() {
+                storage.doom(&dir, doomed);
             }
-        };
-        on_thread(&host, &lane, work).await;
+        }
     }
 }
 
@@ -148,7 +160,7 @@ async fn flush_due(storage: &Storage) {
             let is_due = partition.when_free(|log| log.flush_due(now).then(|| log.active_flush_due(now))).await;
             due.extend(is_due.map(|active| (partition, active)));
         }
-        for group in due.chunks(SYNC_GROUP) {
+        for group in due.chunks(sync_group(host)) {
             sync(host, &dir, group).await;
         }
     }

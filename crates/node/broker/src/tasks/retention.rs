@@ -24,6 +24,13 @@ pub(super) async fn delete_uncompacted(storage: &Arc<Storage>) {
     }
 }
 
+/// Applies retention ahead of its interval while a disk is full, so that a lowered limit frees space within seconds.
+pub(super) async fn make_room(storage: &Arc<Storage>) {
+    if storage.dirs().iter().any(|dir| dir.lacks_room()) {
+        delete_uncompacted(storage).await;
+    }
+}
+
 /// Deletes segments of compacted logs that are past retention or below the log start offset. A log being compacted is
 /// skipped, because its compaction would have to restart.
 pub(super) async fn delete_compacted(storage: &Arc<Storage>, of_dir: InDir, lane: &str) {
@@ -88,7 +95,7 @@ fn expire(storage: &Storage, partition: &Partition, is_due: &impl Fn(&Partition,
         Ok(true) => return true,
         Ok(false) if config.tiering.is_some() => remove_below(storage, partition, watermark, is_due),
         Ok(false) => {}
-        Err(error) => partition.view().log_dir().fail_unless_full("read the timestamps of old segments", &error),
+        Err(error) => partition.view().log_dir().fail_unless_full("expire old segments", &error),
     }
     false
 }

@@ -19,6 +19,7 @@ mod remote;
 mod removed;
 mod renewed;
 mod replicated;
+mod reserves;
 mod restarted;
 mod separate;
 mod share_states;

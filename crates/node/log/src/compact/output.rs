@@ -3,6 +3,7 @@
 use crate::config::LogConfig;
 use crate::dir::Flush;
 use crate::dir::names::{CLEANED, FileKind};
+use crate::dir::{Claim, LogDir};
 use crate::home::Home;
 use crate::segment::aborted::AbortedTransaction;
 use crate::segment::entry::{OffsetEntry, TimeEntry, to_bytes};
@@ -43,6 +44,8 @@ impl CleanedSegment {
 #[derive(Debug)]
 pub(crate) struct Output {
     base: i64,
+    dir: Arc<LogDir>,
+    claim: Claim,
     file: Arc<dyn File>,
     /// Bytes in the file.
     written: u64,
@@ -79,6 +82,8 @@ impl Output {
         file.clear()?;
         Ok(Output {
             base,
+            dir: home.log_dir().clone(),
+            claim: home.claim.max(Claim::Copies),
             file,
             written: 0,
             pending: Vec::new(),
@@ -133,6 +138,7 @@ impl Output {
         if self.pending.is_empty() || self.pending.len() < enough {
             return Ok(0);
         }
+        self.dir.admit(self.claim, length)?;
         write_all_at(&*self.file, &self.pending, self.written)?;
         self.pending.clear();
         self.written += length;

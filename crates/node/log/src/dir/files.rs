@@ -67,6 +67,12 @@ impl FileCache {
         Ok(file)
     }
 
+    /// Closes all files that are not in use.
+    pub(crate) fn close_all(&self) {
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        open.drain(..).filter_map(|slot| slot.upgrade()).for_each(|slot| slot.close());
+    }
+
     fn remember(&self, slot: &Arc<Slot>) {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         open.push_back(Arc::downgrade(slot));

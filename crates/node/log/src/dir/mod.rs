@@ -17,19 +17,20 @@ pub(crate) mod writeback;
 
 pub use appends::Appends;
 pub use removal::PendingDeletion;
+pub use room::{Claim, DirSpace};
 pub use sync::{Flush, SyncFailed};
 
 use boot::{BOOT, Boot, LastEnd};
 use checkpoint::{CHECKPOINT_BYTES_MAX, CLEANER, CheckpointError, HIGH_WATERMARK, LOG_START, Offsets, RECOVERY_POINT};
-use files::FileCache;
 use journal::{Found as JournalEnd, Journal, Replayed};
 use marker::CLEAN_SHUTDOWN;
 use meta::{META_PROPERTIES, MetaError, MetaProperties};
 use names::{DirKind, MOVED, PartitionName};
 use ottla_host::disk::DirLock;
+use ottla_host::reserves::Shortage;
 use ottla_host::{Disk, Host};
 use ottla_wire::ids::Offset;
-use room::Room;
+use room::{Room, Spares};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
@@ -100,7 +101,7 @@ pub struct LogDir {
     log_starts: Offsets,
     high_watermarks: Offsets,
     cleaned: Offsets,
-    files: FileCache,
+    pub(crate) spares: Arc<Spares>,
     journal: OnceLock<Arc<Journal>>,
     journal_found: JournalEnd,
     replayed: Replayed,
@@ -129,6 +130,8 @@ impl LogDir {
     /// the clean-shutdown marker so that a later crash is detected. Also writes `.ottla-boot`, but after a power loss
     /// or a failed sync, [`LogDir::recovered`] does that. `files_max` limits the number of files kept open.
     pub fn open(host: &Host, path: &Path, files_max: usize) -> Result<Arc<LogDir>, DirError> {
+        let spares = Arc::new(Spares::new(host.disk.clone(), path, files_max));
+        let host = Host { disk: spares.clone(), ..host.clone() };
         let disk = &*host.disk;
         let io_at = |path: &Path| {
             let path = path.to_owned();
@@ -168,7 +171,9 @@ impl LogDir {
             disk.remove_file(&path.join(CLEAN_SHUTDOWN)).map_err(io_at(path))?;
             disk.sync_dir(path).map_err(io_at(path))?;
         }
-        let (journal_found, replayed) = journal::settle_at_start(disk, path, last_end).map_err(io_at(path))?;
+        let (journal_found, replayed) =
+            spares.retry(Claim::Quorum, || journal::settle_at_start(disk, path, last_end)).map_err(io_at(path))?;
+        let offsets = |name| read_offsets(disk, path, name).map_err(io_at(&path.join(name)));
         let lane = format!("log-dir {}", path.display());
         Ok(Arc::new(LogDir {
             journal: OnceLock::new(),
@@ -180,11 +185,11 @@ impl LogDir {
             last_end,
             was_ours: found.is_some(),
             broker_epoch: marker.as_deref().and_then(marker::parse),
-            recovery_points: read_offsets(disk, path, RECOVERY_POINT)?,
-            log_starts: read_offsets(disk, path, LOG_START)?,
-            high_watermarks: read_offsets(disk, path, HIGH_WATERMARK)?,
-            cleaned: read_offsets(disk, path, CLEANER)?,
-            files: FileCache::new(files_max),
+            recovery_points: offsets(RECOVERY_POINT)?,
+            log_starts: offsets(LOG_START)?,
+            high_watermarks: offsets(HIGH_WATERMARK)?,
+            cleaned: offsets(CLEANER)?,
+            spares,
             offline: AtomicBool::new(false),
             on_failure: OnceLock::new(),
             appends: Appends::default(),
@@ -192,7 +197,7 @@ impl LogDir {
             opened: Mutex::default(),
             fault: Mutex::new(None),
             lock: Mutex::new(Some(lock)),
-            host: host.clone(),
+            host,
             path: path.to_owned(),
         }))
     }
@@ -348,7 +353,7 @@ impl LogDir {
 
     /// Writes a checkpoint anew if `change` returns true.
     fn change_checkpoint(&self, file: &str, change: impl FnOnce(&mut Offsets) -> bool) -> io::Result<()> {
-        let mut offsets = read_offsets(self.disk(), &self.path, file).map_err(io::Error::other)?;
+        let mut offsets = read_offsets(self.disk(), &self.path, file)?;
         if !change(&mut offsets) {
             return Ok(());
         }
@@ -464,11 +469,11 @@ impl LogDir {
         let _ = self.on_failure.set(hook);
     }
 
-    /// Like `fail`, for periodic work. A full disk does not take the directory offline: the stored data is intact, and
-    /// the next run tries again.
+    /// Like `fail`, for periodic work. A lack of space or descriptors does not take the directory offline: the stored
+    /// data is intact, and the next run tries again.
     pub fn fail_unless_full(&self, what: &str, error: &io::Error) {
-        if is_full(error) {
-            tracing::warn!(dir = %self.path.display(), %error, what, "disk full, put off");
+        if Shortage::of(error).is_some() {
+            tracing::warn!(dir = %self.path.display(), %error, what, "work is put off until there are space and descriptors");
         } else {
             self.fail(what, error);
         }
@@ -482,10 +487,6 @@ impl LogDir {
 
     pub(crate) fn disk(&self) -> &dyn Disk {
         &*self.host.disk
-    }
-
-    pub(crate) fn files(&self) -> &FileCache {
-        &self.files
     }
 }
 
@@ -517,21 +518,12 @@ fn create_durably(disk: &dyn Disk, path: &Path) -> io::Result<()> {
 
 /// Reads a checkpoint. An unreadable checkpoint counts as empty, as in Kafka, and its offsets are recovered by scanning
 /// the logs.
-fn read_offsets(disk: &dyn Disk, dir: &Path, name: &str) -> Result<Offsets, DirError> {
+fn read_offsets(disk: &dyn Disk, dir: &Path, name: &str) -> io::Result<Offsets> {
     let path = dir.join(name);
-    let bytes = match disk.read(&path, CHECKPOINT_BYTES_MAX) {
-        Ok(bytes) => bytes.unwrap_or_default(),
-        Err(error) => return Err(DirError::Io { path, error }),
-    };
+    let bytes = disk.read(&path, CHECKPOINT_BYTES_MAX)?.unwrap_or_default();
     let parsed: Result<Offsets, CheckpointError> = checkpoint::read_offsets(&String::from_utf8_lossy(&bytes));
     Ok(parsed.unwrap_or_else(|error| {
         tracing::warn!(file = %path.display(), %error, "checkpoint unreadable, taken as empty");
         Offsets::new()
     }))
-}
-
-/// Returns whether a write failed only because the disk or the quota is full.
-pub(crate) fn is_full(error: &io::Error) -> bool {
-    use io::ErrorKind::{QuotaExceeded, StorageFull, WriteZero};
-    matches!(error.kind(), StorageFull | QuotaExceeded | WriteZero)
 }

@@ -1,72 +1,150 @@
-//! Whether a log directory has room for more records.
+//! Whether a log directory has room for a write.
+//!
+//! A measurement of the free space grants an allowance, from which writes are paid without a system call. The write that
+//! exceeds it measures again. A refusal therefore always rests on a fresh measurement, and ends as soon as there is space.
+
+mod claim;
+mod disk;
+mod spares;
+
+pub use claim::Claim;
+pub(crate) use spares::Spares;
 
 use super::LogDir;
-use ottla_host::disk::Space;
+use ottla_host::File;
+use ottla_host::disk::{Space, write_all_at};
+use ottla_host::reserves::Shortage;
+use ottla_host::striped::Padded;
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// A disk lacks room when less than this part of it is free.
-const RESERVE_PART: u64 = 100;
-/// Most bytes that have to be free. They last until other brokers have taken over, also for the metadata log, which may be
-/// in the same directory.
-const RESERVE_MAX: u64 = 64 << 20;
+/// The part of the usable space that one measurement grants. Indexes and other directories take from the same space.
+const ALLOWANCE_PART: u64 = 4;
+/// An allowance of this size is not counted down, so that writers share no cache line. The periodic look comes in time.
+const PLENTY: u64 = 2 << 30;
+/// What a change of several files needs at most, if it must not stop halfway.
+const HEADROOM_BYTES: u64 = 16 << 10;
+const HEADROOM_DESCRIPTORS: usize = 6;
 
-/// What was found at the last look.
+/// The result of the last measurement.
 #[derive(Debug, Default)]
 pub(super) struct Room {
     is_scarce: AtomicBool,
+    allowance: Padded<AtomicU64>,
 }
 
-/// Whether a directory with this much space lacks room. Once it does, twice as much has to be free again, so that a disk at the
-/// limit does not change its state all the time.
-fn is_scarce(space: Space, was_scarce: bool) -> bool {
-    let reserve = (space.total / RESERVE_PART).min(RESERVE_MAX);
-    space.free < if was_scarce { 2 * reserve } else { reserve }
+/// The space of a log directory, in bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct DirSpace {
+    /// The figures of its file system.
+    pub file_system: Space,
+    /// What producers can still write. It is 0 exactly while their records are refused.
+    pub usable: u64,
+    /// The current size of the ballast.
+    pub ballast: u64,
+    /// What [`Claim::Copies`] can still write.
+    for_copies: u64,
+}
+
+/// Returns what producers can write if the next write has `wanted` bytes. A rest that is too small for it counts as
+/// nothing, unless the write is larger than the reserve.
+fn usable(free: u64, reserve: u64, wanted: u64) -> u64 {
+    let usable = free.saturating_sub(reserve);
+    if usable < wanted.min(reserve) { 0 } else { usable }
 }
 
 impl LogDir {
-    /// Returns whether the disk was nearly full at the last look, or has refused an append since.
+    /// Returns whether the records of producers were refused at the last measurement or write.
     #[must_use]
     pub fn lacks_room(&self) -> bool {
         self.room.is_scarce.load(Ordering::Relaxed)
     }
 
-    /// Looks at the free space. This may wait for the disk.
-    ///
-    /// # Errors
-    /// Why nothing is known of it.
-    pub fn look_for_room(&self) -> io::Result<()> {
-        let space = self.disk().space(&self.path)?;
-        let was_scarce = self.lacks_room();
-        let is_scarce = is_scarce(space, was_scarce);
-        self.room.is_scarce.store(is_scarce, Ordering::Relaxed);
-        let (dir, free) = (self.path.display(), space.free);
-        match (was_scarce, is_scarce) {
-            (false, true) => {
-                tracing::warn!(%dir, free, "the disk is nearly full: replicas in sync on other brokers take over, and tiered topics refuse records; free some space");
-            }
-            (true, false) => tracing::info!(%dir, free, "the disk has room again"),
-            (false, false) | (true, true) => {}
-        }
-        Ok(())
+    /// Measures the free space. This may wait for the disk.
+    pub fn measure_space(&self) -> io::Result<DirSpace> {
+        self.measure_for(0)
     }
 
-    /// The disk has refused an append.
+    /// Measures the free space, and replaces the ballast and the descriptors that were given up. Call it every few seconds.
+    pub fn keep_reserves(&self) -> io::Result<()> {
+        let Space { free, total } = self.measure_space()?.file_system;
+        let budget = self.host.reserves.disk(total);
+        let grown = self.spares.grow_ballast(budget.ballast, free.saturating_sub(budget.reserve / 2));
+        self.spares.hold_descriptors().and(grown)
+    }
+
+    /// Checks that `bytes` may be written under `claim`, and counts them.
+    ///
+    /// # Errors
+    /// ENOSPC if the space is kept for higher claims.
+    pub fn admit(&self, claim: Claim, bytes: u64) -> io::Result<()> {
+        let pay = |left: u64| left.checked_sub(bytes);
+        if claim >= Claim::Coordination
+            || self.room.allowance.load(Ordering::Relaxed) >= PLENTY
+            || self.room.allowance.fetch_update(Ordering::Relaxed, Ordering::Relaxed, pay).is_ok()
+        {
+            return Ok(());
+        }
+        // If the file system has no figures, the write itself finds out.
+        let Some(space) = self.measure_for(bytes).ok().filter(|space| space.file_system.total > 0) else {
+            return Ok(());
+        };
+        let left = if claim == Claim::Records { space.usable } else { space.for_copies };
+        if bytes <= left { Ok(()) } else { Err(Shortage::Space.into()) }
+    }
+
+    fn measure_for(&self, bytes: u64) -> io::Result<DirSpace> {
+        let file_system = self.disk().space(&self.path)?;
+        let budget = self.host.reserves.disk(file_system.total);
+        let ballast = self.spares.ballast_bytes()?;
+        let free = file_system.free.saturating_sub(budget.ballast.saturating_sub(ballast));
+        // After a refusal, twice the reserve has to be free, so that a disk at the limit does not change its state all the time.
+        let usable = usable(free, budget.reserve, if self.lacks_room() { budget.reserve } else { bytes });
+        let has_figures = file_system.total > 0;
+        let allowance = if has_figures { usable.saturating_sub(bytes) / ALLOWANCE_PART } else { PLENTY };
+        self.room.allowance.store(allowance, Ordering::Relaxed);
+        let is_scarce = has_figures && usable == 0;
+        let dir = self.path.display();
+        match (self.room.is_scarce.swap(is_scarce, Ordering::Relaxed), is_scarce) {
+            (false, true) => tracing::warn!(
+                %dir, free = file_system.free,
+                "the disk is nearly full: records are refused, and replicas in sync on other brokers take over; free some space"
+            ),
+            (true, false) => tracing::info!(%dir, free = file_system.free, "the disk has room again"),
+            (false, false) | (true, true) => {}
+        }
+        Ok(DirSpace { file_system, usable, ballast, for_copies: free.saturating_sub(budget.reserve / 2) })
+    }
+
+    /// Notes that the disk has refused an append.
     pub(crate) fn has_no_room(&self) {
+        self.room.allowance.store(0, Ordering::Relaxed);
         self.room.is_scarce.store(true, Ordering::Relaxed);
+    }
+
+    /// Writes all of `bytes` to a file of this directory, and gives up as much ballast for them as `claim` may.
+    pub fn write_all_at(&self, claim: Claim, file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
+        self.spares.retry(claim, || write_all_at(file, bytes, at))
+    }
+
+    /// Checks that a truncation will find space and descriptors. One that failed halfway would take the directory offline.
+    pub fn check_headroom(&self, claim: Claim) -> io::Result<()> {
+        self.check_spares(claim)?;
+        let open_all =
+            || (0..HEADROOM_DESCRIPTORS).map(|_| self.spares.any_descriptor()).collect::<io::Result<Vec<_>>>();
+        only_shortage(self.spares.retry(Claim::Records, open_all).map(drop))
+    }
+
+    /// Checks that the spares suffice to write one small file. Unless something is short, this takes no system call.
+    pub(crate) fn check_spares(&self, claim: Claim) -> io::Result<()> {
+        if self.lacks_room() && self.disk().space(&self.path)?.free + self.spares.ballast_for(claim)? < HEADROOM_BYTES {
+            return Err(Shortage::Space.into());
+        }
+        only_shortage(self.spares.retry(Claim::Records, || self.spares.hold_descriptors()))
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::{RESERVE_MAX, Space, is_scarce};
-
-    #[test]
-    fn a_full_disk_has_room_again_once_twice_the_reserve_is_free() {
-        let large = |free| Space { free, total: 1 << 40 };
-        assert!(!is_scarce(large(RESERVE_MAX), false) && is_scarce(large(RESERVE_MAX - 1), false));
-        assert!(is_scarce(large(2 * RESERVE_MAX - 1), true) && !is_scarce(large(2 * RESERVE_MAX), true));
-        let small = |free| Space { free, total: 1_000 };
-        assert!(!is_scarce(small(10), false) && is_scarce(small(9), false));
-    }
+/// Drops other errors of a probe, such as the missing file of a directory that is not formatted.
+fn only_shortage(probed: io::Result<()>) -> io::Result<()> {
+    probed.or_else(|error| if Shortage::of(&error).is_some() { Err(error) } else { Ok(()) })
 }

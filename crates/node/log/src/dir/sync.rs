@@ -6,10 +6,15 @@ use super::entries::EntriesSync;
 use ottla_host::File;
 use ottla_host::disk::{Open, write_all_at};
 use ottla_host::planted::{self, Bug};
+use ottla_host::reserves::Shortage;
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// Pause before work that has lacked a descriptor is repeated.
+pub(super) const DESCRIPTOR_PAUSE: Duration = Duration::from_secs(1);
 
 /// Files and directories to sync so that a log is durable up to an offset. Pass it to [`LogDir::sync`], then call
 /// `flushed` of the log.
@@ -53,6 +58,19 @@ impl LogDir {
         if dirs.is_empty() {
             return Ok(());
         }
+        while let Err(error) = self.sync_dirs_on_thread(dirs.clone()).await {
+            if Shortage::of(&error) != Some(Shortage::Descriptors) {
+                return Err(self.sync_failed(&error));
+            }
+            // No fsync has failed: a directory could not be opened for it.
+            self.fail_unless_full("sync a directory", &error);
+            self.host().sleep(DESCRIPTOR_PAUSE).await;
+        }
+        flushes.iter().filter_map(|flush| flush.entries.as_ref()).for_each(EntriesSync::done);
+        Ok(())
+    }
+
+    async fn sync_dirs_on_thread(self: &Arc<LogDir>, dirs: Vec<PathBuf>) -> io::Result<()> {
         let outcome = Arc::new(Mutex::new(Ok(())));
         let (dir, result) = (Arc::clone(self), Arc::clone(&outcome));
         let work = move || {
@@ -60,10 +78,7 @@ impl LogDir {
             *result.lock().unwrap_or_else(PoisonError::into_inner) = done;
         };
         self.host().tasks.offload(self.lane(), Box::new(work)).await;
-        let done = std::mem::replace(&mut *outcome.lock().unwrap_or_else(PoisonError::into_inner), Ok(()));
-        done.map_err(|error| self.sync_failed(&error))?;
-        flushes.iter().filter_map(|flush| flush.entries.as_ref()).for_each(EntriesSync::done);
-        Ok(())
+        std::mem::replace(&mut *outcome.lock().unwrap_or_else(PoisonError::into_inner), Ok(()))
     }
 
     /// Syncs a flush and blocks until it is durable. Call it only on the log directory's thread, at startup and

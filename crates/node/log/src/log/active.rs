@@ -6,7 +6,6 @@ use crate::segment::Segment;
 use crate::segment::entry::{Entry, OffsetEntry, TimeEntry, to_bytes};
 use crate::segment::tail::TAIL_MAX;
 use ottla_host::WallClock;
-use ottla_host::disk::write_all_at;
 use ottla_wire::batch::NO_TIMESTAMP;
 use std::io;
 use std::sync::Arc;
@@ -101,7 +100,7 @@ impl Active {
 
     fn store(&self, home: &Home, kind: FileKind, bytes: &[u8], at: u64) -> io::Result<()> {
         let file = self.segment.create_index_file(home, kind)?;
-        write_all_at(&*file, bytes, at)
+        home.write_derived(&*file, bytes, at)
     }
 
     /// Adopts the first entry of the time index file if it equals the entry that would be written now. Returns whether

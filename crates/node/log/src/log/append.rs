@@ -3,17 +3,19 @@
 use super::Log;
 use super::active::Placed;
 use super::roll::Next;
-use crate::dir::is_full;
+use crate::dir::Claim;
 use crate::dir::names::FileKind;
 use crate::producers::{Completed, Facts, Origin, Refusal, Verdict};
 use crate::segment::Tip;
 use crate::segment::aborted::AbortedTransaction;
 use ottla_host::planted::{self, Bug};
+use ottla_host::reserves::Shortage;
 use ottla_host::{File, WallClock};
 use ottla_wire::batch::{Stamp, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
 use std::io::{self, IoSlice};
 use std::iter::repeat_n;
+use std::ops::Range;
 
 /// Maximum number of batches in one vectored write. Each batch has two parts, so a write stays below IOV_MAX (1024).
 const GROUP_MAX: usize = 256;
@@ -150,9 +152,9 @@ impl Log {
                 });
             }
         }
-        if self.config.tiering.is_some() && append.origin == Origin::Client && self.home().log_dir().lacks_room() {
-            // Only a copy frees this log's space, and a copy needs the rest of the disk for its metadata.
-            return Err(Refusal::DiskFull);
+        if !facts.is_control && self.home().log_dir().lacks_room() {
+            // The batch is refused before it begins a segment, or joins the write of a marker.
+            self.home().log_dir().admit(self.home().claim, batch.size() as u64).map_err(|_| Refusal::DiskFull)?;
         }
         let delta = i64::from(batch.last_offset_delta());
         group.end.checked_add(delta + 1).ok_or(Refusal::OffsetOutOfOrder)?;
@@ -226,8 +228,8 @@ impl Log {
         if planted::active(Bug::ReorderedAppend) {
             parts.rotate_left(2);
         }
-        if let Err(error) = self.write_parts(&mut parts, start) {
-            let refusal = self.refuse("append", &error);
+        let claim = self.claim_of(Claim::Records, group.batches.len(), &group.facts);
+        if let Err(refusal) = claim.and_then(|claim| self.write_batches(claim, &mut parts, start..group.position)) {
             // The duplicates of batches in this group are not in the log either.
             for outcome in out[first.outcome..].iter_mut().filter(|outcome| outcome.is_from(base)) {
                 *outcome = Appended::Refused(refusal);
@@ -251,9 +253,33 @@ impl Log {
         Ok(())
     }
 
+    /// Returns the claim of a write of `batches`, which is at least `least`. `facts` are those of the batches with a producer.
+    pub(super) fn claim_of(&self, least: Claim, batches: usize, facts: &[(Facts, i64)]) -> Result<Claim, Refusal> {
+        let markers = facts.iter().filter(|(facts, _)| facts.is_control).count();
+        if markers > 0 {
+            // Once an abort marker is written, its entry in the transaction index must not fail.
+            self.home()
+                .log_dir()
+                .check_spares(Claim::Upkeep)
+                .map_err(|error| self.refuse("append a marker", &error))?;
+        }
+        Ok(self.home().claim.max(if markers == batches { Claim::Coordination } else { least }))
+    }
+
+    /// Writes batches to `range` of the active segment. After a refusal the file is as before, so a retry doubles nothing.
+    pub(super) fn write_batches(
+        &mut self,
+        claim: Claim,
+        parts: &mut [IoSlice<'_>],
+        range: Range<u64>,
+    ) -> Result<(), Refusal> {
+        self.home().log_dir().admit(claim, range.end - range.start).map_err(|_| Refusal::DiskFull)?;
+        self.write_parts(claim, parts, range.start).map_err(|error| self.refuse("append", &error))
+    }
+
     /// Writes all parts to the active segment at position `start`. If a write fails, the file is truncated to its
     /// previous length.
-    pub(super) fn write_parts(&mut self, mut parts: &mut [IoSlice<'_>], start: u64) -> io::Result<()> {
+    fn write_parts(&mut self, claim: Claim, mut parts: &mut [IoSlice<'_>], start: u64) -> io::Result<()> {
         let home = self.view.home();
         let Some(active) = &self.active else { return Err(io::ErrorKind::NotFound.into()) };
         let file = active.segment.create_log_file(home)?;
@@ -269,7 +295,7 @@ impl Log {
             if parts.is_empty() {
                 return Ok(());
             }
-            match file.write_at(parts, at) {
+            match home.log_dir().spares.retry(claim, || file.write_at(parts, at)) {
                 Ok(0) => break io::ErrorKind::WriteZero.into(),
                 Ok(_) if planted::active(Bug::IgnoredShortWrite) => return Ok(()),
                 Ok(written) => {
@@ -354,16 +380,23 @@ impl Log {
         }
     }
 
-    /// Converts a write error to a refusal. If the disk is full, only the append is refused; any other error takes the
+    /// Converts a write error to a refusal. After a shortage, only the append is refused; any other error takes the
     /// log directory offline.
     pub(super) fn refuse(&self, what: &str, error: &io::Error) -> Refusal {
-        if is_full(error) {
-            tracing::warn!(partition = %self.view.name(), %error, what, "disk full, append refused");
-            self.home().log_dir().has_no_room();
-            return Refusal::DiskFull;
+        match Shortage::of(error) {
+            Some(Shortage::Space) => {
+                tracing::warn!(partition = %self.view.name(), %error, what, "disk full, append refused");
+                self.home().log_dir().has_no_room();
+            }
+            Some(Shortage::Descriptors) => {
+                tracing::warn!(partition = %self.view.name(), %error, what, "append refused; raise the limit of open files");
+            }
+            None => {
+                self.home().log_dir().fail(&format!("{what} in {}", self.view.name()), error);
+                return Refusal::Offline;
+            }
         }
-        self.home().log_dir().fail(&format!("{what} in {}", self.view.name()), error);
-        Refusal::Offline
+        Refusal::DiskFull
     }
 }
 

@@ -4,6 +4,7 @@ use super::Log;
 use super::active::Placed;
 use super::append::first_of;
 use super::roll::Next;
+use crate::dir::Claim;
 use crate::producers::{Facts, Refusal, changes_cluster};
 use ottla_host::WallClock;
 use ottla_wire::batch::{BatchError, StoredBatches, StoredHeader, ValidBatch};
@@ -143,7 +144,8 @@ impl Log {
         let size = start + run.bytes.len() as u64;
         let bytes = &records[run.bytes];
         let mut parts = [IoSlice::new(bytes)];
-        self.write_parts(&mut parts, start).map_err(|error| self.refuse_follower("append", &error))?;
+        let claim = self.claim_of(Claim::Copies, run.placed.len(), &run.facts).map_err(FollowError::Storage)?;
+        self.write_batches(claim, &mut parts, start..size).map_err(FollowError::Storage)?;
         for (epoch, base) in run.epochs {
             self.update_epoch_at(epoch, base);
         }

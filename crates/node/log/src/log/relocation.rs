@@ -16,7 +16,7 @@ use super::recover::damage::mark_name;
 use crate::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, RECOVERY_POINT};
 use crate::dir::journal::{Awaited, Change, Entry, JournalledFile, JournalledLog, Kind};
 use crate::dir::names::{DirKind, FileKind, LEADER_EPOCHS, MOVED, PARTITION_METADATA, PartitionName};
-use crate::dir::{LogDir, PendingDeletion};
+use crate::dir::{Claim, LogDir, PendingDeletion};
 use crate::segment::Segment;
 use crate::view::View;
 use ottla_host::disk::{Open, write_all_at};
@@ -186,6 +186,7 @@ impl Relocation {
                 // A truncation has shortened the file: another segment is in its place by now.
                 break;
             }
+            self.to.admit(Claim::Records, read as u64).map_err(MoveError::To)?;
             write_all_at(&*to, &buffer[..read], bytes).map_err(MoveError::To)?;
             bytes += read as u64;
             budget = budget.saturating_sub(read as u64);

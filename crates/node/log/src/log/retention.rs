@@ -5,6 +5,7 @@ use crate::config::{LogConfig, Tiering};
 use crate::dir::PendingDeletion;
 use crate::view::SegmentFacts;
 use ottla_host::WallClock;
+use ottla_host::reserves::Shortage;
 use ottla_wire::ids::Offset;
 use std::io;
 
@@ -86,6 +87,11 @@ impl Log {
         if self.local_retention().is_some() || self.is_removed {
             return Ok(false);
         }
+        if self.home().log_dir().lacks_room() && self.view.start() == self.view.end() && self.view.segment_count() == 1
+        {
+            // DeleteRecords has passed all records, and no append will come to close their segment.
+            self.roll(now)?;
+        }
         let segments = self.segment_facts()?;
         let DeletePlan { count, reasons } = plan(&segments, &self.config, self.view.start(), high_watermark, now);
         let Some(last) = segments[..count].last() else { return Ok(false) };
@@ -114,14 +120,12 @@ impl Log {
         if plan.count == 0 || self.is_removed {
             return Ok(PendingDeletion::default());
         }
-        if plan.count >= self.view.segment_count() {
-            self.roll(now)?;
-            // The file of the new segment preserves the log start after the older files are removed.
-            if let Some(active) = &self.active {
-                active.segment.create_log_file(self.home())?;
-            }
-        }
-        let count = plan.count.min(self.view.segment_count().saturating_sub(1));
+        let count = match self.keep_a_file(plan, now) {
+            Ok(()) => plan.count.min(self.view.segment_count().saturating_sub(1)),
+            // The older segments go without a write, which makes room for the next attempt.
+            Err(error) if Shortage::of(&error).is_some() && plan.count > 1 => plan.count - 1,
+            Err(error) => return Err(error),
+        };
         for (reason, count) in &plan.reasons {
             tracing::info!(partition = %self.view.name(), count, ?reason, "segments deleted");
         }
@@ -130,5 +134,16 @@ impl Log {
             self.raise_start(first_kept);
         }
         self.drop_segments(count, now)
+    }
+
+    /// Makes sure that a segment's file remains after the plan, because its name preserves the log start.
+    fn keep_a_file(&mut self, plan: &DeletePlan, now: WallClock) -> io::Result<()> {
+        if plan.count >= self.view.segment_count() {
+            self.roll(now)?;
+        }
+        match self.active.as_ref().filter(|active| active.segment.size() == 0) {
+            Some(active) => active.segment.create_log_file(self.home()).map(drop),
+            None => Ok(()),
+        }
     }
 }

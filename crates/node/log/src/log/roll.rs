@@ -7,7 +7,7 @@ use crate::dir::names::FileKind;
 use crate::producers::snapshot;
 use crate::segment::Segment;
 use ottla_host::WallClock;
-use ottla_host::disk::{Open, write_all_at};
+use ottla_host::disk::Open;
 use ottla_host::planted::{self, Bug};
 use std::io;
 use std::sync::Arc;
@@ -126,7 +126,7 @@ impl Log {
         let path = self.home().file_path(offset, FileKind::Snapshot);
         let file = self.home().disk().open(&path, Open::Create)?;
         file.clear()?;
-        write_all_at(&*file, &snapshot::write(&self.producers), 0)?;
+        self.home().write_derived(&*file, &snapshot::write(&self.producers), 0)?;
         let previous = std::mem::replace(&mut self.snapshot, offset);
         // Only the newest snapshot inside a segment is useful.
         if !self.view.segments().iter().any(|segment| segment.base() == previous) {

@@ -68,8 +68,8 @@ pub enum Refusal {
     /// CORRUPT_MESSAGE: a control batch whose marker cannot be read.
     #[error("the marker cannot be read")]
     Damaged,
-    /// The disk is full; the log stays readable (KAFKA_STORAGE_ERROR).
-    #[error("the disk is full")]
+    /// Disk space or descriptors have run out; the log stays readable (KAFKA_STORAGE_ERROR).
+    #[error("the disk is full, or the broker has too many open files")]
     DiskFull,
     /// The directory is offline (KAFKA_STORAGE_ERROR).
     #[error("the log directory is offline")]

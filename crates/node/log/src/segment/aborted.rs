@@ -3,7 +3,7 @@
 use super::{Segment, UNKNOWN};
 use crate::dir::names::FileKind;
 use crate::home::Home;
-use ottla_host::disk::{Open, read_exact_at, write_all_at};
+use ottla_host::disk::{Open, read_exact_at};
 use ottla_wire::ids::{Offset, ProducerId};
 use std::io;
 use std::sync::atomic::Ordering;
@@ -73,7 +73,7 @@ impl Segment {
     pub(crate) fn add_aborted(&self, home: &Home, entry: AbortedTransaction) -> io::Result<()> {
         let count = self.aborted_count(home)?;
         let file = home.disk().open(&home.file_path(self.base(), FileKind::TransactionIndex), Open::Create)?;
-        write_all_at(&*file, &entry.to_bytes(), u64::from(count) * SIZE as u64)?;
+        home.write_derived(&*file, &entry.to_bytes(), u64::from(count) * SIZE as u64)?;
         self.aborted.store(count + 1, Ordering::Release);
         Ok(())
     }

@@ -3,6 +3,7 @@
 use super::feed::Committed;
 use super::peers::{Call, Destination, Outcome, Reply};
 use super::task::{Failure, LANE, Task, on_lane};
+use crate::disk_log::unchanged;
 use crate::log::LogError;
 use crate::records::{Batch, Content, ControlRecord, ReadError};
 use crate::snapshot::{self, Snapshot};
@@ -10,7 +11,7 @@ use crate::state::event::{Body, CallId, Event, Request};
 use crate::state::ids::{Endpoint, KraftVersion, OffsetAndEpoch};
 use bytes::Bytes;
 use ottla_host::Disk;
-use ottla_host::disk::{Open, write_all_at};
+use ottla_host::disk::Open;
 use ottla_host::planted::{self, Bug};
 use ottla_wire::batch::Batches;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
@@ -124,7 +125,9 @@ impl Task {
     pub(super) async fn truncate(&mut self, to: Offset) -> Result<(), Failure> {
         tracing::info!(%to, end = %self.log.end(), "metadata log truncated to where it parts from the leader's");
         self.settle_flush().await?;
-        self.log.truncate(to).map_err(|error| format!("truncate the metadata log: {error}"))?;
+        while let Err(error) = self.log.truncate(to) {
+            self.pause_after("truncate the metadata log", error).await?;
+        }
         self.kraft.truncate(to);
         self.publisher.truncate(to);
         Ok(())
@@ -133,8 +136,10 @@ impl Task {
     /// Ends a flush that is under way without telling the state: it began before what comes now.
     async fn settle_flush(&mut self) -> Result<(), Failure> {
         if let Some(flush) = self.flush.take() {
-            let end = flush.await.map_err(|error| format!("flush of the metadata log: {error}"))?;
-            self.log.flushed(end);
+            match flush.await {
+                Ok(end) => self.log.flushed(end),
+                Err(error) => self.pause_after("flush of the metadata log", error).await?,
+            }
             // The state may still wait for it.
             self.unflushed = true;
         }
@@ -142,22 +147,30 @@ impl Task {
     }
 
     async fn flush_now(&mut self) -> Result<(), Failure> {
-        let end = self.log.flush().await.map_err(|error| format!("flush of the metadata log: {error}"))?;
+        let end = loop {
+            match self.log.flush().await {
+                Ok(end) => break end,
+                Err(error) => self.pause_after("flush of the metadata log", error).await?,
+            }
+        };
         self.log.flushed(end);
         Ok(())
     }
 
     /// Puts a piece of a snapshot into its partial file.
-    pub(super) fn store_piece(&mut self, id: OffsetAndEpoch, position: u64) -> Result<(), Failure> {
+    pub(super) async fn store_piece(&mut self, id: OffsetAndEpoch, position: u64) -> Result<(), Failure> {
         let path = self.partial(id);
         let bytes = std::mem::take(&mut self.brought);
-        let stored = self.host.disk.open(&path, Open::Create).and_then(|file| {
-            if position == 0 {
-                file.clear()?;
-            }
-            write_all_at(&*file, &bytes, position)
-        });
-        stored.map_err(|error| format!("write {}: {error}", path.display()).into())
+        loop {
+            let stored = self.host.disk.open(&path, Open::Create).and_then(|file| {
+                if position == 0 {
+                    file.clear()?;
+                }
+                self.log.write_beside(&*file, &bytes, position)
+            });
+            let Err(error) = stored else { return Ok(()) };
+            self.pause_after("store a fetched snapshot", unchanged("write", &error)).await?;
+        }
     }
 
     fn partial(&self, id: OffsetAndEpoch) -> PathBuf {
@@ -177,7 +190,9 @@ impl Task {
             }
         };
         self.settle_flush().await?;
-        self.log.restart_at(id).map_err(|error| format!("empty the metadata log: {error}"))?;
+        while let Err(error) = self.log.restart_at(id) {
+            self.pause_after("empty the metadata log", error).await?;
+        }
         self.flush_now().await?;
         self.kraft.clear();
         let last = id.offset.plus(-1);

@@ -3,6 +3,7 @@
 use super::peers::Reply;
 use super::task::{Failure, Task};
 use super::{Incoming, READ_BYTES_MAX};
+use crate::log::LogError;
 use crate::log::from_batch_of;
 use crate::snapshot;
 use crate::state::event::{Answer, Body, Event, Found, Refusal, Request, RequestToken};
@@ -80,7 +81,12 @@ impl Task {
         if from >= self.log.end() {
             return Ok(Bytes::new());
         }
-        let bytes = self.log.read(from, bytes_max).map_err(|error| format!("read the metadata log: {error}"))?;
+        let bytes = match self.log.read(from, bytes_max) {
+            Ok(bytes) => bytes,
+            // No file can be opened at the moment. The replica fetches again.
+            Err(LogError::DiskFull) => return Ok(Bytes::new()),
+            Err(LogError::Failed(error)) => return Err(format!("read the metadata log: {error}").into()),
+        };
         let skipped = bytes.len() - from_batch_of(&bytes, from).len();
         Ok(Bytes::from(bytes).slice(skipped..))
     }

@@ -9,6 +9,7 @@ mod incoming;
 mod open;
 mod peers;
 mod publish;
+mod shortage;
 mod task;
 mod write;
 
@@ -24,6 +25,7 @@ use ottla_wire::EncodeError;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use change::ChangeError;
@@ -135,6 +137,7 @@ pub struct Quorum {
     leadership: watch::Receiver<Leadership>,
     status: watch::Receiver<QuorumStatus>,
     failure: watch::Receiver<Option<Arc<str>>>,
+    is_stopping: Arc<AtomicBool>,
 }
 
 impl Quorum {
@@ -208,6 +211,7 @@ impl Quorum {
 
     /// Stops: what is written is flushed, waiting appends are refused.
     pub async fn stop(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
         let (done, stopped) = oneshot::channel();
         if self.commands.send(Command::Stop { done }).await.is_ok() {
             // An error says that it ended by itself.

@@ -100,8 +100,10 @@ fn channels() -> (Quorum, Feed, Channels) {
         leadership: leadership_in,
         status: status_in,
         failure: failure_in,
+        is_stopping: Arc::default(),
     };
-    (Quorum { commands, requests, leadership, status, failure }, Feed { items }, channels)
+    let is_stopping = channels.is_stopping.clone();
+    (Quorum { commands, requests, leadership, status, failure, is_stopping }, Feed { items }, channels)
 }
 
 /// This node as a voter, if it has the controller role.

@@ -6,6 +6,7 @@ use super::peers::{Outcome, Peers};
 use super::publish::Publisher;
 use super::write::{Queued, SnapshotOutcome, Waiting};
 use super::{AppendError, Command, Incoming, MESSAGES_MAX, QuorumConfig, QuorumStatus};
+use crate::disk_log::unchanged;
 use crate::log::{LogError, MetadataLog};
 use crate::quorum_state;
 use crate::state::State;
@@ -19,6 +20,7 @@ use std::collections::VecDeque;
 use std::future::pending;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -39,6 +41,8 @@ pub(super) struct Channels {
     pub(super) leadership: watch::Sender<Leadership>,
     pub(super) status: watch::Sender<QuorumStatus>,
     pub(super) failure: watch::Sender<Option<Arc<str>>>,
+    /// Ends a wait for disk space, during which no command is read.
+    pub(super) is_stopping: Arc<AtomicBool>,
 }
 
 /// How long a leader that stops waits for the others to know.
@@ -375,20 +379,21 @@ impl Task {
             Effect::AppendVoters { voters } => self.append_voters(&voters, events),
             Effect::AppendFetched { .. } => self.append_fetched(events).await,
             Effect::Truncate { to } => self.truncate(to).await,
-            Effect::StoreSnapshotPiece { snapshot, position, .. } => self.store_piece(snapshot, position),
+            Effect::StoreSnapshotPiece { snapshot, position, .. } => self.store_piece(snapshot, position).await,
             Effect::AdoptSnapshot { snapshot } => self.adopt(snapshot, events).await,
         }
     }
 
     async fn persist(&mut self, election: Election) -> Result<(), Failure> {
-        let disk = Arc::clone(&self.host.disk);
-        let dir = self.dir.clone();
-        let version = *self.kraft.last();
-        let voters: Vec<BrokerId> = self.state.voters().last().ids().collect();
-        let write = move || quorum_state::write(&*disk, &dir, (&election, version), &voters);
-        let written = on_lane(&self.host, LANE, write).await;
-        written
-            .map_err(|error| format!("write {} in {}: {error}", quorum_state::QUORUM_STATE, self.dir.display()).into())
+        loop {
+            let disk = Arc::clone(&self.host.disk);
+            let dir = self.dir.clone();
+            let version = *self.kraft.last();
+            let voters: Vec<BrokerId> = self.state.voters().last().ids().collect();
+            let write = move || quorum_state::write(&*disk, &dir, (&election, version), &voters);
+            let Err(error) = on_lane(&self.host, LANE, write).await else { return Ok(()) };
+            self.pause_after("record an election", unchanged(quorum_state::QUORUM_STATE, &error)).await?;
+        }
     }
 
     fn on_leadership(&mut self, leadership: Leadership) {

@@ -194,7 +194,10 @@ impl Task {
                 self.log.flushed(end);
                 self.handle(Event::Flushed { end }).await
             }
-            Err(error) => Err(format!("flush of the metadata log: {error}").into()),
+            Err(error) => {
+                self.unflushed = true;
+                self.pause_after("flush of the metadata log", error).await
+            }
         }
     }
 

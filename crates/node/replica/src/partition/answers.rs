@@ -64,7 +64,7 @@ pub enum CopyError {
     /// The records cannot be appended. Those before the first faulty batch are in the log.
     #[error(transparent)]
     Append(#[from] ottla_log::log::FollowError),
-    /// The log could not be truncated; its directory is offline.
+    /// The log could not be truncated. Either it is unchanged after a shortage, or its directory is offline.
     #[error("truncate the log: {0}")]
     Truncate(#[from] std::io::Error),
     /// The log cannot start behind this remote segment, and is unchanged.

@@ -13,6 +13,8 @@ use bytes::Bytes;
 use ottla_host::planted::{self, Bug};
 use ottla_log::dir::checkpoint::{CLEANER, RECOVERY_POINT};
 use ottla_log::epochs::EpochEnd;
+use ottla_log::log::FollowError;
+use ottla_log::{Claim, Refusal};
 use ottla_wire::batch::{BatchHeader, StoredBatches};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
@@ -61,6 +63,7 @@ impl Partition {
         if self.view.end() != fetched.from {
             return Err(CopyError::Changed);
         }
+        let mut outcome = Ok(());
         if !fetched.batches.is_empty() {
             self.begin_in_batch(writer, &fetched.batches)?;
             let appended = self.view.log_dir().appends().note(
@@ -72,11 +75,16 @@ impl Partition {
             if writer.replica.leader().is_some() && !self.context.durable {
                 self.count(writer, self.view.end());
             }
-            appended?;
+            match appended {
+                Ok(_) => {}
+                // The log is still a prefix of the leader's. Retention needs the watermark and the log start to make room.
+                Err(error @ FollowError::Storage(Refusal::DiskFull)) => outcome = Err(error.into()),
+                Err(error) => return Err(error.into()),
+            }
         }
         let (watermark, log_start) = (fetched.watermark, fetched.log_start);
         self.step(writer, Event::Copied { end: self.view.end(), watermark, log_start });
-        Ok(())
+        outcome
     }
 
     /// A leader whose log starts inside a batch sends the whole batch to a follower that begins there. The empty log then
@@ -182,6 +190,7 @@ impl Partition {
         truncate: impl FnOnce(&mut ottla_log::Log, ottla_host::WallClock) -> io::Result<()>,
     ) -> Result<(), CopyError> {
         let dir = self.view.log_dir();
+        dir.check_headroom(Claim::Upkeep)?;
         let truncated = truncate(&mut writer.log, self.clock.wall()).and_then(|()| {
             self.publish_progress(&writer.log);
             dir.lower_checkpoint(RECOVERY_POINT, self.view.name(), self.recovery_point())?;

@@ -37,6 +37,9 @@ struct Progress {
     /// When it last fetched, and the leader's end then.
     fetched_at: Option<Monotonic>,
     end_at_fetch: Offset,
+    /// It has lagged although it fetched, as with a full disk, and its end has not moved since. The watermark stands at that
+    /// end, so the follower would otherwise rejoin at once and hold up the partition for good.
+    is_stuck: bool,
 }
 
 impl Progress {
@@ -50,6 +53,7 @@ impl Progress {
             caught_up_at: in_sync_since,
             fetched_at: None,
             end_at_fetch: Offset(i64::MAX),
+            is_stuck: false,
         }
     }
 }
@@ -302,6 +306,7 @@ impl Leader {
         } else if fetch.offset >= progress.end_at_fetch {
             progress.caught_up_at = progress.caught_up_at.max(progress.fetched_at);
         }
+        progress.is_stuck &= fetch.offset == progress.end && fetch.offset < fetch.leader_end;
         progress.end = fetch.offset;
         progress.log_start = fetch.log_start;
         progress.is_trimmed = fetch.log_start >= fetch.leader_start;
@@ -320,6 +325,11 @@ impl Leader {
         narrower.retain(|id| {
             *id == self.me || self.followers.get(id).is_some_and(|progress| self.is_caught_up(progress, moment.now))
         });
+        for id in self.isr.difference(&narrower) {
+            let fetches =
+                self.followers.get(id).is_some_and(|progress| self.is_recent(progress.fetched_at, moment.now));
+            self.followers.entry(*id).and_modify(|progress| progress.is_stuck = fetches);
+        }
         let may_ask = self.pending.is_none() && narrower != self.isr;
         may_ask.then(|| self.ask(narrower, moment, partition_epoch))
     }
@@ -333,7 +343,8 @@ impl Leader {
         }
         let least = if planted::active(Bug::EarlyJoin) { watermark } else { watermark.max(self.epoch_start) };
         let joins = |(id, progress): &(&BrokerId, &Progress)| {
-            let is_fetching = progress.end >= self.end || self.is_recent(progress.fetched_at, moment.now);
+            let is_fetching =
+                progress.end >= self.end || (self.is_recent(progress.fetched_at, moment.now) && !progress.is_stuck);
             progress.end >= least && progress.is_trimmed && is_fetching && is_eligible(**id, progress, moment)
         };
         let mut wider = self.isr.clone();

@@ -43,8 +43,8 @@ fn shown<'a>(report: DirReport) -> DescribeLogDirsResult<'a> {
         error_code: ErrorCode::NONE.code(),
         log_dir,
         topics: topics.collect(),
-        total_bytes: bytes(content.space.total),
-        usable_bytes: bytes(content.space.free),
+        total_bytes: bytes(content.space.file_system.total),
+        usable_bytes: bytes(content.space.usable),
         is_cordoned: report.is_cordoned,
     }
 }

@@ -51,6 +51,7 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     if let Some(follower) = follower
         && cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster)
     {
+        call.peer.set_follower();
         cx.partitions.storage.note_fetch(follower.id);
     }
     let kind = (call.version.can(fetch::TOPIC_IDS), audience);

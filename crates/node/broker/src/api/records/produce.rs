@@ -4,6 +4,7 @@
 //! requests it has read with one call per partition. A request with transactional batches blocks later requests of its
 //! connection until those batches are in the log (KIP-890).
 
+mod detached;
 mod waits;
 
 use crate::api::call::{Call, Outcome};
@@ -62,7 +63,6 @@ pub(crate) async fn handle<'a>(
     cx: &RequestContext,
     call: Call<'a, ProduceRequest<'a>>,
 ) -> Result<ProduceResponse<'a>, Outcome> {
-    let acks = call.request.acks;
     let topics = call.request.topic_data.len();
     let response = ProduceResponse { responses: Vec::with_capacity(topics), ..ProduceResponse::default() };
     let mut request = Request { response, batches: Vec::with_capacity(topics), openings: Vec::new() };
@@ -79,23 +79,39 @@ pub(crate) async fn handle<'a>(
     }
     call.peer.sequence_gaps.explain(&mut response);
     call.set_stage(Stage::Settled);
-    await_flushes(&mut response, &batches).await;
+    if detached::is_worthwhile(cx, &call, &batches) {
+        return Err(detached::detach(&call, response.into_owned(), batches));
+    }
+    acknowledge(cx, &call, &mut response, &batches, call.frame.len()).await?;
+    Ok(response)
+}
+
+/// Waits according to `acks`, and completes the response to a request of `bytes`. The call may lack its topics and records.
+async fn acknowledge(
+    cx: &RequestContext,
+    call: &Call<'_, ProduceRequest<'_>>,
+    response: &mut ProduceResponse<'_>,
+    batches: &[Batch],
+    bytes: usize,
+) -> Result<(), Outcome> {
+    let acks = call.request.acks;
+    await_flushes(response, batches).await;
     call.note(|timeline| {
         timeline.waits = Some(cx.host.clock.monotonic());
         timeline.topic = batches.first().map(|batch| batch.partition.topic().clone());
     });
     // In durable mode no acknowledgement comes before the journal holds the batch.
     if acks == -1 || (acks == 1 && cx.config.durable_acks) {
-        await_commits(cx, &call, &mut response, &batches).await;
+        await_commits(cx, call, response, batches).await;
     }
     for partition in response.responses.iter().flat_map(|topic| &topic.partition_responses) {
         if partition.error_code != 0 {
             call.count_error(cx, "Produce", ErrorCode::from_code(partition.error_code));
         }
     }
-    add_leaders(cx, &call, &mut response);
-    call.charge(cx, Limited::Produce, call.frame.len());
-    if acks == 0 { Err(silence(&response)) } else { Ok(response) }
+    add_leaders(cx, call, response);
+    call.charge(cx, Limited::Produce, bytes);
+    if acks == 0 { Err(silence(response)) } else { Ok(()) }
 }
 
 /// Closes the connection on an error, because a client with `acks=0` gets no response.

@@ -115,7 +115,7 @@ fn answer(runtime: &Runtime, cx: &Arc<RequestContext>, row: &Row, question: &Que
     let Begun { future, .. } = serve(work, &Meters::new(TABLE)).expect("the row serves it");
     match runtime.block_on(future) {
         Outcome::Answer(answer) => Ok(answer.bytes),
-        Outcome::Silence => Err("no answer".to_owned()),
+        Outcome::Silence | Outcome::Detached(_) => Err("no answer".to_owned()),
         Outcome::Close(reason) => Err(reason),
     }
 }

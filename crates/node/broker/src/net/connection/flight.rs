@@ -1,6 +1,7 @@
 //! A request in flight on a connection.
 
 use crate::api::call::Outcome;
+use crate::api::table::Traffic;
 use crate::timings::Stopwatch;
 use ottla_host::{BoxFuture, Clock, Monotonic};
 use std::sync::Arc;
@@ -10,7 +11,9 @@ use std::task::{Context, Poll};
 pub(super) struct Flight {
     pub(super) state: State,
     pub(super) slot: usize,
+    /// Length of its frame; 0 once the frame is freed.
     pub(super) bytes: usize,
+    pub(super) traffic: Traffic,
     /// Row of the API table; None for a rejected request.
     pub(super) row: Option<usize>,
     /// When its last bytes were read.
@@ -23,7 +26,12 @@ impl Flight {
     /// Polls a running request, and notes when a timed one first waits and when it ends.
     pub(super) fn poll(&mut self, task: &mut Context<'_>, clock: &dyn Clock) {
         let State::Running(future) = &mut self.state else { return };
-        let polled = future.as_mut().poll(task);
+        let mut polled = future.as_mut().poll(task);
+        while let Poll::Ready(Outcome::Detached(rest)) = polled {
+            *future = rest;
+            self.bytes = 0;
+            polled = future.as_mut().poll(task);
+        }
         if let Some(stopwatch) = &self.stopwatch {
             let mut timeline = stopwatch.lock();
             if polled.is_ready() {

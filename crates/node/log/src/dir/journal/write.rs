@@ -5,9 +5,11 @@ use super::replay::Found;
 use super::section::{Full, SECTIONS, Sections};
 use super::{Journal, State, WAITING_LOW};
 use crate::dir::LogDir;
+use crate::dir::sync::DESCRIPTOR_PAUSE;
 use ottla_host::File;
 use ottla_host::disk::{Open, write_all_at};
 use ottla_host::planted::{self, Bug};
+use ottla_host::reserves::Shortage;
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,7 +28,8 @@ impl Journal {
         let size = section_bytes.max(SECTION_MIN).next_multiple_of(UNIT as u64);
         let file = dir.disk().open(&dir.path().join(super::JOURNAL), Open::Durable)?;
         if file.len()? != size * SECTIONS {
-            fill(&*file, size * SECTIONS)?;
+            // A part of a journal is of no use, and would keep the disk full.
+            fill(&*file, size * SECTIONS).inspect_err(|_| drop(file.clear()))?;
         }
         // Sync the directory entry too, even if an earlier process created the file. Otherwise a power loss could
         // remove the journal, and acknowledged records with it.
@@ -56,9 +59,24 @@ impl Journal {
         while let Some(mut block) = self.take() {
             match self.write(&mut block) {
                 Ok(()) => self.complete(block),
+                Err(error) if lacks_descriptors(&error) => return self.write_later(block, &error),
                 Err(error) => return self.fail(&error),
             }
         }
+    }
+
+    /// Puts an unwritten block back in front of the others. `writing` stays set, so no append wakes the thread earlier.
+    fn write_later(self: &Arc<Journal>, block: Block, error: &io::Error) {
+        self.state().waiting.push_front(block);
+        let Some(dir) = self.dir.upgrade() else { return };
+        dir.fail_unless_full("recycle the journal", error);
+        let journal = Arc::clone(self);
+        let host = dir.host().clone();
+        let retry = async move {
+            host.sleep(DESCRIPTOR_PAUSE).await;
+            journal.wake();
+        };
+        dir.host().tasks.spawn("journal retry", Box::pin(retry));
     }
 
     /// Returns the next block to write. If it returns None, the next append has to wake the journal's thread again.
@@ -82,8 +100,10 @@ impl Journal {
         let mut touched = std::mem::take(&mut block.touched);
         let bytes = block.seal(settled);
         if self.sections().is_full_for(bytes.len() as u64) {
-            if self.sections().next_is_needed() {
-                self.settle_full()?;
+            let is_needed = self.sections().next_is_needed();
+            if is_needed && let Err(error) = self.settle_full() {
+                block.touched = touched;
+                return Err(error);
             }
             self.sections().advance();
             self.settle_behind();
@@ -122,9 +142,11 @@ impl Journal {
     fn settle_full(&self) -> io::Result<()> {
         let Some(Full { last, touched }) = self.sections().all_full() else { return Ok(()) };
         let Some(dir) = self.dir.upgrade() else { return Ok(()) };
-        let (files, dirs) = files_of(&dir, &touched)?;
-        files.iter().try_for_each(|file| file.sync())?;
-        dir.sync_dirs(&dirs)?;
+        for group in touched.chunks(open_max(&dir)) {
+            let (files, dirs) = files_of(&dir, group)?;
+            files.into_iter().try_for_each(|file| file.sync())?;
+            dir.sync_dirs(&dirs)?;
+        }
         touched.iter().for_each(|touched| touched.file.note_entry_synced());
         self.sections().settle(last);
         Ok(())
@@ -140,16 +162,21 @@ impl Journal {
         let journal = Arc::clone(self);
         let tasks = Arc::clone(&dir.host().tasks);
         let work = async move {
-            let (files, dirs) = match files_of(&dir, &touched) {
-                Ok(found) => found,
-                Err(error) => return journal.fail(&error),
-            };
-            let (through, dirs) = (ottla_wire::ids::Offset(0), dirs.into_iter().collect());
-            let mut flush = [crate::dir::Flush { through, files, dirs, entries: None }];
-            if dir.sync(&mut flush).await.is_ok() {
-                touched.iter().for_each(|touched| touched.file.note_entry_synced());
-                journal.sections().settle(last);
+            for group in touched.chunks(open_max(&dir)) {
+                let (files, dirs) = match files_of(&dir, group) {
+                    Ok(found) => found,
+                    // The journal's thread settles the sections before it overwrites one.
+                    Err(error) if lacks_descriptors(&error) => return,
+                    Err(error) => return journal.fail(&error),
+                };
+                let (through, dirs) = (ottla_wire::ids::Offset(0), dirs.into_iter().collect());
+                let mut flush = [crate::dir::Flush { through, files, dirs, entries: None }];
+                if dir.sync(&mut flush).await.is_err() {
+                    return;
+                }
             }
+            touched.iter().for_each(|touched| touched.file.note_entry_synced());
+            journal.sections().settle(last);
         };
         tasks.spawn("journal settle", Box::pin(work));
     }
@@ -176,6 +203,15 @@ impl Journal {
         let at = sections.place(number, bytes.len() as u64, &mut Vec::new());
         write_all_at(&*self.file, bytes, at)
     }
+}
+
+fn lacks_descriptors(error: &io::Error) -> bool {
+    Shortage::of(error) == Some(Shortage::Descriptors)
+}
+
+/// Returns the number of files that are opened and synced together.
+fn open_max(dir: &LogDir) -> usize {
+    (dir.host().reserves.descriptors().work / 8).max(1)
 }
 
 type Files = (Vec<Arc<dyn File>>, BTreeSet<std::path::PathBuf>);

@@ -13,6 +13,7 @@ mod recall;
 mod recovery;
 mod relocation;
 mod removed;
+mod room;
 mod tier;
 mod tiered;
 mod truncation;

@@ -1,0 +1,105 @@
+//! A log on a disk that fills, and in a process without descriptors.
+
+use super::world::{NOW, World, append_all, assert_filled, batch, fill, mark, of, small, transactional};
+use crate::{Appended, Claim, Log, LogConfig, Refusal};
+use ottla_host::Disk;
+use ottla_host::disk::Open;
+use ottla_wire::batch::ControlKind;
+use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::path::Path;
+
+/// Both the reserve and the ballast are a fiftieth of it.
+const CAPACITY: u64 = 2_000_000;
+const RESERVE: u64 = 40_000;
+
+fn log_with_reserves(world: &World) -> Log {
+    world.disk.set_capacity(CAPACITY);
+    let log = world.create();
+    world.disk.open(Path::new("/d/meta.properties"), Open::Create).unwrap();
+    log.view().log_dir().keep_reserves().unwrap();
+    log
+}
+
+/// Sets the size of another program's file so that `free` bytes are left, and returns what producers can write then.
+fn leave(world: &World, log: &Log, free: u64) -> u64 {
+    let file = world.disk.open(Path::new("/other"), Open::Create).unwrap();
+    file.set_len(file.len().unwrap() + world.disk.space(Path::new("/")).unwrap().free - free).unwrap();
+    log.view().log_dir().measure_space().unwrap().usable
+}
+
+fn takes(log: &mut Log, bytes: usize) -> bool {
+    append_all(log, &[batch(0, 1, bytes, None)]) != [Appended::Refused(Refusal::DiskFull)]
+}
+
+#[test]
+fn usable_space_is_zero_exactly_while_records_are_refused() {
+    let world = World::new(LogConfig::default());
+    let mut log = log_with_reserves(&world);
+    while takes(&mut log, 9_000) {}
+    let space = log.view().log_dir().measure_space().unwrap();
+    assert!((RESERVE..RESERVE + 10_000).contains(&space.file_system.free), "{space:?}");
+    assert_eq!((space.usable, space.ballast, takes(&mut log, 1)), (0, RESERVE, false));
+    world.disk.set_capacity(CAPACITY + 2 * RESERVE);
+    assert!(takes(&mut log, 1) && log.view().log_dir().measure_space().unwrap().usable > 0);
+}
+
+#[test]
+fn follower_may_use_half_of_the_reserve() {
+    let world = World::new(small());
+    let mut log = log_with_reserves(&world);
+    let records = batch(0, 1, 1_000, None);
+    assert_eq!(leave(&world, &log, RESERVE / 2), 0);
+    log.append_as_follower(LeaderEpoch(1), NOW, &records).unwrap_err();
+    assert_eq!(leave(&world, &log, RESERVE / 2 + 2_000), 0);
+    log.append_as_follower(LeaderEpoch(1), NOW, &records).unwrap();
+}
+
+#[test]
+fn transaction_is_aborted_without_a_free_byte_and_the_ballast_returns() {
+    let world = World::new(small());
+    let mut log = log_with_reserves(&world);
+    append_all(&mut log, &[transactional(0, 1, of(7, 0))]);
+    leave(&world, &log, 0);
+    mark(&mut log, of(7, 0), ControlKind::Abort);
+    let dir = log.view().log_dir();
+    assert!(!dir.is_offline() && dir.measure_space().unwrap().ballast < RESERVE);
+    leave(&world, &log, 2 * RESERVE);
+    dir.keep_reserves().unwrap();
+    assert_eq!(dir.measure_space().unwrap().ballast, RESERVE);
+}
+
+#[test]
+fn lower_claims_leave_a_part_of_the_ballast_to_the_quorum() {
+    let world = World::new(small());
+    let log = log_with_reserves(&world);
+    let dir = log.view().log_dir();
+    leave(&world, &log, 0);
+    let file = world.disk.open(Path::new("/d/file"), Open::Create).unwrap();
+    let left = [Claim::Copies, Claim::Coordination, Claim::Upkeep, Claim::Quorum].map(|claim| {
+        dir.write_all_at(claim, &*file, &vec![0; 100_000], 0).unwrap_err();
+        dir.measure_space().unwrap().ballast
+    });
+    assert_eq!(left, [RESERVE, RESERVE / 2, RESERVE / 4, 0]);
+}
+
+#[test]
+fn retention_needs_neither_a_free_byte_nor_a_ballast() {
+    let world = World::new(LogConfig { retention_ms: 1, ..small() });
+    world.disk.set_capacity(CAPACITY);
+    let mut log = world.create();
+    fill(&mut log, 50);
+    leave(&world, &log, 0);
+    for _ in 0..2 {
+        log.delete_old_segments(Offset(500), NOW).unwrap().remove(&world.disk).unwrap();
+    }
+    assert_eq!((log.view().start(), log.view().size()), (Offset(500), 0));
+}
+
+#[test]
+fn log_works_with_fewer_descriptors_than_its_cache_would_hold() {
+    let world = World::new(small());
+    let mut log = log_with_reserves(&world);
+    world.disk.limits().set_descriptors(8);
+    fill(&mut log, 200);
+    assert_filled(&log, 0, 2_000);
+}
