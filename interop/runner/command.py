@@ -13,6 +13,7 @@ from . import (answers, cache, client, clients, cluster, compaction, connect, co
                figures, groups, image, java_plugins, kerberos, lake, members, mongodb, mirrors, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, s3_sink, security, share, sinks, stored, streams,
                streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
 from .bench import bench
+from .certificates import run as run_certificates
 from .console import figures as console_figures
 from .console import releases as console_releases
 from .console import run as run_console
@@ -191,6 +192,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "oracle": exchange.run,
     "compaction": compaction.run,
     "security": security.run,
+    "certificates": run_certificates,
     "kerberos": kerberos.run,
     "kerberos-short": kerberos.run_short,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
@@ -262,6 +264,6 @@ def _parse(arguments):
                         help="with --classpath, also compile the Java programs of a directory")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
-    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones")
+    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, Kafka's verdicts")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)

@@ -35,6 +35,8 @@ def run(options, folder, tally):
     try:
         if not all(tally.check(name, check) for name, check in world.checks()):
             return False
+        if options.server == "ottla" and not tally.check("go: negotiates X25519MLKEM768", world.check_key_exchange):
+            return False
     finally:
         world.node.kill()
     tokens = {
@@ -150,8 +152,11 @@ class World:
         yield "java: logs in again on its connections and goes on", \
             self._check("java", "served", "CLIENTS", logins["SCRAM-SHA-512"] | {"seconds": "10"})
 
+    def check_key_exchange(self) -> None:
+        self._check("go", "served", "SECRET", {"key.exchange": "X25519MLKEM768", "mechanism": "PLAIN", "user": "alice", "password": PASSWORD})()
+
     def _check(self, client, expected, listener, settings):
-        name = f"{client}-{listener}-{settings.get('mechanism', 'none')}-{expected}-{settings.get('seconds', 0)}".lower()
+        name = f"{client}-{listener}-{settings.get('mechanism', 'none')}-{expected}-{settings.get('seconds', 0)}{settings.get('key.exchange', '')}".lower()
 
         def check():
             path = self.folder / f"{name}.properties"

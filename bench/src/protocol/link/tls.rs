@@ -53,7 +53,6 @@ pub(crate) struct Tls {
 
 impl Tls {
     /// Reads the stores in `folder`. The only cipher is AES-256-GCM, which Java, OpenSSL and rustls all prefer.
-    #[expect(deprecated, reason = "it is the provider that Ottla uses")]
     pub(crate) fn open(folder: &Path) -> Result<Tls> {
         let cipher_suites = vec![rustls::crypto::aws_lc_rs::cipher_suite::TLS13_AES_256_GCM_SHA384];
         let provider = Arc::new(CryptoProvider { cipher_suites, ..rustls::crypto::aws_lc_rs::default_provider() });

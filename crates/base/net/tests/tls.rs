@@ -149,7 +149,8 @@ fn settings_that_cannot_be_kept_to_are_named() {
 
 /// Returns the path of a file that `data/make` has made.
 fn data(name: &str) -> String {
-    format!("{}/tests/data/{name}.pem", env!("CARGO_MANIFEST_DIR"))
+    let ending = if name.contains('.') { "" } else { ".pem" };
+    format!("{}/tests/data/{name}{ending}", env!("CARGO_MANIFEST_DIR"))
 }
 
 /// Connects a client and a server that have these key stores and trust `authority`. Returns the subjects that the client
@@ -181,22 +182,38 @@ fn assert_connects(stores: [&str; 3]) {
 }
 
 #[test]
-fn version_1_certificates_are_accepted_where_no_host_name_is_checked() {
+fn version_1_certificate_names_its_host_by_the_common_name() {
     assert_connects(["version-1", "version-1", "ca"]);
     let [client, _] =
         shake_hands(["version-1", "version-1", "ca"], &[("ssl.endpoint.identification.algorithm", "https")]);
-    let error = client.unwrap_err();
-    assert!(error.contains("version 1") && error.contains("openssl x509 -req"), "{error}");
+    assert_eq!(client.unwrap(), "CN=node");
 }
 
 #[test]
 fn version_1_certificate_is_refused_if_expired_or_signed_by_a_namesake_of_the_authority() {
-    for (wrong, reason) in [("version-1-expired", "Expired"), ("version-1-other", "not signed directly")] {
+    for (wrong, reason) in [("version-1-expired", "has expired on"), ("version-1-other", "signed by another key")] {
         let [_, server] = shake_hands([wrong, "version-1", "ca"], &[]);
         let [client, _] = shake_hands(["version-1", wrong, "ca"], &[]);
         for error in [server, client].map(Result::unwrap_err) {
             assert!(error.contains(reason), "{error}");
         }
+    }
+}
+
+#[test]
+fn certificate_of_a_client_in_the_truststore_admits_only_that_client() {
+    let seen = |client| shake_hands([client, "edges/by-ca", "edges/trusted.crt"], &[])[1].clone();
+    assert_eq!(seen("edges/pinned-signed").unwrap(), "CN=bob");
+    let error = seen("edges/by-pinned-signed").unwrap_err();
+    assert!(error.contains(r#""CN=bob" has signed another certificate, but is no authority"#), "{error}");
+}
+
+#[test]
+fn client_shows_the_key_of_the_authority_that_the_server_names() {
+    for (server, trusted, subject) in [("version-1", "ca", "CN=node"), ("edges/by-ca", "edges/trusted.crt", "CN=admin")]
+    {
+        let [_, seen] = shake_hands(["two-keys.jks", server, trusted], &[("ssl.keystore.password", "secret")]);
+        assert_eq!(seen.unwrap(), subject);
     }
 }
 

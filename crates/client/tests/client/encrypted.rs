@@ -78,7 +78,7 @@ async fn broker_has_to_be_trusted_and_to_have_the_name_by_which_it_is_called() {
     let broker = broker(&authority, "SSL", &[]).await;
     let foreign = Authority::new("foreign", now()).unwrap();
     let error = refusal(client(broker.address(), "SSL", &foreign)).await;
-    assert!(error.contains("no encrypted connection") && error.contains("UnknownIssuer"), "{error}");
+    assert!(error.contains("no encrypted connection") && error.contains("which is not trusted"), "{error}");
     let by_name = broker.address().replace("127.0.0.1", "localhost");
     let error = refusal(client(&by_name, "SSL", &authority)).await;
     assert!(error.contains("localhost"), "{error}");

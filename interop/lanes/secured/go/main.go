@@ -74,6 +74,12 @@ func secured(given map[string]string) []kgo.Opt {
 		must(err)
 		config := &tls.Config{RootCAs: x509.NewCertPool()}
 		config.RootCAs.AppendCertsFromPEM(pem)
+		config.VerifyConnection = func(state tls.ConnectionState) error {
+			if wanted := given["key.exchange"]; wanted != "" && state.CurveID.String() != wanted {
+				return fmt.Errorf("the key exchange is %v, not %s", state.CurveID, wanted)
+			}
+			return nil
+		}
 		if given["certificate"] != "" {
 			own, err := tls.LoadX509KeyPair(given["certificate"], given["key"])
 			must(err)

@@ -1,6 +1,7 @@
 //! HTTP/1.1 over the sockets of `host`, for servers and for requests to endpoints that settings name.
 
 mod endpoint;
+mod handshakes;
 mod message;
 mod nodes;
 mod origin;

@@ -1,8 +1,9 @@
 //! An HTTP server with limits on its connections, their age, and the size of requests.
 
+use super::handshakes::Handshakes;
 use super::streamed::{Outgoing, Progress, Upload};
 use super::{Head, HttpStream, Request, Response, response};
-use crate::tls::{Renewed, ServerTls, TlsError, TlsSettings};
+use crate::tls::{TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
@@ -28,7 +29,6 @@ const LAST_REQUEST_MAX: Duration = Duration::from_secs(120);
 /// Connections beyond the limit that may wait for their 503, and the time for each.
 const REFUSED_MAX: usize = 64;
 const REFUSAL_MAX: Duration = Duration::from_secs(10);
-const HANDSHAKE_MAX: Duration = Duration::from_secs(30);
 /// Pause after a failed accept, as when the process has no file descriptor left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// An address of the console may hold an offset for each of thousands of partitions.
@@ -88,7 +88,7 @@ pub struct Server {
     body_bytes_max: usize,
     /// A permit for each KiB of large bodies in memory.
     room: Semaphore,
-    tls: Option<Renewed<ServerTls>>,
+    tls: Option<Handshakes>,
 }
 
 impl Server {
@@ -125,9 +125,7 @@ impl Server {
     /// # Errors
     /// A store cannot be used.
     pub fn tls(self, settings: TlsSettings) -> Result<Server, TlsError> {
-        let tls = Renewed::server(settings);
-        tls.get(&self.host)?;
-        Ok(Server { tls: Some(tls), ..self })
+        Ok(Server { tls: Some(Handshakes::new(&self.host, settings)?), ..self })
     }
 
     /// Serves the port. Dropping the future closes the port and its connections.
@@ -210,8 +208,7 @@ impl Server {
 
     async fn encrypt(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
         let Some(tls) = &self.tls else { return Ok(stream) };
-        let tls = tls.get(&self.host).map_err(io::Error::other)?;
-        Ok(Box::new(self.host.within(HANDSHAKE_MAX, tls.accept(stream)).await.ok_or(io::ErrorKind::TimedOut)??))
+        tls.accept(&self.host, stream).await
     }
 
     async fn respond<H: Handler>(

@@ -1,9 +1,9 @@
 //! An authority that signs certificates, for clusters that have none.
 
 use super::TlsError;
+use super::policy::address;
 use ottla_host::clock::WallClock;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
-use std::net::IpAddr;
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::Pem;
 use x509_parser::time::ASN1Time;
@@ -92,11 +92,7 @@ pub fn certified_hosts(text: &str) -> Result<Vec<String>, TlsError> {
     let names = parsed.subject_alternative_name().map_err(|error| failed(&error))?;
     let host = |name: &GeneralName<'_>| match name {
         GeneralName::DNSName(name) => Some((*name).to_owned()),
-        GeneralName::IPAddress(bytes) => {
-            let short = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
-            Some(short.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from)).ok()?.to_string())
-        }
-        _ => None,
+        other => Some(address(other)?.to_string()),
     };
     Ok(names.iter().flat_map(|names| &names.value.general_names).filter_map(host).collect())
 }

@@ -1,9 +1,10 @@
 //! Makes encrypted streams of plain ones, for servers and clients.
 
+use super::keyring::Keyring;
+use super::policy::Trusted;
 use super::settings::{ClientAuth, TlsSettings};
 use super::stream::{Side, TlsStream};
-use super::verify::version1::{SIGN_ANEW, Version1};
-use super::verify::{Clients, Servers, Trusted};
+use super::verify::{Clients, Servers};
 use super::{TlsError, name};
 use ottla_host::clock::WallClock;
 use ottla_host::disk::Disk;
@@ -11,18 +12,17 @@ use ottla_host::net::Stream;
 use rustls::client::UnbufferedClientConnection;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::ServerName;
-use rustls::server::{UnbufferedServerConnection, WebPkiClientVerifier};
-use rustls::sign::SingleCertAndKey;
+use rustls::server::UnbufferedServerConnection;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, ConfigBuilder, ConfigSide, ServerConfig};
-use rustls::{RootCertStore, SupportedProtocolVersion, WantsVerifier, WantsVersions};
+use rustls::{DistinguishedName, SupportedProtocolVersion, WantsVerifier, WantsVersions};
 use std::io;
 use std::sync::Arc;
 
 /// The server's end of encrypted connections, with the certificate and the trust that it had when it was made.
 pub struct ServerTls {
     config: Arc<ServerConfig>,
-    expires: Option<WallClock>,
+    keys: Arc<Keyring>,
 }
 
 /// The client's end of encrypted connections.
@@ -38,35 +38,44 @@ impl ServerTls {
         let missing =
             TlsError::Missing { name: "ssl.keystore.location", reason: "a server needs a certificate and its key" };
         let own = settings.keystore.as_ref().ok_or(missing)?;
-        let key = own.key(disk, &provider)?.ok_or_else(|| own.error("it has no key".to_owned()))?;
-        let expires = key.cert.first().and_then(|leaf| name::expires(leaf));
-        if key.cert.first().is_some_and(|leaf| Version1::parse(leaf).is_some()) {
-            tracing::warn!(
-                "the certificate in {}{} has X.509 version 1 and so names no host: nodes and clients that check host names \
-                 may refuse it; {SIGN_ANEW}",
-                own.name,
-                own.shown_path()
-            );
+        let keys = Arc::new(own.keys(disk, &provider)?);
+        if keys.0.is_empty() {
+            return Err(own.error("it has no key".to_owned()));
         }
         let builder = versions(ServerConfig::builder_with_provider(provider.clone()), settings)?;
         let builder = match settings.client_auth {
             ClientAuth::None => builder.with_no_client_auth(),
-            auth @ (ClientAuth::Requested | ClientAuth::Required) => {
-                let verifier = clients(disk, settings, &provider, auth == ClientAuth::Requested)?;
-                builder.with_client_cert_verifier(Arc::new(verifier))
+            ClientAuth::Requested | ClientAuth::Required => {
+                builder.with_client_cert_verifier(Arc::new(clients(disk, settings, &provider)?))
             }
         };
-        let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+        let mut config = builder.with_cert_resolver(keys.clone());
         // Each connection shows its certificate anew, so that a changed trust holds for all.
         config.send_tls13_tickets = 0;
         config.enable_secret_extraction = true;
-        Ok(ServerTls { config: Arc::new(config), expires })
+        Ok(ServerTls { config: Arc::new(config), keys })
     }
 
-    /// Returns when the certificate expires.
+    /// Returns when the first of its certificates expires.
     #[must_use]
     pub fn expires(&self) -> Option<WallClock> {
-        self.expires
+        let ends = self.keys.certificates().map(|own| own.x509.validity().not_after.timestamp());
+        ends.min().map(|seconds| WallClock(seconds.saturating_mul(1000)))
+    }
+
+    /// Returns whether this end has the subject of each certificate of `former`.
+    #[must_use]
+    pub fn keeps_subjects_of(&self, former: &ServerTls) -> bool {
+        former.keys.certificates().all(|old| self.keys.certificates().any(|new| new.subject == old.subject))
+    }
+
+    /// Returns whether this end has all subject alternative names of each certificate of `former`.
+    #[must_use]
+    pub fn keeps_hosts_of(&self, former: &ServerTls) -> bool {
+        former.keys.certificates().all(|old| {
+            let names = old.alternative_names();
+            self.keys.certificates().any(|new| names.iter().all(|name| new.alternative_names().contains(name)))
+        })
     }
 
     /// Encrypts a connection that a client has opened.
@@ -88,13 +97,10 @@ impl ClientTls {
         let provider = provider(settings)?;
         let trusted = Trusted::new(settings.trusted(disk)?, provider.signature_verification_algorithms);
         let servers = Servers { trusted, checks_host: settings.checks_host };
-        let own = settings.keystore.as_ref().map(|store| store.key(disk, &provider)).transpose()?;
+        let own = settings.keystore.as_ref().map(|store| store.keys(disk, &provider)).transpose()?;
         let builder = versions(ClientConfig::builder_with_provider(provider), settings)?;
         let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(servers));
-        let mut config = match own.flatten() {
-            Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
-            None => builder.with_no_client_auth(),
-        };
+        let mut config = builder.with_client_cert_resolver(Arc::new(own.unwrap_or_default()));
         config.enable_secret_extraction = true;
         Ok(ClientTls(Arc::new(config)))
     }
@@ -124,29 +130,22 @@ impl TlsStream {
     }
 }
 
-/// Makes the check of clients. `may_be_unknown` lets those in that show no certificate.
-fn clients(
-    disk: &dyn Disk,
-    settings: &TlsSettings,
-    provider: &Arc<CryptoProvider>,
-    may_be_unknown: bool,
-) -> Result<Clients, TlsError> {
+/// Makes the check of clients.
+fn clients(disk: &dyn Disk, settings: &TlsSettings, provider: &CryptoProvider) -> Result<Clients, TlsError> {
     let missing = TlsError::Missing {
         name: "ssl.truststore.location",
         reason: "ssl.client.auth needs the authorities that clients are trusted by",
     };
     let store = settings.truststore.as_ref().ok_or(missing)?;
-    let certificates = store.trusted(disk)?;
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(certificates.iter().cloned());
-    let signed = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone());
-    let signed = if may_be_unknown { signed.allow_unauthenticated() } else { signed };
-    let signed = signed.build().map_err(|error| store.error(error.to_string()))?;
-    Ok(Clients { trusted: Trusted::new(certificates, provider.signature_verification_algorithms), signed })
+    let trusted = Trusted::new(store.trusted(disk)?, provider.signature_verification_algorithms);
+    let hints: Vec<DistinguishedName> = trusted.subjects().map(DistinguishedName::from).collect();
+    if hints.is_empty() {
+        return Err(store.error("it has no usable certificate".to_owned()));
+    }
+    Ok(Clients { trusted, hints, is_mandatory: settings.client_auth == ClientAuth::Required })
 }
 
 /// The cryptography, with the ciphers that the settings allow.
-#[expect(deprecated, reason = "the provider that has post-quantum algorithms too needs CMake to be built")]
 fn provider(settings: &TlsSettings) -> Result<Arc<CryptoProvider>, TlsError> {
     let mut provider = aws_lc_rs::default_provider();
     if !settings.ciphers.is_empty() {

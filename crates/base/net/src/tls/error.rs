@@ -1,5 +1,7 @@
 //! Why certificates and keys cannot be used, and why the other end refuses an encrypted connection.
 
+use super::policy::{SUPPORTED_KEYS, Untrusted};
+use rustls::CertificateError;
 use std::io;
 
 /// Why `ssl.*` settings cannot be used. No text has a password or key in it.
@@ -44,10 +46,35 @@ impl From<rustls::Error> for TlsError {
     }
 }
 
+/// Why the other end of a handshake is not accepted.
+#[derive(Debug, thiserror::Error)]
+enum PeerRefused {
+    #[error(transparent)]
+    Certificate(Untrusted),
+    #[error(
+        "the client has sent no certificate; it needs one from an authority of the truststore, with {SUPPORTED_KEYS}"
+    )]
+    NoCertificate,
+}
+
+/// Returns the error of a handshake with the words of the certificate policy, which rustls would print as a data structure.
+#[must_use]
+pub fn explained(error: io::Error) -> io::Error {
+    let refused = match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(CertificateError::Other(cause))) => {
+            cause.0.downcast_ref().cloned().map(PeerRefused::Certificate)
+        }
+        Some(rustls::Error::NoCertificatesPresented) => Some(PeerRefused::NoCertificate),
+        _ => None,
+    };
+    refused.map_or(error, |refused| io::Error::new(io::ErrorKind::InvalidData, refused))
+}
+
 /// Returns whether a handshake has failed because the certificate of the other end is not accepted.
 #[must_use]
 pub fn is_untrusted(error: &io::Error) -> bool {
-    matches!(error.get_ref().and_then(|cause| cause.downcast_ref()), Some(rustls::Error::InvalidCertificate(_)))
+    let Some(cause) = error.get_ref() else { return false };
+    cause.is::<PeerRefused>() || matches!(cause.downcast_ref(), Some(rustls::Error::InvalidCertificate(_)))
 }
 
 /// Returns the name of the alert by which the other end has refused an encrypted connection; None for other errors.

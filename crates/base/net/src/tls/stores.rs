@@ -5,13 +5,15 @@ mod key;
 
 use super::TlsError;
 use super::encoding::{SEQUENCE, Section, sections};
+use super::keyring::Keyring;
+use super::policy::Certificate;
 use super::settings::{Place, Store, TlsSettings};
 use ottla_host::disk::Disk;
 use ottla_host::text;
 use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
-use rustls::sign::CertifiedKey;
+use std::sync::Arc;
 
 /// Largest store that is read.
 const BYTES_MAX: u64 = 16 << 20;
@@ -20,15 +22,15 @@ const BYTES_MAX: u64 = 16 << 20;
 pub struct Credentials {
     /// The certificates of the truststore, or else those of the system.
     pub trusted: Vec<CertificateDer<'static>>,
-    /// The certificate chain and the key of the keystore.
+    /// The certificate chain and the first key of the keystore.
     pub own: Option<(Vec<CertificateDer<'static>>, Vec<u8>)>,
 }
 
 /// What a store holds.
 #[derive(Default)]
 struct Content {
-    /// The first key with its certificate chain.
-    own: Option<(Vec<CertificateDer<'static>>, jks::Key)>,
+    /// The keys, each with its certificate chain.
+    own: Vec<(Vec<CertificateDer<'static>>, jks::Key)>,
     /// Certificates that are trusted.
     trusted: Vec<CertificateDer<'static>>,
 }
@@ -41,11 +43,15 @@ impl TlsSettings {
     pub fn credentials(&self, disk: &dyn Disk) -> Result<Credentials, TlsError> {
         let mut own = None;
         if let Some(store) = &self.keystore
-            && let Some((chain, key)) = store.open(disk)?.own
+            && let Some((chain, key)) = store.open(disk)?.own.into_iter().next()
         {
             own = Some((chain, key.map_err(|reason| store.error(reason))?));
         }
-        Ok(Credentials { trusted: self.trusted(disk)?, own })
+        let trusted = match &self.truststore {
+            Some(store) => store.roots(disk)?,
+            None => self.trusted(disk)?,
+        };
+        Ok(Credentials { trusted, own })
     }
 
     /// Returns the certificates that a client trusts. Blocks.
@@ -63,10 +69,34 @@ impl Store {
         Ok(self.open(disk)?.trusted)
     }
 
-    /// Returns the first key with its certificates; None if the store has no key. Blocks.
-    pub(super) fn key(&self, disk: &dyn Disk, provider: &CryptoProvider) -> Result<Option<CertifiedKey>, TlsError> {
-        let own = self.open(disk)?.own.map(|(chain, key)| key::certified(chain, key?, provider));
-        own.transpose().map_err(|reason| self.error(reason))
+    /// Returns the trusted certificates for a library that lets each of them issue others. A server's own certificate is of use
+    /// to such a library only if it is self-signed. Blocks.
+    fn roots(&self, disk: &dyn Disk) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+        let mut roots = self.trusted(disk)?;
+        roots.retain(|der| Certificate::parse(der).is_ok_and(|one| one.is_root() || one.is_self_issued()));
+        if roots.is_empty() {
+            return Err(self.error("it has no certificate of an authority".to_owned()));
+        }
+        Ok(roots)
+    }
+
+    /// Returns the usable keys with their certificates. Fails if the store has only unusable ones. Blocks.
+    pub(super) fn keys(&self, disk: &dyn Disk, provider: &CryptoProvider) -> Result<Keyring, TlsError> {
+        let mut keys = Vec::new();
+        let mut errors = Vec::new();
+        for (chain, key) in self.open(disk)?.own {
+            match key.and_then(|key| key::certified(chain, key, provider)) {
+                Ok(key) => keys.push(Arc::new(key)),
+                Err(reason) => errors.push(self.error(reason)),
+            }
+        }
+        for error in errors {
+            if keys.is_empty() {
+                return Err(error);
+            }
+            tracing::warn!(%error, "one key of the keystore is left out, and the others are used");
+        }
+        Ok(Keyring(keys))
     }
 
     /// Returns an error that names the setting and the file.
@@ -124,16 +154,16 @@ fn read_pem(text: &str, key_password: Option<&str>) -> Result<Content, String> {
         return Err("it has no certificate in PEM".to_owned());
     }
     let trusted = chain.clone();
-    Ok(Content { own: key.map(|key| (chain, key)), trusted })
+    Ok(Content { own: Vec::from_iter(key.map(|key| (chain, key))), trusted })
 }
 
 fn of_jks(content: jks::Content) -> Content {
     let mut trusted: Vec<CertificateDer<'static>> = content.trusted.into_iter().map(CertificateDer::from).collect();
-    let mut own = None;
+    let mut own = Vec::new();
     for (chain, key) in content.keys {
         let chain: Vec<CertificateDer<'static>> = chain.into_iter().map(CertificateDer::from).collect();
         trusted.extend(chain.first().cloned());
-        own.get_or_insert((chain, key));
+        own.push((chain, key));
     }
     Content { own, trusted }
 }
@@ -150,7 +180,7 @@ fn read_pkcs12(bytes: &[u8], password: Option<&str>) -> Result<Content, String> 
                 let chain: Vec<_> =
                     entry.certs().iter().map(|one| CertificateDer::from(one.as_der().to_vec())).collect();
                 found.trusted.extend(chain.first().cloned());
-                found.own.get_or_insert((chain, Ok(entry.key().as_der().to_vec())));
+                found.own.push((chain, Ok(entry.key().as_der().to_vec())));
             }
             KeyStoreEntry::Certificate(one) => found.trusted.push(CertificateDer::from(one.as_der().to_vec())),
             KeyStoreEntry::Secret(_) => {}

@@ -58,7 +58,7 @@ impl TlsStream {
             TlsStream { inner, session, certificate: None, has_received: false, taken: 0, is_holding: false };
         // A client speaks first.
         stream.session.decrypt(&mut BytesMut::new())?;
-        poll_fn(|cx| stream.poll_handshake(cx)).await?;
+        poll_fn(|cx| stream.poll_handshake(cx)).await.map_err(super::explained)?;
         stream.certificate = stream.session.certificate();
         Ok(stream)
     }

@@ -1,74 +1,33 @@
-//! Whom this end trusts: authorities, and as in Java also certificates that stand in the trust store themselves.
+//! Gives rustls the verdicts of the certificate policy, and checks that a peer has the key of its certificate.
 
-pub(super) mod version1;
-
+use super::policy::{Certificate, Role, Trusted, check_host};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::verify_tls13_signature_with_raw_key;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
-use std::sync::Arc;
-use version1::Version1;
-use x509_parser::prelude::{FromDer, X509Certificate};
-
-/// Certificates that are trusted.
-#[derive(Debug)]
-pub(super) struct Trusted {
-    roots: RootCertStore,
-    certificates: Vec<CertificateDer<'static>>,
-    algorithms: WebPkiSupportedAlgorithms,
-}
+use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 impl Trusted {
-    pub(super) fn new(certificates: Vec<CertificateDer<'static>>, algorithms: WebPkiSupportedAlgorithms) -> Trusted {
-        let mut roots = RootCertStore::empty();
-        // A certificate that cannot sign others still counts for itself.
-        roots.add_parsable_certificates(certificates.iter().cloned());
-        Trusted { roots, certificates, algorithms }
-    }
-
-    /// Checks the certificates that rustls cannot: those in the truststore, and those of version 1. Returns false for others.
-    fn is_known(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> Result<bool, Error> {
-        if !self.certificates.iter().any(|known| known == certificate) {
-            let Some(old) = Version1::parse(certificate) else { return Ok(false) };
-            old.check_issuer(&self.roots.roots, &self.algorithms)?;
-        }
-        let (_, parsed) = X509Certificate::from_der(certificate)
-            .map_err(|_| Error::InvalidCertificate(CertificateError::BadEncoding))?;
-        let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-        if now > parsed.validity().not_after.timestamp() {
-            return Err(Error::InvalidCertificate(CertificateError::Expired));
-        }
-        if now < parsed.validity().not_before.timestamp() {
-            return Err(Error::InvalidCertificate(CertificateError::NotValidYet));
-        }
-        Ok(true)
-    }
-
     fn verify_tls12(
         &self,
         message: &[u8],
-        certificate: &CertificateDer<'_>,
+        certificate: &[u8],
         proof: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        match Version1::parse(certificate) {
-            Some(old) => old.verify_tls12(message, proof, &self.algorithms),
-            None => verify_tls12_signature(message, certificate, proof, &self.algorithms),
-        }
+        let known = self.algorithms.mapping.iter().find(|(scheme, _)| *scheme == proof.scheme);
+        let algorithms = known.map(|(_, algorithms)| *algorithms).unwrap_or_default();
+        Certificate::parse(certificate)?.check_proof(algorithms, message, proof.signature())?;
+        Ok(HandshakeSignatureValid::assertion())
     }
 
     fn verify_tls13(
         &self,
         message: &[u8],
-        certificate: &CertificateDer<'_>,
+        certificate: &[u8],
         proof: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        match Version1::parse(certificate) {
-            Some(old) => old.verify_tls13(message, proof, &self.algorithms),
-            None => verify_tls13_signature(message, certificate, proof, &self.algorithms),
-        }
+        let certificate = Certificate::parse(certificate)?;
+        verify_tls13_signature_with_raw_key(message, &certificate.x509.public_key().raw.into(), proof, &self.algorithms)
     }
 }
 
@@ -89,17 +48,10 @@ impl ServerCertVerifier for Servers {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let parsed = || ParsedCertificate::try_from(end_entity);
-        let trusted = &self.trusted;
-        if !trusted.is_known(end_entity, now)? {
-            let algorithms = trusted.algorithms.all;
-            verify_server_cert_signed_by_trust_anchor(&parsed()?, &trusted.roots, intermediates, now, algorithms)?;
-        }
+        let peer = Certificate::parse(end_entity)?;
+        self.trusted.check(&peer, intermediates, Role::Server, now.as_secs().cast_signed())?;
         if self.checks_host {
-            if let Some(old) = Version1::parse(end_entity) {
-                return Err(old.refusal("so names no host, which ssl.endpoint.identification.algorithm demands"));
-            }
-            verify_server_name(&parsed()?, server_name)?;
+            check_host(&peer, &server_name.to_str())?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -131,17 +83,19 @@ impl ServerCertVerifier for Servers {
 #[derive(Debug)]
 pub(super) struct Clients {
     pub(super) trusted: Trusted,
-    /// Checks those whose certificate is not known itself.
-    pub(super) signed: Arc<dyn ClientCertVerifier>,
+    /// The subjects of the truststore.
+    pub(super) hints: Vec<DistinguishedName>,
+    /// Whether a client without a certificate is refused.
+    pub(super) is_mandatory: bool,
 }
 
 impl ClientCertVerifier for Clients {
     fn client_auth_mandatory(&self) -> bool {
-        self.signed.client_auth_mandatory()
+        self.is_mandatory
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.signed.root_hint_subjects()
+        &self.hints
     }
 
     fn verify_client_cert(
@@ -150,10 +104,13 @@ impl ClientCertVerifier for Clients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        if self.trusted.is_known(end_entity, now)? {
-            return Ok(ClientCertVerified::assertion());
-        }
-        self.signed.verify_client_cert(end_entity, intermediates, now)
+        self.trusted.check(
+            &Certificate::parse(end_entity)?,
+            intermediates,
+            Role::Client,
+            now.as_secs().cast_signed(),
+        )?;
+        Ok(ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -176,5 +133,32 @@ impl ClientCertVerifier for Clients {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.trusted.algorithms.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Trusted;
+    use crate::tls::encoding::sections;
+    use rustls::crypto::aws_lc_rs;
+    use rustls::internal::msgs::codec::Codec;
+    use rustls::pki_types::PrivateKeyDer;
+    use rustls::{DigitallySignedStruct, SignatureScheme};
+
+    #[test]
+    fn peer_needs_the_key_of_its_certificate() {
+        let provider = aws_lc_rs::default_provider();
+        let own = sections(include_str!("../../tests/data/version-1.pem")).unwrap();
+        let other = sections(include_str!("../../tests/data/ca.pem")).unwrap();
+        let trusted = Trusted::new(Vec::new(), provider.signature_verification_algorithms);
+        let scheme = SignatureScheme::RSA_PSS_SHA256;
+        for (key, is_own) in [(&own[0], true), (&other[0], false)] {
+            let key = provider.key_provider.load_private_key(PrivateKeyDer::Pkcs8(key.der.clone().into())).unwrap();
+            let signature = key.choose_scheme(&[scheme]).unwrap().sign(b"hello").unwrap();
+            let proof = [&scheme.to_array()[..], &256_u16.to_be_bytes(), &signature].concat();
+            let proof = DigitallySignedStruct::read_bytes(&proof).unwrap();
+            assert_eq!(trusted.verify_tls12(b"hello", &own[1].der, &proof).is_ok(), is_own);
+            assert_eq!(trusted.verify_tls13(b"hello", &own[1].der, &proof).is_ok(), is_own);
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! The socket under a connection, and TLS on it.
 
-use super::{Endpoint, SslMode, certificate};
+use super::{Endpoint, SslMode};
 use ottla_connector::Done;
+use ottla_net::tls::{check_database_host, explained};
 use rustix::net::sockopt;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -32,9 +33,9 @@ pub(super) async fn encrypt(endpoint: &Endpoint, config: ClientConfig, plain: Tc
     // The name only serves as SNI, which is left out for an address.
     let name = ServerName::try_from(endpoint.host.clone()).unwrap_or_else(|_| Ipv4Addr::UNSPECIFIED.into());
     let encrypted = TlsConnector::from(Arc::new(config)).connect(name, plain).await;
-    let encrypted = encrypted.map_err(|error| endpoint.broken(&error))?;
+    let encrypted = encrypted.map_err(|error| endpoint.broken(&explained(error)))?;
     if endpoint.tls.mode == SslMode::VerifyFull {
-        certificate::check_host(certificate_of(&encrypted), &endpoint.host).map_err(|why| endpoint.untrusted(&why))?;
+        check_database_host(certificate_of(&encrypted), &endpoint.host).map_err(|why| endpoint.untrusted(&why))?;
     }
     Ok(encrypted)
 }

@@ -1,0 +1,155 @@
+"""The lane `certificates`: OpenSSL shows unusual certificates to the brokers and to the clients of Apache Kafka and of Ottla."""
+import argparse
+import contextlib
+import dataclasses
+import pathlib
+import socket
+import ssl
+import struct
+import subprocess
+from collections.abc import Callable, Iterator
+
+from . import cache
+from .servers import REPOSITORY, Node, free_ports, ottla_binary
+from .tally import Tally
+
+EDGES = REPOSITORY / "crates/base/net/tests/data/edges"
+TRUST = {"ssl.truststore.type": "PEM", "ssl.truststore.location": EDGES / "trusted.crt"}
+RECORDED = EDGES / "kafka.txt"
+HEADING = "# Apache Kafka on Java 25: edge | a client's verdict on such a server | a broker's principal for such a client\n"
+# Java 17.0.15 reads every string of a subject as UTF-8.
+OF_OLDER_JAVA = {"subject-bmp": r"User:CN=\00a\00d\00m\00i\00n", "subject-teletex-umlaut": "User:CN=M\ufffdller"}
+REFUSED = "refused"
+WITHIN_S = 120
+# The response to CreateDelegationToken names the principal of the connection.
+CREATE_TOKEN = struct.pack(">hhihiq", 38, 1, 1, -1, 0, -1)
+
+# Has a client connect to an address.
+Visit = Callable[[str], contextlib.AbstractContextManager[None]]
+
+
+@dataclasses.dataclass(frozen=True)
+class Verdict:
+    as_server: str
+    as_client: str
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """Compares both with the recorded verdicts of Kafka; true when none differs. `--only` names one of the two."""
+    for server in [options.only] if options.only else ["kafka", "ottla"]:
+        found = _verdicts(server, folder / server)
+        if options.renew and server == "kafka":
+            RECORDED.write_text(HEADING + "".join(f"{edge} | {one.as_server} | {one.as_client}\n" for edge, one in found.items()))
+        for edge, verdict in found.items():
+            expected = _expected(server, edge)
+            if verdict in expected:
+                tally.ok(f"{server}: {edge}")
+            else:
+                tally.fail(f"{server}: {edge}", f"{verdict}, but expected {expected[0]}")
+    return not tally.failed
+
+
+def _expected(server: str, edge: str) -> list[Verdict]:
+    recorded = Verdict(*_rows(RECORDED)[edge])
+    if server == "kafka":
+        return [recorded, Verdict(recorded.as_server, OF_OLDER_JAVA.get(edge, recorded.as_client))]
+    return [Verdict(REFUSED, REFUSED) if edge in _rows(EDGES / "stricter.txt") else recorded]
+
+
+def _rows(path: pathlib.Path) -> dict[str, list[str]]:
+    rows = [line.split(" | ") for line in path.read_text().splitlines()[1:]]
+    return {row[0]: row[1:] for row in rows}
+
+
+def _verdicts(server: str, folder: pathlib.Path) -> dict[str, Verdict]:
+    node = Node(folder)
+    port = free_ports(1)[0]
+    listeners = f"PLAINTEXT://{node.address},SSL://{node.host}:{port}"
+    node.configure(TRUST | {
+        "listeners": f"{listeners},CONTROLLER://{node.host}:{node.controller_port}",
+        "advertised.listeners": listeners,
+        "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": EDGES / "by-ca.pem",
+        "ssl.client.auth": "required",
+        "delegation.token.secret.key": "known to all nodes",
+    })
+    settings = folder / "client.properties"
+    settings.write_text("security.protocol=SSL\n" + "".join(f"{name}={value}\n" for name, value in TRUST.items()))
+    node.format(server)
+    try:
+        node.start(server)
+        with _java_client(settings) if server == "kafka" else contextlib.nullcontext(_own_client(settings)) as visit:
+            return {edge.stem: Verdict(_serve(edge, visit), _principal(edge, port)) for edge in sorted(EDGES.glob("*.pem"))}
+    finally:
+        node.kill()
+
+
+@contextlib.contextmanager
+def _running(command: list[str]) -> Iterator[subprocess.Popen[str]]:
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def _java_client(settings: pathlib.Path) -> Iterator[Visit]:
+    with _running([*cache.java_program(cache.INTEROP / "lanes/certificates", "Visitor"), str(settings)]) as java:
+        @contextlib.contextmanager
+        def visit(address: str) -> Iterator[None]:
+            print(address, file=java.stdin, flush=True)
+            yield
+
+        yield visit
+
+
+def _own_client(settings: pathlib.Path) -> Visit:
+    command = [ottla_binary(), "topics", "--list", "--command-config", str(settings), "--bootstrap-server"]
+
+    @contextlib.contextmanager
+    def visit(address: str) -> Iterator[None]:
+        with _running([*command, address]):
+            yield
+
+    return visit
+
+
+def _showing(edge: pathlib.Path, context: ssl.SSLContext) -> ssl.SSLContext:
+    # OpenSSL would refuse to load weak certificates.
+    context.set_ciphers("DEFAULT:@SECLEVEL=0")
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    context.load_cert_chain(edge)
+    return context
+
+
+def _serve(edge: pathlib.Path, visit: Visit) -> str:
+    """Returns whether a client sends a request to a server that shows the edge."""
+    context = _showing(edge, ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+    host = "127.0.0.1" if edge.stem.startswith("address-") else "localhost"
+    port = free_ports(1)[0]
+    with socket.create_server(("127.0.0.1", port)) as listener, visit(f"{host}:{port}"):
+        listener.settimeout(WITHIN_S)
+        plain, _ = listener.accept()
+        plain.settimeout(WITHIN_S)
+        try:
+            with context.wrap_socket(plain, server_side=True) as stream:
+                return "trusted" if stream.recv(1) else REFUSED
+        except (ssl.SSLError, ConnectionError):
+            return REFUSED
+
+
+def _principal(edge: pathlib.Path, port: int) -> str:
+    """Returns who a client that shows the edge is to the broker."""
+    context = _showing(edge, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    plain = socket.create_connection(("127.0.0.1", port), WITHIN_S)
+    try:
+        with context.wrap_socket(plain) as stream, stream.makefile("rb") as response:
+            stream.sendall(struct.pack(">i", len(CREATE_TOKEN)) + CREATE_TOKEN)
+            if not response.read(struct.calcsize(">iih")):
+                return REFUSED
+            return ":".join(response.read(int.from_bytes(response.read(2), "big")).decode() for _ in ("type", "name"))
+    except (ssl.SSLError, ConnectionError):
+        return REFUSED
