@@ -133,6 +133,7 @@ fn settings_that_cannot_be_kept_to_are_named() {
         ("ssl.enabled.protocols", "TLSv1.1"),
         ("ssl.client.auth", "perhaps"),
         ("ssl.keystore.type", "BCFKS"),
+        ("ssl.trustmanager.algorithm", "Spiffe"),
         ("ssl.engine.factory.class", "com.example.Mine"),
         ("ssl.endpoint.identification.algorithm", "ldaps"),
     ] {
@@ -215,6 +216,20 @@ fn client_shows_the_key_of_the_authority_that_the_server_names() {
         let [_, seen] = shake_hands(["two-keys.jks", server, trusted], &[("ssl.keystore.password", "secret")]);
         assert_eq!(seen.unwrap(), subject);
     }
+}
+
+#[test]
+fn changed_certificate_is_compared_by_its_subject_and_its_hosts() {
+    let runtime = Runtime::start(1).unwrap();
+    let open = |edge| {
+        let settings = settings(&[("ssl.keystore.location", &data(&format!("edges/{edge}")))]).unwrap();
+        ServerTls::open(&*runtime.host().disk, &settings).unwrap()
+    };
+    let former = open("by-ca");
+    let kept = ["constrained-within", "pinned-signed", "address-named"]
+        .map(open)
+        .map(|new| [new.keeps_subjects_of(&former), new.keeps_hosts_of(&former)]);
+    assert_eq!(kept, [[true, true], [false, true], [true, false]]);
 }
 
 #[test]

@@ -151,11 +151,15 @@ impl Security {
     /// Blocks while it reads a JAAS file.
     pub(crate) fn read_with(find: Lookup<'_>, java: &SystemProperties) -> Result<Security, SecurityError> {
         let login = login_of_file(find, java).map_err(|error| impossible_login(&error))?;
-        Security::read(&|name| match name {
+        let security = Security::read(&|name| match name {
             "sasl.jaas.config" if login.is_some() => login.clone(),
             ALLOWED_URLS => find(name).or_else(|| java.get(name).map(str::to_owned)),
             _ => find(name),
-        })
+        })?;
+        if security.login.as_ref().is_some_and(|login| login.mechanism() == Mechanism::OauthBearer) {
+            bearer::check_allowed(find, java)?;
+        }
+        Ok(security)
     }
 
     /// Takes other `ssl.*` settings for the new connections of this value and its clones. Does nothing without TLS. Blocks.
@@ -256,6 +260,21 @@ mod tests {
         assert_eq!(read(&own).as_deref(), Ok(expected));
         assert_eq!(read(&[]).as_deref(), Ok("None"));
         assert_eq!(read(&[sasl]).as_deref(), Ok("Some(GSSAPI)"));
+    }
+
+    #[test]
+    fn settings_cannot_widen_the_urls_that_the_process_allows() {
+        let java = super::SystemProperties::parse(&format!("-D{}=file:///token", super::ALLOWED_URLS));
+        let is_allowed = |url: &str| {
+            let find = |name: &str| match name {
+                "security.protocol" => Some("SASL_PLAINTEXT".to_owned()),
+                "sasl.mechanism" => Some("OAUTHBEARER".to_owned()),
+                "sasl.oauthbearer.token.endpoint.url" | super::ALLOWED_URLS => Some(url.to_owned()),
+                _ => None,
+            };
+            Security::read_with(&find, &java).is_ok()
+        };
+        assert!(is_allowed("file:///token") && !is_allowed("file:///other"));
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub(super) fn access(host: &Host, options: &Options, names: impl Iterator<Item =
 fn credentials(host: &Host, options: &Options) -> Outcome<Credentials> {
     let settings = &options.worker;
     let credentials = match (!settings.extensions.is_empty(), settings.has_kafka_logins) {
-        (false, false) => Ok(Credentials::None),
+        (false, false) => Credentials::none(&options.values),
         (true, false) => {
             let passwords = Passwords::open(&*host.disk, "KAFKA_OPTS", REALM);
             let passwords = passwords.failed_to("set up the basic authentication of rest.extension.classes")?;

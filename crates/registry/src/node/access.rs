@@ -36,7 +36,7 @@ impl AccessSettings {
         given: &BTreeMap<String, String>,
     ) -> Result<Credentials, RegistryError> {
         let credentials = match (self.method == "BASIC", self.has_kafka_logins) {
-            (false, false) => Ok(Credentials::None),
+            (false, false) => Credentials::none(given),
             (false, true) => Credentials::kafka(host, client, given),
             (true, false) => Passwords::open(&*host.disk, "SCHEMA_REGISTRY_OPTS", &self.realm)
                 .map(|passwords| Credentials::File { passwords, roles: self.roles.clone() })

@@ -4,6 +4,7 @@ use super::RegistryError;
 use super::access::AccessSettings;
 use crate::rest::Options;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
+use ottla_web::confluent::{MISSING_PROTECTIONS, check_protections};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -99,6 +100,7 @@ impl RegistryConfig {
     /// # Errors
     /// A value is missing or wrong, or demands something that this registry lacks.
     pub fn parse(given: &BTreeMap<String, String>) -> Result<RegistryConfig, RegistryError> {
+        check_protections(given).map_err(RegistryError::setting)?;
         let mut given = given.clone();
         for (old, new) in RENAMED {
             if let Some(value) = given.remove(old).filter(|value| !value.trim().is_empty()) {
@@ -116,7 +118,7 @@ impl RegistryConfig {
 
     /// Returns the declarations of all settings.
     pub fn rows() -> impl Iterator<Item = &'static Setting> {
-        NodeSettings::ROWS.iter().chain(AccessSettings::ROWS).chain(Options::ROWS)
+        NodeSettings::ROWS.iter().chain(AccessSettings::ROWS).chain(Options::ROWS).chain(MISSING_PROTECTIONS)
     }
 
     /// Returns a sentence for each setting that is ignored.

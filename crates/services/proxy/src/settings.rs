@@ -4,7 +4,7 @@
 use ottla_client::config::{self, consumer, producer};
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
 use ottla_web::ALLOWED_HOSTS;
-use ottla_web::confluent::Listener;
+use ottla_web::confluent::{Listener, MISSING_PROTECTIONS, check_protections};
 use ottla_web::login::{LoginOptions, is_free_setting};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -56,14 +56,9 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     Setting::new("rest.servlet.initializor.classes", Kind::List, "").refused(NO_JAVA),
     Setting::new("api.endpoints.allowlist", Kind::List, "").refused(NO_ROUTE_LISTS),
     Setting::new("api.endpoints.blocklist", Kind::List, "").refused(NO_ROUTE_LISTS),
-    Setting::new("reject.options.request", Kind::Boolean, "false").refused("OPTIONS reaches no route; remove the setting"),
     Setting::new("rate.limit.enable", Kind::Boolean, "false").refused(NO_RATE_LIMITS),
     Setting::new("api.v3.produce.rate.limit.enabled", Kind::Boolean, "false").refused(NO_RATE_LIMITS),
-    Setting::new("dos.filter.enabled", Kind::Boolean, "false").refused(NO_RATE_LIMITS),
-    Setting::new("network.traffic.rate.limit.enable", Kind::Boolean, "false").refused(NO_RATE_LIMITS),
     Setting::new("csrf.prevention.enable", Kind::Boolean, "false").refused("requests of other sites are always refused, without tokens; remove the setting"),
-    Setting::new("proxy.protocol.enabled", Kind::Boolean, "false").refused("the PROXY protocol is not read; turn it off in the load balancer"),
-    Setting::new("response.http.headers.config", Kind::String, "").refused("add such headers in a reverse proxy"),
     Setting::new("enable.fips", Kind::Boolean, "false").refused("the cryptography is not certified for FIPS"),
     Setting::new("zookeeper.connect", Kind::String, "").without_effect("ZooKeeper is not used"),
     Setting::new("consumer.threads", Kind::Int, "50").without_effect(NO_THREADS),
@@ -92,6 +87,7 @@ impl RestConfig {
     /// # Errors
     /// A setting is wrong, or demands something that is not implemented. The text names it.
     pub fn parse(given: &Texts) -> Result<RestConfig, String> {
+        check_protections(given).map_err(|fault| fault.0)?;
         let options = Options::read(given).map_err(|fault| fault.0)?;
         let default = [format!("http://localhost:{}", options.port)];
         let urls = if options.listeners.is_empty() { &default[..] } else { &options.listeners };
@@ -112,15 +108,15 @@ impl RestConfig {
 
     /// Returns the settings that have a description.
     #[must_use]
-    pub fn rows() -> &'static [Setting] {
-        Options::ROWS
+    pub fn rows() -> impl Iterator<Item = &'static Setting> {
+        Options::ROWS.iter().chain(MISSING_PROTECTIONS)
     }
 
     /// Returns a warning for each setting that nothing reads.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let is_read = |name: &str| {
-            Options::ROWS.iter().chain(LoginOptions::ROWS).chain(ottla_schema::client::ROWS).any(|row| row.name == name)
+            RestConfig::rows().chain(LoginOptions::ROWS).chain(ottla_schema::client::ROWS).any(|row| row.name == name)
                 || CLIENTS.iter().chain(&PASSED_ON).any(|prefix| name.starts_with(prefix))
                 || is_free_setting(name)
         };
@@ -217,6 +213,9 @@ mod tests {
             "authentication.method=BASIC",
             "api.endpoints.blocklist=api.v3.topics.delete",
             "rate.limit.enable=true",
+            "dos.filter.enabled=true",
+            "listener.name.a.sni.check.enabled=true",
+            "listener.name.a.authentication.method=BASIC",
             "kafka.rest.resource.extension.class=com.example.Security",
             "producer.acks=0",
             "producer.linger.ms=soon",

@@ -1,6 +1,6 @@
 //! Who may call a server for programs: its sites, and the login that each request carries.
 
-use crate::login::{LoginError, LoginRequirement, Logins, basic_login, is_same};
+use crate::login::{ISSUER, LoginError, LoginRequirement, Logins, basic_login, is_same};
 use crate::passwords::Passwords;
 use crate::rights::{Caller, has_authorizer};
 use crate::sites::{Foreign, Sites, is_preflight};
@@ -72,6 +72,17 @@ pub enum Refusal {
 }
 
 impl Credentials {
+    /// Returns the credentials of a server without a login.
+    ///
+    /// # Errors
+    /// Its settings name an identity provider, so its operator expects a login.
+    pub fn none(settings: &BTreeMap<String, String>) -> Result<Credentials, String> {
+        if settings.get(ISSUER).is_some_and(|issuer| !issuer.trim().is_empty()) {
+            return Err(format!("{ISSUER} is set, but no request would need a login; set {}=true", KAFKA_LOGINS.name));
+        }
+        Ok(Credentials::None)
+    }
+
     /// Returns the logins of Kafka's users. `client` has the settings of the server's own client.
     ///
     /// # Errors

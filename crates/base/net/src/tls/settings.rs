@@ -1,5 +1,7 @@
 //! The `ssl.*` settings of one listener or client.
 
+mod unsupported;
+
 use super::TlsError;
 use ottla_host::java::SystemProperties;
 use std::path::PathBuf;
@@ -84,11 +86,7 @@ impl TlsSettings {
     /// A value that cannot be kept to.
     pub fn read(find: Lookup<'_>) -> Result<TlsSettings, TlsError> {
         let given = |name: &str| find(name).map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
-        for name in ["ssl.engine.factory.class", "ssl.provider"] {
-            if let Some(value) = given(name) {
-                return Err(TlsError::Value { name, value, expected: "Java classes cannot run here, leave it empty" });
-            }
-        }
+        unsupported::check(&given, &SystemProperties::of_environment())?;
         let protocols = given("ssl.enabled.protocols").unwrap_or_else(|| "TLSv1.2,TLSv1.3".to_owned());
         let (mut has_tls12, mut has_tls13) = (false, false);
         for protocol in listed(&protocols) {

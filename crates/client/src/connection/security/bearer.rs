@@ -2,6 +2,7 @@
 //! name and a secret (`sasl.oauthbearer.*`, KIP-768).
 
 use super::{Lookup, SecurityError};
+use ottla_host::java::SystemProperties;
 use ottla_host::{Host, Monotonic};
 use ottla_net::http::{HttpEndpoint, HttpError};
 use ottla_wire::sasl::client::Login;
@@ -96,6 +97,19 @@ impl Tokens {
             Tokens::Provider(provider) => provider.token(host).await.map(Login::Bearer),
         }
     }
+}
+
+/// Checks the place of the tokens against the list of the process, if it has one. The list protects a worker from the settings of
+/// its connectors, so no setting widens it.
+pub(super) fn check_allowed(find: Lookup<'_>, java: &SystemProperties) -> Result<(), SecurityError> {
+    let url = find(URL).unwrap_or_default();
+    if java.get(ALLOWED_URLS).is_none_or(|list| list.split(',').any(|allowed| allowed.trim() == url.trim())) {
+        return Ok(());
+    }
+    Err(SecurityError::Token {
+        setting: URL,
+        reason: format!("names a URL that is not allowed: add {url} to -D{ALLOWED_URLS}"),
+    })
 }
 
 fn from_file(host: &Host, path: &Path) -> Result<Secret, String> {

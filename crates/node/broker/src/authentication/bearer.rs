@@ -19,6 +19,7 @@ const VALIDATORS: [&str; 2] = [
 /// Accepts unsigned tokens. For testing only.
 const UNSECURED: &str =
     "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
+const REQUIRED_SCOPE: &str = "unsecuredValidatorRequiredScope";
 /// Setting with the location of a provider's keys.
 const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 /// Longest reason in the log. A reason repeats values that the client has chosen.
@@ -62,6 +63,10 @@ impl Validator {
             return Err(SecurityError::Bearer { setting: name(HANDLER), reason });
         };
         if class == UNSECURED {
+            if module.and_then(|module| module.option(REQUIRED_SCOPE)).is_some_and(|scope| !scope.trim().is_empty()) {
+                let reason = format!("has {REQUIRED_SCOPE}, but scopes are not checked: remove that option");
+                return Err(SecurityError::Bearer { setting: name("sasl.jaas.config"), reason });
+            }
             return Ok(Validator { expected: unsecured(module), keys: Keys::None });
         }
         if !VALIDATORS.contains(&class.as_str()) {

@@ -44,10 +44,31 @@ pub(crate) fn check_changed(disk: &dyn Disk, before: &BrokerConfig, after: &Brok
     for listener in after.listeners.iter().filter(|listener| listener.protocol.has_tls()) {
         let changed = settings(after, listener)?;
         if settings(before, listener).as_ref() != Ok(&changed) {
-            ServerTls::open(disk, &changed).map_err(|error| failed(listener, error))?;
+            let new = ServerTls::open(disk, &changed).map_err(|error| failed(listener, error))?;
+            check_names_kept(disk, before, listener, &new)?;
         }
     }
     Ok(())
+}
+
+/// Applies `ssl.allow.dn.changes=false` and `ssl.allow.san.changes=false`, where the user has written them.
+fn check_names_kept(
+    disk: &dyn Disk,
+    before: &BrokerConfig,
+    listener: &Listener,
+    new: &ServerTls,
+) -> Result<(), SecurityError> {
+    let check = |name: &str, keeps: fn(&ServerTls, &ServerTls) -> bool| {
+        let given = before.own_of_listener(&listener.name, name).or(before.given.get(name).map(String::as_str));
+        if !given.is_some_and(|text| text.trim().eq_ignore_ascii_case("false")) {
+            return Ok(());
+        }
+        let former = ServerTls::open(disk, &settings(before, listener)?).map_err(|error| failed(listener, error))?;
+        let reason = format!("the new certificate lacks a name of the present one, which {name}=false forbids");
+        if keeps(new, &former) { Ok(()) } else { Err(failed(listener, TlsError::Setup(reason))) }
+    };
+    check("ssl.allow.dn.changes", ServerTls::keeps_subjects_of)?;
+    check("ssl.allow.san.changes", ServerTls::keeps_hosts_of)
 }
 
 impl Encryption {

@@ -4,6 +4,7 @@ mod build;
 pub mod cleaner;
 pub mod cordon;
 pub mod groups;
+mod protections;
 mod provided;
 mod quorum;
 mod quotas;
@@ -226,7 +227,10 @@ impl BrokerConfig {
                     given.insert(name.clone(), text.clone());
                 }
                 None if is_plugin_config(name) || plugins.contains_key(name) => {}
-                None => warnings.push(format!("unknown setting {name} is ignored")),
+                None => {
+                    faults.extend(protections::check(name, name, text).err());
+                    warnings.push(format!("unknown setting {name} is ignored"));
+                }
             }
         }
         require_present(&mut given, &mut faults);
@@ -296,6 +300,7 @@ fn is_plugin_config(name: &str) -> bool {
 
 fn check_given(setting: &'static Setting, name: &str, text: &str) -> Result<(), ConfigFault> {
     let value = setting.check(text)?;
+    protections::check(setting.name, name, text)?;
     match setting.effect {
         Effect::Refused(remedy) if !is_default(setting, &value) => {
             let shown = if setting.kind == Kind::Password { "[hidden]" } else { text };

@@ -75,10 +75,14 @@ pub(super) fn take(all: &mut Settings) -> Result<Option<Embedded>, Failure> {
     }
     let source = configuration::resolved(all)?;
     all.retain(|name, _| !name.starts_with(PREFIX));
-    let mut settings = logins::shared(&source.values);
+    let mut settings = Settings::new();
     for (name, value) in &source.values {
         let own = if name == GROUP { Some(GROUP) } else { name.strip_prefix(PREFIX) };
         settings.extend(own.map(|name| (name.to_owned(), value.clone())));
+    }
+    if has_logins(&settings) {
+        let own = std::mem::replace(&mut settings, logins::shared(&source.values));
+        settings.extend(own);
     }
     if has_logins(&settings) && !settings.contains_key(NODE_SECRET.name) {
         let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;

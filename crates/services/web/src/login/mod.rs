@@ -15,6 +15,7 @@ pub(crate) use headers::basic_login;
 pub use requirement::LoginRequirement;
 pub(crate) use secrets::is_same;
 pub use secrets::{Key, random_text};
+pub(crate) use settings::ISSUER;
 pub use settings::{LoginOptions, is_free_setting};
 pub use stored::{ScramUsers, StoredUsers};
 pub use user::{LoginError, User};
@@ -90,7 +91,7 @@ impl Logins {
     /// # Errors
     /// The address demands a login, and there is no way to log in. The text names the remedies.
     pub fn requirement(&self, listener: &Origin) -> Result<LoginRequirement, String> {
-        requirement::requirement(listener, self.brokers.entry, self.can_check())
+        requirement::requirement(listener, self.brokers.entry, &self.options, self.can_check())
     }
 
     /// Returns whether people can be checked without the brokers' SASL.

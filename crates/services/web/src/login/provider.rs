@@ -87,6 +87,12 @@ impl Provider {
     /// Returns the provider of the settings, if they name one.
     pub(super) fn new(options: &LoginOptions, settings: &BTreeMap<String, String>) -> Result<Option<Provider>, String> {
         if options.issuer.is_empty() {
+            if !options.client_id.is_empty() || !options.group_users.is_empty() {
+                return Err(
+                    "ottla.console.oidc.issuer is missing, so the other ottla.console.oidc.* would have no effect"
+                        .to_owned(),
+                );
+            }
             let alone = "ottla.console.login.form=false leaves no way to log in: set ottla.console.oidc.issuer too";
             return if options.has_password_form { Ok(None) } else { Err(alone.to_owned()) };
         }

@@ -3,6 +3,7 @@
 use ottla_host::setting::{Kind, Setting, Valid};
 use std::time::Duration;
 
+pub(crate) const ISSUER: &str = "ottla.console.oidc.issuer";
 /// Begins the client settings by which users reach the brokers.
 pub(super) const CLIENT_PREFIX: &str = "ottla.console.login.client.";
 /// Begins the settings by which the provider's certificate is trusted.
@@ -12,7 +13,7 @@ ottla_host::settings! {
     /// The checked settings.
     pub struct LoginOptions {
         pub(super) editors: Vec<String> = Setting::new("ottla.console.editors", Kind::List, "").doc(
-            "Users who may make changes after logging in, or `*` for all. If empty, ACLs decide on a cluster with SASL, and no user may make changes on a cluster without SASL."),
+            "Users who may make changes after logging in, or `*` for all. With names, loopback demands a login too. If empty, ACLs decide on a cluster with SASL, and no user may make changes on a cluster without SASL."),
         pub(super) mechanisms: Vec<String> =
             Setting::new("ottla.console.login.mechanisms", Kind::List, "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN")
                 .valid(Valid::Several(&["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"]))
@@ -30,8 +31,8 @@ ottla_host::settings! {
         pub session_max: Duration = Setting::new("ottla.console.session.max.ms", Kind::Long, "43200000")
             .valid(Valid::AtLeast(1))
             .doc("Maximum lifetime of a session."),
-        pub(super) issuer: String = Setting::new("ottla.console.oidc.issuer", Kind::String, "")
-            .doc("URL of an OpenID Connect provider, as its tokens name it in `iss`."),
+        pub(super) issuer: String = Setting::new(ISSUER, Kind::String, "")
+            .doc("URL of an OpenID Connect provider, as its tokens name it in `iss`. With it, loopback demands a login too."),
         pub(super) client_id: String = Setting::new("ottla.console.oidc.client.id", Kind::String, "")
             .doc("Client id under which the console is registered at the OpenID Connect provider."),
         pub(super) client_secret: Option<String> = Setting::new("ottla.console.oidc.client.secret", Kind::Password, "")
@@ -49,6 +50,13 @@ ottla_host::settings! {
              group are refused."),
         pub(super) audiences: Vec<String> = Setting::new("ottla.console.oidc.audiences", Kind::List, "")
             .doc("Accepted audiences of Bearer tokens. Defaults to `ottla.console.oidc.client.id`."),
+    }
+}
+
+impl LoginOptions {
+    /// Returns whether the settings say who may get in or make changes.
+    pub(super) fn restricts(&self) -> bool {
+        !self.issuer.is_empty() || !(self.editors.is_empty() || self.editors.iter().any(|editor| editor == "*"))
     }
 }
 

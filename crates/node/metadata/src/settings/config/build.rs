@@ -97,6 +97,7 @@ pub(super) fn build(given: &Configs, plugins: &Configs, mut warnings: Vec<String
     quorum::check(read, roles, &quorum, &listeners)?;
     warnings.extend(quorum::warnings(read, roles, &quorum));
     let inter_broker_listener = inter_broker(read, roles, &listeners)?;
+    check_inter_broker_protocol(read, listeners.iter().find(|listener| listener.name == inter_broker_listener))?;
     let controller = listeners.iter_mut().find(|listener| listener.name == quorum.listener);
     if let Some(controller) = controller.filter(|controller| controller.advertised.is_none()) {
         // As in Kafka: other nodes reach this controller by the address that controller.quorum.voters has for it.
@@ -189,6 +190,23 @@ fn inter_broker(read: &Given<'_>, roles: Roles, listeners: &[Listener]) -> Resul
          currently configured listeners are {}",
         options.join(",")
     )))
+}
+
+/// Refuses a listener between brokers that lacks the encryption or the login of `security.inter.broker.protocol`.
+fn check_inter_broker_protocol(read: &Given<'_>, used: Option<&Listener>) -> Result<(), Fault> {
+    let demanded =
+        read.text("security.inter.broker.protocol").and_then(|name| listener::SecurityProtocol::of_name(&name));
+    let Some((demanded, used)) = demanded.zip(used) else { return Ok(()) };
+    if (demanded.has_tls() && !used.protocol.has_tls()) || (demanded.has_sasl() && !used.protocol.has_sasl()) {
+        return Err(Fault(format!(
+            "security.inter.broker.protocol is {}, but brokers would connect by the listener {} with {}; name a listener \
+             with that protocol in inter.broker.listener.name",
+            demanded.name(),
+            used.name,
+            used.protocol.name()
+        )));
+    }
+    Ok(())
 }
 
 fn check_log(log: &TopicConfig) -> Result<(), Fault> {

@@ -38,6 +38,22 @@ fn refusal(extra: &[(&str, &str)]) -> String {
 }
 
 #[test]
+fn protection_that_would_be_missing_stops_the_start() {
+    let validator = "sasl.oauthbearer.jwt.validator.class";
+    for (name, value) in [
+        (validator, "com.example.OnlyOurTenant"),
+        ("listener.name.a.oauthbearer.sasl.oauthbearer.jwt.validator.class", "com.example.OnlyOurTenant"),
+        ("security.providers", "com.example.Provider"),
+        ("enable.fips", "true"),
+        ("security.inter.broker.protocol", "SSL"),
+    ] {
+        assert!(refusal(&[(name, value)]).contains(name), "{name}");
+    }
+    let kafkas = stock(&[(validator, "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator")]);
+    assert!(BrokerConfig::parse(&kafkas).unwrap().warnings.is_empty());
+}
+
+#[test]
 fn stock_server_properties_start_unchanged_and_silently() {
     let config = BrokerConfig::parse(&stock(&[])).unwrap();
     assert_eq!(config.warnings, Vec::<String>::new());
