@@ -4,17 +4,10 @@
 //! that needs no preflight, or by pointing its own domain at 127.0.0.1.
 
 use crate::login::LoginRequirement;
-use crate::names::{host_of, is_own};
-use ottla_host::setting::{Kind, Setting};
 use ottla_java::pattern::Pattern;
 use ottla_net::http::header::{self, HeaderName};
-use ottla_net::http::{Head, HeaderMap, Method, Peer, Request};
+use ottla_net::http::{Head, HeaderMap, Method, Peer, Request, host_of, serves_host};
 
-/// The setting of [`Sites::hosts`].
-pub const ALLOWED_HOSTS: Setting = Setting::new("ottla.allowed.hosts", Kind::List, "").doc(
-    "Further host names that are served on a loopback address without a login, such as that of a reverse proxy or a \
-     sidecar, or `*`.",
-);
 const FETCH_SITE: &str = "sec-fetch-site";
 
 /// The sites whose pages may call a server.
@@ -77,7 +70,7 @@ impl Sites {
         let is_local = head.extensions.get::<Peer>().is_none_or(|peer| peer.local.ip().to_canonical().is_loopback());
         if requirement == LoginRequirement::Nothing
             && is_local
-            && let Some(host) = text("host").filter(|host| !self.serves(host_of(host)))
+            && let Some(host) = text("host").filter(|host| !serves_host(&self.hosts, host_of(host)))
         {
             return Err(Foreign::Host { name: host_of(&host).to_owned(), setting: self.hosts_setting });
         }
@@ -110,11 +103,6 @@ impl Sites {
             }
         }
         headers
-    }
-
-    fn serves(&self, host: &str) -> bool {
-        let is_named = |named: &String| named == "*" || host_of(named).eq_ignore_ascii_case(host.trim_end_matches('.'));
-        self.hosts.iter().any(is_named) || is_own(host)
     }
 
     /// Returns `Access-Control-Allow-Origin` if the settings allow the request's `Origin`.

@@ -1,5 +1,6 @@
 //! Who may read the HTTP port: this machine, or whoever has the token.
 
+use ottla_net::http::{host_of, serves_host};
 use std::net::SocketAddr;
 
 /// Why a port is not opened.
@@ -24,6 +25,8 @@ pub enum Refusal {
 /// Whose requests are answered.
 pub(crate) struct Access {
     token: Option<String>,
+    /// The names that are served without a token, beside those of this machine.
+    pub(crate) hosts: Vec<String>,
 }
 
 impl Access {
@@ -34,7 +37,12 @@ impl Access {
         if token.is_none() && !address.ip().is_loopback() {
             return Err(Refusal::Open { address });
         }
-        Ok((address, Access { token }))
+        Ok((address, Access { token, hosts: Vec::new() }))
+    }
+
+    /// Returns whether a `Host` is served. A foreign page can point its own domain at 127.0.0.1, but does not have the token.
+    pub(crate) fn serves(&self, host: &[u8]) -> bool {
+        self.token.is_some() || serves_host(&self.hosts, host_of(&String::from_utf8_lossy(host)))
     }
 
     /// Whether a request with this header is answered.

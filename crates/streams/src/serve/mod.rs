@@ -8,7 +8,7 @@ pub use access::Refusal;
 
 use ottla_host::net::Listener;
 use ottla_host::{Host, metric};
-use ottla_net::http::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
+use ottla_net::http::header::{AUTHORIZATION, HOST, HeaderValue, WWW_AUTHENTICATE};
 use ottla_net::http::{Handler, Method, Request, Response, Server, StatusCode, response};
 use state::Wanted;
 use std::sync::Arc;
@@ -67,6 +67,11 @@ pub(crate) async fn serve(port: Port, socket: Box<dyn Listener>) {
 
 impl Handler for Port {
     async fn respond(&self, request: Request) -> Response {
+        if request.headers().get(HOST).is_some_and(|host| !self.access.serves(host.as_bytes())) {
+            let text =
+                "without a token, only the names of this machine are served: add the Host to ottla.allowed.hosts\n";
+            return response(StatusCode::FORBIDDEN, "text/plain", text);
+        }
         let given = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
         if !self.access.allows(given) {
             let mut refused =

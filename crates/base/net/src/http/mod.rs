@@ -3,6 +3,7 @@
 mod endpoint;
 mod handshakes;
 mod message;
+mod names;
 mod nodes;
 mod origin;
 mod server;
@@ -14,6 +15,7 @@ pub use endpoint::{EndpointError, HttpEndpoint, HttpError};
 pub use hyper::http::Extensions;
 pub use hyper::{HeaderMap, Method, StatusCode, header};
 pub use message::{Head, Request, Response, basic, empty, request, response};
+pub use names::{ALLOWED_HOSTS, host_of, serves_host};
 pub use nodes::{Failover, Nodes, NodesError};
 pub use origin::Origin;
 pub use server::{Handler, Peer, Server};

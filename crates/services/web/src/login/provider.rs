@@ -3,14 +3,13 @@
 use super::secrets::Key;
 use super::settings::LoginOptions;
 use super::user::LoginError;
-use crate::names::host_of;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ottla_client::identity::{self, Expected, Pace, Signature};
 use ottla_host::net::is_loopback;
 use ottla_host::{Host, Monotonic, WallClock};
 use ottla_net::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
-use ottla_net::http::{HttpEndpoint, Method, Response, basic, escape, request};
+use ottla_net::http::{HttpEndpoint, Method, Response, basic, escape, host_of, request};
 use ottla_wire::sasl::Secret;
 use parking_lot::Mutex;
 use serde_json::{Map, Value};

@@ -53,7 +53,8 @@ impl Socket {
     /// Opens the port, if there is one. An instance that does not say how others reach it is reached there, if that is one address.
     pub(super) fn open(host: &Host, options: &mut Options) -> Result<Option<Socket>, StreamsError> {
         let Some(address) = &options.http else { return Ok(None) };
-        let (address, access) = Access::check(address, &options.http_token)?;
+        let (address, mut access) = Access::check(address, &options.http_token)?;
+        access.hosts = options.http_hosts.split(',').chain([&*options.server]).map(str::to_owned).collect();
         let fault = |source| StreamsError::Port { address, source };
         let listener = host.net.listen(address, BACKLOG).map_err(fault)?;
         let address = listener.local_addr().map_err(fault)?;

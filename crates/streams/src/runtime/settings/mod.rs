@@ -13,6 +13,7 @@ use ottla_client::config::producer::TRANSACTION_TIMEOUT_MS;
 use ottla_host::properties;
 use ottla_host::setting::{Fault, Kind, Setting, Valid, Value};
 use ottla_host::text::decode_properties;
+use ottla_net::http::ALLOWED_HOSTS;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -132,6 +133,7 @@ const OWN: &[Setting] = &[
     CLEANUP_DELAY_MS,
     HTTP_LISTENER,
     HTTP_TOKEN,
+    ALLOWED_HOSTS,
     APPLICATION_SERVER,
     NUM_STREAM_THREADS,
     COMMIT_INTERVAL_MS,
@@ -191,6 +193,8 @@ pub(super) struct Options {
     /// Address of the HTTP port.
     pub(super) http: Option<String>,
     pub(super) http_token: String,
+    /// `ottla.allowed.hosts`, with commas between them.
+    pub(super) http_hosts: String,
     pub(super) state_dir: PathBuf,
     pub(super) server: String,
     /// Bytes of changed rows at which a worker commits early.
@@ -255,6 +259,7 @@ impl Given {
             dead_letters: Some(self.text(&DEAD_LETTERS)?).filter(|topic| !topic.is_empty()),
             http: Some(self.text(&HTTP_LISTENER)?).filter(|address| !address.is_empty()),
             http_token: self.text(&HTTP_TOKEN)?,
+            http_hosts: self.text(&ALLOWED_HOSTS)?,
             buffered: usize::try_from(self.number(&BUFFERED_RECORDS)?).unwrap_or(usize::MAX),
         })
     }

@@ -14,8 +14,13 @@ struct Answer {
 }
 
 fn get(address: SocketAddr, path: &str) -> Answer {
+    get_as(address, "localhost", path)
+}
+
+fn get_as(address: SocketAddr, host: &str, path: &str) -> Answer {
     let mut stream = TcpStream::connect(address).unwrap();
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").unwrap();
+    stream.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
+    write!(stream, "GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n").unwrap();
     let mut text = String::new();
     stream.read_to_string(&mut text).unwrap();
     let (head, body) = text.split_once("\r\n\r\n").unwrap();
@@ -40,6 +45,15 @@ fn serving(bench: &Bench, standbys: usize) -> (Running, SocketAddr) {
     let running = bench.streams().serve("127.0.0.1:0").set("num.standby.replicas", standbys).start().unwrap();
     let address = running.http_address().unwrap();
     (running, address)
+}
+
+#[test]
+fn port_without_a_token_refuses_a_foreign_host() {
+    let bench = Bench::new();
+    let streams = bench.streams().serve("127.0.0.1:0").set("application.server", "app.example:80");
+    let running = streams.set("ottla.allowed.hosts", "a.example, b.example").start().unwrap();
+    let status = |host| get_as(running.http_address().unwrap(), host, "/stores").status;
+    assert_eq!(["localhost:1", "app.example", "b.example", "foreign.example"].map(status), [200, 200, 200, 403]);
 }
 
 #[test]

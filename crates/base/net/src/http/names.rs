@@ -1,9 +1,16 @@
 //! The host names that no stranger can point at this machine.
 
 use ottla_host::net::is_loopback;
+use ottla_host::setting::{Kind, Setting};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::LazyLock;
+
+/// The setting with the further names for [`serves_host`].
+pub const ALLOWED_HOSTS: Setting = Setting::new("ottla.allowed.hosts", Kind::List, "").doc(
+    "Further host names that are served on a loopback address without a login, such as that of a reverse proxy or a \
+     sidecar, or `*`.",
+);
 
 /// The names of this machine, in lower case. They are read when the first unusual name arrives.
 static OF_MACHINE: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
@@ -12,14 +19,23 @@ static OF_MACHINE: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
 });
 
 /// Returns the host of `host`, `host:port` or `[address]:port`.
-pub(crate) fn host_of(authority: &str) -> &str {
+#[must_use]
+pub fn host_of(authority: &str) -> &str {
     let is_port = |port: &str| port.bytes().all(|byte| byte.is_ascii_digit());
     let host = authority.rsplit_once(':').filter(|(_, port)| is_port(port)).map_or(authority, |(host, _)| host);
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
 }
 
+/// Returns whether a server without a login serves a host: one of its machine, or one of `allowed`. Each of those may have a port,
+/// and `*` stands for all.
+#[must_use]
+pub fn serves_host(allowed: &[String], host: &str) -> bool {
+    let is_named = |named: &String| named == "*" || host_of(named).eq_ignore_ascii_case(host.trim_end_matches('.'));
+    allowed.iter().any(is_named) || is_own(host)
+}
+
 /// Returns whether a host is an address, `localhost`, or a name of this machine.
-pub(crate) fn is_own(host: &str) -> bool {
+fn is_own(host: &str) -> bool {
     let host = host.trim_end_matches('.').to_ascii_lowercase();
     is_loopback(&host) || host.parse::<IpAddr>().is_ok() || host.ends_with(".localhost") || OF_MACHINE.contains(&host)
 }
