@@ -73,6 +73,7 @@ fn server(host: &Host) -> Option<S3> {
         bucket,
         region: "us-east-1".into(),
         endpoint: Some(endpoint),
+        proxy: None,
         path_style: None,
         credentials: Credentials::Keys(Keys { id, secret, token: None }),
         storage_class: None,

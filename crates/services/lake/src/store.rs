@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};
-use ottla_objects::s3::{Credentials, Keys, Provider, S3Config, SettingNames};
+use ottla_objects::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames};
 use ottla_objects::{Directory, Key, LISTED_MAX, Put, S3, Store, StoreError, whole};
 use std::ops::Range;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ const NAMES: SettingNames = SettingNames {
     access_key: "ottla.lake.s3.access.key.id",
     secret_key: "ottla.lake.s3.secret.access.key",
 };
+const PROXY: &str = "ottla.lake.s3.proxy.url";
 const PART_BYTES: usize = 8 << 20;
 /// A request without progress for this long is repeated.
 pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,6 +35,8 @@ ottla_host::settings! {
             .doc("URL of the S3 server with the lake's bucket, if that is not Amazon's."),
         path_style: Option<bool> = Setting::new("ottla.lake.s3.path.style.access.enabled", Kind::Boolean, "").null()
             .doc("Whether the lake's bucket is named in the path instead of the host. By default it is if there is an endpoint."),
+        proxy: String = Setting::new(PROXY, Kind::Password, "")
+            .doc("HTTP proxy before the lake's bucket, as `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`."),
         access_key: Option<String> = Setting::new(NAMES.access_key, Kind::Password, "").null()
             .doc("Access key for the lake's bucket. Without it, the keys are found as by the AWS SDK."),
         secret_key: Option<String> = Setting::new(NAMES.secret_key, Kind::Password, "").null()
@@ -73,6 +76,7 @@ impl S3Settings {
             region: self.region.clone().or_else(|| text("client.region")).or_else(|| text("s3.region")),
             endpoint: self.endpoint.clone().or_else(|| text("s3.endpoint")),
             path_style: self.path_style,
+            proxy: self.proxy.clone(),
         })
     }
 
@@ -96,6 +100,7 @@ impl S3Settings {
             })?,
             endpoint: self.endpoint.clone(),
             path_style: self.path_style,
+            proxy: Proxy::of_setting(PROXY, &self.proxy).map_err(|error| Fault(error.to_string()))?,
             credentials,
             storage_class: None,
             part_bytes: PART_BYTES,

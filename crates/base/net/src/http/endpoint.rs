@@ -1,11 +1,11 @@
 //! Requests to an endpoint that settings name by its URL, such as that of an identity provider.
 
-use super::{HttpStream, Request, Response, basic, request};
+use super::{Request, Response, Route, basic, handshake, request};
 use crate::tls::{ClientTls, Lookup, Renewed, TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
-use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
+use hyper::http::uri::Authority;
 use hyper::{HeaderMap, Method, StatusCode, Uri};
 use ottla_host::Host;
 use std::io;
@@ -28,8 +28,7 @@ const EXCERPT_CHARS: usize = 200;
 /// followed: only the URL that the user has named is reached.
 pub struct HttpEndpoint {
     uri: Uri,
-    host: String,
-    port: u16,
+    authority: Authority,
     /// None for `http://`.
     tls: Option<Renewed<ClientTls>>,
 }
@@ -90,11 +89,10 @@ impl HttpEndpoint {
         if uri.authority().is_some_and(|authority| authority.as_str().contains('@')) {
             return Err(EndpointError::Secret);
         }
-        let host = uri.host().map(|host| host.trim_matches(['[', ']']).to_owned());
-        let host = host.filter(|host| !host.is_empty()).ok_or_else(unusable)?;
-        let port = uri.port_u16().unwrap_or(if is_encrypted { 443 } else { 80 });
+        let authority =
+            uri.authority().filter(|it| !it.host().trim_matches(['[', ']']).is_empty()).ok_or_else(unusable)?.clone();
         let tls = is_encrypted.then(|| TlsSettings::read(find)).transpose()?;
-        Ok(HttpEndpoint { uri, host, port, tls: tls.map(Renewed::client) })
+        Ok(HttpEndpoint { uri, authority, tls: tls.map(Renewed::client) })
     }
 
     /// Returns the body of the answer to GET.
@@ -147,8 +145,7 @@ impl HttpEndpoint {
         timeout: Duration,
         bytes_max: usize,
     ) -> Result<Response, HttpError> {
-        let authority = self.uri.authority().map_or("", |authority| authority.as_str());
-        request.headers_mut().insert(HOST, authority.try_into().expect("the authority of a URL is a valid header"));
+        request.headers_mut().remove(HOST);
         let late = host.tasks.sleep_until(host.clock.monotonic() + timeout);
         tokio::select! {
             biased;
@@ -158,14 +155,13 @@ impl HttpEndpoint {
     }
 
     async fn try_exchange(&self, host: &Host, request: Request, bytes_max: usize) -> Result<Response, HttpError> {
-        let mut stream = host.net.connect(&self.host, self.port).await.map_err(HttpError::Connect)?;
-        if let Some(tls) = &self.tls {
-            let tls = tls.get(host).map_err(|error| HttpError::Connect(io::Error::other(error)))?;
-            stream = Box::new(tls.connect(stream, &self.host).await.map_err(HttpError::Connect)?);
-        }
-        let (mut sender, connection) = http1::handshake(HttpStream::new(stream)).await?;
+        let route = Route { authority: &self.authority, tls: self.tls.as_ref(), proxy: None };
+        let mut request = request.map(Full::new);
+        route.address(&mut request).map_err(HttpError::Connect)?;
+        let stream = route.connect(host).await.map_err(HttpError::Connect)?;
+        let (mut sender, connection) = handshake(stream).await?;
         let mut answer = pin!(async move {
-            let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
+            let (head, body) = sender.send_request(request).await?.into_parts();
             let body = Limited::new(body, bytes_max).collect().await;
             let body = body.map_err(|error| match error.downcast::<hyper::Error>() {
                 Ok(broken) => HttpError::Broken(*broken),

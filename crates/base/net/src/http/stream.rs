@@ -81,6 +81,14 @@ impl Write for HttpStream {
         self.0.lock().stream.poll_write(task, &[IoSlice::new(bytes)])
     }
 
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        task: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.0.lock().stream.poll_write(task, parts)
+    }
+
     fn poll_flush(self: Pin<&mut Self>, _task: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }

@@ -57,7 +57,7 @@ pub(super) fn builder(
         .with_endpoint(url.to_string().trim_end_matches('/'))
         .with_disable_bulk_delete(true)
         .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
-        .with_http_connector(Connector::new(host, driver, Renewed::client(tls), config.stall_timeout)))
+        .with_http_connector(Connector::new(host, driver, Renewed::client(tls), config, url.clone())))
 }
 
 fn encrypted(builder: AmazonS3Builder, encryption: &Encryption) -> AmazonS3Builder {

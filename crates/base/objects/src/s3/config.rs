@@ -2,6 +2,7 @@
 
 use super::credentials::Credentials;
 use hyper::Uri;
+use ottla_net::http::Proxy;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -16,6 +17,8 @@ pub struct S3Config {
     pub endpoint: Option<String>,
     /// Whether the bucket is named in the path instead of the host name. None: if there is an endpoint.
     pub path_style: Option<bool>,
+    /// The HTTP proxy before the store.
+    pub proxy: Option<Proxy>,
     /// Source of the keys.
     pub credentials: Credentials,
     /// Storage class of new objects. None: the bucket's default.

@@ -1,15 +1,16 @@
 //! HTTP for `object_store` over the sockets of `host`: connections are reused, and bodies are streamed.
 //!
-//! Redirections are not followed and no proxy is used, so only the configured addresses are contacted.
+//! Redirections are not followed, so only the configured addresses are contacted.
 
+use super::config::S3Config;
 use super::driver::Driver;
 use super::failure::{Answer, Broken, Untrusted};
 use async_trait::async_trait;
 use bytes::BytesMut;
 use http_body_util::{BodyExt, Limited};
 use hyper::Uri;
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::{CONTENT_LENGTH, HOST, RANGE};
+use hyper::client::conn::http1::SendRequest;
+use hyper::header::RANGE;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse, HttpResponseBody,
@@ -17,7 +18,7 @@ use object_store::client::{
 };
 use ottla_host::net::Stream;
 use ottla_host::{File, Host, Monotonic};
-use ottla_net::http::HttpStream;
+use ottla_net::http::{Proxy, Route, handshake};
 use ottla_net::tls::{ClientTls, Renewed, is_untrusted};
 use parking_lot::Mutex;
 use std::fmt;
@@ -49,6 +50,8 @@ struct Pool {
     host: Host,
     driver: Arc<Driver>,
     tls: Renewed<ClientTls>,
+    proxy: Option<Proxy>,
+    bucket: Uri,
     stall_timeout: Duration,
     /// Lock order: a leaf.
     kept: Mutex<Vec<Connection>>,
@@ -75,8 +78,22 @@ struct Watched {
 }
 
 impl Connector {
-    pub(super) fn new(host: &Host, driver: Arc<Driver>, tls: Renewed<ClientTls>, stall_timeout: Duration) -> Connector {
-        Connector(Arc::new(Pool { host: host.clone(), driver, tls, stall_timeout, kept: Mutex::default() }))
+    pub(super) fn new(
+        host: &Host,
+        driver: Arc<Driver>,
+        tls: Renewed<ClientTls>,
+        config: &S3Config,
+        bucket: Uri,
+    ) -> Connector {
+        Connector(Arc::new(Pool {
+            host: host.clone(),
+            driver,
+            tls,
+            proxy: config.proxy.clone(),
+            bucket,
+            stall_timeout: config.stall_timeout,
+            kept: Mutex::default(),
+        }))
     }
 }
 
@@ -92,10 +109,11 @@ impl HttpService for Connector {
         let uri = request.uri().clone();
         let origin = origin(&uri);
         let bytes_max = if request.headers().contains_key(RANGE) { usize::MAX } else { DOCUMENT_BYTES_MAX };
-        to_origin_form(&mut request).map_err(|error| broken(&origin, &error))?;
+        let route = self.0.route(&uri).ok_or_else(|| broken(&origin, &"the URL has no host"))?;
+        route.address(&mut request).map_err(|error| broken(&origin, &error))?;
         let mut connection = match self.0.take_idle(&origin) {
             Some(connection) => connection,
-            None => self.0.open(&uri).await.map_err(|error| unopened(&origin, &error))?,
+            None => self.0.open(&route, &origin).await.map_err(|error| unopened(&origin, &error))?,
         };
         let progress = connection.progress.clone();
         let response = connection.sender.send_request(request).await;
@@ -137,16 +155,16 @@ impl Pool {
         }
     }
 
-    async fn open(&self, uri: &Uri) -> io::Result<Connection> {
-        let stream =
-            self.host.within(CONNECT_MAX, Box::pin(self.connect(uri))).await.ok_or(io::ErrorKind::TimedOut)??;
+    async fn open(&self, route: &Route<'_>, origin: &str) -> io::Result<Connection> {
+        let stream = self
+            .host
+            .within(CONNECT_MAX, Box::pin(route.connect(&self.host)))
+            .await
+            .ok_or(io::ErrorKind::TimedOut)??;
         let progress = Arc::new(Progress::default());
         progress.note(&self.host);
         let watched = Watched { stream, host: self.host.clone(), progress: progress.clone() };
-        let mut builder = http1::Builder::new();
-        // Without vectored writes, hyper would copy each part of an upload into its own buffer.
-        let handshake = builder.writev(true).handshake(HttpStream::new(Box::new(watched)));
-        let (sender, connection) = handshake.await.map_err(io::Error::other)?;
+        let (sender, connection) = handshake(Box::new(watched)).await.map_err(io::Error::other)?;
         let stalled = progress.clone().stalled(self.host.clone(), self.stall_timeout);
         // The task ends with the connection. Its errors reach the request or the body that they concern.
         let driver = self.driver.clone();
@@ -158,18 +176,14 @@ impl Pool {
             }
         };
         self.host.tasks.spawn("object store connection", Box::pin(drive));
-        Ok(Connection { origin: origin(uri), sender, progress })
+        Ok(Connection { origin: origin.to_owned(), sender, progress })
     }
 
-    async fn connect(&self, uri: &Uri) -> io::Result<Box<dyn Stream>> {
-        let name = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-        let is_plain = uri.scheme_str() == Some("http");
-        let stream = self.host.net.connect(name, uri.port_u16().unwrap_or(if is_plain { 80 } else { 443 })).await?;
-        if is_plain {
-            return Ok(stream);
-        }
-        let tls = self.tls.get(&self.host).map_err(io::Error::other)?;
-        Ok(Box::new(tls.connect(stream, name).await?))
+    /// The credential services of an instance or a container are local and have no TLS, so they are reached without the proxy.
+    fn route<'a>(&'a self, uri: &'a Uri) -> Option<Route<'a>> {
+        let tls = (uri.scheme_str() != Some("http")).then_some(&self.tls);
+        let proxy = self.proxy.as_ref().filter(|_| tls.is_some() || uri.authority() == self.bucket.authority());
+        Some(Route { authority: uri.authority()?, tls, proxy })
     }
 }
 
@@ -234,18 +248,6 @@ impl Stream for Watched {
 /// Returns scheme, host and port of a URL.
 pub(super) fn origin(uri: &Uri) -> String {
     format!("{}://{}", uri.scheme_str().unwrap_or_default(), uri.authority().map_or("", |authority| authority.as_str()))
-}
-
-/// Moves the authority of a request into its `Host` header, unless the signature has set that.
-fn to_origin_form(request: &mut HttpRequest) -> Result<(), hyper::http::Error> {
-    let authority = request.uri().authority().map_or("", |authority| authority.as_str()).try_into()?;
-    request.headers_mut().entry(HOST).or_insert(authority);
-    if matches!(request.method().as_str(), "PUT" | "POST") {
-        let length = request.body().content_length().into();
-        request.headers_mut().entry(CONTENT_LENGTH).or_insert(length);
-    }
-    *request.uri_mut() = request.uri().path_and_query().map_or("/", |target| target.as_str()).parse()?;
-    Ok(())
 }
 
 fn unopened(origin: &str, error: &io::Error) -> HttpError {

@@ -13,6 +13,7 @@ mod upload;
 
 pub use config::{ConfigError, Encryption, S3Config, SettingNames};
 pub use credentials::{Credentials, Keys, Provider};
+pub use ottla_net::http::Proxy;
 pub use signer::Signer;
 pub use upload::PARTS_IN_FLIGHT;
 

@@ -1,6 +1,6 @@
 //! The S3 store against a scripted server of the test, on simulated time unless a test needs real files.
 
-use super::{Credentials, Keys, Provider, S3, S3Config, SettingNames};
+use super::{Credentials, Keys, Provider, Proxy, S3, S3Config, SettingNames};
 use crate::{Key, Put, Store, StoreError, whole};
 use bytes::Bytes;
 use ottla_host::{Host, Runtime};
@@ -72,6 +72,7 @@ fn config(endpoint: &str) -> S3Config {
         region: "here".into(),
         endpoint: Some(endpoint.into()),
         path_style: None,
+        proxy: None,
         credentials: Credentials::Keys(Keys { id: "id".into(), secret: "hunter2".into(), token: None }),
         storage_class: None,
         part_bytes: 4,
@@ -114,6 +115,25 @@ fn put_with(text: &'static str, script: &[(u16, &'static str)], change: fn(&mut 
 
 fn put(text: &'static str, script: &[(u16, &'static str)]) -> Outcome {
     put_with(text, script, |_| ())
+}
+
+/// Makes the scripted server the proxy before a store.
+fn behind_proxy(config: &mut S3Config, store: &str) {
+    let url = config.endpoint.replace(store.to_owned()).unwrap();
+    config.proxy = Proxy::of_setting("PROXY", &url.replace("//", "//me:s%65cret@")).unwrap();
+}
+
+#[test]
+fn proxy_gets_a_plain_request_whole_and_an_encrypted_one_as_a_tunnel() {
+    let plain = put_with("a", &[OK], |config| behind_proxy(config, "http://store.invalid"));
+    assert_eq!(plain.result, Ok(()));
+    assert_eq!(plain.server.lines(), ["PUT http://store.invalid/b/k 1"]);
+    let refused = put_with("a", &[(407, "")], |config| behind_proxy(config, "https://store.invalid"));
+    assert_eq!(refused.server.lines()[0], "CONNECT store.invalid:443 0");
+    assert!(refused.result.unwrap_err().to_string().contains("status 407"));
+    for proxy in [plain.server, refused.server] {
+        assert_eq!(proxy.headers("proxy-authorization")[0], "Basic bWU6c2VjcmV0");
+    }
 }
 
 #[test]

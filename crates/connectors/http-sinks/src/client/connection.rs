@@ -3,12 +3,11 @@
 use super::{Reply, Server, Transport};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
-use hyper::Method;
-use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::{CONTENT_LENGTH, HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
+use hyper::client::conn::http1::SendRequest;
+use hyper::header::{HeaderValue, USER_AGENT};
 use ottla_connector::{background, begin_wait, host};
 use ottla_host::Monotonic;
-use ottla_net::http::{HttpStream, Request};
+use ottla_net::http::{Request, handshake};
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
@@ -59,8 +58,10 @@ impl Connection {
         call.await
     }
 
-    async fn call_or_reconnect(&mut self, mut request: Request, bytes_max: usize) -> Result<Reply, CallError> {
-        self.address(&mut request);
+    async fn call_or_reconnect(&mut self, request: Request, bytes_max: usize) -> Result<Reply, CallError> {
+        let mut request = request.map(Full::new);
+        request.headers_mut().entry(USER_AGENT).or_insert(AGENT);
+        self.transport.route(&self.server).address(&mut request).map_err(CallError::Connect)?;
         let host = host();
         let timeouts = self.transport.timeouts;
         if let Some(idle) = self.idle.take().filter(|idle| host.clock.monotonic().since(idle.since) < timeouts.idle) {
@@ -70,36 +71,19 @@ impl Connection {
                 called => return called,
             }
         }
-        let connected = host.within(timeouts.connect, Box::pin(self.transport.connect(&self.server))).await;
+        let connected =
+            host.within(timeouts.connect, Box::pin(self.transport.route(&self.server).connect(&host))).await;
         let stream = connected.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())).map_err(CallError::Connect)?;
-        let (sender, connection) =
-            http1::Builder::new().title_case_headers(true).handshake(HttpStream::new(stream)).await?;
+        let (sender, connection) = handshake(stream).await?;
         // It ends when the sender is dropped. Its errors reach the request that they concern.
         background(connection);
         self.exchange(sender, request, bytes_max).await
     }
 
-    fn address(&self, request: &mut Request) {
-        let authority = self.server.authority.as_str().try_into().expect("the authority of a URL is a valid header");
-        request.headers_mut().entry(HOST).or_insert(authority);
-        request.headers_mut().entry(USER_AGENT).or_insert(AGENT);
-        if [Method::POST, Method::PUT, Method::PATCH].contains(request.method()) {
-            let length = request.body().len().into();
-            request.headers_mut().insert(CONTENT_LENGTH, length);
-        }
-        if let Some(proxy) = self.transport.proxy.as_ref().filter(|_| !self.server.is_encrypted) {
-            request.headers_mut().extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
-            let mut parts = request.uri().clone().into_parts();
-            parts.scheme = Some(hyper::http::uri::Scheme::HTTP);
-            parts.authority = Some(self.server.authority.clone());
-            *request.uri_mut() = hyper::Uri::from_parts(parts).expect("scheme, authority and path make a URL");
-        }
-    }
-
     async fn exchange(
         &mut self,
         mut sender: SendRequest<Full<Bytes>>,
-        request: Request,
+        request: hyper::Request<Full<Bytes>>,
         bytes_max: usize,
     ) -> Result<Reply, CallError> {
         let host = host();
@@ -111,9 +95,13 @@ impl Connection {
     }
 }
 
-async fn send(sender: &mut SendRequest<Full<Bytes>>, request: Request, bytes_max: usize) -> hyper::Result<Reply> {
+async fn send(
+    sender: &mut SendRequest<Full<Bytes>>,
+    request: hyper::Request<Full<Bytes>>,
+    bytes_max: usize,
+) -> hyper::Result<Reply> {
     sender.ready().await?;
-    let (head, mut incoming) = sender.send_request(request.map(Full::new)).await?.into_parts();
+    let (head, mut incoming) = sender.send_request(request).await?.into_parts();
     let mut reply = Reply { status: head.status, headers: head.headers, body: Vec::new(), is_whole: true };
     while reply.is_whole
         && let Some(frame) = incoming.frame().await

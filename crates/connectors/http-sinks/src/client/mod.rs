@@ -8,7 +8,8 @@ mod transport;
 
 pub(crate) use connection::{CallError, Connection};
 pub(crate) use ottla_connector::secrets::Secrets;
+pub(crate) use ottla_net::http::Proxy;
 pub(crate) use reply::Reply;
 pub(crate) use server::{Server, Url};
 pub(crate) use tls::settings_with_tls;
-pub(crate) use transport::{Proxy, Timeouts, Transport};
+pub(crate) use transport::{Timeouts, Transport};

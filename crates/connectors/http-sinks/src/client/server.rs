@@ -53,16 +53,6 @@ impl Url {
     }
 }
 
-impl Server {
-    pub(super) fn host(&self) -> &str {
-        self.authority.host().trim_matches(['[', ']'])
-    }
-
-    pub(super) fn port(&self) -> u16 {
-        self.authority.port_u16().unwrap_or(if self.is_encrypted { 443 } else { 80 })
-    }
-}
-
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}://{}", if self.is_encrypted { "https" } else { "http" }, self.authority)

@@ -1,18 +1,10 @@
-//! Opens the stream to a server: directly or through a proxy, and with TLS for `https`.
+//! The proxy, the certificates and the timeouts of a task's connections.
 
 use super::Server;
-use bytes::BytesMut;
-use hyper::header::HeaderValue;
 use ottla_connector::{Done, Fault, Properties, host};
-use ottla_host::net::Stream;
-use ottla_net::http::basic;
+use ottla_net::http::{Proxy, Route};
 use ottla_net::tls::{ClientTls, Renewed, TlsError, TlsSettings};
-use std::future::poll_fn;
-use std::io::{self, IoSlice};
 use std::time::Duration;
-
-/// The longest response of a proxy to CONNECT.
-const TUNNEL_HEAD_BYTES_MAX: usize = 16 << 10;
 
 /// The worker restarts a task whose request takes longer than this setting allows.
 const PROGRESS_TIMEOUT: &str = "task.progress.timeout.ms";
@@ -21,7 +13,7 @@ const PROGRESS_TIMEOUT_DEFAULT: Duration = Duration::from_secs(60);
 /// What the connections of a task have in common.
 pub(crate) struct Transport {
     pub(super) timeouts: Timeouts,
-    pub(super) proxy: Option<Proxy>,
+    proxy: Option<Proxy>,
     tls: Renewed<ClientTls>,
     tls_prefix: &'static str,
     /// A warning, if the worker ends a request before its timeout.
@@ -35,48 +27,6 @@ pub(crate) struct Timeouts {
     pub(crate) response: Duration,
     /// A connection that was idle for longer is replaced.
     pub(crate) idle: Duration,
-}
-
-pub(crate) struct Proxy {
-    host: String,
-    port: u16,
-    pub(super) authorization: Option<HeaderValue>,
-}
-
-impl Proxy {
-    /// Returns None for an empty host.
-    pub(crate) fn new(host: String, port: u16, user: &str, password: &str) -> Option<Proxy> {
-        let authorization = (!user.is_empty()).then(|| basic(user, password));
-        (!host.is_empty()).then_some(Proxy { host, port, authorization })
-    }
-
-    async fn connect(&self) -> io::Result<Box<dyn Stream>> {
-        let connected = host().net.connect(&self.host, self.port).await;
-        connected.map_err(|error| io::Error::other(format!("the proxy {}:{}: {error}", self.host, self.port)))
-    }
-
-    async fn tunnel(&self, server: &Server) -> io::Result<Box<dyn Stream>> {
-        let mut stream = self.connect().await?;
-        let target = format!("{}:{}", server.authority.host(), server.port());
-        let login = self.authorization.as_ref().and_then(|value| value.to_str().ok());
-        let login = login.map(|value| format!("Proxy-Authorization: {value}\r\n")).unwrap_or_default();
-        let request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n{login}\r\n");
-        let mut rest = request.as_bytes();
-        while !rest.is_empty() {
-            rest = &rest[poll_fn(|task| stream.poll_write(task, &[IoSlice::new(rest)])).await?..];
-        }
-        let mut head = BytesMut::with_capacity(TUNNEL_HEAD_BYTES_MAX);
-        while !head.windows(4).any(|bytes| bytes == b"\r\n\r\n") {
-            if head.len() >= TUNNEL_HEAD_BYTES_MAX || poll_fn(|task| stream.poll_read(task, &mut head)).await? == 0 {
-                return Err(io::Error::other("the proxy has sent no whole response to CONNECT"));
-            }
-        }
-        match String::from_utf8_lossy(&head).split_whitespace().nth(1).and_then(|status| status.parse::<u16>().ok()) {
-            Some(200..300) => Ok(stream),
-            Some(status) => Err(io::Error::other(format!("the proxy responds to CONNECT with status {status}"))),
-            None => Err(io::Error::other("the proxy does not respond with HTTP")),
-        }
-    }
 }
 
 impl Transport {
@@ -106,18 +56,12 @@ impl Transport {
         Ok(())
     }
 
-    pub(super) async fn connect(&self, server: &Server) -> io::Result<Box<dyn Stream>> {
-        let host = host();
-        let stream = match &self.proxy {
-            Some(proxy) if server.is_encrypted => proxy.tunnel(server).await?,
-            Some(proxy) => proxy.connect().await?,
-            None => host.net.connect(server.host(), server.port()).await?,
-        };
-        if !server.is_encrypted {
-            return Ok(stream);
+    pub(super) fn route<'a>(&'a self, server: &'a Server) -> Route<'a> {
+        Route {
+            authority: &server.authority,
+            tls: server.is_encrypted.then_some(&self.tls),
+            proxy: self.proxy.as_ref(),
         }
-        let tls = self.tls.get(&host).map_err(io::Error::other)?;
-        Ok(Box::new(tls.connect(stream, server.host()).await.map_err(in_terms_of_urls)?))
     }
 }
 
@@ -131,14 +75,6 @@ fn early_end(given: &Properties, response: Duration) -> Option<String> {
             response.as_millis()
         )
     })
-}
-
-/// The error of TLS names the setting of a Kafka client.
-fn in_terms_of_urls(error: io::Error) -> io::Error {
-    if error.to_string().contains("does not speak TLS") {
-        return io::Error::other("it does not speak TLS; begin the URL with http://, or correct its port");
-    }
-    error
 }
 
 fn with_prefix(error: &TlsError, prefix: &str) -> String {

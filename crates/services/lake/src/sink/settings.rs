@@ -2,7 +2,7 @@
 
 use crate::store::{STALL_TIMEOUT, chain};
 use ottla_connector::{Done, Fault, Kind, Setting, Valid, settings};
-use ottla_objects::s3::{Credentials, Encryption, Keys, Provider, S3Config, SettingNames};
+use ottla_objects::s3::{Credentials, Encryption, Keys, Provider, Proxy, S3Config, SettingNames};
 use std::time::Duration;
 
 const NAMES: SettingNames = SettingNames {
@@ -17,7 +17,7 @@ const ENDLESS: &str = "an upload is repeated without end, and the task's status 
 const SPOOLED: &str = "task.buffer.bytes limits the memory, and the rest goes to temporary files";
 const ANNOUNCED: &str = "each cut is committed before its upload, so a replay writes the same objects";
 const NO_TAGS: &str = "objects get no tags; remove it, and select objects by their prefix";
-const NO_PROXY: &str = "the sink connects directly; remove it, or name a gateway in store.url";
+const PROXY: &str = "s3.proxy.url";
 const NO_HIVE: &str = "it belongs to the sink for HDFS";
 const NO_ROLE: &str = "the sink assumes no role by itself; give the worker the role, as with AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE";
 
@@ -26,6 +26,9 @@ settings! { pub(super) struct S3SinkSettings {
     region: String = Setting::new(NAMES.region, Kind::String, "us-west-2").high().doc("Region of the bucket."),
     pub(super) endpoint: Option<String> = Setting::new(NAMES.endpoint, Kind::String, "").null().high()
         .doc("URL of the S3 server, if that is not Amazon's."),
+    proxy: String = Setting::new(PROXY, Kind::Password, "").low().doc("HTTP proxy before the store, as `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`."),
+    proxy_user: String = Setting::new("s3.proxy.user", Kind::String, "").low().doc("User at the proxy, in place of that in its URL."),
+    proxy_password: String = Setting::new("s3.proxy.password", Kind::Password, "").low().doc("Password of `s3.proxy.user`."),
     path_style: Option<bool> = Setting::new("s3.path.style.access.enabled", Kind::Boolean, "").null().low()
         .doc("Whether the bucket is named in the path instead of the host. By default it is if store.url is set."),
     access_key: String = Setting::new(NAMES.access_key, Kind::String, "").high()
@@ -115,11 +118,8 @@ settings! { pub(super) struct S3SinkSettings {
     Setting::new("s3.object.tagging", Kind::Boolean, "false").refused(NO_TAGS),
     Setting::new("s3.wan.mode", Kind::Boolean, "false")
         .refused("set store.url=https://s3-accelerate.amazonaws.com and s3.path.style.access.enabled=false instead"),
-    Setting::new("s3.proxy.url", Kind::String, "").refused(NO_PROXY),
     Setting::new("s3.credentials.provider.sts.role.arn", Kind::String, "").refused(NO_ROLE),
     Setting::new("hive.integration", Kind::Boolean, "false").refused("the original has no Hive for S3 either; remove it"),
-    Setting::new("s3.proxy.user", Kind::String, "").null().without_effect("there is no proxy"),
-    Setting::new("s3.proxy.password", Kind::Password, "").null().without_effect("there is no proxy"),
     Setting::new("s3.object.tagging.key.value.pairs", Kind::List, "").without_effect("objects get no tags"),
     Setting::new("s3.object.behavior.on.tagging.error", Kind::String, "ignore").without_effect("objects get no tags"),
     Setting::new("s3.part.retries", Kind::Int, "3").without_effect(ENDLESS),
@@ -152,11 +152,13 @@ impl S3SinkSettings {
             (None, None) => chain(self.providers()?),
             _ => return Err(Fault::stuck("aws.access.key.id and aws.secret.access.key must be set together")),
         };
+        let proxy = Proxy::of_setting(PROXY, &self.proxy).map_err(Fault::stuck)?;
         Ok(S3Config {
             bucket: self.bucket.clone(),
             region: self.region.clone(),
             endpoint: self.endpoint.as_deref().and_then(given),
             path_style: self.path_style,
+            proxy: proxy.map(|proxy| proxy.with_login(&self.proxy_user, &self.proxy_password)),
             credentials,
             storage_class: None,
             part_bytes: self.part_bytes,

@@ -5,7 +5,7 @@ mod rows;
 use crate::layout::cipher::KeyPair;
 use ottla_host::setting::{Fault, Setting, Settings, nearest};
 use ottla_host::{Disk, Host};
-use ottla_objects::s3::{Credentials, Keys, Provider, S3Config, SettingNames};
+use ottla_objects::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames};
 use ottla_objects::{Directory, Key, S3, Store};
 use rows::{
     ACCESS_KEY, BACKEND, BUCKET, DIR, ENDPOINT, KEY_FILE, PAIR_ID, PAIRS, PREFIX, PROVIDER, REGION, ROOT, Rows,
@@ -285,6 +285,7 @@ fn s3(rows: &Rows, bucket: &str) -> Result<S3Config, Fault> {
         region: region.ok_or_else(|| missing(REGION))?,
         endpoint: rows.endpoint.clone(),
         path_style: rows.path_style,
+        proxy: Proxy::of_setting(rows::PROXY, &rows.proxy).map_err(|error| Fault(error.to_string()))?,
         credentials: credentials(rows)?,
         storage_class: Some(rows.storage_class.clone()).filter(|class| class != "STANDARD"),
         part_bytes: rows.part_bytes,

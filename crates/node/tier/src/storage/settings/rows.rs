@@ -32,6 +32,7 @@ pub(super) const ROOT: &str = "rsm.config.storage.root";
 pub(super) const BUCKET: &str = "rsm.config.storage.s3.bucket.name";
 pub(super) const REGION: &str = "rsm.config.storage.s3.region";
 pub(super) const ENDPOINT: &str = "rsm.config.storage.s3.endpoint.url";
+pub(super) const PROXY: &str = "rsm.config.storage.s3.proxy.url";
 pub(super) const ACCESS_KEY: &str = "rsm.config.storage.aws.access.key.id";
 pub(super) const SECRET_KEY: &str = "rsm.config.storage.aws.secret.access.key";
 pub(super) const KEY_FILE: &str = "rsm.config.storage.aws.credentials.file";
@@ -49,6 +50,7 @@ ottla_host::settings! {
         pub(super) bucket: Option<String> = Setting::new(BUCKET, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("An S3 bucket as the store."),
         pub(super) region: Option<String> = Setting::new(REGION, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("The region of the bucket. With an endpoint, the default is us-east-1."),
         pub(super) endpoint: Option<String> = Setting::new(ENDPOINT, Kind::String, "").null().valid(Valid::NotEmpty).doc("The URL of an S3-compatible server. With it, the metadata service of an EC2 instance is never contacted."),
+        pub(super) proxy: String = Setting::new(PROXY, Kind::Password, "").doc("The HTTP proxy before the store, as `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`."),
         pub(super) path_style: Option<bool> = Setting::new("rsm.config.storage.s3.path.style.access.enabled", Kind::Boolean, "").null().doc("Whether requests name the bucket in the path instead of the host name. By default they do so if an endpoint is set."),
         pub(super) storage_class: String = Setting::new("rsm.config.storage.s3.storage.class", Kind::String, "STANDARD").valid(Valid::OneOf(STORAGE_CLASSES)).doc("The storage class of new objects. Archive classes are refused, because consumers could not read them."),
         pub(super) part_bytes: usize = Setting::new("rsm.config.storage.s3.multipart.upload.part.size", Kind::Int, "8388608").valid(Valid::AtLeast(5 << 20)).low().doc("Bytes of each part of an upload. A copy holds two parts in memory."),
