@@ -1,8 +1,8 @@
 //! The tokens and files of Kerberos. The seeds are from a realm of MIT Kerberos that existed for one run.
 
-use ottla_wire::sasl::kerberos::files::{Cache, Keytab, Profile};
-use ottla_wire::sasl::kerberos::kdc::Request;
-use ottla_wire::sasl::kerberos::{Acceptor, Cipher, Initiator, Moment, Principal, Refusal, Replays, Service};
+use ottla_auth::kerberos::files::{Cache, Keytab, Profile};
+use ottla_auth::kerberos::kdc::Request;
+use ottla_auth::kerberos::{Acceptor, Cipher, Initiator, Moment, Principal, Refusal, Replays, Service};
 
 const KEYTAB: &[u8] = include_bytes!("../seeds/keytab/services");
 const CACHE: &[u8] = include_bytes!("../seeds/ticket_cache/kinit");

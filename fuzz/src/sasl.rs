@@ -1,8 +1,8 @@
 //! What a client sends before it is known.
 
+use ottla_auth::sasl::server::{Bearer, Delegated, Directory, Exchange, Step, Ticketed};
 use ottla_wire::sasl::jaas::LoginModule;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
-use ottla_wire::sasl::server::{Bearer, Delegated, Directory, Exchange, Step, Ticketed};
 use ottla_wire::sasl::{Mechanism, Secret};
 use std::sync::OnceLock;
 

@@ -1,14 +1,7 @@
 //! Java's system properties, which Kafka's start scripts take from `-Dname=value` options in environment variables.
 
-mod jaas;
-
-pub use jaas::JaasFile;
-
 use crate::properties::providers::PROVIDERS;
-use crate::text;
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Read;
 
 /// The variables in the order of Java's command line, where the last value of a property wins.
 const VARIABLES: [&str; 9] = [
@@ -22,12 +15,11 @@ const VARIABLES: [&str; 9] = [
     "EXTRA_ARGS",
     "_JAVA_OPTIONS",
 ];
-const JAAS_FILE: &str = "java.security.auth.login.config";
+/// The property that names the JAAS file.
+pub const JAAS_FILE: &str = "java.security.auth.login.config";
 const ALLOWED_MODULES: &str = "org.apache.kafka.allowed.login.modules";
 const DISALLOWED_MODULES: &str = "org.apache.kafka.disallowed.login.modules";
 const ALLOWED_PROVIDERS: &str = "org.apache.kafka.automatic.config.providers";
-/// Size limit of a JAAS file.
-const FILE_BYTES_MAX: u64 = 16 << 20;
 
 /// System properties by name. Values may be passwords.
 #[derive(Clone, Default)]
@@ -90,18 +82,6 @@ impl SystemProperties {
         self.0.get(name).map(String::as_str)
     }
 
-    /// Reads the file that `java.security.auth.login.config` names; None if the property is not set. Blocks.
-    ///
-    /// # Errors
-    /// The file cannot be read or is malformed.
-    pub fn jaas_file(&self) -> Result<Option<JaasFile>, JavaError> {
-        let Some(path) = self.get(JAAS_FILE).filter(|path| !path.is_empty()) else { return Ok(None) };
-        // Java accepts a URL, and a second `=` that means "only this file".
-        let path = path.trim_start_matches('=').trim_start_matches("file://").trim_start_matches("file:");
-        let file = read(path).and_then(|text| JaasFile::parse(&text, &|name| self.get(name)));
-        file.map(Some).map_err(|reason| JavaError::JaasFile { path: path.to_owned(), reason })
-    }
-
     /// Checks a login module against the allowed modules or, if there is no such list, the disallowed ones.
     ///
     /// # Errors
@@ -136,15 +116,6 @@ impl SystemProperties {
 
 fn unquoted(text: &str) -> &str {
     ['"', '\''].iter().find_map(|mark| text.strip_prefix(*mark)?.strip_suffix(*mark)).unwrap_or(text)
-}
-
-fn read(path: &str) -> Result<String, String> {
-    let mut bytes = Vec::new();
-    let length = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if length.map_err(|error| error.to_string())? as u64 > FILE_BYTES_MAX {
-        return Err(format!("it has more than {FILE_BYTES_MAX} bytes"));
-    }
-    text::decode_properties(&bytes).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

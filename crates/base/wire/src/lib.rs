@@ -1,5 +1,5 @@
 //! Bytes of the Kafka protocol: ids, primitives, cursor and encoder, record batches and codecs, the error table, SASL
-//! exchanges.
+//! credentials.
 #![forbid(unsafe_code)]
 
 pub mod batch;

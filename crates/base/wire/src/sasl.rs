@@ -1,14 +1,8 @@
-//! SASL: who the other end of a connection is, as pure exchanges of tokens.
+//! The credentials of SASL as settings, requests and metadata records carry them. `ottla-auth` has the exchanges.
 
-mod bearer;
 pub mod client;
 pub mod jaas;
-pub mod kerberos;
-mod plain;
 pub mod scram;
-pub mod server;
-#[cfg(test)]
-mod tests;
 pub mod token;
 
 use ctutils::CtEq;

@@ -2,14 +2,14 @@
 
 use super::security::{Credentials, NoToken, Tickets};
 use super::{CallError, Connection, OpenError};
-use crate::identity::kerberos::with_moment;
+use ottla_auth::kerberos::Initiator;
+use ottla_auth::kerberos_files::with_moment;
+use ottla_auth::sasl::client::Exchange;
 use ottla_host::Monotonic;
 use ottla_messages::sasl_authenticate::SaslAuthenticateRequest;
 use ottla_messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::Mechanism;
-use ottla_wire::sasl::client::Exchange;
-use ottla_wire::sasl::kerberos::Initiator;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

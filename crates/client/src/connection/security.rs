@@ -6,6 +6,7 @@ mod kerberos;
 pub(super) use bearer::NoToken;
 use bearer::Tokens;
 pub(super) use kerberos::Tickets;
+use ottla_auth::jaas::JaasFile;
 use ottla_host::Host;
 use ottla_host::java::{JavaError, SystemProperties};
 use ottla_net::tls::{ClientTls, Renewed, TlsError, TlsSettings};
@@ -201,7 +202,7 @@ fn login_of_file(find: Lookup<'_>, java: &SystemProperties) -> Result<Option<Str
     if !given("sasl.jaas.config").is_empty() || !given(without_jaas).is_empty() {
         return Ok(None);
     }
-    Ok(java.jaas_file()?.and_then(|file| file.login("KafkaClient", mechanism.login_module())))
+    Ok(JaasFile::named_by(java)?.and_then(|file| file.login("KafkaClient", mechanism.login_module())))
 }
 
 fn login(given: Lookup<'_>) -> Result<Credentials, SecurityError> {

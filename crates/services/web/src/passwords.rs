@@ -2,6 +2,7 @@
 
 use crate::login::{basic_login, is_same};
 use md5::{Digest, Md5};
+use ottla_auth::jaas::JaasFile;
 use ottla_host::disk::Disk;
 use ottla_host::java::{JavaError, SystemProperties};
 use ottla_host::{properties, text};
@@ -79,7 +80,7 @@ impl Passwords {
     /// # Errors
     /// There is no such section, its class is unknown, or the file is unreadable or empty.
     pub fn open(disk: &dyn Disk, variable: &str, section: &str) -> Result<Passwords, PasswordError> {
-        let jaas = SystemProperties::of_environment().jaas_file()?;
+        let jaas = JaasFile::named_by(&SystemProperties::of_environment())?;
         let jaas = jaas.ok_or_else(|| PasswordError::NoJaasFile(variable.to_owned()))?;
         let modules = jaas.section(section).ok_or_else(|| PasswordError::NoSection(section.to_owned()))?.concat();
         let module = LoginModule::parse(&modules).map_err(|error| PasswordError::Section(error.to_string()))?;

@@ -1,12 +1,12 @@
 //! Requests to an endpoint that settings name by its URL, such as that of an identity provider.
 
-use super::{Request, Response, Route, basic, handshake, request};
+use super::{Request, Response, Route, handshake};
 use crate::tls::{ClientTls, Lookup, Renewed, TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
+use hyper::header::{ACCEPT, HOST, HeaderValue};
 use hyper::http::uri::Authority;
-use hyper::{HeaderMap, Method, StatusCode, Uri};
+use hyper::{HeaderMap, StatusCode, Uri};
 use ottla_host::Host;
 use std::io;
 use std::pin::pin;
@@ -100,19 +100,17 @@ impl HttpEndpoint {
     /// # Errors
     /// There is none, or one with another status than 200.
     pub async fn get(&self, host: &Host) -> Result<Bytes, HttpError> {
-        checked(self.exchange(host, self.request(Method::GET, String::new()), EXCHANGE_MAX, ANSWER_BYTES_MAX).await?)
+        let mut request = Request::default();
+        request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
+        self.send(host, request).await
     }
 
-    /// Returns the body of the answer to a form (`application/x-www-form-urlencoded`) from a client with a name and a
-    /// password.
+    /// Sends a request to the URL itself, whatever its own target is, and returns the body of the response.
     ///
     /// # Errors
     /// As [`HttpEndpoint::get`].
-    pub async fn post(&self, host: &Host, (name, password): (&str, &str), form: String) -> Result<Bytes, HttpError> {
-        let mut request = self.request(Method::POST, form);
-        let headers = request.headers_mut();
-        headers.insert(AUTHORIZATION, basic(name, password));
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
+    pub async fn send(&self, host: &Host, mut request: Request) -> Result<Bytes, HttpError> {
+        *request.uri_mut() = self.uri.clone();
         checked(self.exchange(host, request, EXCHANGE_MAX, ANSWER_BYTES_MAX).await?)
     }
 
@@ -129,13 +127,6 @@ impl HttpEndpoint {
         let mut response = self.exchange(host, request, timeout, RESPONSE_BYTES_MAX).await?;
         remove_hop_by_hop(response.headers_mut());
         Ok(response)
-    }
-
-    fn request(&self, method: Method, body: String) -> Request {
-        let target = self.uri.path_and_query().map_or("/", |target| target.as_str());
-        let mut request = request(method, target, body).expect("the parts of a URL are those of a request");
-        request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
-        request
     }
 
     async fn exchange(

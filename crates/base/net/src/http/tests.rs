@@ -111,8 +111,8 @@ fn answers_are_whole_or_an_error_says_why_not() {
     runtime.block_on(async {
         assert_eq!(endpoint("/keys?a=b").get(&host).await.unwrap(), "GET /keys?a=b  ");
         assert_eq!(endpoint("").get(&host).await.unwrap(), "GET /  ");
-        let posted = endpoint("/token").post(&host, ("me", "secret"), "a=b".to_owned()).await.unwrap();
-        assert_eq!(posted, "POST /token Basic bWU6c2VjcmV0 a=b");
+        let posted = endpoint("/token").send(&host, request(Method::POST, "/", "a=b").unwrap()).await.unwrap();
+        assert_eq!(posted, "POST /token  a=b");
         assert!(matches!(endpoint("/long").get(&host).await, Err(HttpError::TooLong)));
         let refused = endpoint("/none").get(&host).await.unwrap_err().to_string();
         assert_eq!(refused, "it answers with status 404: GET /none  ");

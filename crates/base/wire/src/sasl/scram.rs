@@ -1,7 +1,5 @@
 //! SCRAM: what is stored of a password, and the keys and signatures that are made of it (RFC 5802).
 
-pub(super) mod messages;
-
 use super::Secret;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256, Sha512};
@@ -65,7 +63,9 @@ impl ScramMechanism {
         }
     }
 
-    pub(super) fn hmac(self, key: &[u8], text: &[u8]) -> Vec<u8> {
+    /// Returns the HMAC of a text.
+    #[must_use]
+    pub fn hmac(self, key: &[u8], text: &[u8]) -> Vec<u8> {
         const ANY: &str = "HMAC takes keys of any length";
         match self {
             ScramMechanism::Sha256 => {
@@ -77,18 +77,24 @@ impl ScramMechanism {
         }
     }
 
-    pub(super) fn hash(self, text: &[u8]) -> Vec<u8> {
+    /// Returns the hash of a text.
+    #[must_use]
+    pub fn hash(self, text: &[u8]) -> Vec<u8> {
         match self {
             ScramMechanism::Sha256 => Sha256::digest(text).to_vec(),
             ScramMechanism::Sha512 => Sha512::digest(text).to_vec(),
         }
     }
 
-    pub(super) fn client_key(self, salted: &[u8]) -> Vec<u8> {
+    /// Returns `ClientKey` of a salted password.
+    #[must_use]
+    pub fn client_key(self, salted: &[u8]) -> Vec<u8> {
         self.hmac(salted, b"Client Key")
     }
 
-    pub(super) fn server_key(self, salted: &[u8]) -> Vec<u8> {
+    /// Returns `ServerKey` of a salted password.
+    #[must_use]
+    pub fn server_key(self, salted: &[u8]) -> Vec<u8> {
         self.hmac(salted, b"Server Key")
     }
 }
@@ -130,9 +136,4 @@ impl fmt::Debug for Credential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Credential([hidden], {} iterations)", self.iterations)
     }
-}
-
-/// Combines a key with a signature, both ways: key ^ signature = proof, proof ^ signature = key.
-pub(super) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
-    one.iter().zip(other).map(|(one, other)| one ^ other).collect()
 }

@@ -2,17 +2,16 @@
 //! name and a secret (`sasl.oauthbearer.*`, KIP-768).
 
 use super::{Lookup, SecurityError};
+use ottla_auth::oauth::{ACCESS_TOKEN, IssuedToken, TokenRequest};
 use ottla_host::java::SystemProperties;
 use ottla_host::{Host, Monotonic};
-use ottla_net::http::{HttpEndpoint, HttpError};
+use ottla_net::http::{HttpEndpoint, HttpError, Request};
 use ottla_wire::sasl::client::Login;
 use ottla_wire::sasl::jaas::LoginModule;
 use ottla_wire::sasl::{ALLOWED_URLS, Secret};
 use parking_lot::Mutex;
-use serde::Deserialize;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 /// Setting with the place of the tokens.
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
@@ -33,9 +32,7 @@ pub(in crate::connection) enum Tokens {
 pub(in crate::connection) struct Provider {
     url: String,
     endpoint: HttpEndpoint,
-    name: String,
-    secret: Secret,
-    form: String,
+    request: Request,
     /// The last token, and until when it is used. A leaf lock.
     last: Mutex<Option<(Secret, Monotonic)>>,
 }
@@ -46,14 +43,6 @@ pub(in crate::connection) enum NoToken {
     Unavailable(String),
     /// Another try would end in the same way.
     Refused(String),
-}
-
-/// What a provider answers.
-#[derive(Deserialize)]
-struct Answer {
-    access_token: String,
-    /// Seconds.
-    expires_in: Option<u32>,
 }
 
 impl Tokens {
@@ -75,16 +64,12 @@ impl Tokens {
         };
         let endpoint = HttpEndpoint::new(&url, &|name| option(name).or_else(|| given(name)));
         let scope = given("sasl.oauthbearer.scope").or_else(|| option("scope"));
-        let scope = scope
-            .map(|scope| format!("&scope={}", String::from_iter(form_urlencoded::byte_serialize(scope.as_bytes()))));
-        Ok(Tokens::Provider(Box::new(Provider {
-            endpoint: endpoint.map_err(|error| wrong(format!("cannot be used: {error}")))?,
-            url,
-            name: part("sasl.oauthbearer.client.credentials.client.id", "clientId")?,
-            secret: Secret::new(part("sasl.oauthbearer.client.credentials.client.secret", "clientSecret")?),
-            form: format!("grant_type=client_credentials{}", scope.unwrap_or_default()),
-            last: Mutex::new(None),
-        })))
+        let endpoint = endpoint.map_err(|error| wrong(format!("cannot be used: {error}")))?;
+        let id = part("sasl.oauthbearer.client.credentials.client.id", "clientId")?;
+        let secret = part("sasl.oauthbearer.client.credentials.client.secret", "clientSecret")?;
+        let form = TokenRequest::client_credentials().field("scope", &scope.unwrap_or_default()).login(&id, &secret);
+        let request = form.post("/").expect("a slash is a path");
+        Ok(Tokens::Provider(Box::new(Provider { url, endpoint, request, last: Mutex::new(None) })))
     }
 
     /// Returns a login by a token that holds now.
@@ -128,16 +113,14 @@ impl Provider {
             return Ok(token);
         }
         let failed = |reason: String| format!("{} gives no token: {reason}", self.url);
-        let posted = self.endpoint.post(host, (&self.name, self.secret.reveal()), self.form.clone()).await;
+        let posted = self.endpoint.send(host, self.request.clone()).await;
         let body = posted.map_err(|error| {
             let reason = failed(error.to_string());
             if may_pass(&error) { NoToken::Unavailable(reason) } else { NoToken::Refused(reason) }
         })?;
-        // The error of the parser could repeat a part of the token.
-        let answer: Answer = serde_json::from_slice(&body)
-            .map_err(|_| NoToken::Refused(failed("its answer has no access_token".to_owned())))?;
-        let token = Secret::new(answer.access_token);
-        let lifetime = Duration::from_secs(answer.expires_in.unwrap_or(0).into()).mul_f64(LIFETIME_USED);
+        let IssuedToken { token, lifetime } = IssuedToken::read(&body, ACCESS_TOKEN)
+            .ok_or_else(|| NoToken::Refused(failed("its answer has no access_token".to_owned())))?;
+        let lifetime = lifetime.unwrap_or_default().mul_f64(LIFETIME_USED);
         *self.last.lock() = Some((token.clone(), now + lifetime));
         Ok(token)
     }

@@ -5,14 +5,14 @@ mod settings;
 
 use super::bearer::NoToken;
 use super::{Lookup, SecurityError};
-use crate::identity::kerberos::{keytab_path, read_cache, read_keytab, read_profile, with_moment};
 use kdcs::{Failure, Kdcs, Memory};
+use ottla_auth::kerberos::Ticket;
+use ottla_auth::kerberos::files::Profile;
+use ottla_auth::kerberos::kdc::Request;
+use ottla_auth::kerberos_files::{keytab_path, read_cache, read_keytab, read_profile, with_moment};
 use ottla_host::Host;
 use ottla_host::tasks::TaskHandle;
 use ottla_wire::sasl::jaas::LoginModule;
-use ottla_wire::sasl::kerberos::Ticket;
-use ottla_wire::sasl::kerberos::files::Profile;
-use ottla_wire::sasl::kerberos::kdc::Request;
 use parking_lot::Mutex;
 use settings::Settings;
 use std::collections::BTreeMap;

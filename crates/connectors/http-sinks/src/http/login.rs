@@ -2,12 +2,11 @@
 
 use crate::client::{Connection, Reply, Secrets, Transport, Url};
 use crate::delivery::Setback;
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
-use hyper::{HeaderMap, Method};
+use hyper::HeaderMap;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use ottla_auth::oauth::{IssuedToken, TokenRequest};
 use ottla_connector::{Done, Fault, host};
 use ottla_host::Monotonic;
-use ottla_net::http::{basic, escape, request};
-use serde_json::Value as Json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -40,8 +39,7 @@ pub(super) struct Parameter<'a> {
 pub(super) struct Login {
     pub(super) url: Url,
     url_setting: &'static str,
-    headers: HeaderMap,
-    form: String,
+    form: TokenRequest,
     token_field: String,
     /// It is held during a request, because some providers revoke a client's token when they give the next.
     state: Mutex<State>,
@@ -61,7 +59,7 @@ struct Token {
 
 impl Login {
     pub(super) fn new(grant: Grant<'_>, secrets: &mut Secrets) -> Done<Login> {
-        let Grant { url_setting, kind, id, secret, mut headers, .. } = grant;
+        let Grant { url_setting, kind, id, secret, headers, .. } = grant;
         let url = Url::parse(url_setting, grant.url)?;
         if id.value.is_empty() || secret.value.is_empty() {
             return Err(Fault::stuck("oauth2.client.id and oauth2.client.secret must be set for OAuth 2"));
@@ -69,19 +67,14 @@ impl Login {
         secrets.add_login(id.value, secret.value);
         secrets.add_target(&url.target);
         headers.iter().filter(|(name, _)| *name != CONTENT_TYPE).for_each(|(_, value)| secrets.add_header(value));
-        let mut form = vec![kind];
-        form.extend((!grant.scope.is_empty()).then_some(Parameter { name: "scope", value: grant.scope }));
-        if grant.mode.eq_ignore_ascii_case("url") {
-            form.extend([id, secret]);
+        let form = TokenRequest::default().headers(headers).field(kind.name, kind.value).field("scope", grant.scope);
+        let form = if grant.mode.eq_ignore_ascii_case("url") {
+            form.field(id.name, id.value).field(secret.name, secret.value)
         } else {
-            headers.insert(AUTHORIZATION, basic(id.value, secret.value));
-        }
-        headers.entry(CONTENT_TYPE).or_insert(HeaderValue::from_static("application/x-www-form-urlencoded"));
-        headers.entry(ACCEPT).or_insert(HeaderValue::from_static("application/json"));
-        let form: Vec<String> =
-            form.iter().map(|field| format!("{}={}", escape(field.name), escape(field.value))).collect();
+            form.login(id.value, secret.value)
+        };
         let token_field = grant.token_field.to_owned();
-        Ok(Login { url, url_setting, headers, form: form.join("&"), token_field, state: Mutex::default() })
+        Ok(Login { url, url_setting, form, token_field, state: Mutex::default() })
     }
 
     /// Returns the value of `Authorization`. It is a new one if the known one is old, or equals `refused`.
@@ -108,8 +101,7 @@ impl Login {
 
     async fn fetch(&self, transport: &Arc<Transport>, secrets: &Secrets) -> Result<Token, Setback> {
         let Url { server, target } = &self.url;
-        let mut request = request(Method::POST, target, self.form.clone()).expect("the URL is checked");
-        *request.headers_mut() = self.headers.clone();
+        let request = self.form.post(target).expect("the URL is checked");
         let replied = Connection::new(server.clone(), transport.clone()).call(request, RESPONSE_BYTES_MAX).await;
         let reply = replied.map_err(|error| Setback::later(format!("the provider of tokens {server} {error}")))?;
         if !reply.status.is_success() {
@@ -123,13 +115,10 @@ impl Login {
     }
 
     fn token(&self, reply: &Reply) -> Option<Token> {
-        let fields: Json = serde_json::from_slice(&reply.body).ok()?;
-        let token = fields.get(&self.token_field)?.as_str().filter(|token| !token.is_empty())?;
-        let mut header = HeaderValue::try_from(format!("Bearer {token}")).ok()?;
+        let issued = IssuedToken::read(&reply.body, &self.token_field)?;
+        let mut header = HeaderValue::try_from(format!("Bearer {}", issued.token.reveal())).ok()?;
         header.set_sensitive(true);
-        let seconds = fields["expires_in"].as_u64().or_else(|| fields["expires_in"].as_str()?.parse().ok());
-        let lifetime =
-            seconds.filter(|seconds| *seconds > 0).map_or(LIFETIME_MAX, Duration::from_secs).min(LIFETIME_MAX);
+        let lifetime = issued.lifetime.unwrap_or(LIFETIME_MAX).min(LIFETIME_MAX);
         Some(Token { header, renew_at: host().clock.monotonic() + lifetime / 10 * 9 })
     }
 }

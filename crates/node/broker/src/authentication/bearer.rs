@@ -2,10 +2,10 @@
 
 use super::error::SecurityError;
 use crate::context::RequestContext;
-use ottla_client::identity::{self, Expected, KeySet, Pace, Provider, Signature};
+use ottla_auth::identity::{self, Expected, KeySet, Pace, Provider, Signature};
+use ottla_auth::sasl::server::Bearer;
 use ottla_net::http::HttpEndpoint;
 use ottla_wire::sasl::jaas::LoginModule;
-use ottla_wire::sasl::server::Bearer;
 use ottla_wire::sasl::{ALLOWED_URLS, Secret};
 use std::path::PathBuf;
 use std::sync::Arc;

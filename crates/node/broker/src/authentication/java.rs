@@ -1,5 +1,6 @@
 //! Settings that Kafka takes from Java's system properties: the logins of a JAAS file, and the allowed URLs.
 
+use ottla_auth::jaas::JaasFile;
 use ottla_host::java::{JavaError, SystemProperties};
 use ottla_metadata::BrokerConfig;
 use ottla_wire::sasl::{ALLOWED_URLS, Mechanism};
@@ -19,7 +20,7 @@ pub(crate) fn add_system_properties(config: &mut BrokerConfig, java: &SystemProp
         java.check_login_module(class)?;
         let name = format!("listener.name.{listener}.{}.sasl.jaas.config", mechanism.name().to_ascii_lowercase());
         if config.given.get(&name).is_none_or(|text| text.trim().is_empty())
-            && let Some(file) = java.jaas_file()?
+            && let Some(file) = JaasFile::named_by(java)?
             && let Some(login) =
                 file.login(&format!("{listener}.{SECTION}"), class).or_else(|| file.login(SECTION, class))
         {

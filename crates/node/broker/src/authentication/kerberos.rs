@@ -3,13 +3,13 @@
 mod rules;
 
 use super::error::SecurityError;
-use ottla_client::identity::kerberos::{keytab_path, read_keytab, read_options, read_profile, with_moment};
+use ottla_auth::kerberos::files::{Keytab, Profile};
+use ottla_auth::kerberos::{Acceptor, Principal, Replays, Service};
+use ottla_auth::kerberos_files::{keytab_path, read_keytab, read_options, read_profile, with_moment};
+use ottla_auth::sasl::server::Ticketed;
 use ottla_host::Host;
 use ottla_host::disk::Stat;
 use ottla_wire::sasl::jaas::LoginModule;
-use ottla_wire::sasl::kerberos::files::{Keytab, Profile};
-use ottla_wire::sasl::kerberos::{Acceptor, Principal, Replays, Service};
-use ottla_wire::sasl::server::Ticketed;
 use parking_lot::Mutex;
 use rules::Rules;
 use std::fmt;

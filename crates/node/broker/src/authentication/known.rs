@@ -3,11 +3,11 @@
 use super::settings::SaslSettings;
 use crate::context::RequestContext;
 use crate::random_id::fresh_uuid_text;
+use ottla_auth::sasl::server::{Bearer, Delegated, Directory, Ticketed};
 use ottla_metadata::acl::Principal;
 use ottla_metadata::controller::has_expired;
 use ottla_wire::sasl::Secret;
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
-use ottla_wire::sasl::server::{Bearer, Delegated, Directory, Ticketed};
 use std::sync::OnceLock;
 
 /// The users that can log in at a listener.

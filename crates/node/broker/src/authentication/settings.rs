@@ -4,7 +4,7 @@ use super::Encryption;
 use super::bearer::Validator;
 use super::error::SecurityError;
 use super::kerberos::{Kerberos, RULES, SharedReplays};
-use ottla_client::identity::Provider;
+use ottla_auth::identity::Provider;
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::Listener;

@@ -3,6 +3,7 @@
 mod provider;
 
 use crate::raw::{Client, Fixture, frame};
+use ottla_auth::sasl::client::Exchange;
 use ottla_messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, ScramCredentialDeletion,
     ScramCredentialUpsertion,
@@ -18,7 +19,7 @@ use ottla_messages::metadata::{MetadataRequest, MetadataResponse};
 use ottla_messages::renew_delegation_token::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
 use ottla_messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
-use ottla_wire::sasl::client::{Exchange, Login};
+use ottla_wire::sasl::client::Login;
 use ottla_wire::sasl::scram::ScramMechanism;
 use ottla_wire::sasl::token::TokenHmac;
 use ottla_wire::sasl::{Mechanism, Secret};

@@ -6,6 +6,7 @@ use crate::error::TableError;
 use crate::format::fields::{Field, schema_json};
 use crate::format::metadata::{MAIN, Metadata, Properties, Update};
 use crate::store::{Folder, S3Settings, normal};
+use ottla_auth::oauth::{ACCESS_TOKEN, IssuedToken, TokenRequest};
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};
 use ottla_net::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
@@ -239,14 +240,15 @@ impl RestCatalog {
     async fn new_token(&self) -> Result<String, TableError> {
         let RestSettings { credential, scope, .. } = &self.settings;
         let (id, secret) = credential.split_once(':').unwrap_or(("", credential));
-        let pairs =
-            [("grant_type", "client_credentials"), ("client_id", id), ("client_secret", secret), ("scope", scope)];
-        let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();
+        let form = TokenRequest::client_credentials()
+            .field("client_id", id)
+            .field("client_secret", secret)
+            .field("scope", scope);
         let mut headers = self.headers.clone();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
-        let request = request(Method::POST, &self.settings.issuer_parts().1, form);
-        let body = self.accepted(&self.exchange(&self.issuer, request, headers).await?)?;
-        let token = body["access_token"].as_str().map(str::to_owned);
+        headers.remove(CONTENT_TYPE);
+        let response = self.exchange(&self.issuer, form.post(&self.settings.issuer_parts().1), headers).await?;
+        self.accepted(&response)?;
+        let token = IssuedToken::read(response.body(), ACCESS_TOKEN).map(|issued| issued.token.reveal().to_owned());
         token.ok_or_else(|| {
             TableError::Refused("no token was issued; check ottla.lake.catalog.oauth2-server-uri".to_owned())
         })
@@ -273,7 +275,7 @@ impl RestCatalog {
         let uri = &self.settings.uri;
         let mut request =
             request.ok_or_else(|| TableError::Refused(format!("the prefix of the catalog {uri} is no path")))?;
-        *request.headers_mut() = headers;
+        request.headers_mut().extend(headers);
         if let Some(signer) = &self.signer {
             let signed = Box::pin(signer.sign(uri, &mut request)).await;
             signed.map_err(|error| TableError::Unavailable(format!("no request to {uri} can be signed: {error}")))?;

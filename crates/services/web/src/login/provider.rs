@@ -5,11 +5,11 @@ use super::settings::LoginOptions;
 use super::user::LoginError;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use ottla_client::identity::{self, Expected, Pace, Signature};
+use ottla_auth::identity::{self, Expected, Pace, Signature};
+use ottla_auth::oauth::TokenRequest;
 use ottla_host::net::is_loopback;
 use ottla_host::{Host, Monotonic, WallClock};
-use ottla_net::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
-use ottla_net::http::{HttpEndpoint, Method, Response, basic, escape, host_of, request};
+use ottla_net::http::{HttpEndpoint, Response, escape, host_of};
 use ottla_wire::sasl::Secret;
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
@@ -190,16 +190,15 @@ impl Provider {
     async fn redeem(&self, host: &Host, flow: &Flow<'_>, code: &str) -> Result<Response, LoginError> {
         let url = &self.description(host).await?.token;
         let (origin, target) = url.split_at(url.find("://").map_or(0, |at| at + 3) + authority(url).len());
-        let mut fields = vec![("grant_type", "authorization_code"), ("code", code), ("redirect_uri", flow.redirect)];
-        fields.push(("code_verifier", flow.verifier.reveal()));
-        fields.extend(self.client_secret.is_none().then_some(("client_id", self.client_id.as_str())));
+        let form = TokenRequest::authorization_code(code)
+            .field("redirect_uri", flow.redirect)
+            .field("code_verifier", flow.verifier.reveal());
+        let form = match &self.client_secret {
+            Some(secret) => form.login(&escape(&self.client_id), &escape(secret.reveal())),
+            None => form.field("client_id", &self.client_id),
+        };
         let target = if target.is_empty() { "/" } else { target };
-        let mut request = request(Method::POST, target, form(&fields)).ok_or_else(|| down(&"its token URL is none"))?;
-        let headers = request.headers_mut();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
-        if let Some(secret) = &self.client_secret {
-            headers.insert(AUTHORIZATION, basic(&escape(&self.client_id), &escape(secret.reveal())));
-        }
+        let request = form.post(target).ok_or_else(|| down(&"its token URL is none"))?;
         let endpoint = self.endpoint(origin).map_err(|error| down(&error))?;
         Box::pin(endpoint.call(host, request, EXCHANGE_MAX)).await.map_err(|error| down(&error))
     }

@@ -1,13 +1,13 @@
 //! Gets tickets from the KDCs of `krb5.conf`, over TCP.
 
 use crate::connection::security::bearer::NoToken;
-use crate::identity::kerberos::{keytab_path, read_keytab, with_moment};
 use bytes::BytesMut;
+use ottla_auth::kerberos::files::Profile;
+use ottla_auth::kerberos::kdc::{KdcError, Request};
+use ottla_auth::kerberos::{Key, LoginOptions, Principal, Ticket};
+use ottla_auth::kerberos_files::{keytab_path, read_keytab, with_moment};
 use ottla_host::{Host, Monotonic};
 use ottla_wire::frame::{self, Front};
-use ottla_wire::sasl::kerberos::files::Profile;
-use ottla_wire::sasl::kerberos::kdc::{KdcError, Request};
-use ottla_wire::sasl::kerberos::{Key, LoginOptions, Principal, Ticket};
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::time::Duration;

@@ -2,11 +2,11 @@
 
 use crate::config::client::kerberos::{JITTER, KEYTAB, PAUSE, PRINCIPAL, SERVICE_NAME, WINDOW_FACTOR};
 use crate::connection::security::{Lookup, SecurityError};
-use crate::identity::kerberos::read_options;
+use ottla_auth::kerberos::{LoginOptions, Principal};
+use ottla_auth::kerberos_files::read_options;
 use ottla_host::WallClock;
 use ottla_host::setting::Setting;
 use ottla_wire::sasl::jaas::LoginModule;
-use ottla_wire::sasl::kerberos::{LoginOptions, Principal};
 use std::ops::Range;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Maps Kerberos principals to user names (`sasl.kerberos.principal.to.local.rules`).
 
+use ottla_auth::kerberos::Principal;
 use ottla_java::pattern::{Pattern, Replacement, Search, SyntaxError};
-use ottla_wire::sasl::kerberos::Principal;
 
 /// A user name must not have the separators of a principal.
 const SEPARATORS: [char; 2] = ['/', '@'];
@@ -140,7 +140,7 @@ impl Custom {
 #[cfg(test)]
 mod tests {
     use super::Rules;
-    use ottla_wire::sasl::kerberos::Principal;
+    use ottla_auth::kerberos::Principal;
 
     #[test]
     fn names_are_those_that_kafka_makes() {

@@ -1,10 +1,10 @@
 //! Validates the signature and claims of JSON Web Tokens (RFC 7519).
 
 use super::keys::KeySet;
+use crate::sasl::server::Bearer;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ottla_host::WallClock;
-use ottla_wire::sasl::server::Bearer;
 use serde_json::{Map, Value};
 use std::fmt::Display;
 

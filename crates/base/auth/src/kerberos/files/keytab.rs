@@ -1,8 +1,8 @@
 //! Keytabs of version 0x502, as `kadmin`, `ktutil` and `ktpass` write them.
 
-use crate::Cursor;
-use crate::sasl::kerberos::cipher::{Cipher, Key};
-use crate::sasl::kerberos::principal::Principal;
+use crate::kerberos::cipher::{Cipher, Key};
+use crate::kerberos::principal::Principal;
+use ottla_wire::Cursor;
 use std::collections::BTreeSet;
 
 const MAGIC: [u8; 2] = [5, 2];
@@ -76,15 +76,15 @@ impl Keytab {
         ciphers.iter().filter_map(|cipher| self.key(principal, *cipher, version)).cloned().collect()
     }
 
-    pub(in crate::sasl::kerberos) fn names(&self, principal: &Principal) -> bool {
+    pub(in crate::kerberos) fn names(&self, principal: &Principal) -> bool {
         self.of(principal).next().is_some()
     }
 
-    pub(in crate::sasl::kerberos) fn key(&self, principal: &Principal, cipher: Cipher, version: u32) -> Option<&Key> {
+    pub(in crate::kerberos) fn key(&self, principal: &Principal, cipher: Cipher, version: u32) -> Option<&Key> {
         self.of(principal).rfind(|entry| entry.cipher == cipher.number() && entry.version == version)?.key.as_ref()
     }
 
-    pub(in crate::sasl::kerberos) fn newest(&self, principal: &Principal, cipher: Cipher) -> Option<&Key> {
+    pub(in crate::kerberos) fn newest(&self, principal: &Principal, cipher: Cipher) -> Option<&Key> {
         let entries = self.of(principal).filter(|entry| entry.cipher == cipher.number());
         entries.max_by_key(|entry| entry.version)?.key.as_ref()
     }

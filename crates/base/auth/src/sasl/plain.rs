@@ -1,6 +1,6 @@
 //! PLAIN: `[AUTHZID] NUL USER NUL PASSWORD` (RFC 4616).
 
-use super::Secret;
+use ottla_wire::sasl::Secret;
 
 /// The one message of a client.
 pub(super) struct Message {

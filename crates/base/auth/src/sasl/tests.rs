@@ -1,12 +1,13 @@
 //! Exchanges as text: tokens of the client in, what the server answers out.
 
-use super::client::{self, Login};
-use super::jaas::LoginModule;
-use super::scram::{Credential, ScramMechanism};
+use super::client;
 use super::server::{AuthenticationError, Bearer, Delegated, Directory, Exchange, Proven, Step, Ticketed};
-use super::{Mechanism, Secret};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use ottla_wire::sasl::client::Login;
+use ottla_wire::sasl::jaas::LoginModule;
+use ottla_wire::sasl::scram::{Credential, ScramMechanism};
+use ottla_wire::sasl::{Mechanism, Secret};
 
 /// Salt and nonces of RFC 7677, section 3.
 const SALT: &str = "W22ZaJ0SNY7soEsUEjb6gQ==";

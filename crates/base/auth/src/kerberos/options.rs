@@ -1,7 +1,7 @@
 //! The options of Java's `Krb5LoginModule`.
 
 use super::principal::Principal;
-use crate::sasl::jaas::LoginModule;
+use ottla_wire::sasl::jaas::LoginModule;
 
 /// Options that are read here.
 const HONOURED: [&str; 8] =

@@ -1,8 +1,5 @@
 //! Checks the tokens of an identity provider. Brokers do so for OAUTHBEARER, and the console for OpenID Connect.
-//! Brokers and clients also share the code that reads the files of Kerberos.
 
-#[doc(hidden)]
-pub mod kerberos;
 mod keys;
 mod provider;
 mod token;

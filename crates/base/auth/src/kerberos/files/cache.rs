@@ -1,9 +1,9 @@
 //! Ticket caches of type `FILE`, in the versions 3 and 4 that `kinit` writes.
 
-use crate::Cursor;
-use crate::sasl::kerberos::cipher::Key;
-use crate::sasl::kerberos::messages::Ticket;
-use crate::sasl::kerberos::principal::Principal;
+use crate::kerberos::cipher::Key;
+use crate::kerberos::messages::Ticket;
+use crate::kerberos::principal::Principal;
+use ottla_wire::Cursor;
 
 /// The tickets of one user.
 #[derive(Clone, Debug)]

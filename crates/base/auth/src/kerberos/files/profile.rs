@@ -1,6 +1,6 @@
 //! `krb5.conf`: realms, their KDCs, and the defaults of this machine.
 
-use crate::sasl::kerberos::cipher::Cipher;
+use crate::kerberos::cipher::Cipher;
 
 /// Java removes both kinds from a value, and MIT's library only the first.
 const QUOTES: [char; 2] = ['"', '\''];
@@ -138,11 +138,11 @@ impl Profile {
         permitted
     }
 
-    pub(in crate::sasl::kerberos) fn permits(&self, cipher: Cipher) -> bool {
+    pub(in crate::kerberos) fn permits(&self, cipher: Cipher) -> bool {
         self.ciphers().contains(&cipher)
     }
 
-    pub(in crate::sasl::kerberos) fn clock_skew_s(&self) -> i64 {
+    pub(in crate::kerberos) fn clock_skew_s(&self) -> i64 {
         self.default_of("clockskew").and_then(seconds).unwrap_or(CLOCK_SKEW_S)
     }
 

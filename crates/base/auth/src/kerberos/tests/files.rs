@@ -3,7 +3,7 @@
 use super::super::files::{Cache, Include, Keytab, Profile};
 use super::super::{Cipher, LoginOptions, OptionError, Principal};
 use super::{CACHE, KEYTAB, cache, keytab, name, profile};
-use crate::sasl::jaas::LoginModule;
+use ottla_wire::sasl::jaas::LoginModule;
 
 #[test]
 fn keytab_finds_a_principal_with_or_without_its_realm() {

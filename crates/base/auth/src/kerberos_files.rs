@@ -1,11 +1,11 @@
 //! Finds and reads the files of Kerberos, for clients and brokers. Each function blocks while it reads a small file.
 
+use crate::kerberos::files::{Cache, Include, Keytab, Profile};
+use crate::kerberos::{LoginOptions, Moment, OptionError, Principal};
 use ottla_host::Host;
 use ottla_host::disk::Disk;
 use ottla_host::java::SystemProperties;
 use ottla_wire::sasl::jaas::LoginModule;
-use ottla_wire::sasl::kerberos::files::{Cache, Include, Keytab, Profile};
-use ottla_wire::sasl::kerberos::{LoginOptions, Moment, OptionError, Principal};
 use std::path::{Path, PathBuf};
 
 const FILE_BYTES_MAX: u64 = 16 << 20;
@@ -127,11 +127,10 @@ pub fn read_keytab(
 }
 
 /// Reads the ticket cache of a login: its option, or `KRB5CCNAME`, or the user's default file.
-pub(crate) fn read_cache(
-    disk: &dyn Disk,
-    options: &LoginOptions,
-    profile: &Profile,
-) -> Result<(Cache, PathBuf), String> {
+///
+/// # Errors
+/// The cache is missing, damaged, or not a file.
+pub fn read_cache(disk: &dyn Disk, options: &LoginOptions, profile: &Profile) -> Result<(Cache, PathBuf), String> {
     let user = ottla_host::real::user_id().to_string();
     let usual = format!("/tmp/krb5cc_{user}");
     let configured = profile.default_of("default_ccache_name").and_then(file_of);

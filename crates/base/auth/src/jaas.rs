@@ -1,9 +1,15 @@
 //! JAAS files, `Section { MODULE required name="value" …; … };`, cut into strings of the form that `sasl.jaas.config` has.
 
+use ottla_host::java::{JAAS_FILE, JavaError, SystemProperties};
+use ottla_host::text;
 use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::fs::File;
+use std::io::Read;
 
+/// Size limit of a JAAS file.
+const FILE_BYTES_MAX: u64 = 16 << 20;
 /// Matches a comment or, in the first group, a quoted text, a word or a sign.
 const TOKEN: &str = r#"(?s:/\*.*?\*/)|/.*|("(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|[^\s{};=/"']+|\S)"#;
 const FLAGS: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
@@ -35,8 +41,20 @@ struct Parser<'a> {
 }
 
 impl JaasFile {
+    /// Reads the file that `java.security.auth.login.config` names; None if the property is not set. Blocks.
+    ///
+    /// # Errors
+    /// The file cannot be read or is malformed.
+    pub fn named_by(java: &SystemProperties) -> Result<Option<JaasFile>, JavaError> {
+        let Some(path) = java.get(JAAS_FILE).filter(|path| !path.is_empty()) else { return Ok(None) };
+        // Java accepts a URL, and a second `=` that means "only this file".
+        let path = path.trim_start_matches('=').trim_start_matches("file://").trim_start_matches("file:");
+        let file = read(path).and_then(|text| JaasFile::parse(&text, &|name| java.get(name)));
+        file.map(Some).map_err(|reason| JavaError::JaasFile { path: path.to_owned(), reason })
+    }
+
     /// Parses a file. An error names the line but not its text, which may be a password.
-    pub(super) fn parse<'a>(text: &'a str, properties: Properties<'a>) -> Result<JaasFile, String> {
+    fn parse<'a>(text: &'a str, properties: Properties<'a>) -> Result<JaasFile, String> {
         let pattern = Regex::new(TOKEN).expect("the constant pattern is valid");
         let found = pattern.captures_iter(text).filter_map(|groups| groups.get(1));
         let mut tokens: Vec<_> = found.map(|token| (token.start(), token.as_str())).collect();
@@ -157,3 +175,15 @@ impl<'a> Parser<'a> {
         }
     }
 }
+
+fn read(path: &str) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let length = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    if length.map_err(|error| error.to_string())? as u64 > FILE_BYTES_MAX {
+        return Err(format!("it has more than {FILE_BYTES_MAX} bytes"));
+    }
+    text::decode_properties(&bytes).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests;

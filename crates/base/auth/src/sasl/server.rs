@@ -1,12 +1,13 @@
 //! The server's side of an exchange: the client's tokens in, challenges out, and at the end who the client is.
 
-use super::kerberos::Acceptor;
-use super::scram::messages::{ClientFinal, ClientFirst};
-use super::scram::{Credential, ITERATIONS_MIN, ScramMechanism, xor};
-use super::{Mechanism, Secret, bearer, plain};
+use super::scram::{ClientFinal, ClientFirst, xor};
+use super::{bearer, plain};
+use crate::kerberos::Acceptor;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ctutils::CtEq;
+use ottla_wire::sasl::scram::{Credential, ITERATIONS_MIN, ScramMechanism};
+use ottla_wire::sasl::{Mechanism, Secret};
 
 /// What a client gets whose token does not count (RFC 7628).
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;

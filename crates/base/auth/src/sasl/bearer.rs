@@ -1,7 +1,7 @@
 //! OAUTHBEARER: `n,[a=AUTHZID],^Aauth=Bearer TOKEN^A[NAME=VALUE^A…]^A` (RFC 7628).
 
-use super::Secret;
-use super::scram::messages::read_authorization_id;
+use super::scram::read_authorization_id;
+use ottla_wire::sasl::Secret;
 
 /// Ends each part of a message. Alone it is the client's answer to an error.
 pub(super) const SEPARATOR: char = '\u{1}';

@@ -5,19 +5,19 @@ use base64::prelude::BASE64_STANDARD;
 
 /// `n,[a=AUTHZID],n=USER,r=NONCE[,EXTENSION=VALUE…]`
 #[derive(PartialEq, Eq, Debug)]
-pub(in crate::sasl) struct ClientFirst<'a> {
+pub(super) struct ClientFirst<'a> {
     /// Whom the client wants to speak for; empty for the user.
-    pub(in crate::sasl) authorization_id: String,
-    pub(in crate::sasl) user: String,
-    pub(in crate::sasl) nonce: &'a str,
+    pub(super) authorization_id: String,
+    pub(super) user: String,
+    pub(super) nonce: &'a str,
     /// The user is the id of a delegation token (`tokenauth=true`, KIP-48).
-    pub(in crate::sasl) is_token: bool,
+    pub(super) is_token: bool,
     /// The message without its first two fields, which both ends sign.
-    pub(in crate::sasl) bare: &'a str,
+    pub(super) bare: &'a str,
 }
 
 impl ClientFirst<'_> {
-    pub(in crate::sasl) fn parse(bytes: &[u8]) -> Option<ClientFirst<'_>> {
+    pub(super) fn parse(bytes: &[u8]) -> Option<ClientFirst<'_>> {
         let text = text(bytes)?;
         // Only "n": neither end binds the exchange to a TLS channel.
         let (authorization_id, bare) = text.strip_prefix("n,")?.split_once(',')?;
@@ -36,14 +36,14 @@ impl ClientFirst<'_> {
 
 /// `r=NONCE,s=SALT,i=ITERATIONS[,…]`
 #[derive(PartialEq, Eq, Debug)]
-pub(in crate::sasl) struct ServerFirst<'a> {
-    pub(in crate::sasl) nonce: &'a str,
-    pub(in crate::sasl) salt: Vec<u8>,
-    pub(in crate::sasl) iterations: u32,
+pub(super) struct ServerFirst<'a> {
+    pub(super) nonce: &'a str,
+    pub(super) salt: Vec<u8>,
+    pub(super) iterations: u32,
 }
 
 impl ServerFirst<'_> {
-    pub(in crate::sasl) fn parse(bytes: &[u8]) -> Option<ServerFirst<'_>> {
+    pub(super) fn parse(bytes: &[u8]) -> Option<ServerFirst<'_>> {
         let mut fields = text(bytes)?.split(',');
         let nonce = nonce(fields.next()?)?;
         let salt = BASE64_STANDARD.decode(fields.next()?.strip_prefix("s=")?).ok()?;
@@ -54,15 +54,15 @@ impl ServerFirst<'_> {
 
 /// `c=CHANNEL,r=NONCE[,…],p=PROOF`
 #[derive(PartialEq, Eq, Debug)]
-pub(in crate::sasl) struct ClientFinal<'a> {
-    pub(in crate::sasl) nonce: &'a str,
-    pub(in crate::sasl) proof: Vec<u8>,
+pub(super) struct ClientFinal<'a> {
+    pub(super) nonce: &'a str,
+    pub(super) proof: Vec<u8>,
     /// What both ends sign of it.
-    pub(in crate::sasl) without_proof: &'a str,
+    pub(super) without_proof: &'a str,
 }
 
 impl ClientFinal<'_> {
-    pub(in crate::sasl) fn parse(bytes: &[u8]) -> Option<ClientFinal<'_>> {
+    pub(super) fn parse(bytes: &[u8]) -> Option<ClientFinal<'_>> {
         let (without_proof, proof) = text(bytes)?.rsplit_once(",p=")?;
         let mut fields = without_proof.split(',');
         BASE64_STANDARD.decode(fields.next()?.strip_prefix("c=")?).ok()?;
@@ -72,7 +72,7 @@ impl ClientFinal<'_> {
 }
 
 /// `v=SIGNATURE[,…]`, or `e=ERROR[,…]` as an error.
-pub(in crate::sasl) fn server_final(bytes: &[u8]) -> Option<Result<Vec<u8>, String>> {
+pub(super) fn server_final(bytes: &[u8]) -> Option<Result<Vec<u8>, String>> {
     let first = text(bytes)?.split(',').next()?;
     if let Some(error) = first.strip_prefix("e=") {
         return Some(Err(error.to_owned()));
@@ -81,12 +81,12 @@ pub(in crate::sasl) fn server_final(bytes: &[u8]) -> Option<Result<Vec<u8>, Stri
 }
 
 /// Reads `a=NAME`, or nothing.
-pub(in crate::sasl) fn read_authorization_id(field: &str) -> Option<String> {
+pub(super) fn read_authorization_id(field: &str) -> Option<String> {
     if field.is_empty() { Some(String::new()) } else { unescaped(field.strip_prefix("a=")?) }
 }
 
 /// A name as SCRAM's messages have it.
-pub(in crate::sasl) fn escaped(name: &str) -> String {
+pub(super) fn escaped(name: &str) -> String {
     name.replace('=', "=3D").replace(',', "=2C")
 }
 
@@ -115,4 +115,9 @@ fn is_name(name: &str) -> bool {
 
 fn text(bytes: &[u8]) -> Option<&str> {
     std::str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'))
+}
+
+/// Combines a key with a signature, both ways: key ^ signature = proof, proof ^ signature = key.
+pub(super) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
+    one.iter().zip(other).map(|(one, other)| one ^ other).collect()
 }

@@ -1,0 +1,11 @@
+//! Who the other end is: the exchanges of SASL and Kerberos, JAAS files, and the tokens of identity providers.
+//!
+//! The credentials that settings, requests and metadata records carry are types of `ottla_wire::sasl`.
+#![forbid(unsafe_code)]
+
+pub mod identity;
+pub mod jaas;
+pub mod kerberos;
+pub mod kerberos_files;
+pub mod oauth;
+pub mod sasl;

@@ -1,0 +1,9 @@
+//! SASL as pure exchanges of tokens.
+
+mod bearer;
+pub mod client;
+mod plain;
+mod scram;
+pub mod server;
+#[cfg(test)]
+mod tests;
