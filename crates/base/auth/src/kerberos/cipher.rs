@@ -139,7 +139,7 @@ impl Key {
         fill(&mut confounded);
         confounded.extend(plain);
         let mut encrypted = Aes::new(&self.derive(usage, FOR_ENCRYPTION)).encrypt_stealing(&confounded);
-        encrypted.extend(self.integrity(usage, &confounded, &encrypted));
+        encrypted.extend(self.integrity(usage, if self.cipher.has_sha1() { &confounded } else { &encrypted }));
         encrypted
     }
 
@@ -147,9 +147,15 @@ impl Key {
     pub(super) fn decrypt(&self, usage: u32, message: &[u8]) -> Option<Vec<u8>> {
         let length = message.len().checked_sub(self.cipher.checksum_bytes()).filter(|length| *length >= BLOCK)?;
         let (encrypted, sent) = message.split_at(length);
-        let mut confounded = Aes::new(&self.derive(usage, FOR_ENCRYPTION)).decrypt_stealing(encrypted);
-        let is_intact = self.integrity(usage, &confounded, encrypted).as_slice().ct_eq(sent).to_bool();
-        is_intact.then(|| confounded.split_off(BLOCK))
+        let is_signed = |text: &[u8]| self.integrity(usage, text).as_slice().ct_eq(sent).to_bool();
+        let decrypted = || Aes::new(&self.derive(usage, FOR_ENCRYPTION)).decrypt_stealing(encrypted);
+        // RFC 8009 signs the encrypted text, so a forged message is never decrypted.
+        let confounded = if self.cipher.has_sha1() {
+            Some(decrypted()).filter(|plain| is_signed(plain))
+        } else {
+            is_signed(encrypted).then(decrypted)
+        };
+        Some(confounded?.split_off(BLOCK))
     }
 
     pub(super) fn checksum(&self, usage: u32, parts: &[&[u8]]) -> Vec<u8> {
@@ -161,8 +167,8 @@ impl Key {
     }
 
     /// Returns the signature of a message. SHA-1 signs the plain text; SHA-2 signs the zero IV and the encrypted text.
-    fn integrity(&self, usage: u32, confounded: &[u8], encrypted: &[u8]) -> Vec<u8> {
-        let signed: &[&[u8]] = if self.cipher.has_sha1() { &[confounded] } else { &[&[0; BLOCK], encrypted] };
+    fn integrity(&self, usage: u32, text: &[u8]) -> Vec<u8> {
+        let signed: &[&[u8]] = if self.cipher.has_sha1() { &[text] } else { &[&[0; BLOCK], text] };
         self.cipher.hmac(&self.derive(usage, FOR_INTEGRITY), signed, self.cipher.checksum_bytes())
     }
 
@@ -263,3 +269,6 @@ impl Aes {
         chained.flat_map(|(next, before)| (self.decrypt(*next) ^ before).to_be_bytes()).take(encrypted.len()).collect()
     }
 }
+
+#[cfg(test)]
+mod tests;

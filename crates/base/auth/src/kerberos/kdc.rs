@@ -36,6 +36,7 @@ pub struct Request {
     pub bytes: Vec<u8>,
     /// The service that the ticket is to be for.
     pub server: Principal,
+    client: Principal,
     kind: u8,
     nonce: u32,
     /// The reply is encrypted by one of them.
@@ -62,6 +63,9 @@ pub enum KdcError {
     /// The reply is not for this client and request.
     #[error("its reply does not fit the client's key: export the principal's current key to the keytab")]
     Unproven,
+    /// The reply names another client than the request.
+    #[error("its reply is for {0}: log in by the name and the realm that the KDC has for the client")]
+    OtherClient(Principal),
 }
 
 impl KdcError {
@@ -114,7 +118,7 @@ impl Request {
             proof_of(TIMESTAMP, &encrypted(key, TIMESTAMP_USAGE, &time, moment.fill))
         });
         let bytes = message(AS_REQUEST, proof.unwrap_or_default(), body);
-        Request { bytes, server, kind: AS_REQUEST, nonce, keys: keys.to_vec() }
+        Request { bytes, server, client: client.clone(), kind: AS_REQUEST, nonce, keys: keys.to_vec() }
     }
 
     /// Returns the key for pre-authentication, among those of an initial request, for the types that the KDC has named.
@@ -150,7 +154,14 @@ impl Request {
         };
         let proof = proof_of(GRANTING_TICKET, &granting.present(&authenticator, 0, AUTHENTICATOR_USAGE, moment.fill));
         let bytes = message(TGS_REQUEST, proof, body);
-        Request { bytes, server, kind: TGS_REQUEST, nonce, keys: vec![granting.key.clone()] }
+        Request {
+            bytes,
+            server,
+            client: granting.client.clone(),
+            kind: TGS_REQUEST,
+            nonce,
+            keys: vec![granting.key.clone()],
+        }
     }
 
     /// Reads the KDC's reply.
@@ -168,6 +179,10 @@ impl Request {
         let part =
             REPLY_PARTS.iter().find_map(|number| Element::message(&plain, *number)).ok_or(KdcError::Malformed)?;
         let ticket = read_ticket(reply, part).ok_or(KdcError::Malformed)?;
+        // The client's name is outside of the encrypted part (RFC 4120, section 3.1.5).
+        if !ticket.client.resembles(&self.client) {
+            return Err(KdcError::OtherClient(ticket.client));
+        }
         let is_referral = self.kind == TGS_REQUEST && ticket.server.granted_realm().is_some();
         // Active Directory may return the realm in another spelling, so only the name is compared.
         let is_wanted = Principal { realm: self.server.realm.clone(), ..ticket.server.clone() }.resembles(&self.server);

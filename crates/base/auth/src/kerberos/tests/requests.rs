@@ -42,6 +42,16 @@ fn reply_needs_the_key_the_nonce_and_the_service_of_the_request() {
 }
 
 #[test]
+fn reply_needs_the_client_of_the_request_in_any_letter_case() {
+    let key = Key::random(Cipher::Aes256Sha1, &fill);
+    let refusal = |client| {
+        let own = Request::initial(&name(client), std::slice::from_ref(&key), None, at(NOW_S));
+        own.reply(&reply(&own, &key, &name(GRANTING))).err()
+    };
+    assert_eq!(["Alice", "bob"].map(refusal), [None, Some(KdcError::OtherClient(name("alice")))]);
+}
+
+#[test]
 fn error_of_a_kdc_has_a_remedy_and_stays_on_one_line() {
     let error = der::application(ERROR, &der::fields(&[(6, der::integer(6)), (11, der::text("NOT\n_FOUND"))]));
     let refusal = request(&Key::random(Cipher::Aes256Sha1, &fill)).reply(&error).unwrap_err();
