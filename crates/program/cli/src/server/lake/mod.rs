@@ -33,7 +33,8 @@ const CATALOG: &str = "Iceberg";
 /// How often the broker's metadata is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The settings of the lake's bucket, with those of tiered storage that give their defaults.
-const OF_TIERS: [(&str, &str); 6] = [
+const OF_TIERS: [(&str, &str); 7] = [
+    ("proxy.url", "s3.proxy.url"),
     ("region", "s3.region"),
     ("endpoint.url", "s3.endpoint.url"),
     ("path.style.access.enabled", "s3.path.style.access.enabled"),
