@@ -17,8 +17,6 @@ EDGES = REPOSITORY / "crates/base/net/tests/data/edges"
 TRUST = {"ssl.truststore.type": "PEM", "ssl.truststore.location": EDGES / "trusted.crt"}
 RECORDED = EDGES / "kafka.txt"
 HEADING = "# Apache Kafka on Java 25: edge | a client's verdict on such a server | a broker's principal for such a client\n"
-# Java 17.0.15 reads every string of a subject as UTF-8.
-OF_OLDER_JAVA = {"subject-bmp": r"User:CN=\00a\00d\00m\00i\00n", "subject-teletex-umlaut": "User:CN=M\ufffdller"}
 REFUSED = "refused"
 WITHIN_S = 120
 # The response to CreateDelegationToken names the principal of the connection.
@@ -32,6 +30,14 @@ Visit = Callable[[str], contextlib.AbstractContextManager[None]]
 class Verdict:
     as_server: str
     as_client: str
+
+
+# Java 17.0.15 reads every string of a subject as UTF-8, and its clients accept SHA-224.
+OF_OLDER_JAVA = {
+    "signed-sha224": Verdict("trusted", REFUSED),
+    "subject-bmp": Verdict("trusted", r"User:CN=\00a\00d\00m\00i\00n"),
+    "subject-teletex-umlaut": Verdict("trusted", "User:CN=M\ufffdller"),
+}
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -52,7 +58,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 def _expected(server: str, edge: str) -> list[Verdict]:
     recorded = Verdict(*_rows(RECORDED)[edge])
     if server == "kafka":
-        return [recorded, Verdict(recorded.as_server, OF_OLDER_JAVA.get(edge, recorded.as_client))]
+        return [recorded, OF_OLDER_JAVA.get(edge, recorded)]
     return [Verdict(REFUSED, REFUSED) if edge in _rows(EDGES / "stricter.txt") else recorded]
 
 
