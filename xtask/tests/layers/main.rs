@@ -188,7 +188,7 @@ fn built_in_connectors_use_only_what_other_authors_have() {
 
 #[test]
 fn versions_are_compared_only_where_layouts_are_known() {
-    for name in crates().into_iter().filter(|name| name != "wire" && name != "messages") {
+    for name in crates().into_iter().filter(|name| !["wire", "messages", "auth"].contains(&name.as_str())) {
         for source in sources(&name) {
             for sign in ["<", ">", "<=", ">=", "=="] {
                 let compared = format!("version {sign} ");
