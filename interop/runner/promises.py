@@ -121,9 +121,10 @@ def _api_versions() -> set[str]:
 
 
 LISTS: dict[str, Callable[[], set[str]]] = {
-    **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("client", "streams", "testing")},
-    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "services" / "schema"),
-    "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect", CRATES / "connectors" / "connector"),
+    "ottla-client": functools.partial(rust_items.public_items, CRATES / "client", CRATES / "base/auth/src/identity"),
+    **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("streams", "testing")},
+    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "services/schema/src"),
+    "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect", CRATES / "connectors/connector/src"),
     "flags": _flags,
     "settings": _settings,
     "metrics": _metrics,

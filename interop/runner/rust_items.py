@@ -22,9 +22,9 @@ def sources(folder: pathlib.Path) -> Iterator[str]:
 def public_items(crate: pathlib.Path, *exported: pathlib.Path) -> set[str]:
     """Returns a line for each exported name, function, variant, field and implementation of a trait.
 
-    `exported` are the crates whose items `crate` exports as its own.
+    `exported` are the folders of other crates whose items `crate` exports as its own.
     """
-    code = "\n".join(text for part in (crate, *exported) for text in sources(part / "src"))
+    code = "\n".join(text for part in (crate / "src", *exported) for text in sources(part))
     types = set(TYPE.findall(code))
     items = set(_exports(crate / "src" / "lib.rs", ""))
     items |= {_signature(text) for text in re.findall(f"^pub ({FUNCTION})", code, re.M)}
@@ -74,11 +74,15 @@ def _exports(path: pathlib.Path, module: str) -> Iterator[str]:
 def _exported_modules(code: str, crates: pathlib.Path, module: str) -> Iterator[str]:
     """Yields the names in those crates, and modules of other crates, that a crate exports from its root."""
     for crate, name in re.findall(r"^pub use ottla_(?!client)(\w+) as (\w+);", code, re.MULTILINE):
-        yield from _exports(crates / crate / "src" / "lib.rs", f"{module}{name}::")
+        yield from _exports(_source_folder(crates, crate) / "lib.rs", f"{module}{name}::")
     for crate, used in re.findall(r"^pub use ottla_(\w+)::(\w+|\{[^}]*\});", code, re.MULTILINE):
         for name in re.findall(r"\w+", used):
-            file = _module_file(crates / crate / "src", name)
+            file = _module_file(_source_folder(crates, crate), name)
             yield from _exports(file, f"{module}{name}::") if file.exists() else ()
+
+
+def _source_folder(crates: pathlib.Path, crate: str) -> pathlib.Path:
+    return next(crates.glob(f"*/{crate}/src"), crates / crate / "src")
 
 
 def _module_file(folder: pathlib.Path, name: str) -> pathlib.Path:
