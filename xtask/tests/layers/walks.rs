@@ -115,8 +115,8 @@ fn rules_of_the_rust_client_have_the_tests_that_the_page_names() {
 fn picture_of_the_house_has_each_crate_once() {
     let page = fs::read_to_string(root().join("docs/internals/architecture.md")).unwrap();
     let picture = page.split("```").nth(1).unwrap();
-    let rooms = picture.split('│').skip(1).flat_map(|room| words(room.lines().next().unwrap_or_default()));
-    let mut shown: Vec<&str> = rooms.collect();
+    let rooms = picture.split('│').skip(1).flat_map(|room| room.lines().next().unwrap_or_default().split_whitespace());
+    let mut shown: Vec<&str> = rooms.filter(|word| word.is_ascii()).collect();
     shown.sort_unstable();
     assert_eq!(shown, crates());
 }
