@@ -82,8 +82,8 @@ async fn advertised(host: &Host, options: &Options, ports: &[Port]) -> Outcome<O
 }
 
 async fn machine_address(host: &Host) -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_else(|_| "localhost".to_owned());
-    let addresses = host.net.resolve(name.trim(), 0).await.unwrap_or_default();
+    let name = ottla_host::real::host_name();
+    let addresses = host.net.resolve(&name, 0).await.unwrap_or_default();
     let address = addresses.iter().min_by_key(|address| address.is_ipv6());
-    address.map_or_else(|| name.trim().to_owned(), |address| address.ip().to_string())
+    address.map_or(name, |address| address.ip().to_string())
 }

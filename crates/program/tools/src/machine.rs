@@ -13,9 +13,9 @@ pub struct Nameless(String);
 
 /// Returns the name that a listener without a host announces. As in Kafka, it has the domain that `/etc/hosts` gives it.
 pub fn name() -> Result<String, Nameless> {
-    let short = read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let short = ottla_host::real::host_name();
     let hosts = read_to_string("/etc/hosts").unwrap_or_default();
-    let name = qualified(short.trim(), &hosts);
+    let name = qualified(&short, &hosts);
     if (name, 0).to_socket_addrs().is_ok() { Ok(name.to_owned()) } else { Err(Nameless(name.to_owned())) }
 }
 

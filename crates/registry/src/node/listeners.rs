@@ -9,7 +9,6 @@ use ottla_web::{Limits, Port};
 /// Each producer and consumer of a cluster may keep a connection.
 const CONNECTIONS_MAX: usize = 16_384;
 const BODY_BYTES_MAX: usize = 16 << 20;
-const MACHINE_NAME_FILE: &str = "/proc/sys/kernel/hostname";
 
 /// Opens all listeners; there is at least one. Each port has the text before `://` as its name.
 pub(super) async fn open(host: &Host, config: &RegistryConfig) -> Result<Vec<(String, Port)>, RegistryError> {
@@ -38,16 +37,10 @@ pub(super) fn advertised(config: &RegistryConfig, ports: &[(String, Port)]) -> R
     let missing = "listeners has none that inter.instance.listener.name or inter.instance.protocol names";
     let origin = &port.ok_or_else(|| RegistryError::setting(missing))?.1.origin;
     let host = match (node.host_name.as_str(), origin.host.as_str()) {
-        ("", "" | "0.0.0.0" | "::") => machine_name()?,
+        ("", "" | "0.0.0.0" | "::") => ottla_host::real::host_name(),
         ("", host) | (host, _) => host.to_owned(),
     };
     Ok(Origin { is_encrypted: origin.is_encrypted, host, port: node.host_port.unwrap_or(origin.port) })
-}
-
-fn machine_name() -> Result<String, RegistryError> {
-    let unknown =
-        |error| RegistryError::Setting(format!("the name of this machine is unknown ({error}): set host.name"));
-    Ok(std::fs::read_to_string(MACHINE_NAME_FILE).map_err(unknown)?.trim().to_owned())
 }
 
 /// Returns the endpoint of another node, with the certificates of this node's own listener for nodes.

@@ -20,6 +20,6 @@ mod tests;
 
 pub use disk::RealDisk;
 pub use limits::process_reserves;
-pub use process::{ProcessMetrics, raise_file_limit, user_id};
+pub use process::{ProcessMetrics, host_name, raise_file_limit, user_id};
 pub use runtime::{Runtime, host_of_caller, stop_signal};
 pub use syscall::refuse_name_plugins;

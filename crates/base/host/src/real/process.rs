@@ -65,6 +65,12 @@ pub fn raise_file_limit() -> Option<u64> {
     }
 }
 
+/// Returns the name of this machine, as `hostname` prints it.
+#[must_use]
+pub fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
 /// Returns the id of the user that this process runs as.
 #[must_use]
 pub fn user_id() -> u32 {

@@ -15,7 +15,7 @@ pub const ALLOWED_HOSTS: Setting = Setting::new("ottla.allowed.hosts", Kind::Lis
 /// The names of this machine, in lower case. They are read when the first unusual name arrives.
 static OF_MACHINE: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
     let read = |path| std::fs::read_to_string(path).unwrap_or_default().to_ascii_lowercase();
-    names_in(read("/proc/sys/kernel/hostname").trim(), &read("/etc/hosts"), &read("/etc/resolv.conf"))
+    names_in(&ottla_host::real::host_name().to_ascii_lowercase(), &read("/etc/hosts"), &read("/etc/resolv.conf"))
 });
 
 /// Returns the host of `host`, `host:port` or `[address]:port`.

@@ -83,8 +83,7 @@ fn read(mut given: Settings) -> Result<File, Failure> {
     // Processes with other patterns have other tables, so each pattern has its group.
     let group =
         given.remove("group.id").unwrap_or_else(|| format!("ottla-lake.{:08x}", ottla_java::hash::code(text.trim())));
-    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let name = format!("lake-{}-{}", machine.trim(), std::process::id());
+    let name = format!("lake-{}-{}", ottla_host::real::host_name(), std::process::id());
     let member = Member { directory: format!("ottla-index-{name}"), name, group, client: given };
     Ok(File {
         pattern,

@@ -60,7 +60,7 @@ fn every_route_refuses_other_sites_and_oversized_bodies() {
             );
         }
     }
-    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+    let machine = ottla_host::real::host_name();
     for door in [Door::Registry, Door::Proxy, Door::Console, Door::Connect] {
         for name in ["localhost", "[::1]", "0.0.0.0", machine.trim(), "proxy.example"] {
             assert_eq!(house.send(door, "GET /", &format!("Host: {name}:1\r\n"), "").status, 200, "{door:?} {name}");
