@@ -17,23 +17,25 @@ const IMPORTS: &[(&str, &str)] = &[
     ("wire", ""),
     ("messages", "java wire"),
     ("net", "host"),
-    ("client", "java host net wire messages"),
+    ("auth", "host net wire"),
+    ("client", "java host net auth wire messages"),
     ("schema", "java host net wire client"),
     ("registry", "java host net wire messages client web schema"),
     ("streams", "java host net wire messages client"),
     ("connector", "java host net wire client schema"),
     ("connect", "java host net wire messages client logging web schema connector"),
     ("databases", "java host net connector"),
-    ("http-sinks", "java host net connector"),
+    ("http-sinks", "java host net auth connector"),
     ("mqtt", "host net connector"),
     ("mongodb", "java host net connector"),
-    ("web", "java host net wire messages client"),
+    ("web", "java host net auth wire messages client"),
     ("search", "java host wire messages client schema"),
     ("proxy", "java host net wire messages client web schema search"),
-    ("console", "java host net wire messages client metadata web schema search balance mirror"),
+    ("console", "java host net wire messages client metadata web schema search balance mirror health"),
+    ("health", "host wire messages client metadata balance mirror"),
     ("balance", "host wire messages client"),
-    ("tools", "java host net wire messages client metadata balance mirror"),
-    ("lake", "java host net wire messages client web objects schema connector"),
+    ("tools", "java host net wire messages client metadata balance mirror health"),
+    ("lake", "java host net auth wire messages client web objects schema connector"),
     ("demo", "client registry streams"),
     ("logging", "host"),
     ("log", "host wire messages"),
@@ -45,7 +47,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("objects", "host net"),
     ("tier", "java host wire messages log metadata objects"),
     ("mirror", "java host net wire messages client metadata"),
-    ("broker", "java host net wire messages client log metadata raft replica coordinator share tier mirror"),
+    ("broker", "java host net auth wire messages client log metadata raft replica coordinator share tier mirror"),
 ];
 
 /// Crates at the top, which may import everything.
@@ -55,8 +57,14 @@ const TOP: [&str; 3] = ["cli", "sim", "testing"];
 const PURE: &[&str] = &[
     "java",
     "wire",
+    "auth/kerberos",
+    "auth/oauth",
+    "auth/sasl",
     "balance/plan",
     "balance/explain",
+    "health/findings",
+    "health/jobs",
+    "health/stop",
     "balance/tiering/standing",
     "registry/record",
     "registry/rest",
@@ -184,7 +192,7 @@ fn built_in_connectors_use_only_what_other_authors_have() {
 
 #[test]
 fn versions_are_compared_only_where_layouts_are_known() {
-    for name in crates().into_iter().filter(|name| name != "wire" && name != "messages") {
+    for name in crates().into_iter().filter(|name| !["wire", "messages", "auth"].contains(&name.as_str())) {
         for source in sources(&name) {
             for sign in ["<", ">", "<=", ">=", "=="] {
                 let compared = format!("version {sign} ");

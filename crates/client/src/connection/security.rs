@@ -6,6 +6,7 @@ mod kerberos;
 pub(super) use bearer::NoToken;
 use bearer::Tokens;
 pub(super) use kerberos::Tickets;
+use ottla_auth::jaas::JaasFile;
 use ottla_host::Host;
 use ottla_host::java::{JavaError, SystemProperties};
 use ottla_net::tls::{ClientTls, Renewed, TlsError, TlsSettings};
@@ -151,11 +152,15 @@ impl Security {
     /// Blocks while it reads a JAAS file.
     pub(crate) fn read_with(find: Lookup<'_>, java: &SystemProperties) -> Result<Security, SecurityError> {
         let login = login_of_file(find, java).map_err(|error| impossible_login(&error))?;
-        Security::read(&|name| match name {
+        let security = Security::read(&|name| match name {
             "sasl.jaas.config" if login.is_some() => login.clone(),
             ALLOWED_URLS => find(name).or_else(|| java.get(name).map(str::to_owned)),
             _ => find(name),
-        })
+        })?;
+        if security.login.as_ref().is_some_and(|login| login.mechanism() == Mechanism::OauthBearer) {
+            bearer::check_allowed(find, java)?;
+        }
+        Ok(security)
     }
 
     /// Takes other `ssl.*` settings for the new connections of this value and its clones. Does nothing without TLS. Blocks.
@@ -197,7 +202,7 @@ fn login_of_file(find: Lookup<'_>, java: &SystemProperties) -> Result<Option<Str
     if !given("sasl.jaas.config").is_empty() || !given(without_jaas).is_empty() {
         return Ok(None);
     }
-    Ok(java.jaas_file()?.and_then(|file| file.login("KafkaClient", mechanism.login_module())))
+    Ok(JaasFile::named_by(java)?.and_then(|file| file.login("KafkaClient", mechanism.login_module())))
 }
 
 fn login(given: Lookup<'_>) -> Result<Credentials, SecurityError> {
@@ -256,6 +261,21 @@ mod tests {
         assert_eq!(read(&own).as_deref(), Ok(expected));
         assert_eq!(read(&[]).as_deref(), Ok("None"));
         assert_eq!(read(&[sasl]).as_deref(), Ok("Some(GSSAPI)"));
+    }
+
+    #[test]
+    fn settings_cannot_widen_the_urls_that_the_process_allows() {
+        let java = super::SystemProperties::parse(&format!("-D{}=file:///token", super::ALLOWED_URLS));
+        let is_allowed = |url: &str| {
+            let find = |name: &str| match name {
+                "security.protocol" => Some("SASL_PLAINTEXT".to_owned()),
+                "sasl.mechanism" => Some("OAUTHBEARER".to_owned()),
+                "sasl.oauthbearer.token.endpoint.url" | super::ALLOWED_URLS => Some(url.to_owned()),
+                _ => None,
+            };
+            Security::read_with(&find, &java).is_ok()
+        };
+        assert!(is_allowed("file:///token") && !is_allowed("file:///other"));
     }
 
     #[test]

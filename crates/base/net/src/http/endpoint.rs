@@ -1,12 +1,12 @@
 //! Requests to an endpoint that settings name by its URL, such as that of an identity provider.
 
-use super::{HttpStream, Request, Response, basic, request};
+use super::{Request, Response, Route, handshake};
 use crate::tls::{ClientTls, Lookup, Renewed, TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
-use hyper::client::conn::http1;
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue};
-use hyper::{HeaderMap, Method, StatusCode, Uri};
+use hyper::header::{ACCEPT, HOST, HeaderValue};
+use hyper::http::uri::Authority;
+use hyper::{HeaderMap, StatusCode, Uri};
 use ottla_host::Host;
 use std::io;
 use std::pin::pin;
@@ -28,8 +28,7 @@ const EXCERPT_CHARS: usize = 200;
 /// followed: only the URL that the user has named is reached.
 pub struct HttpEndpoint {
     uri: Uri,
-    host: String,
-    port: u16,
+    authority: Authority,
     /// None for `http://`.
     tls: Option<Renewed<ClientTls>>,
 }
@@ -90,11 +89,10 @@ impl HttpEndpoint {
         if uri.authority().is_some_and(|authority| authority.as_str().contains('@')) {
             return Err(EndpointError::Secret);
         }
-        let host = uri.host().map(|host| host.trim_matches(['[', ']']).to_owned());
-        let host = host.filter(|host| !host.is_empty()).ok_or_else(unusable)?;
-        let port = uri.port_u16().unwrap_or(if is_encrypted { 443 } else { 80 });
+        let authority =
+            uri.authority().filter(|it| !it.host().trim_matches(['[', ']']).is_empty()).ok_or_else(unusable)?.clone();
         let tls = is_encrypted.then(|| TlsSettings::read(find)).transpose()?;
-        Ok(HttpEndpoint { uri, host, port, tls: tls.map(Renewed::client) })
+        Ok(HttpEndpoint { uri, authority, tls: tls.map(Renewed::client) })
     }
 
     /// Returns the body of the answer to GET.
@@ -102,19 +100,17 @@ impl HttpEndpoint {
     /// # Errors
     /// There is none, or one with another status than 200.
     pub async fn get(&self, host: &Host) -> Result<Bytes, HttpError> {
-        checked(self.exchange(host, self.request(Method::GET, String::new()), EXCHANGE_MAX, ANSWER_BYTES_MAX).await?)
+        let mut request = Request::default();
+        request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
+        self.send(host, request).await
     }
 
-    /// Returns the body of the answer to a form (`application/x-www-form-urlencoded`) from a client with a name and a
-    /// password.
+    /// Sends a request to the URL itself, whatever its own target is, and returns the body of the response.
     ///
     /// # Errors
     /// As [`HttpEndpoint::get`].
-    pub async fn post(&self, host: &Host, (name, password): (&str, &str), form: String) -> Result<Bytes, HttpError> {
-        let mut request = self.request(Method::POST, form);
-        let headers = request.headers_mut();
-        headers.insert(AUTHORIZATION, basic(name, password));
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
+    pub async fn send(&self, host: &Host, mut request: Request) -> Result<Bytes, HttpError> {
+        *request.uri_mut() = self.uri.clone();
         checked(self.exchange(host, request, EXCHANGE_MAX, ANSWER_BYTES_MAX).await?)
     }
 
@@ -133,13 +129,6 @@ impl HttpEndpoint {
         Ok(response)
     }
 
-    fn request(&self, method: Method, body: String) -> Request {
-        let target = self.uri.path_and_query().map_or("/", |target| target.as_str());
-        let mut request = request(method, target, body).expect("the parts of a URL are those of a request");
-        request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
-        request
-    }
-
     async fn exchange(
         &self,
         host: &Host,
@@ -147,8 +136,7 @@ impl HttpEndpoint {
         timeout: Duration,
         bytes_max: usize,
     ) -> Result<Response, HttpError> {
-        let authority = self.uri.authority().map_or("", |authority| authority.as_str());
-        request.headers_mut().insert(HOST, authority.try_into().expect("the authority of a URL is a valid header"));
+        request.headers_mut().remove(HOST);
         let late = host.tasks.sleep_until(host.clock.monotonic() + timeout);
         tokio::select! {
             biased;
@@ -158,14 +146,13 @@ impl HttpEndpoint {
     }
 
     async fn try_exchange(&self, host: &Host, request: Request, bytes_max: usize) -> Result<Response, HttpError> {
-        let mut stream = host.net.connect(&self.host, self.port).await.map_err(HttpError::Connect)?;
-        if let Some(tls) = &self.tls {
-            let tls = tls.get(host).map_err(|error| HttpError::Connect(io::Error::other(error)))?;
-            stream = Box::new(tls.connect(stream, &self.host).await.map_err(HttpError::Connect)?);
-        }
-        let (mut sender, connection) = http1::handshake(HttpStream::new(stream)).await?;
+        let route = Route { authority: &self.authority, tls: self.tls.as_ref(), proxy: None };
+        let mut request = request.map(Full::new);
+        route.address(&mut request).map_err(HttpError::Connect)?;
+        let stream = route.connect(host).await.map_err(HttpError::Connect)?;
+        let (mut sender, connection) = handshake(stream).await?;
         let mut answer = pin!(async move {
-            let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
+            let (head, body) = sender.send_request(request).await?.into_parts();
             let body = Limited::new(body, bytes_max).collect().await;
             let body = body.map_err(|error| match error.downcast::<hyper::Error>() {
                 Ok(broken) => HttpError::Broken(*broken),

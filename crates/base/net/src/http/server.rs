@@ -1,8 +1,9 @@
 //! An HTTP server with limits on its connections, their age, and the size of requests.
 
+use super::handshakes::Handshakes;
 use super::streamed::{Outgoing, Progress, Upload};
 use super::{Head, HttpStream, Request, Response, response};
-use crate::tls::{Renewed, ServerTls, TlsError, TlsSettings};
+use crate::tls::{TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
@@ -12,6 +13,7 @@ use hyper::service::service_fn;
 use hyper::{HeaderMap, StatusCode};
 use ottla_host::Host;
 use ottla_host::net::{Listener, Stream};
+use ottla_host::reserves::{Rank, Seat};
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
@@ -28,7 +30,6 @@ const LAST_REQUEST_MAX: Duration = Duration::from_secs(120);
 /// Connections beyond the limit that may wait for their 503, and the time for each.
 const REFUSED_MAX: usize = 64;
 const REFUSAL_MAX: Duration = Duration::from_secs(10);
-const HANDSHAKE_MAX: Duration = Duration::from_secs(30);
 /// Pause after a failed accept, as when the process has no file descriptor left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// An address of the console may hold an offset for each of thousands of partitions.
@@ -85,10 +86,11 @@ pub struct Server {
     host: Host,
     connections_max: usize,
     refused_max: usize,
+    rank: Rank,
     body_bytes_max: usize,
     /// A permit for each KiB of large bodies in memory.
     room: Semaphore,
-    tls: Option<Renewed<ServerTls>>,
+    tls: Option<Handshakes>,
 }
 
 impl Server {
@@ -99,6 +101,7 @@ impl Server {
             host: host.clone(),
             connections_max: 64,
             refused_max: 0,
+            rank: Rank::Client,
             body_bytes_max: SMALL_BODY_BYTES,
             room,
             tls: None,
@@ -115,6 +118,11 @@ impl Server {
         Server { refused_max: REFUSED_MAX, ..self }
     }
 
+    /// Serves connections for a short time even if clients have used up the descriptors of the process, as probes need it.
+    pub fn admits_guests(self) -> Server {
+        Server { rank: Rank::Guest, ..self }
+    }
+
     /// Sets the size of a body beyond which the response is 413. A body that is declared larger is not read.
     pub fn body_bytes_max(self, body_bytes_max: usize) -> Server {
         Server { body_bytes_max, room: Semaphore::new(body_bytes_max.div_ceil(1024) * LARGEST_BODIES_MAX), ..self }
@@ -125,9 +133,7 @@ impl Server {
     /// # Errors
     /// A store cannot be used.
     pub fn tls(self, settings: TlsSettings) -> Result<Server, TlsError> {
-        let tls = Renewed::server(settings);
-        tls.get(&self.host)?;
-        Ok(Server { tls: Some(tls), ..self })
+        Ok(Server { tls: Some(Handshakes::new(&self.host, settings)?), ..self })
     }
 
     /// Serves the port. Dropping the future closes the port and its connections.
@@ -140,6 +146,7 @@ impl Server {
                 server.host.sleep(ACCEPT_PAUSE).await;
                 continue;
             };
+            let Some(seat) = server.host.reserves.seat(server.rank, server.host.clock.monotonic()) else { continue };
             let (handler, port) = if open.receiver_count() < server.connections_max {
                 (Some(handler.clone()), open.subscribe())
             } else if refused.receiver_count() < server.refused_max {
@@ -150,7 +157,7 @@ impl Server {
             server
                 .host
                 .tasks
-                .spawn("http connection", Box::pin(server.clone().serve_until_closed(stream, handler, port)));
+                .spawn("http connection", Box::pin(server.clone().serve_until_closed(stream, seat, handler, port)));
         }
     }
 
@@ -158,13 +165,14 @@ impl Server {
     async fn serve_until_closed<H: Handler>(
         self: Arc<Self>,
         stream: Box<dyn Stream>,
+        seat: Seat,
         handler: Option<Arc<H>>,
         mut port: watch::Receiver<()>,
     ) {
         tokio::select! {
             biased;
             _ = port.changed() => {}
-            () = self.host.sleep(REFUSAL_MAX), if handler.is_none() => {}
+            () = self.host.sleep(REFUSAL_MAX), if handler.is_none() || seat.is_guest() => {}
             served = self.serve_connection(stream, handler.as_deref()) => {
                 if let Err(error) = served {
                     tracing::debug!(%error, "http connection ended");
@@ -210,8 +218,7 @@ impl Server {
 
     async fn encrypt(&self, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
         let Some(tls) = &self.tls else { return Ok(stream) };
-        let tls = tls.get(&self.host).map_err(io::Error::other)?;
-        Ok(Box::new(self.host.within(HANDSHAKE_MAX, tls.accept(stream)).await.ok_or(io::ErrorKind::TimedOut)??))
+        tls.accept(&self.host, stream).await
     }
 
     async fn respond<H: Handler>(

@@ -178,6 +178,7 @@ impl Broker {
         let mut tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
         tasks.extend(tasks::tier::start(&server.cx.cluster, &storage, &server.cx.coordinators));
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
+        tasks.extend(storage.dirs().iter().chain(&metadata_dir).map(tasks::keep_reserves));
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));
         let mut broker = Broker {
@@ -447,7 +448,8 @@ impl Broker {
         let config = &self.server.cx.config;
         let endpoints = told(config, &self.addresses, ListenerKind::Broker);
         let own = endpoints.iter().find(|endpoint| endpoint.listener == config.inter_broker_listener)?;
-        let host = if own.host.is_empty() { "localhost" } else { &own.host };
+        let is_named = config.listeners.iter().any(|it| it.name == own.listener && it.advertised.is_some());
+        let host = if is_named { &own.host } else { "localhost" };
         Some(own_client::settings_toward(config, host, own.port))
     }
 

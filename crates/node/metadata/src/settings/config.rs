@@ -4,6 +4,7 @@ mod build;
 pub mod cleaner;
 pub mod cordon;
 pub mod groups;
+mod protections;
 mod provided;
 mod quorum;
 mod quotas;
@@ -76,6 +77,8 @@ pub struct BrokerConfig {
     pub reads_by_rack: bool,
     /// `listeners` with what belongs to them.
     pub listeners: Vec<Listener>,
+    /// The host that a listener without one announces. It is `localhost` until the program sets the name of the machine.
+    pub machine_name: String,
     /// `inter.broker.listener.name`.
     pub inter_broker_listener: String,
     /// `log.dirs`, at least one.
@@ -140,7 +143,7 @@ pub struct NetworkLimits {
     pub request_bytes_max: usize,
     /// `socket.listen.backlog.size`.
     pub backlog: u32,
-    /// `queued.max.request.bytes`; None for no limit.
+    /// `queued.max.request.bytes`; None for a share of the memory of the process.
     pub in_flight_bytes_max: Option<usize>,
     /// `max.connections`.
     pub connections_max: usize,
@@ -226,7 +229,10 @@ impl BrokerConfig {
                     given.insert(name.clone(), text.clone());
                 }
                 None if is_plugin_config(name) || plugins.contains_key(name) => {}
-                None => warnings.push(format!("unknown setting {name} is ignored")),
+                None => {
+                    faults.extend(protections::check(name, name, text).err());
+                    warnings.push(format!("unknown setting {name} is ignored"));
+                }
             }
         }
         require_present(&mut given, &mut faults);
@@ -296,6 +302,7 @@ fn is_plugin_config(name: &str) -> bool {
 
 fn check_given(setting: &'static Setting, name: &str, text: &str) -> Result<(), ConfigFault> {
     let value = setting.check(text)?;
+    protections::check(setting.name, name, text)?;
     match setting.effect {
         Effect::Refused(remedy) if !is_default(setting, &value) => {
             let shown = if setting.kind == Kind::Password { "[hidden]" } else { text };

@@ -100,8 +100,10 @@ fn channels() -> (Quorum, Feed, Channels) {
         leadership: leadership_in,
         status: status_in,
         failure: failure_in,
+        is_stopping: Arc::default(),
     };
-    (Quorum { commands, requests, leadership, status, failure }, Feed { items }, channels)
+    let is_stopping = channels.is_stopping.clone();
+    (Quorum { commands, requests, leadership, status, failure, is_stopping }, Feed { items }, channels)
 }
 
 /// This node as a voter, if it has the controller role.
@@ -130,11 +132,13 @@ fn recover(
     log: &mut dyn MetadataLog,
     config: &QuorumConfig,
 ) -> Result<Recovered, StartError> {
-    let snapshots = tidy_snapshots(disk, dir, log.start())?;
+    let mut snapshots = tidy_snapshots(disk, dir, log.start())?;
     if let Some(latest) = snapshots.last()
         && is_ahead(log, *latest)
     {
         log.restart_at(*latest)?;
+        // A leader takes its oldest snapshot for the start of its log. With an older one, no follower would ever match it.
+        snapshots = tidy_snapshots(disk, dir, log.start())?;
     }
     let mut recovered = Recovered {
         snapshots,
