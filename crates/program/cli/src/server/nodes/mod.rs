@@ -167,7 +167,7 @@ impl Running<'_> {
             directories: &self.directories,
             durable: self.arguments.durable,
             beside,
-            build: ottla_tools::output::DEBUG_BUILD,
+            build: output::DEBUG_BUILD,
             has_demo: self.arguments.demo,
             program: program(),
         }
