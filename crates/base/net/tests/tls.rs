@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_host::clock::{Clock, Monotonic, WallClock};
 use ottla_host::{Host, Runtime};
-use ottla_net::tls::{Authority, ClientTls, Renewed, ServerTls, TlsError, TlsSettings};
+use ottla_net::tls::{Authority, BETWEEN_NODES, ClientTls, Renewed, ServerTls, TlsError, TlsSettings};
 use std::future::poll_fn;
 use std::path::Path;
 use std::sync::Arc;
@@ -123,6 +123,31 @@ fn changed_certificate_is_read_and_a_damaged_one_is_not_taken() {
     assert_eq!(days(), 1, "the file is not looked at for each connection");
     later();
     assert_eq!(days(), 300);
+}
+
+#[test]
+fn renewal_that_other_nodes_would_refuse_is_not_taken() {
+    let runtime = Runtime::start(1).unwrap();
+    let (host, clock) = host(&runtime);
+    let [own, foreign] = ["own", "foreign"].map(|name| Authority::new(name, clock.wall()).unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("node.pem");
+    let keystore = ("ssl.keystore.location", file.to_str().unwrap());
+    let given = [keystore, ("ssl.truststore.certificates", own.certificate.as_str()), (BETWEEN_NODES, "")];
+    let server = Renewed::server(settings(&given).unwrap());
+    for (authority, days, served_days) in [(&own, 1, 1), (&foreign, 2, 1), (&own, 3, 3)] {
+        let node = authority.sign("node", &[], clock.wall(), days).unwrap();
+        // Each version has another length, because their times of change can be equal.
+        std::fs::write(&file, node.certificate + &node.key + &"\n".repeat(100 * days as usize)).unwrap();
+        clock.0.fetch_add(Duration::from_secs(10).as_nanos() as u64, Ordering::Relaxed);
+        assert_eq!((server.get(&host).unwrap().expires().unwrap().0 - clock.wall().0) / 86_400_000, served_days);
+    }
+}
+
+#[test]
+fn disabled_protocols_may_be_listed_beside_a_current_one() {
+    let enabled = |protocols| settings(&[("ssl.enabled.protocols", protocols)]).unwrap();
+    assert!(enabled("TLSv1.2,TLSv1.1,TLSv1") == enabled("TLSv1.2"));
 }
 
 #[test]

@@ -108,6 +108,8 @@ pub(crate) fn setting(config: &BrokerConfig, toward: Toward, name: &str) -> Opti
     let (listener, protocol, mechanism) = toward.listener(config);
     match name {
         "security.protocol" => Some(protocol.name().to_owned()),
+        ottla_net::tls::BETWEEN_NODES => Some(String::new()),
+        "ssl.client.auth" if protocol.has_sasl() => config.own_of_listener(listener, name).map(str::to_owned),
         "sasl.mechanism" => config.for_listener(listener, mechanism),
         // Each mechanism of a listener has a login of its own, which its brokers use too.
         "sasl.jaas.config" => {

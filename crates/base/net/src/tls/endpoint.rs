@@ -1,7 +1,7 @@
 //! Makes encrypted streams of plain ones, for servers and clients.
 
 use super::keyring::Keyring;
-use super::policy::Trusted;
+use super::policy::{Certificate, Trusted};
 use super::settings::{ClientAuth, TlsSettings};
 use super::stream::{Side, TlsStream};
 use super::verify::{Clients, Servers};
@@ -56,10 +56,11 @@ impl ServerTls {
         Ok(ServerTls { config: Arc::new(config), keys })
     }
 
-    /// Returns when the first of its certificates expires.
+    /// Returns when the first of its certificates expires, intermediates included.
     #[must_use]
     pub fn expires(&self) -> Option<WallClock> {
-        let ends = self.keys.certificates().map(|own| own.x509.validity().not_after.timestamp());
+        let chains = self.keys.0.iter().flat_map(|key| &key.cert).filter_map(|der| Certificate::parse(der).ok());
+        let ends = chains.map(|own| own.x509.validity().not_after.timestamp());
         ends.min().map(|seconds| WallClock(seconds.saturating_mul(1000)))
     }
 

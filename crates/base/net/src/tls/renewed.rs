@@ -25,6 +25,8 @@ struct State<T> {
     end: Arc<T>,
     files: Vec<Version>,
     looked: Monotonic,
+    /// Why other nodes refuse this end, if they do.
+    refusal: Option<TlsError>,
 }
 
 /// Length and time of the last change; None without a file.
@@ -76,13 +78,19 @@ impl<T> Renewed<T> {
         known.looked = now;
         let files = look(&*host.disk, &known.settings);
         if files != known.files {
-            known.files = files;
-            match (self.open)(&*host.disk, &known.settings) {
-                Ok(end) => {
-                    tracing::info!("certificates have changed and hold for new connections");
-                    known.end = Arc::new(end);
+            match self.read(host, known.settings.clone()) {
+                // The files are read again at each look, because a certificate may only be too early.
+                Ok(State { refusal: Some(error), .. }) if known.refusal.is_none() => {
+                    tracing::error!(%error, "the former certificates stay; correct the files before this node restarts");
                 }
-                Err(error) => tracing::error!(%error, "changed certificates cannot be used: the former ones stay"),
+                Ok(changed) => {
+                    tracing::info!("certificates have changed and hold for new connections");
+                    *known = changed;
+                }
+                Err(error) => {
+                    known.files = files;
+                    tracing::error!(%error, "changed certificates cannot be used: the former ones stay");
+                }
             }
         }
         Ok(known.end.clone())
@@ -92,7 +100,8 @@ impl<T> Renewed<T> {
         // Before the stores are read: a change meanwhile is found by the next look.
         let files = look(&*host.disk, &settings);
         let end = Arc::new((self.open)(&*host.disk, &settings)?);
-        Ok(State { settings, end, files, looked: host.clock.monotonic() })
+        let refusal = settings.check_between_nodes(host).err();
+        Ok(State { settings, end, files, refusal, looked: host.clock.monotonic() })
     }
 }
 

@@ -37,6 +37,8 @@ pub struct TlsSettings {
     pub(super) ciphers: Vec<String>,
     /// `ssl.endpoint.identification.algorithm`: clients check that the certificate names the host.
     pub(super) checks_host: bool,
+    /// Whether nodes connect to each other with these stores.
+    pub(super) is_between_nodes: bool,
 }
 
 /// Where certificates and keys are.
@@ -93,6 +95,8 @@ impl TlsSettings {
             match protocol {
                 "TLSv1.2" => has_tls12 = true,
                 "TLSv1.3" => has_tls13 = true,
+                // Java has disabled them too, and many files still list them.
+                "TLSv1" | "TLSv1.1" if protocols.contains("TLSv1.2") || protocols.contains("TLSv1.3") => {}
                 other => {
                     let (name, value) = ("ssl.enabled.protocols", other.to_owned());
                     return Err(TlsError::Value { name, value, expected: "it takes TLSv1.2 and TLSv1.3" });
@@ -103,6 +107,7 @@ impl TlsSettings {
             client_auth: client_auth(given("ssl.client.auth").as_deref())?,
             keystore: store(&given, &KEYSTORE)?,
             truststore: store(&given, &TRUSTSTORE)?.or_else(default_truststore),
+            is_between_nodes: find(super::BETWEEN_NODES).is_some(),
             has_tls12,
             has_tls13,
             ciphers: given("ssl.cipher.suites").iter().flat_map(|text| listed(text)).map(str::to_owned).collect(),

@@ -9,7 +9,7 @@ use ottla_host::net::Stream;
 use ottla_host::{BoxFuture, Host};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::Listener;
-use ottla_net::tls::{Renewed, ServerTls, TlsError, TlsSettings, TlsStream};
+use ottla_net::tls::{BETWEEN_NODES, Renewed, ServerTls, TlsError, TlsSettings, TlsStream};
 use std::io;
 
 /// TLS configuration of a listener (`ssl.*`).
@@ -26,6 +26,9 @@ fn settings(config: &BrokerConfig, listener: &Listener) -> Result<TlsSettings, S
         "ssl.client.auth" if listener.protocol.has_sasl() => {
             config.own_of_listener(&listener.name, name).map(str::to_owned)
         }
+        BETWEEN_NODES => {
+            [&config.inter_broker_listener, &config.quorum.listener].contains(&&listener.name).then(String::new)
+        }
         _ => config.for_listener(&listener.name, name),
     };
     TlsSettings::read(&find).map_err(|error| failed(listener, error))
@@ -40,12 +43,16 @@ fn failed(listener: &Listener, error: TlsError) -> SecurityError {
 ///
 /// # Errors
 /// The first listener that would fail, and why.
-pub(crate) fn check_changed(disk: &dyn Disk, before: &BrokerConfig, after: &BrokerConfig) -> Result<(), SecurityError> {
+pub(crate) fn check_changed(host: &Host, before: &BrokerConfig, after: &BrokerConfig) -> Result<(), SecurityError> {
+    let disk = &*host.disk;
     for listener in after.listeners.iter().filter(|listener| listener.protocol.has_tls()) {
         let changed = settings(after, listener)?;
         if settings(before, listener).as_ref() != Ok(&changed) {
             let new = ServerTls::open(disk, &changed).map_err(|error| failed(listener, error))?;
             check_names_kept(disk, before, listener, &new)?;
+            if settings(before, listener).is_ok_and(|former| former.check_between_nodes(host).is_ok()) {
+                changed.check_between_nodes(host).map_err(|error| failed(listener, error))?;
+            }
         }
     }
     Ok(())
@@ -74,8 +81,13 @@ fn check_names_kept(
 impl Encryption {
     /// Reads the settings of a listener and its certificate.
     pub(super) fn read(host: &Host, config: &BrokerConfig, listener: &Listener) -> Result<Encryption, SecurityError> {
-        let server = Renewed::server(settings(config, listener)?);
+        let settings = settings(config, listener)?;
+        let server = Renewed::server(settings.clone());
         server.get(host).map_err(|error| failed(listener, error))?;
+        // A single node needs no trust in itself, and the truststores of nodes may differ.
+        if let Err(error) = settings.check_between_nodes(host) {
+            tracing::warn!(listener = listener.name, %error, "other nodes may be unable to connect to this one");
+        }
         let rules = config.for_listener(&listener.name, "ssl.principal.mapping.rules").unwrap_or_default();
         let names = NameRules::parse(&rules)
             .map_err(|reason| SecurityError::Names { listener: listener.name.clone(), reason })?;

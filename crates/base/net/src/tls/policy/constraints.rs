@@ -10,19 +10,32 @@ use x509_parser::prelude::{GeneralName, NameConstraints, ParsedExtension};
 /// The encoded object identifier `anyPolicy`.
 const ANY_POLICY: &[u8] = &[0x55, 0x1d, 0x20, 0];
 
+/// Which names of a certificate must meet the constraints.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Names {
+    /// The subject and the alternative names. A root that is limited to a domain can so issue `CN=alice`.
+    Stated,
+    /// Also the common name as a host and the subject's mail address, as Java demands below an intermediate.
+    Implied,
+}
+
 /// Checks the name constraints of `authority`. The path begins with the peer's certificate.
-pub(super) fn check_names(authority: &Certificate<'_>, path: &[&Certificate<'_>]) -> Result<(), Untrusted> {
+pub(super) fn check_names(
+    authority: &Certificate<'_>,
+    path: &[&Certificate<'_>],
+    checked: Names,
+) -> Result<(), Untrusted> {
     let Ok(Some(constraints)) = authority.x509.name_constraints() else { return Ok(()) };
     for (at, below) in path.iter().enumerate() {
         let is_renewed_authority = at > 0 && below.is_self_issued();
-        if !is_renewed_authority && !allows_all(constraints.value, below) {
+        if !is_renewed_authority && !allows_all(constraints.value, below, checked) {
             return Err(below.refusal(Reason::Constrained(shortened(&name::printed(authority.x509.subject())))));
         }
     }
     Ok(())
 }
 
-fn allows_all(constraints: &NameConstraints<'_>, certificate: &Certificate<'_>) -> bool {
+fn allows_all(constraints: &NameConstraints<'_>, certificate: &Certificate<'_>, checked: Names) -> bool {
     let subject = certificate.x509.subject();
     let common = certificate.common_name().unwrap_or_default();
     let octets = common.parse().ok().map(|address| match address {
@@ -36,7 +49,9 @@ fn allows_all(constraints: &NameConstraints<'_>, certificate: &Certificate<'_>) 
     let alternatives = certificate.alternative_names();
     let mut names: Vec<GeneralName<'_>> = mail.collect();
     names.extend(as_host);
-    names.retain(|name| alternatives.iter().all(|other| discriminant(other) != discriminant(name)));
+    names.retain(|name| {
+        checked == Names::Implied && alternatives.iter().all(|other| discriminant(other) != discriminant(name))
+    });
     names.extend((!certificate.subject.is_empty()).then(|| GeneralName::DirectoryName(subject.clone())));
     names.iter().chain(alternatives).all(|name| allows(constraints, name))
 }

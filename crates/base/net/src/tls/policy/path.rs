@@ -1,5 +1,6 @@
 //! Who may issue: the search for a path from a peer's certificate to an authority of the truststore (RFC 5280, section 6).
 
+use super::constraints::Names;
 use super::refusal::{Reason, Untrusted};
 use super::{Certificate, Trusted, constraints};
 use x509_parser::prelude::ParsedExtension;
@@ -40,7 +41,9 @@ impl PathSearch<'_> {
             last.require(self.steps <= STEPS_MAX, Reason::LongChain)?;
             let checked = self.check_intermediate(issuer, last, &path).and_then(|()| self.extend(&path, issuer));
             // Names are compared last, so that a stranger cannot cause that work.
-            let Err(refusal) = checked.and_then(|()| constraints::check_names(issuer, &path)) else { return Ok(()) };
+            let Err(refusal) = checked.and_then(|()| constraints::check_names(issuer, &path, Names::Implied)) else {
+                return Ok(());
+            };
             first_refusal.get_or_insert(refusal);
         }
         Err(first_refusal.unwrap_or_else(|| last.refusal(Reason::UnknownIssuer(last.issuer_name()))))
@@ -56,7 +59,7 @@ impl PathSearch<'_> {
         last.check_signed_by(root, self.trusted.algorithms.all)?;
         root.require(root.is_root(), Reason::NoAuthority)?;
         last.require(!names_other_issuer(last, root), Reason::IssuerId)?;
-        constraints::check_names(root, path)?;
+        constraints::check_names(root, path, Names::Stated)?;
         constraints::check_policies(path)
     }
 

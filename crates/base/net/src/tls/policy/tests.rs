@@ -108,3 +108,10 @@ fn database_may_have_its_address_as_a_name() {
     }
     assert!(names("host-common-name", "localhost") && !names("host-common-name-beside-name", "localhost"));
 }
+
+#[test]
+fn constraints_of_a_truststore_entry_do_not_take_a_user_for_a_host() {
+    let chain = certificates("constrained-common-name.pem");
+    assert!(as_client(&trusted(), &chain, NOW_S).is_err());
+    assert!(as_client(&Trusted::new(chain[1..].to_vec(), trusted().algorithms), &chain[..1], NOW_S).is_ok());
+}

@@ -109,7 +109,7 @@ pub(super) fn check_own(cx: &RequestContext, kind: ListenerKind, change: &Config
     let Ok(present) = running(&before) else { return Ok(()) };
     let wanted = running(&after).map_err(wrong)?;
     dynamic::check_step(&present, &wanted).map_err(wrong)?;
-    check_changed(&*cx.host.disk, &present, &wanted).map_err(|error| wrong(Fault(error.to_string())))
+    check_changed(&cx.host, &present, &wanted).map_err(|error| wrong(Fault(error.to_string())))
 }
 
 /// Returns whether a request changes log levels, or settings of brokers. This broker serves it before the controller does.
