@@ -224,10 +224,9 @@ impl Stream for TlsStream {
         self.session.bytes.take_plain(buffer);
         while buffer.len() == before {
             self.session.check()?;
-            // The protocol's own messages leave now if they can, and else with the next write.
-            if let Poll::Ready(Err(error)) = self.poll_send_unless_held(cx, 0) {
-                return Poll::Ready(Err(error));
-            }
+            // The protocol's own messages leave now if they can. The next write reports a failure, because a peer that has
+            // closed may have sent requests that are still to be read.
+            drop(self.poll_send_unless_held(cx, 0));
             match ready!(self.poll_receive(cx, buffer)) {
                 Ok(true) => {}
                 Ok(false) => break,

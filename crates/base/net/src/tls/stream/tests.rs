@@ -51,6 +51,9 @@ impl Stream for End {
     }
 
     fn poll_write(&mut self, _: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+        if Arc::strong_count(&self.outgoing) == 1 {
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
         let mut wire = self.outgoing.lock();
         if wire.len() >= 4 * self.step {
             return Poll::Pending;
@@ -315,5 +318,18 @@ fn each_cipher_in_place_agrees_with_rustls_on_data_files_and_new_keys() {
         assert!(matches!(judged.server.poll_send_file(&mut task(), &*file, 7, 50_000), Poll::Ready(Ok(39_993))));
         assert_eq!(write(&mut judged.server, &sent), sent.len());
         assert!(judged.arrived() == [&sent[7..], &sent].concat(), "{cipher}");
+    }
+}
+
+#[test]
+fn bytes_of_a_closed_peer_are_read_after_a_write_has_failed() {
+    for version in VERSIONS {
+        let Pair { mut client, mut server, .. } = connected(version, 5000);
+        write(&mut client, b"request");
+        drop(client);
+        assert!(matches!(server.poll_write(&mut task(), &[IoSlice::new(b"response")]), Poll::Ready(Err(_))));
+        let mut read = Vec::new();
+        assert!(drain(&mut server, 100, &mut read).is_pending());
+        assert_eq!(read, b"request");
     }
 }
