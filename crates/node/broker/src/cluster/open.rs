@@ -191,6 +191,12 @@ fn settings(config: &BrokerConfig, home: &Home, controllers: Vec<Endpoint>) -> Q
         static_voters: VoterSet::new(voters),
         bootstrap_servers: bootstrap_servers.collect(),
         endpoints: controllers,
+        listeners_without_host: config
+            .listeners
+            .iter()
+            .filter(|own| own.advertised.is_none())
+            .map(|own| own.name.clone())
+            .collect(),
         timing: Timing {
             election: Duration::from_millis(quorum.election_timeout_ms),
             fetch: Duration::from_millis(quorum.fetch_timeout_ms),

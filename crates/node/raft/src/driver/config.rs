@@ -27,6 +27,8 @@ pub struct QuorumConfig {
     /// This node's controller listeners as others reach them; empty without the controller role. Such a node, like any
     /// that is not among the voters, observes: it follows the metadata and never votes.
     pub endpoints: Vec<Endpoint>,
+    /// The listeners whose host in `endpoints` is only a default. The host that the voter set has for them wins.
+    pub listeners_without_host: Vec<String>,
     /// Intervals of elections and requests.
     pub timing: Timing,
     /// `controller.quorum.append.linger.ms`: how long an append may wait for company. Zero costs no throughput: what
@@ -53,6 +55,7 @@ impl QuorumConfig {
             static_voters: VoterSet::default(),
             bootstrap_servers: Vec::new(),
             endpoints: Vec::new(),
+            listeners_without_host: Vec::new(),
             timing: Timing::default(),
             linger: Duration::ZERO,
             snapshot_bytes: 20 * 1024 * 1024,

@@ -11,7 +11,9 @@ use crate::records::{Batch, Content, ControlRecord, ReadError};
 use crate::snapshot::{self, Snapshot, SnapshotFile};
 use crate::state::event::Leadership;
 use crate::state::facts::LogFacts;
-use crate::state::ids::{History, KRAFT_VERSIONS, KraftVersion, OffsetAndEpoch, ReplicaKey, Voter, VoterHistory};
+use crate::state::ids::{
+    History, KRAFT_VERSIONS, KraftVersion, OffsetAndEpoch, ReplicaKey, Voter, VoterHistory, VoterSet,
+};
 use crate::state::{Start, State};
 use ottla_host::{Disk, Host};
 use ottla_wire::batch::Batches;
@@ -44,7 +46,7 @@ impl Quorum {
         host: &Host,
         dir: &Path,
         mut log: Box<dyn MetadataLog>,
-        (config, peers): (QuorumConfig, Arc<dyn Peers>),
+        (mut config, peers): (QuorumConfig, Arc<dyn Peers>),
     ) -> Result<(Quorum, Feed), StartError> {
         let recovered = recover(&*host.disk, dir, &mut *log, &config)?;
         let me = ReplicaKey::new(config.node_id, config.directory_id);
@@ -52,6 +54,7 @@ impl Quorum {
             return Err(StartError::KraftVersion(recovered.kraft.last().0));
         }
         check_voters(&recovered.voters, me, &config)?;
+        keep_recorded_hosts(&mut config, recovered.voters.last());
         let election = quorum_state::read(&*host.disk, dir)?;
         let facts = LogFacts {
             start: log.start(),
@@ -104,6 +107,16 @@ fn channels() -> (Quorum, Feed, Channels) {
     };
     let is_stopping = channels.is_stopping.clone();
     (Quorum { commands, requests, leadership, status, failure, is_stopping }, Feed { items }, channels)
+}
+
+/// Keeps the hosts that the user has given this voter, as with `--initial-controllers`, over the name of the machine.
+pub(super) fn keep_recorded_hosts(config: &mut QuorumConfig, voters: &VoterSet) {
+    let Some(voter) = voters.get(config.node_id) else { return };
+    for recorded in voter.endpoints.iter().filter(|one| config.listeners_without_host.contains(&one.listener)) {
+        if let Some(own) = config.endpoints.iter_mut().find(|own| own.listener == recorded.listener) {
+            own.host.clone_from(&recorded.host);
+        }
+    }
 }
 
 /// This node as a voter, if it has the controller role.

@@ -328,3 +328,17 @@ fn acknowledged_metadata_survives_a_crash_at_any_disk_operation() {
     }
     assert!(crashed > 40, "{crashed} of 59 runs crashed");
 }
+
+#[test]
+fn recorded_host_wins_only_over_a_default() {
+    use crate::state::ids::Endpoint;
+    let at = |host: &str| {
+        ["A", "B"].map(|name| Endpoint { listener: name.to_owned(), host: host.to_owned(), port: 1 }).to_vec()
+    };
+    let mut config =
+        QuorumConfig { endpoints: at("machine"), listeners_without_host: vec!["A".to_owned()], ..config() };
+    let key = ReplicaKey { id: config.node_id, directory: None };
+    let voters = VoterSet::new([Voter { key, endpoints: at("recorded"), kraft_versions: (0, 1) }]);
+    super::open::keep_recorded_hosts(&mut config, &voters);
+    assert_eq!([&config.endpoints[0].host, &config.endpoints[1].host], ["recorded", "machine"]);
+}

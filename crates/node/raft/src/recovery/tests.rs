@@ -5,7 +5,7 @@ use crate::state::facts::LogFacts;
 use crate::state::ids::{EPOCHS_PER_RECOVERY, KRAFT_VERSIONS, ReplicaKey, Voter, VoterHistory, VoterSet};
 use crate::state::{Start, State, peers::Timing};
 use ottla_host::real::RealDisk;
-use ottla_host::{Monotonic, WallClock};
+use ottla_host::{Disk, Monotonic, WallClock};
 use ottla_messages::records::metadata::{FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, Uuid};
 use tempfile::TempDir;
@@ -31,7 +31,8 @@ fn log_with(features: &[(&'static str, i16)], tail: &[u8]) -> TempDir {
     let batch = data_batch(Offset(0), LeaderEpoch(4), 1000, &records).unwrap();
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir(partition_dir(dir.path())).unwrap();
-    std::fs::write(partition_dir(dir.path()).join("00000000000000000000.log"), [&batch, tail].concat()).unwrap();
+    let segment = partition_dir(dir.path()).join("00000000000000000000.log");
+    RealDisk::new().replace(&segment, &[&batch, tail].concat(), false).unwrap();
     dir
 }
 

@@ -277,6 +277,8 @@ pub struct Leadership {
 /// What breaks the rules that all safety hangs on; the process ends.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Breach {
+    /// A peer knows this node as the leader of an epoch that the node has not reached.
+    OlderCopy(LeaderEpoch),
     /// Two leaders claim one epoch.
     TwoLeaders {
         /// The epoch.
@@ -318,6 +320,11 @@ impl fmt::Display for Breach {
                 f,
                 "node {claimed} claims to lead epoch {epoch}, in which node {} leads",
                 known.map_or_else(|| "none other".to_owned(), |id| id.to_string())
+            ),
+            Breach::OlderCopy(epoch) => write!(
+                f,
+                "this node has led epoch {epoch}, which its files do not know, so they are an older copy; start this node \
+                 after the other controllers have elected a leader"
             ),
             Breach::TruncationBelowCommitted { to, committed } => {
                 write!(f, "the leader wants the log cut to {to}, but records up to {committed} are committed")

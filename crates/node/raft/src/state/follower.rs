@@ -50,6 +50,10 @@ impl State {
         leader: Option<BrokerId>,
         out: &mut Vec<Effect>,
     ) -> bool {
+        if leader == Some(self.me.id) && epoch > self.epoch {
+            out.push(Effect::Fatal(Breach::OlderCopy(epoch)));
+            return false;
+        }
         if let Some(claimed) = leader.filter(|claimed| !self.is_consistent(epoch, *claimed)) {
             out.push(Effect::Fatal(Breach::TwoLeaders { epoch, known: self.leader(), claimed }));
             return false;

@@ -6,6 +6,7 @@ use ottla_metadata::Image;
 use ottla_metadata::controller::is_online;
 use ottla_metadata::image::{Broker, Partition};
 use ottla_wire::ids::BrokerId;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 /// A broker's address for one client.
 pub(crate) struct Address {
@@ -23,14 +24,20 @@ pub(crate) fn address(cx: &RequestContext, peer: &ClientSession, broker: &Broker
 }
 
 /// Returns the advertised address of `peer`'s listener. Without a configured host, returns the address that the client
-/// connected to, which similar clients can reach too.
+/// connected to, which similar clients can reach too. A certificate has the machine's name, so TLS gets that, except on localhost.
 pub(crate) fn own_address(cx: &RequestContext, peer: &ClientSession) -> Address {
     let own = cx.config.listeners.iter().find(|listener| *listener.name == *peer.listener);
     match own.and_then(|listener| listener.advertised.as_ref()) {
         Some(named) => {
             Address { host: named.host.clone(), port: if named.port == 0 { peer.local.port() } else { named.port } }
         }
-        None => Address { host: peer.local.ip().to_canonical().to_string(), port: peer.local.port() },
+        None => {
+            let reached = peer.local.ip().to_canonical();
+            let is_localhost = reached == Ipv4Addr::LOCALHOST || reached == Ipv6Addr::LOCALHOST;
+            let needs_name = own.is_some_and(|listener| listener.protocol.has_tls()) && !is_localhost;
+            let name = Some(&cx.config.machine_name).filter(|name| needs_name && *name != "localhost");
+            Address { host: name.map_or_else(|| reached.to_string(), String::clone), port: peer.local.port() }
+        }
     }
 }
 
