@@ -57,6 +57,7 @@ impl SimLimits {
     }
 }
 
+#[expect(clippy::misnamed_getters, reason = "the trait returns limits, and the fields of these names count the use")]
 impl ProcessLimits for SimLimits {
     fn descriptors(&self) -> usize {
         self.0.lock().descriptors_max

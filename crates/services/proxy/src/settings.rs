@@ -107,7 +107,6 @@ impl RestConfig {
     }
 
     /// Returns the settings that have a description.
-    #[must_use]
     pub fn rows() -> impl Iterator<Item = &'static Setting> {
         Options::ROWS.iter().chain(MISSING_PROTECTIONS)
     }

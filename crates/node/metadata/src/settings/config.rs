@@ -4,7 +4,7 @@ mod build;
 pub mod cleaner;
 pub mod cordon;
 pub mod groups;
-mod protections;
+pub(super) mod protections;
 mod provided;
 mod quorum;
 mod quotas;
@@ -240,7 +240,12 @@ impl BrokerConfig {
             return Err(ConfigErrors(faults));
         }
         let conceal = |text: &String| provided::conceal(text, texts, provided);
-        match build::build(&given, &plugins, warnings).and_then(|config| config.check_cordoned().map(|()| config)) {
+        let built = build::build(&given, &plugins, warnings).and_then(|mut config| {
+            config.check_cordoned()?;
+            config.warnings.extend(protections::check_prefixes(&config)?);
+            Ok(config)
+        });
+        match built {
             Ok(config) => {
                 let warnings = config.warnings.iter().map(conceal).collect();
                 Ok(BrokerConfig { warnings, provided: provided.clone(), ..config })

@@ -4,7 +4,7 @@ use ottla_host::setting::{Effect, Fault, Kind, Reach, Setting, Valid};
 
 use super::broker;
 use super::config::cordon::CORDONED_LOG_DIRS;
-use super::config::{BrokerConfig, rebuild};
+use super::config::{BrokerConfig, protections, rebuild};
 use super::describe::Configs;
 
 /// Settings by which Kafka opens further listeners while it runs. This program does not: `advertised.listeners` is read-only,
@@ -73,7 +73,9 @@ fn is_fixed(name: &str) -> bool {
         let of_mechanism = || broker::find(base.split_once('.')?.1);
         return broker::find(base).or_else(of_mechanism).is_some_and(|setting| setting.effect == Effect::Honoured);
     }
-    FIXED.contains(&name) || broker::find(name).is_some_and(|setting| setting.reach == Reach::ReadOnly)
+    FIXED.contains(&name)
+        || name.starts_with("ottla.console.")
+        || broker::find(name).is_some_and(|setting| setting.reach == Reach::ReadOnly)
 }
 
 /// Checks what a broker, or all of them if `is_cluster`, are to get. Names that no setting has are stored for plug-ins.
@@ -91,9 +93,10 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
     })?;
     for (name, text) in changed {
         let base = behind_listener(name).unwrap_or(name);
+        protections::check(base, name, text).map_err(|fault| Fault(fault.to_string()))?;
         let Some(setting) = find(name) else { continue };
         let value = setting.check(text)?;
-        if let (Effect::Refused(remedy), true) = (setting.effect, base == name)
+        if let Effect::Refused(remedy) = setting.effect
             && setting.default.text() != Some(value.to_string().as_str())
         {
             return Err(Fault(format!("Invalid value {value} for configuration {name}: {remedy}")));

@@ -52,7 +52,7 @@ impl Bootstrap {
             None if properties.contains_key(CONTROLLERS) => Err(Failure::new(format!(
                 "the settings have only {CONTROLLERS}, and this tool needs brokers; name them with --bootstrap-server"
             ))),
-            None => Ok(LOCAL.to_owned()),
+            None => default_broker(properties).map(str::to_owned),
         }
     }
 
@@ -133,7 +133,7 @@ impl Connection {
     pub(crate) fn open_with(&self, properties: &Properties) -> Result<Admin, Failure> {
         match self.controllers(properties) {
             Some(controllers) => Ok(connect(["--bootstrap-controller", CONTROLLERS, controllers], properties)?.admin()),
-            None => admin_with(self.brokers(properties).unwrap_or(LOCAL), properties),
+            None => admin_with(self.brokers(properties).map_or_else(|| default_broker(properties), Ok)?, properties),
         }
     }
 
@@ -150,6 +150,17 @@ impl Connection {
     pub(crate) fn has_controllers(&self) -> bool {
         // The connection reports a file that cannot be read.
         self.controllers(&properties(self.command_config.as_deref()).unwrap_or_default()).is_some()
+    }
+}
+
+/// Returns the default address, unless the settings seem to name another cluster under a misspelled key.
+fn default_broker(properties: &Properties) -> Result<&'static str, Failure> {
+    let is_misspelled = |name: &&String| name.to_lowercase().replace(['-', '_'], ".").contains("bootstrap.server");
+    match properties.keys().filter(|name| *name != BROKERS[0]).find(is_misspelled) {
+        Some(name) => Err(Failure::new(format!(
+            "{name} is no setting of this tool; write bootstrap.servers, or use --bootstrap-server"
+        ))),
+        None => Ok(LOCAL),
     }
 }
 
@@ -253,4 +264,15 @@ pub(crate) fn renamed<'a>(
         "Option --{older} has been deprecated and will be removed in a future version. Use --{newer} instead."
     ));
     Ok(given_older)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::default_broker;
+
+    #[test]
+    fn misspelled_address_never_leads_to_the_default() {
+        let has_default = |name: &str| default_broker(&[(name.to_owned(), "a:1".to_owned())].into()).is_ok();
+        assert_eq!(["bootstrap.server", "BOOTSTRAP_SERVERS", "client.id"].map(has_default), [false, false, true]);
+    }
 }

@@ -359,3 +359,10 @@ fn values_of_config_providers_are_never_shown() {
     assert_eq!(shown("num.partitions").value.as_deref(), Some("7"), "tools count with numbers");
     assert_eq!(shown("log.dirs").value.as_deref(), Some("/tmp/kraft-combined-logs"));
 }
+
+#[test]
+fn setting_with_the_prefix_of_no_listener_is_named() {
+    assert!(refusal(&[("listener.name.SSL.ssl.client.auth", "required")]).contains("in lower case"));
+    let config = BrokerConfig::parse(&stock(&[("listener.name.typo.ssl.client.auth", "required")])).unwrap();
+    assert!(config.warnings.iter().any(|warning| warning.contains("typo is not the name of a listener")));
+}

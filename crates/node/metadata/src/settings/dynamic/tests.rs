@@ -110,3 +110,10 @@ fn dynamic_settings_of_kafka_are_accepted_at_their_level() {
         assert_eq!(refusal(&name, value, true).is_empty(), mode == "cluster-wide", "{name}");
     }
 }
+
+#[test]
+fn protection_that_would_not_be_in_force_is_refused() {
+    for name in ["listener.name.ssl.principal.builder.class", "security.providers", "ottla.console.editors"] {
+        assert!(refusal(name, "a.B", false).contains(name), "{name}");
+    }
+}
