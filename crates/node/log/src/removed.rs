@@ -13,6 +13,8 @@ use ottla_wire::ids::Offset;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 /// Days after which a copy is deleted.
 pub const DAYS_KEPT: i64 = 7;
@@ -66,6 +68,30 @@ pub enum KeepError {
     Io(#[from] io::Error),
 }
 
+/// A removal of committed records.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Loss {
+    /// When they were removed.
+    pub at: WallClock,
+    /// None if no copy could be written.
+    pub copy: Option<PathBuf>,
+}
+
+/// What a log directory remembers of its losses. Only its own thread changes it.
+#[derive(Default)]
+pub(crate) struct Losses {
+    /// Whether the copies of earlier processes were looked for.
+    is_listed: AtomicBool,
+    /// A leaf of the lock order.
+    latest: Mutex<Option<Loss>>,
+}
+
+impl Losses {
+    fn set(&self, loss: Option<Loss>) {
+        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = loss;
+    }
+}
+
 /// A copy in a log directory.
 struct StoredCopy {
     path: PathBuf,
@@ -87,12 +113,44 @@ pub fn keep(view: &View, from: Offset, standing: Standing, now: WallClock) -> Re
     if wanted == 0 {
         return Ok(None);
     }
+    let kept = create_copy(view, from, standing, now, wanted);
+    if standing == Standing::Committed {
+        view.log_dir().losses.set(Some(Loss { at: now, copy: kept.as_ref().ok().map(|kept| kept.path.clone()) }));
+    }
+    kept.map(Some)
+}
+
+/// Returns the latest loss whose copy the operator has not taken away. It does not wait for the disk.
+#[must_use]
+pub fn latest_loss(dir: &LogDir) -> Option<Loss> {
+    dir.losses.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+}
+
+/// Updates [`latest_loss`]. It lists the directory only at the first call, and when the latest copy is gone.
+///
+/// # Errors
+/// Returns the error of the disk.
+pub fn review_losses(dir: &LogDir) -> io::Result<()> {
+    let is_current = match latest_loss(dir) {
+        Some(Loss { copy: Some(path), .. }) => dir.disk().stat(&path)?.is_some(),
+        Some(Loss { copy: None, .. }) => true,
+        None => dir.losses.is_listed.load(Ordering::Relaxed),
+    };
+    if !is_current {
+        let latest = copies(dir)?.into_iter().rfind(|copy| copy.standing == Standing::Committed);
+        dir.losses.set(latest.map(|copy| Loss { at: copy.written, copy: Some(copy.path) }));
+        dir.losses.is_listed.store(true, Ordering::Relaxed);
+    }
+    Ok(())
+}
+
+fn create_copy(view: &View, from: Offset, standing: Standing, now: WallClock, wanted: u64) -> Result<Kept, KeepError> {
     let dir = view.log_dir();
     let room = make_room(dir, wanted.min(FILE_BYTES_MAX))?;
     let path = dir.path().join(file_name(view, from.max(view.local_start()), standing, now));
     let file = dir.disk().open(&path, Open::CreateNew)?;
     match write_copy(view, from, &*file, room) {
-        Ok(end) => Ok(Some(Kept { path, end })),
+        Ok(end) => Ok(Kept { path, end }),
         Err(error) => {
             dir.disk().remove_file(&path)?;
             Err(error)

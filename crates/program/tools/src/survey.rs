@@ -55,7 +55,8 @@ impl Surveyor {
 
 /// Returns the next command of a finding, for the cluster that the user has named.
 pub(crate) fn next_command(finding: &Finding, bootstrap: &Bootstrap) -> String {
-    let Some(line) = finding.command.strip_prefix("ottla ").filter(|line| !line.ends_with("--help")) else {
+    let connects = |line: &&str| !line.ends_with("--help") && !line.starts_with("dump-log");
+    let Some(line) = finding.command.strip_prefix("ottla ").filter(connects) else {
         return finding.command.clone();
     };
     let (tool, rest) = line.split_at(line.find(' ').unwrap_or(line.len()));

@@ -56,6 +56,8 @@ pub(crate) struct Sight<'a> {
     pub(crate) partition: &'a Partition,
     pub(crate) min_isr: usize,
     pub(crate) has_findings: bool,
+    /// Whether the disk of the preferred leader refuses records.
+    pub(crate) is_preferred_full: bool,
     pub(crate) replicas: Vec<(BrokerId, Replica)>,
     /// Without a leader: the brokers outside of the ISR that could lead without loss, the most promising first.
     pub(crate) eligible: Vec<BrokerId>,
@@ -106,6 +108,9 @@ impl Sight<'_> {
             return self.unclean_advice();
         }
         let is_displaced = self.partition.is_whole() && leader.as_ref() != replicas.first();
+        if is_displaced && self.is_preferred_full {
+            return Some("The disk of the preferred broker is full. Free some space before it leads again.".to_owned());
+        }
         is_displaced.then(|| format!("Run {}, or wait for the controller to do it.", self.election("preferred")))
     }
 

@@ -1,11 +1,11 @@
 //! Facts from text, for the scripts of rules and for the gallery.
 //!
-//! A line is a noun, its names, and `key=value` pairs or flags. A `disk`, `timings` or `certificate` belongs to the
+//! A line is a noun, its names, and `key=value` pairs or flags. A `disk`, `timings`, `condition` or `certificate` belongs to the
 //! broker above it, a `partition` to the topic, an `at` to the group, and a `copy` to the mirror. `timings` has a broker's text, with `;` between lines.
 #![expect(clippy::unwrap_used, reason = "only tests call it, and a wrong script fails them")]
 
 use crate::facts::{
-    BrokerFacts, ConnectorFacts, DiskFacts, EligibleLeaders, Facts, Gap, GroupFacts, GroupKind, LogFacts,
+    BrokerFacts, Condition, ConnectorFacts, DiskFacts, EligibleLeaders, Facts, Gap, GroupFacts, GroupKind, LogFacts,
     PartitionFacts, Position, QuorumFacts, Server, TopicFacts, TopicSettings, UNKNOWN,
 };
 use ottla_balance::tables::TableState;
@@ -68,6 +68,7 @@ pub fn facts(text: &str) -> Facts {
                 let reading = TimingsDescription::parse(&line.0[1..].join(" ").replace("; ", "\n"));
                 facts.brokers.last_mut().unwrap().timings = Some(Window::between(&Default::default(), &reading));
             }
+            "condition" => facts.brokers.last_mut().unwrap().condition = Condition::parse(&line.0[1..].join(" ")),
             "certificate" => {
                 let end = WallClock(facts.at.0 + line.number("left").unwrap());
                 facts.brokers.last_mut().unwrap().certificates.push((line.0[1].to_owned(), end));
@@ -134,6 +135,7 @@ fn quorum(line: &Line<'_>) -> QuorumFacts {
     QuorumFacts {
         leader: 1,
         observers: Vec::new(),
+        running_observers: line.brokers("observers").unwrap_or_default().iter().map(|id| id.0).collect(),
         voters: line.brokers("voters").unwrap().iter().map(|id| (id.0, !silent.contains(id))).collect(),
     }
 }

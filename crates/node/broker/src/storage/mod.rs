@@ -32,6 +32,7 @@ use ottla_host::Host;
 use ottla_host::metric::Scrape;
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::finish_moves;
+use ottla_log::removed::{Loss, latest_loss};
 use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
 use ottla_metadata::settings::config::tiering::TieringConfig;
 use ottla_metadata::{BrokerConfig, ConfigResource, Image};
@@ -353,6 +354,11 @@ impl Storage {
         let found = self.found.lock();
         let of_dir = found.iter().filter(|(_, log)| Some(log.at) == at);
         of_dir.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Returns the latest removal of committed records in any directory.
+    pub(crate) fn latest_loss(&self) -> Option<Loss> {
+        self.dirs().iter().filter_map(|dir| latest_loss(dir)).max_by_key(|loss| loss.at.0)
     }
 
     /// Schedules files for delayed deletion.

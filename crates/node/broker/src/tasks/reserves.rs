@@ -1,8 +1,9 @@
 //! Measures the space of a log directory, and keeps its ballast and its spare descriptors. Controllers need it too.
+//! The same look notices copies of removed records that the operator has taken away.
 
 use crate::threads::on_directory_thread;
 use ottla_host::tasks::TaskHandle;
-use ottla_log::LogDir;
+use ottla_log::{LogDir, removed};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +18,8 @@ async fn look_repeatedly(dir: Arc<LogDir>) {
     let mut has_warned = false;
     while !dir.is_offline() {
         let own = dir.clone();
-        let kept = on_directory_thread(dir.host(), &dir, move || own.keep_reserves()).await;
+        let kept =
+            on_directory_thread(dir.host(), &dir, move || removed::review_losses(&own).and(own.keep_reserves())).await;
         if let Err(error) = &kept
             && !has_warned
         {

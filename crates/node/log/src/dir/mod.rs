@@ -111,6 +111,7 @@ pub struct LogDir {
     appends: Appends,
     pub(crate) writeback: Arc<Writeback>,
     room: Room,
+    pub(crate) losses: crate::removed::Losses,
     /// Partitions that this process has opened or created. A leaf of the lock order.
     opened: Mutex<BTreeSet<PartitionName>>,
     /// A leaf of the lock order.
@@ -194,6 +195,7 @@ impl LogDir {
             on_failure: OnceLock::new(),
             appends: Appends::default(),
             room: Room::default(),
+            losses: crate::removed::Losses::default(),
             opened: Mutex::default(),
             fault: Mutex::new(None),
             lock: Mutex::new(Some(lock)),

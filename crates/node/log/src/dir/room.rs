@@ -99,13 +99,18 @@ impl LogDir {
         let ballast = self.spares.ballast_bytes()?;
         let free = file_system.free.saturating_sub(budget.ballast.saturating_sub(ballast));
         // After a refusal, twice the reserve has to be free, so that a disk at the limit does not change its state all the time.
-        let usable = usable(free, budget.reserve, if self.lacks_room() { budget.reserve } else { bytes });
+        let shown = usable(free, budget.reserve, if self.lacks_room() { budget.reserve } else { bytes });
+        let usable = if shown > 0 && self.spares.still_refuses(shown.min(budget.reserve)) { 0 } else { shown };
         let has_figures = file_system.total > 0;
         let allowance = if has_figures { usable.saturating_sub(bytes) / ALLOWANCE_PART } else { PLENTY };
         self.room.allowance.store(allowance, Ordering::Relaxed);
         let is_scarce = has_figures && usable == 0;
         let dir = self.path.display();
         match (self.room.is_scarce.swap(is_scarce, Ordering::Relaxed), is_scarce) {
+            (false, true) if shown > 0 => tracing::warn!(
+                %dir, free = file_system.free,
+                "the disk takes no new files although it has free space: records are refused; check its inodes and quotas"
+            ),
             (false, true) => tracing::warn!(
                 %dir, free = file_system.free,
                 "the disk is nearly full: records are refused, and replicas in sync on other brokers take over; free some space"
@@ -118,6 +123,7 @@ impl LogDir {
 
     /// Notes that the disk has refused an append.
     pub(crate) fn has_no_room(&self) {
+        self.spares.note_refusal();
         self.room.allowance.store(0, Ordering::Relaxed);
         self.room.is_scarce.store(true, Ordering::Relaxed);
     }

@@ -385,7 +385,7 @@ impl Log {
     pub(super) fn refuse(&self, what: &str, error: &io::Error) -> Refusal {
         match Shortage::of(error) {
             Some(Shortage::Space) => {
-                tracing::warn!(partition = %self.view.name(), %error, what, "disk full, append refused");
+                tracing::warn!(partition = %self.view.name(), %error, what, "disk full, append refused; check its space, inodes and quotas");
                 self.home().log_dir().has_no_room();
             }
             Some(Shortage::Descriptors) => {

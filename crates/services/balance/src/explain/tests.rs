@@ -21,6 +21,7 @@ fn sight(facts: &Facts) -> Sight<'_> {
         partition,
         min_isr: 2,
         has_findings: false,
+        is_preferred_full: false,
         replicas: Vec::new(),
         eligible: Vec::new(),
         holdings: Vec::new(),
@@ -72,6 +73,14 @@ fn partition_with_a_finding_is_not_called_healthy() {
     let facts = Facts::of("---", &["1,2,3"]);
     let text = Sight { has_findings: true, ..sight(&facts) }.explain().to_string();
     assert_eq!(text, "t-0 is led by broker 1, with 3 of 3 replicas in sync.");
+}
+
+#[test]
+fn election_of_a_broker_with_a_full_disk_is_not_advised() {
+    let mut facts = Facts::of("---", &["1,2,3"]);
+    facts.partitions[0].leader = Some(BrokerId(2));
+    let advice = Sight { is_preferred_full: true, ..sight(&facts) }.explain().advice.unwrap();
+    assert!(advice.starts_with("The disk of the preferred broker is full."), "{advice}");
 }
 
 #[test]

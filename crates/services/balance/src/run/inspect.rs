@@ -81,6 +81,7 @@ fn explain_once(cluster: &dyn Cluster, place: &TopicPartition, verdict: &Verdict
         partition,
         min_isr,
         has_findings: verdict.has_findings,
+        is_preferred_full: partition.replicas.first().is_some_and(|id| verdict.full.contains(&(place.clone(), *id))),
         replicas,
         eligible: Vec::new(),
         holdings: Vec::new(),

@@ -165,6 +165,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
     }
     for broker in brokers.iter_mut().filter(|_| !names.describes_configs) {
         (broker.timings, broker.certificates) = (None, Vec::new());
+        broker.condition = ottla_health::facts::Condition::default();
     }
     let mut reduced = Facts {
         at: facts.at,

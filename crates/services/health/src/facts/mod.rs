@@ -1,10 +1,12 @@
 //! What one round of the survey has learned about a cluster. Facts never change.
 
+mod condition;
 mod groups;
 mod services;
 mod topics;
 mod total;
 
+pub use condition::{Condition, Removal};
 pub use groups::{GroupFacts, GroupKind, Position, Progress, UNKNOWN};
 pub use services::{ConnectFacts, ConnectorFacts, Server};
 pub use topics::{Extent, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
@@ -122,6 +124,8 @@ pub struct BrokerFacts {
     pub timings: Option<Window>,
     /// When the certificate of each TLS listener expires. They come with the timings.
     pub certificates: Vec<(String, WallClock)>,
+    /// It comes with the timings too.
+    pub condition: Condition,
 }
 
 /// Topics that a broker holds, and that the metadata does not list.
@@ -163,6 +167,8 @@ pub struct QuorumFacts {
     pub voters: Vec<(i32, bool)>,
     /// The nodes that follow without a vote.
     pub observers: Vec<i32>,
+    /// Those of them that keep up. The leader lists the others for some minutes after their end.
+    pub running_observers: Vec<i32>,
 }
 
 /// Two earlier readings of a counter, each a time in ms and a value. A rate is the growth since the older one.

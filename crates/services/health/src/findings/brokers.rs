@@ -16,17 +16,13 @@ pub(super) fn held_by(facts: &Facts, id: i32) -> Vec<Affected> {
 pub(super) fn unreachable(facts: &Facts) -> Option<Finding> {
     let fault = facts.fault.as_ref()?;
     let evidence = if facts.brokers.is_empty() {
-        format!("Either no broker runs, or the address or the login is wrong: {fault}")
+        format!("Either no broker runs, or the address, the login or a setting is wrong: {fault}")
     } else {
         format!("All figures and findings are from before this failure: {fault}")
     };
-    Some(Finding::new(
-        Kind::ClusterUnreachable,
-        Severity::Unknown,
-        "The cluster does not respond",
-        &evidence,
-        ENDPOINTS,
-    ))
+    let sentence =
+        if facts.brokers.is_empty() { "The cluster could not be read" } else { "The cluster does not respond" };
+    Some(Finding::new(Kind::ClusterUnreachable, Severity::Unknown, sentence, &evidence, ENDPOINTS))
 }
 
 pub(super) fn down(facts: &Facts, findings: &mut Vec<Finding>) {

@@ -2,7 +2,7 @@
 
 use super::brokers::held_by;
 use super::{Affected, Finding, Kind, Severity};
-use crate::facts::{DiskFacts, Facts, Subject};
+use crate::facts::{DiskFacts, Facts, Subject, TopicFacts};
 use crate::words::{bytes, named, span_ms};
 use ottla_wire::ids::BrokerId;
 
@@ -36,7 +36,7 @@ fn trouble(facts: &Facts, id: BrokerId, disk: &DiskFacts) -> Option<Finding> {
     let total = disk.total_bytes?;
     let space = format!("{} has {} of {} free", disk.path, bytes(free), bytes(total));
     if disk.is_full() {
-        return Some(full(facts, id, &space));
+        return Some(full(facts, id, disk, &space));
     }
     let rate = disk.fill_rate.unwrap_or(0.0);
     let left_ms = if rate > 0.0 { (free as f64 / rate * 1000.0) as i64 } else { i64::MAX };
@@ -52,13 +52,50 @@ fn trouble(facts: &Facts, id: BrokerId, disk: &DiskFacts) -> Option<Finding> {
     Some(finding.affecting(held_by(facts, id.0)))
 }
 
-fn full(facts: &Facts, id: BrokerId, space: &str) -> Finding {
-    let led = Affected::among(facts, &|_, it| it.full.contains(&id) && it.leader == Some(id));
-    let consequence = if led.is_empty() {
-        "Its replicas cannot follow their leaders".to_owned()
-    } else {
-        format!("Writes have stopped in the partitions that it leads of the {}", named("topic", &Affected::names(&led)))
-    };
-    about(id, Kind::DiskFull, Severity::Critical, "is full", &format!("{space}. {consequence}. {REMEDY}"))
+fn full(facts: &Facts, id: BrokerId, disk: &DiskFacts, space: &str) -> Finding {
+    let evidence = format!("{space}. {} {}", consequence(facts, id), remedy(facts, id, disk));
+    about(id, Kind::DiskFull, Severity::Critical, "is full", &evidence)
         .affecting(Affected::among(facts, &|_, it| it.full.contains(&id)))
+}
+
+/// Internal topics are left out, because coordinators go on writing into the reserve.
+fn consequence(facts: &Facts, id: BrokerId) -> String {
+    let topics = |hit: &[Affected]| named("topic", &Affected::names(hit));
+    let led = Affected::among(facts, &|topic, it| !topic.is_internal && it.full.contains(&id) && it.leader == Some(id));
+    let short = Affected::among(facts, &|topic, it| {
+        let with_room = it.isr.iter().filter(|id| !it.full.contains(id)).count();
+        !topic.is_internal && it.full.contains(&id) && it.leader != Some(id) && with_room < topic.min_isr(it)
+    });
+    let first = if led.is_empty() {
+        "Its replicas cannot follow their leaders.".to_owned()
+    } else {
+        format!("Writes have stopped in the partitions that it leads of the {}.", topics(&led))
+    };
+    if short.is_empty() {
+        return first;
+    }
+    format!("{first} Writes with acks=all stop in the {}, where too few replicas have room.", topics(&short))
+}
+
+fn remedy(facts: &Facts, id: BrokerId, disk: &DiskFacts) -> String {
+    if facts.lacks_controller() {
+        return "Topics cannot change without a controller, so remove other files or enlarge the disk.".to_owned();
+    }
+    if disk.total_bytes.is_some_and(|total| disk.used_bytes < total / 2) {
+        let used = bytes(disk.used_bytes);
+        return format!("Replicas take only {used}, so look for other files, a quota, or a lack of inodes (df -i).");
+    }
+    let size = |topic: &TopicFacts| {
+        let held = topic.partitions.iter().filter(|it| it.full.contains(&id));
+        held.filter_map(|it| it.bytes).fold(0, i64::saturating_add)
+    };
+    let Some(largest) = facts.topics.iter().max_by_key(|topic| size(topic)).filter(|topic| size(topic) > 0) else {
+        return REMEDY.to_owned();
+    };
+    let advice = if largest.settings.is_some_and(|settings| !settings.deletes) {
+        "Retention does not apply to it, because its cleanup.policy lacks delete. Enlarge the disk, or shrink other topics."
+    } else {
+        REMEDY
+    };
+    format!("The topic {} takes {}. {advice}", largest.name, bytes(size(largest)))
 }

@@ -36,9 +36,28 @@ pub fn needs_rates(facts: &Facts) -> bool {
     })
 }
 
+/// Each run of the console consumer leaves a group behind that never reads again.
+fn is_left(group: &GroupFacts) -> bool {
+    group.members == Some(0) && group.name.starts_with("console-consumer-")
+}
+
+/// The survey reads the ends after the offsets, so a group that only reads quickly is never ahead.
+pub(super) fn beyond_end(facts: &Facts, findings: &mut Vec<Finding>) {
+    for group in facts.groups.iter().filter(|group| !is_left(group) && !group.is_unknown) {
+        findings.extend(current(group).find_map(|position| {
+            let Position { topic, partition, next, .. } = position;
+            let end = facts.partition(topic, *partition)?.log.filter(|log| log.end < *next)?.end;
+            let evidence = format!(
+                "It has committed offset {next} in {topic}-{partition}, which ends at {end}. The log may have lost records. \
+                 Reset the group's offsets, or it may skip the records that are written next."
+            );
+            let finding = about(group, Kind::GroupBeyondEnd, Severity::Warning, "is beyond the end of a log", &evidence);
+            Some(finding.affecting(topic_of(position)))
+        }));
+    }
+}
+
 pub(super) fn behind(facts: &Facts, findings: &mut Vec<Finding>) {
-    // Each run of the console consumer leaves a group behind that never reads again.
-    let is_left = |group: &GroupFacts| group.members == Some(0) && group.name.starts_with("console-consumer-");
     for group in facts.groups.iter().filter(|group| !is_left(group) && group.progress().lag().bound() > Some(0)) {
         let rules = [has_lost, loses_by_time, loses_by_size, falls_behind];
         findings.extend(rules.into_iter().find_map(|rule| rule(facts, group)));

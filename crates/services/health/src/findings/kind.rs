@@ -35,6 +35,8 @@ kinds! {
     NoActiveController = "no-active-controller",
     /// A voter does not fetch.
     QuorumIncomplete = "quorum-incomplete",
+    /// A running controller is no voter.
+    ControllerWithoutVote = "controller-without-vote",
     /// Partitions can be neither read nor written.
     NoLeader = "no-leader",
     /// Partitions refuse `acks=all`.
@@ -51,6 +53,10 @@ kinds! {
     BrokerOutOfSync = "broker-out-of-sync",
     /// A broker delays requests.
     BrokerSlow = "broker-slow",
+    /// A broker refuses new clients.
+    ConnectionsFull = "connections-full",
+    /// A broker has truncated committed records.
+    RecordsRemoved = "records-removed",
     /// A log directory is offline.
     DiskFailed = "disk-failed",
     /// A log directory refuses records.
@@ -63,6 +69,8 @@ kinds! {
     TransactionBlocking = "transaction-blocking",
     /// Unread records were deleted.
     GroupLostRecords = "group-lost-records",
+    /// A committed offset lies beyond the end of its log.
+    GroupBeyondEnd = "group-beyond-end",
     /// `retention.ms` will delete unread records.
     GroupNearRetentionTime = "group-near-retention-time",
     /// `retention.bytes` will delete unread records.

@@ -1,6 +1,7 @@
 //! The rules that turn facts into findings.
 
 mod brokers;
+mod condition;
 mod disks;
 mod finding;
 mod groups;
@@ -25,9 +26,13 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     topics::below_min_isr,
     brokers::down,
     disks::troubled,
+    condition::connections,
+    condition::removals,
     quorum::incomplete,
+    quorum::without_vote,
     timings::certificates,
     services::troubled_jobs,
+    groups::beyond_end,
     groups::behind,
     timings::slow,
     topics::held_by_transaction,

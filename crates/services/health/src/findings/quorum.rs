@@ -1,7 +1,7 @@
 //! Rules about the controllers and the features that they have finalized.
 
 use super::{Finding, Kind, Severity};
-use crate::facts::{EligibleLeaders, Facts};
+use crate::facts::{DiskFacts, EligibleLeaders, Facts};
 use crate::words::{counted, named};
 use std::cmp::Ordering;
 
@@ -10,9 +10,16 @@ const START: &str = "Start the controllers that are down.";
 
 pub(super) fn silent(facts: &Facts, findings: &mut Vec<Finding>) {
     let Some(fault) = &facts.quorum_fault else { return };
+    let full = facts.brokers.iter().filter(|it| it.condition.is_controller && it.disks.iter().any(DiskFacts::is_full));
+    let full: Vec<String> = full.map(|broker| broker.id.to_string()).collect();
+    let remedy = if full.is_empty() {
+        format!("{START} If most are lost for good, see ottla storage recover-quorum --help.")
+    } else {
+        format!("First free the full disk of {}, and start any controller that is down.", named("controller", &full))
+    };
     let evidence = format!(
         "Without one, no partition gets a new leader, topics cannot change, and the leaders and in-sync replicas that \
-         brokers report may be outdated. {START} If most are lost for good, see ottla storage recover-quorum --help. {fault}"
+         brokers report may be outdated. {remedy} {fault}"
     );
     let sentence = "No active controller responds";
     findings.push(Finding::new(Kind::NoActiveController, Severity::Critical, sentence, &evidence, DESCRIBE));
@@ -37,6 +44,23 @@ pub(super) fn incomplete(facts: &Facts, findings: &mut Vec<Finding>) {
         named("controller", &silent)
     );
     findings.push(Finding::new(Kind::QuorumIncomplete, severity, sentence, &evidence, DESCRIBE));
+}
+
+/// An observer is a controller if it is no broker, or says that it is both.
+pub(super) fn without_vote(facts: &Facts, findings: &mut Vec<Finding>) {
+    let Some(quorum) = &facts.quorum else { return };
+    for id in
+        quorum.running_observers.iter().filter(|id| facts.broker(**id).is_none_or(|it| it.condition.is_controller))
+    {
+        let sentence = format!("Controller {id} runs but has no vote");
+        let evidence = format!(
+            "The quorum has {} and needs {}. Add this one with ottla metadata-quorum add-controller, or stop it if it \
+             was removed on purpose.",
+            counted(quorum.voters.len(), "voter"),
+            quorum.majority()
+        );
+        findings.push(Finding::new(Kind::ControllerWithoutVote, Severity::Warning, &sentence, &evidence, DESCRIBE));
+    }
 }
 
 /// A single broker has no other replica that could be elected.

@@ -1,19 +1,40 @@
 //! What the rules could not look at. No finding about it does not mean that it is well.
 
-use super::{Finding, Kind, Severity};
+use super::{Affected, Finding, Kind, Severity};
 use crate::facts::{Facts, Gap, GroupFacts};
+use crate::words::named;
 
 pub(super) fn gaps(facts: &Facts, findings: &mut Vec<Finding>) {
     let names = unchecked(facts);
-    if !names.is_empty() {
-        let evidence =
-            format!("Not checked, because a right is missing or a request has failed: {}.", names.join("; "));
-        let sentence = "Not everything could be checked";
-        // While a broker is away, the cause is probably that and no right.
-        let all_respond = facts.brokers.iter().all(|broker| broker.response_ms.is_some());
-        let command = if all_respond { "ottla acls --list" } else { "ottla health" };
-        findings.push(Finding::new(Kind::NotChecked, Severity::Unknown, sentence, &evidence, command));
+    if names.is_empty() {
+        return;
     }
+    let mut sentences =
+        vec![format!("Not checked, because a right is missing or a request has failed: {}.", names.join("; "))];
+    let silent = Affected::among(facts, &|_, it| it.leader.is_some() && it.log.is_none());
+    if !silent.is_empty() {
+        sentences
+            .push(format!("Leaders have returned no offsets for the {}.", named("topic", &Affected::names(&silent))));
+    }
+    let rights = doubtful_rights(facts);
+    if !rights.is_empty() {
+        sentences.push(format!("With ACLs, the login needs {}.", rights.join("; ")));
+    }
+    let command = if rights.is_empty() { "ottla health" } else { "ottla acls --help" };
+    let sentence = "Not everything could be checked";
+    findings.push(Finding::new(Kind::NotChecked, Severity::Unknown, sentence, &sentences.join(" "), command));
+}
+
+/// Returns the rights whose lack would explain what is missing.
+fn doubtful_rights(facts: &Facts) -> Vec<&'static str> {
+    let lacks = |gap| facts.gaps.contains(&gap);
+    let rights = [
+        ("Describe on the cluster, all topics and all groups", lacks(Gap::Names) || lacks(Gap::Quorum)),
+        ("DescribeConfigs on the cluster", lacks(Gap::Timings)),
+        ("DescribeConfigs on all topics", facts.topics.iter().any(|topic| topic.are_settings_refused)),
+        ("Read on the topics of groups", facts.groups.iter().any(|group| lacks_age(group))),
+    ];
+    rights.into_iter().filter_map(|(right, is_doubtful)| is_doubtful.then_some(right)).collect()
 }
 
 /// Returns whether a running group lags, and nothing shows by how much time. That takes the right to read its topics.

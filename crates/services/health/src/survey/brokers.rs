@@ -80,6 +80,9 @@ pub(super) async fn fill(admin: &Admin, topics: &mut [TopicFacts], before: &Fact
         }
         facts.lacks(Gap::Disks, dirs.is_empty());
         broker.disks = dirs.into_iter().map(|dir| disk(id, dir, topics)).collect();
+        if !broker.disks.is_empty() && broker.disks.iter().all(DiskFacts::is_full) {
+            mark_all_full(id, topics);
+        }
     }
     for id in topics.iter().flat_map(|topic| &topic.partitions).flat_map(|partition| &partition.replicas) {
         if let Err(place) = brokers.binary_search_by_key(&id.0, |broker| broker.id) {
@@ -87,6 +90,14 @@ pub(super) async fn fill(admin: &Admin, topics: &mut [TopicFacts], before: &Fact
         }
     }
     facts.brokers = brokers;
+}
+
+/// No log directory lists a replica that could not be created for lack of space.
+fn mark_all_full(broker: BrokerId, topics: &mut [TopicFacts]) {
+    let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+    for partition in partitions.filter(|it| it.replicas.contains(&broker) && !it.full.contains(&broker)) {
+        partition.full.push(broker);
+    }
 }
 
 /// Log directories also show the topics that the login may not describe.

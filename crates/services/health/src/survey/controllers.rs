@@ -3,7 +3,7 @@
 use super::RESPONSE_MAX;
 use crate::facts::{EligibleLeaders, Facts, Gap, QuorumFacts};
 use ottla_client::admin::{Authorized, FeatureLevels, Features, Operation};
-use ottla_client::{Admin, CallError, RequestError, Route};
+use ottla_client::{CallError, Client, RequestError, Route};
 use ottla_host::Host;
 use ottla_messages::api::ApiKey;
 use ottla_messages::describe_quorum::{DescribeQuorumRequest, ReplicaState, RequestPartitionData, RequestTopicData};
@@ -17,11 +17,12 @@ const VOTER_SILENCE_MS: i64 = 5000;
 const ELIGIBLE_LEADERS_SINCE: i16 = 23;
 
 /// Fills in the quorum and the features, and notes what the login may not see.
-pub(super) async fn fill(host: &Host, admin: &Admin, facts: &mut Facts) {
+pub(super) async fn fill(host: &Host, client: &Client, facts: &mut Facts) {
+    let admin = client.admin();
     // The broker that the metadata calls the controller may be dead while the quorum is well.
     let running = facts.brokers.iter().find(|broker| broker.response_ms.is_some());
     let route = running.map_or(Route::Any, |broker| Route::Broker(BrokerId(broker.id)));
-    match host.within(RESPONSE_MAX, quorum(admin, &route)).await {
+    match host.within(RESPONSE_MAX, quorum(host, client, &route)).await {
         Some(Ok(described)) => facts.quorum = Some(described),
         // A cluster with ZooKeeper has no quorum.
         Some(Err(RequestError::NoAnswer(CallError::Unsupported { .. }))) => {}
@@ -43,10 +44,13 @@ pub(super) async fn fill(host: &Host, admin: &Admin, facts: &mut Facts) {
     facts.lacks(Gap::Timings, !may(Operation::DescribeConfigs));
 }
 
-async fn quorum(admin: &Admin, route: &Route) -> Result<QuorumFacts, RequestError> {
+/// Uses a connection of its own. A broker without a controller holds the request, and with it all later ones of the connection.
+async fn quorum(host: &Host, client: &Client, route: &Route) -> Result<QuorumFacts, RequestError> {
     let topic =
         RequestTopicData { topic_name: "__cluster_metadata".into(), partitions: vec![RequestPartitionData::default()] };
-    let reply = admin.ask_in(None, route, &DescribeQuorumRequest { topics: vec![topic] }).await?;
+    let request = DescribeQuorumRequest { topics: vec![topic] };
+    let connection = client.open(route).await?;
+    let reply = connection.call(&request, None, host.clock.monotonic() + RESPONSE_MAX).await?;
     let unreadable = |error| RequestError::Unreadable { peer: "a broker".into(), api: ApiKey::DescribeQuorum, error };
     let response = reply.body().map_err(unreadable)?;
     let found = response.topics.first().and_then(|topic| topic.partitions.first()).filter(|_| response.error_code == 0);
@@ -64,6 +68,7 @@ async fn quorum(admin: &Admin, route: &Route) -> Result<QuorumFacts, RequestErro
     Ok(QuorumFacts {
         leader: quorum.leader_id,
         observers: quorum.observers.iter().map(|observer| observer.replica_id).collect(),
+        running_observers: quorum.observers.iter().filter(|it| keeps_up(it)).map(|it| it.replica_id).collect(),
         voters: quorum.current_voters.iter().map(|voter| (voter.replica_id, keeps_up(voter))).collect(),
     })
 }

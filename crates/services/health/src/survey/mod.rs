@@ -115,7 +115,7 @@ impl Rounds {
         let admin = client.admin();
         // These requests may wait for a node that hangs, so they come before the in-sync replicas, which age.
         facts.brokers = Box::pin(brokers::list(host, &admin)).await?;
-        Box::pin(controllers::fill(host, &admin, facts)).await;
+        Box::pin(controllers::fill(host, client, facts)).await;
         let mut topics = Box::pin(topics::list(&admin, before)).await?;
         Box::pin(brokers::fill(&admin, &mut topics, before, facts)).await;
         Box::pin(topics::settings(client, &mut topics, before, &mut self.settings_from)).await;

@@ -1,10 +1,11 @@
 //! Reads the timings of the brokers in each round, and subtracts an earlier reading.
 
-use crate::facts::{BrokerFacts, Facts};
+use crate::facts::{BrokerFacts, Condition, Facts};
 use ottla_balance::timings::Window;
-use ottla_client::Admin;
-use ottla_client::admin::{Timings, TimingsDescription};
+use ottla_client::admin::{ConfigKind, Timings, TimingsDescription};
+use ottla_client::{Admin, RequestError, Route};
 use ottla_host::{Host, Monotonic};
+use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,7 +29,7 @@ enum Known {
 }
 
 impl Readings {
-    /// Fills in the timings and the certificates of the brokers that respond.
+    /// Fills in the timings, the certificates and the condition of the brokers that respond.
     pub(super) async fn fill(&mut self, host: &Host, admin: &Admin, brokers: &mut [BrokerFacts], before: &Facts) {
         // A broker that comes back may run another release.
         self.0.retain(|id, _| brokers.iter().any(|broker| broker.id == *id && !broker.is_down));
@@ -38,8 +39,10 @@ impl Readings {
             if matches!(self.0.get(&broker.id), Some(Known::Lacking(due)) if now < *due) {
                 continue;
             }
-            match host.within(READING_MAX, admin.describe(Timings::of(BrokerId(broker.id)))).await {
-                Some(Ok(Some(reading))) => {
+            match host.within(READING_MAX, text_of(admin, BrokerId(broker.id))).await {
+                Some(Ok(Some(text))) => {
+                    let reading = TimingsDescription::parse(&text);
+                    broker.condition = Condition::parse(&text);
                     broker.certificates.clone_from(&reading.certificates);
                     broker.timings = Some(self.window(broker.id, reading, now));
                 }
@@ -62,6 +65,20 @@ impl Readings {
         }
         Window::between(&earlier[0], &reading)
     }
+}
+
+/// Returns the text with a broker's timings and condition. It is None if the broker has none, or refuses it.
+async fn text_of(admin: &Admin, broker: BrokerId) -> Result<Option<String>, RequestError> {
+    let resource = DescribeConfigsResource {
+        resource_type: ConfigKind::Broker as i8,
+        resource_name: broker.to_string().into(),
+        configuration_keys: Some(vec![Timings::KEY.into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..DescribeConfigsRequest::default() };
+    let reply = admin.ask_in(None, &Route::Broker(broker), &request).await?;
+    let response = reply.body();
+    let mut configs = response.iter().flat_map(|response| &response.results).flat_map(|result| &result.configs);
+    Ok(configs.find(|config| config.name == Timings::KEY).and_then(|config| config.value.as_deref()).map(str::to_owned))
 }
 
 #[cfg(test)]

@@ -137,13 +137,23 @@ fn timings(cx: &RequestContext) -> Described {
     Described {
         name: Timings::KEY.into(),
         kind: Some(Kind::String),
-        value: Some(cx.timings.describe().to_string()),
+        value: Some(cx.timings.describe().to_string() + &condition(cx)),
         source: Source::Default,
         synonyms: Vec::new(),
         read_only: true,
         sensitive: false,
         doc: String::new(),
     }
+}
+
+/// Returns the lines behind the timings that the survey of health reads.
+fn condition(cx: &RequestContext) -> String {
+    let reserves = &cx.host.reserves;
+    let mut lines = vec![format!("connections {} {}\n", reserves.connections(), reserves.descriptors().clients)];
+    lines.extend(cx.config.roles.controller.then(|| "role controller\n".to_owned()));
+    let loss = cx.partitions.storage.latest_loss();
+    lines.extend(loss.map(|loss| format!("removed {} {}\n", loss.at.0, loss.copy.unwrap_or_default().display())));
+    lines.concat()
 }
 
 fn describe_client_metrics(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Refused> {

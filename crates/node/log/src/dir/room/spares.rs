@@ -11,6 +11,7 @@ use ottla_host::reserves::Shortage;
 use ottla_host::{Disk, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Name of the ballast in a log directory. Apache Kafka ignores it.
@@ -23,6 +24,9 @@ const FIRST_GROWTH: u64 = 1 << 20;
 const SPARE_DESCRIPTORS: usize = 4;
 /// Enough to give up all descriptors and the whole ballast.
 const RETRIES_MAX: u32 = 24;
+/// The files of a probe: as many as a new segment needs. Apache Kafka ignores those that a crash leaves.
+const PROBES: [&str; 4] = [".ottla-probe-0", ".ottla-probe-1", ".ottla-probe-2", ".ottla-probe-3"];
+const PROBE_BYTES_MAX: u64 = 1 << 20;
 
 /// The spare resources of a log directory. Both locks are leaves of the lock order.
 pub(crate) struct Spares {
@@ -33,12 +37,43 @@ pub(crate) struct Spares {
     descriptors: Mutex<Vec<Arc<dyn File>>>,
     /// The largest size of the ballast that this process has seen. It is locked while the size changes.
     whole_ballast: Mutex<u64>,
+    /// Whether the file system has refused a write since the last probe that it took.
+    has_refused: AtomicBool,
 }
 
 impl Spares {
     pub(crate) fn new(disk: Arc<dyn Disk>, dir: &Path, files_max: usize) -> Spares {
         let files = FileCache::new(files_max);
-        Spares { disk, files, dir: dir.to_owned(), descriptors: Mutex::default(), whole_ballast: Mutex::default() }
+        Spares {
+            disk,
+            files,
+            dir: dir.to_owned(),
+            descriptors: Mutex::default(),
+            whole_ballast: Mutex::default(),
+            has_refused: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn note_refusal(&self) {
+        self.has_refused.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether the file system goes on refusing new files, of at most `bytes` in all. Its free space shows neither
+    /// a quota nor a lack of inodes. Unless it has refused a write, this takes no system call.
+    pub(super) fn still_refuses(&self, bytes: u64) -> bool {
+        if !self.has_refused.load(Ordering::Relaxed) {
+            return false;
+        }
+        let paths = PROBES.map(|name| self.dir.join(name));
+        let each = (bytes / PROBES.len() as u64).min(PROBE_BYTES_MAX);
+        let probed = paths.iter().try_for_each(|path| self.disk.open(path, Open::Create)?.reserve(each));
+        for path in &paths {
+            // The file may not have been created. One that stays is used by the next probe.
+            drop(self.disk.remove_file(path));
+        }
+        let refuses = probed.is_err_and(|error| Shortage::of(&error) == Some(Shortage::Space));
+        self.has_refused.store(refuses, Ordering::Relaxed);
+        refuses
     }
 
     /// Runs `work`, and repeats it after a shortage for as long as `claim` allows to give something up.
@@ -66,7 +101,10 @@ impl Spares {
                     && self.descriptors.lock().unwrap_or_else(PoisonError::into_inner).pop().is_some()
             }
             // The caller reports the error of its own write.
-            Some(Shortage::Space) => self.shrink_ballast(claim, FIRST_RELEASE << retries).unwrap_or(false),
+            Some(Shortage::Space) => {
+                self.note_refusal();
+                self.shrink_ballast(claim, FIRST_RELEASE << retries).unwrap_or(false)
+            }
         }
     }
 

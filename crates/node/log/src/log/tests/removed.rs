@@ -2,7 +2,7 @@
 
 use super::world::{NOW, World, fill, small};
 use crate::log::Log;
-use crate::removed::{DAYS_KEPT, KeepError, Kept, Standing, expire, keep};
+use crate::removed::{DAYS_KEPT, KeepError, Kept, Standing, expire, keep, latest_loss, review_losses};
 use ottla_host::{Disk as _, WallClock};
 use ottla_sim::Crash;
 use ottla_wire::batch::{Batches, ValidBatch};
@@ -97,4 +97,18 @@ fn copies_are_deleted_after_a_week() {
     let newer = keep_at(&log, 0, Standing::Committed, 1).unwrap();
     expire(log.view().log_dir(), WallClock(NOW.0 + DAYS_KEPT * 86_400_000 + 1)).unwrap();
     assert_eq!((sizes(&world).len(), offsets(&world, &newer).len()), (1, 3));
+}
+
+#[test]
+fn loss_is_reported_until_all_committed_copies_are_gone() {
+    let (world, log) = filled(3);
+    let dir = log.view().log_dir();
+    let committed = [0, 1].map(|later_ms| keep_at(&log, 10, Standing::Committed, later_ms).unwrap());
+    keep_at(&log, 20, Standing::Unconfirmed, 2).unwrap();
+    for kept in committed.iter().rev() {
+        assert_eq!(latest_loss(dir).unwrap().copy.as_ref(), Some(&kept.path));
+        world.disk.remove_file(&kept.path).unwrap();
+        review_losses(dir).unwrap();
+    }
+    assert_eq!(latest_loss(dir), None);
 }

@@ -4,6 +4,7 @@ use super::world::{NOW, World, append_all, assert_filled, batch, fill, mark, of,
 use crate::{Appended, Claim, Log, LogConfig, Refusal};
 use ottla_host::Disk;
 use ottla_host::disk::Open;
+use ottla_sim::disk::Fault;
 use ottla_wire::batch::ControlKind;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::path::Path;
@@ -102,4 +103,18 @@ fn log_works_with_fewer_descriptors_than_its_cache_would_hold() {
     world.disk.limits().set_descriptors(8);
     fill(&mut log, 200);
     assert_filled(&log, 0, 2_000);
+}
+
+#[test]
+fn disk_that_shows_free_space_is_full_for_as_long_as_it_refuses_files() {
+    let world = World::new(LogConfig::default());
+    let mut log = log_with_reserves(&world);
+    assert!(takes(&mut log, 1));
+    world.disk.fail_next(Fault::NoSpace, ".log", 1);
+    world.disk.fail_next(Fault::NoSpace, "probe", 2);
+    assert!(!takes(&mut log, 1));
+    let is_usable = || log.view().log_dir().measure_space().unwrap().usable > 0;
+    assert_eq!([is_usable(), is_usable(), is_usable()], [false, false, true]);
+    assert!(takes(&mut log, 1));
+    assert!(world.disk.list(Path::new("/d")).unwrap().iter().all(|entry| !entry.name.contains("probe")));
 }

@@ -164,6 +164,7 @@ fn print_plan(remains: &Remains, recovery: &Recovery, me: BrokerId, others: &Oth
     output::line(
         "\nWhat may be lost:\n\
          - Every change after that offset. Later topics are unknown, and deleted topics, users and ACLs return.\n\
+         - Later settings. If a shorter retention returns, it deletes records without a copy.\n\
          - Acknowledged records, if a replica fell out of sync after that offset and becomes the leader.",
     );
     print_endangered(&remains.image, others);

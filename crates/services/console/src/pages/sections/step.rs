@@ -23,7 +23,8 @@ impl Step {
             Kind::ClusterUnreachable | Kind::NoActiveController | Kind::EligibleLeadersOff => {
                 to("See the brokers", "/brokers")
             }
-            Kind::QuorumIncomplete => to("See the quorum", "/brokers"),
+            Kind::ConnectionsFull | Kind::RecordsRemoved => own("See the broker"),
+            Kind::QuorumIncomplete | Kind::ControllerWithoutVote => to("See the quorum", "/brokers"),
             Kind::BrokerSlow | Kind::CertificateExpiring => to("Compare brokers", "/brokers"),
             Kind::BrokerDown if finding.affected.is_empty() => own("See the broker"),
             Kind::BrokerDown | Kind::BrokerSilent | Kind::BrokerOutOfSync => own("See its partitions"),
@@ -44,6 +45,7 @@ impl Step {
                 topic("Keep records longer", "/settings?name=retention.ms")
             }
             Kind::GroupNearRetentionSize => topic("Keep records longer", "/settings?name=retention.bytes"),
+            Kind::GroupBeyondEnd => own("See the group"),
             Kind::GroupBehind => own("See the member"),
             Kind::GroupIdleMembers => own("See the members"),
             Kind::Job(JobKind::Mirror, _) => to("See the mirrors", "/#mirrors"),
