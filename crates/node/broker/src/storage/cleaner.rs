@@ -146,6 +146,11 @@ impl Cleaner {
         self.state.lock().uncleanable.remove(&id_of(partition));
     }
 
+    /// Returns the number of partitions whose compaction has failed for good.
+    pub(crate) fn uncleanable(&self) -> usize {
+        self.state.lock().uncleanable.len()
+    }
+
     /// Returns the number of uncleanable partitions in a log directory, and their dirty bytes.
     fn uncleanable_in(&self, dir: &str) -> (usize, u64) {
         let state = self.state.lock();

@@ -112,7 +112,9 @@ impl Worker {
                 false
             }
             // The next attempt would end in the same way.
-            Err(Ended::Failed(error @ (CompactError::Damaged { .. } | CompactError::NoRoom(_)))) => {
+            Err(Ended::Failed(
+                error @ (CompactError::Damaged { .. } | CompactError::NoRoom(_) | CompactError::TooLarge { .. }),
+            )) => {
                 tracing::error!(partition = %name, %error, "the log cannot be compacted and grows from now on");
                 taken.is_uncleanable(plan.dirty_bytes);
                 false

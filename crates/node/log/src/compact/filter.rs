@@ -30,6 +30,8 @@ pub(crate) struct Rules {
     /// Wall clock when the compaction began, ms since 1970.
     pub(crate) now: i64,
     pub(crate) delete_retention_ms: i64,
+    /// Most bytes of a batch after decompression.
+    pub(crate) inflated_bytes_max: usize,
 }
 
 /// What is left of a batch.
@@ -79,7 +81,7 @@ impl Rules {
             return Ok(done(empty(), 0));
         }
         let mut kept = Vec::new();
-        for record in batch.records(scratch, INFLATED_BYTES_MAX)? {
+        for record in batch.records(scratch, self.inflated_bytes_max)? {
             let record = record?;
             if batch.is_control() || self.keeps(batch, &record, newest) {
                 kept.push(record);

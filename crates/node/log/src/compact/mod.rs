@@ -47,4 +47,15 @@ pub enum CompactError {
          log.cleaner.threads"
     )]
     NoRoom(Offset),
+    /// A batch is intact, but too large for the memory.
+    #[error(
+        "the batch at offset {offset} has more than {limit} bytes after decompression; compaction takes batches of up to \
+         1/16 of the memory, and 64 MiB at most"
+    )]
+    TooLarge {
+        /// Where the batch is.
+        offset: Offset,
+        /// Bytes allowed.
+        limit: usize,
+    },
 }

@@ -15,7 +15,9 @@ use crate::segment::lookup::Found;
 use crate::view::{ReadError, View};
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
+use ottla_host::reserves::MemoryUse;
 use ottla_wire::batch::{BatchError, INFLATED_BYTES_MAX, StoredBatches, ValidBatch};
+use ottla_wire::codec::CodecError;
 use ottla_wire::ids::Offset;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -143,6 +145,13 @@ fn of_read(error: ReadError) -> CompactError {
     }
 }
 
+fn of_batch(source: &Source, offset: Offset, error: &BatchError) -> CompactError {
+    if let BatchError::Codec(CodecError::TooLarge { limit, .. }) = error {
+        return CompactError::TooLarge { offset, limit: *limit };
+    }
+    source.damaged(error.to_string())
+}
+
 impl Compaction {
     pub(crate) fn new(subject: Subject, plan: Plan, limits: Limits) -> Compaction {
         let Subject { view, config, producers, watermark, now } = subject;
@@ -153,6 +162,9 @@ impl Compaction {
             watermark: watermark.0,
             now: now.0,
             delete_retention_ms: config.delete_retention_ms,
+            // A batch is in memory twice while it is rebuilt.
+            inflated_bytes_max: INFLATED_BYTES_MAX
+                .min(view.log_dir().host().reserves.memory_for(MemoryUse::Compaction) / 2),
         };
         let below = segments.iter().filter(|segment| segment.base() < plan.first_uncleanable.0);
         let segments: VecDeque<_> = below.cloned().collect();
@@ -237,7 +249,7 @@ impl Compaction {
         for batch in batches.by_ref() {
             let (header, bytes) = batch.map_err(|error| source.damaged(error.to_string()))?;
             let has_room = header.to_current(bytes).and_then(|bytes| self.index_batch(&bytes));
-            let has_room = has_room.map_err(|error| source.damaged(error.to_string()))?;
+            let has_room = has_room.map_err(|error| of_batch(&source, header.offset(), &error))?;
             if !has_room {
                 if self.rules.through < self.plan.first_dirty.0 {
                     return Err(CompactError::NoRoom(header.offset()));
@@ -266,7 +278,7 @@ impl Compaction {
         if is_aborted && !planted::active(Bug::LostKey) {
             return Ok(true);
         }
-        for record in batch.records(&mut self.scratch, INFLATED_BYTES_MAX)? {
+        for record in batch.records(&mut self.scratch, self.rules.inflated_bytes_max)? {
             let record = record?;
             if let Some(key) = record.key.filter(|_| record.offset >= self.plan.first_dirty)
                 && !self.newest.put(key, record.offset.0)
@@ -328,7 +340,7 @@ impl Compaction {
             let batch = ValidBatch::trusted(&bytes).map_err(|error| source.damaged(error.to_string()))?;
             let (newest, transactions) = (&self.newest, &mut self.transactions);
             let filtered = self.rules.filter(&batch, newest, transactions, &mut self.scratch);
-            let filtered = filtered.map_err(|error| source.damaged(error.to_string()))?;
+            let filtered = filtered.map_err(|error| of_batch(&source, batch.base_offset(), &error))?;
             self.stats.records_read += filtered.records_read;
             self.stats.records_left += filtered.records_left;
             match &filtered.left {

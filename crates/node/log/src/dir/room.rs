@@ -30,6 +30,7 @@ const HEADROOM_DESCRIPTORS: usize = 6;
 #[derive(Debug, Default)]
 pub(super) struct Room {
     is_scarce: AtomicBool,
+    pub(super) has_put_off_work: AtomicBool,
     allowance: Padded<AtomicU64>,
 }
 
@@ -58,6 +59,11 @@ impl LogDir {
     #[must_use]
     pub fn lacks_room(&self) -> bool {
         self.room.is_scarce.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether a shortage has put off periodic work since the last call.
+    pub fn take_put_off_work(&self) -> bool {
+        self.room.has_put_off_work.swap(false, Ordering::Relaxed)
     }
 
     /// Measures the free space. This may wait for the disk.

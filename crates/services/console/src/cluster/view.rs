@@ -1,6 +1,6 @@
 //! The facts that one user may see. They are a reduced copy, so that no page or finding can reach another name.
 
-use super::facts::{Change, Facts, Gap, GroupFacts, Progress, Subject};
+use super::facts::{Change, Condition, Facts, Gap, GroupFacts, Progress, Subject};
 use super::history::{PRODUCE, Window};
 use super::survey::Past;
 use ottla_balance::tables::GROUP_PREFIX;
@@ -165,7 +165,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
     }
     for broker in brokers.iter_mut().filter(|_| !names.describes_configs) {
         (broker.timings, broker.certificates) = (None, Vec::new());
-        broker.condition = ottla_health::facts::Condition::default();
+        broker.condition = Condition::default();
     }
     let mut reduced = Facts {
         at: facts.at,

@@ -9,6 +9,8 @@ pub struct Condition {
     pub reached_connections: Option<i64>,
     /// Whether the node is a controller too.
     pub is_controller: bool,
+    /// The number of logs that it cannot compact.
+    pub uncleanable: usize,
     /// Its latest removal of committed records.
     pub removal: Option<Removal>,
 }
@@ -29,6 +31,7 @@ impl Condition {
         Condition {
             reached_connections: after("connections ").and_then(reached_limit),
             is_controller: after("role controller").is_some(),
+            uncleanable: after("uncleanable ").and_then(|count| count.parse().ok()).unwrap_or(0),
             removal: after("removed ").and_then(removal),
         }
     }

@@ -42,3 +42,15 @@ pub(super) fn removals(facts: &Facts, findings: &mut Vec<Finding>) {
         findings.push(finding.about(Subject::Broker(broker.id)));
     }
 }
+
+pub(super) fn compactions(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in facts.brokers.iter().filter(|broker| broker.condition.uncleanable > 0) {
+        let sentence =
+            format!("Broker {} cannot compact {}", broker.id, counted(broker.condition.uncleanable, "partition"));
+        let evidence =
+            "Such a partition grows without a limit. Correct the cause that the broker's log names, and restart it.";
+        let command = "grep 'cannot be compacted' BROKER-LOG";
+        let finding = Finding::new(Kind::CompactionStopped, Severity::Warning, &sentence, evidence, command);
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}

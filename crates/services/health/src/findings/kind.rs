@@ -57,6 +57,8 @@ kinds! {
     ConnectionsFull = "connections-full",
     /// A broker has truncated committed records.
     RecordsRemoved = "records-removed",
+    /// A broker has given up compacting a log.
+    CompactionStopped = "compaction-stopped",
     /// A log directory is offline.
     DiskFailed = "disk-failed",
     /// A log directory refuses records.

@@ -28,6 +28,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     disks::troubled,
     condition::connections,
     condition::removals,
+    condition::compactions,
     quorum::incomplete,
     quorum::without_vote,
     timings::certificates,

@@ -151,6 +151,7 @@ fn condition(cx: &RequestContext) -> String {
     let reserves = &cx.host.reserves;
     let mut lines = vec![format!("connections {} {}\n", reserves.connections(), reserves.descriptors().clients)];
     lines.extend(cx.config.roles.controller.then(|| "role controller\n".to_owned()));
+    lines.push(format!("uncleanable {}\n", cx.partitions.storage.cleaner().uncleanable()));
     let loss = cx.partitions.storage.latest_loss();
     lines.extend(loss.map(|loss| format!("removed {} {}\n", loss.at.0, loss.copy.unwrap_or_default().display())));
     lines.concat()

@@ -134,6 +134,6 @@ impl Server {
 pub(super) fn of_disk(error: CompactError) -> io::Error {
     match error {
         CompactError::Io(error) => error,
-        CompactError::Damaged { .. } | CompactError::NoRoom(_) => panic!("{error}"),
+        CompactError::Damaged { .. } | CompactError::NoRoom(_) | CompactError::TooLarge { .. } => panic!("{error}"),
     }
 }

@@ -2,7 +2,7 @@
 
 mod crashes;
 
-use super::world::{NOW, World, name, small};
+use super::world::{NOW, World, append_all, name, small};
 use crate::compact::{Limits, Progress, Stats};
 use crate::dir::checkpoint::{CLEANER, RECOVERY_POINT};
 use crate::log::{Append, Appended, Log};
@@ -318,4 +318,20 @@ proptest! {
             run.step(step);
         }
     }
+}
+
+#[test]
+fn batch_is_decompressed_only_if_the_memory_allows_it() {
+    let world = World::new(compacted());
+    let mut log = world.create();
+    let mut builder = BatchBuilder::new(Offset(0)).compression(Compression::of(Codec::Zstd));
+    builder.append(&NewRecord { timestamp: 0, key: Some(b"k"), value: Some(&vec![0; 100_000]), headers: &[] }).unwrap();
+    append_all(&mut log, &[builder.finish()]);
+    log.roll(NOW).unwrap();
+    flush(&mut log).unwrap();
+    world.disk.limits().set_memory_bytes(1 << 20);
+    let error = compact(&mut log, limits(10), NOW).unwrap_err().to_string();
+    assert!(error.starts_with("the batch at offset 0 has more than 65536 bytes"), "{error}");
+    world.disk.limits().set_memory_bytes(2 << 20);
+    assert_eq!(compact(&mut log, limits(10), NOW).unwrap().unwrap().records_left, 1);
 }
