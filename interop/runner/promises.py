@@ -75,7 +75,9 @@ def _settings() -> set[str]:
     idle = [name for table in tables.values() for name in re.findall(r"`([\w.]+)`", table.partition("have no effect:")[2])]
     lines |= {f"accepted {line.split()[-1]}" for line in [*lines, *idle]}
     lines |= {f"dynamic {name}" for name in re.findall("`(.*?)`", _generated("reference/settings/broker.md", "dynamic settings"))}
-    return lines.union(*(_literals(crate, r'"([a-z]+(?:\.[a-z0-9]+)+)"') for crate in ("client", "streams")))
+    named = {crate: _literals(crate, r'"([a-z]+(?:\.[a-z0-9]+)+)"') for crate in ("client", "streams", "auth")}
+    # The client reads the settings of its logins through the crate `auth`.
+    return lines | named["client"] | named["streams"] | {line.replace("auth ", "client ", 1) for line in named["auth"]}
 
 
 def _metrics() -> set[str]:
@@ -115,7 +117,8 @@ def _api_versions() -> set[str]:
 
 
 LISTS: dict[str, Callable[[], set[str]]] = {
-    "ottla-client": functools.partial(rust_items.public_items, CRATES / "client", CRATES / "base/auth/src/identity"),
+    "ottla-client": functools.partial(rust_items.public_items, CRATES / "client", CRATES / "base/auth/src/identity",
+                                      CRATES / "base/auth/src/kerberos_files.rs"),
     **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("streams", "testing")},
     "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "services/schema/src"),
     "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect", CRATES / "connectors/connector/src"),

@@ -29,9 +29,9 @@ def folder(crate: str) -> pathlib.Path:
 def public_items(crate: pathlib.Path, *exported: pathlib.Path) -> set[str]:
     """Returns a line for each exported name, function, variant, field and implementation of a trait.
 
-    `exported` are the crates whose items `crate` exports as its own.
+    `exported` are the folders and files of other crates whose items `crate` exports as its own.
     """
-    code = "\n".join(text for part in (crate, *exported) for text in sources(part / "src"))
+    code = "\n".join(text for part in (crate / "src", *exported) for text in (sources(part) if part.is_dir() else [_code(part)]))
     types = set(TYPE.findall(code))
     items = set(_exports(crate / "src" / "lib.rs", ""))
     items |= {_signature(text) for text in re.findall(f"^pub ({FUNCTION})", code, re.M)}
