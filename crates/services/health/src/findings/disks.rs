@@ -89,7 +89,10 @@ fn remedy(facts: &Facts, id: BrokerId, disk: &DiskFacts) -> String {
         let held = topic.partitions.iter().filter(|it| it.full.contains(&id));
         held.filter_map(|it| it.bytes).fold(0, i64::saturating_add)
     };
-    let Some(largest) = facts.topics.iter().max_by_key(|topic| size(topic)).filter(|topic| size(topic) > 0) else {
+    // The facts may have only some topics, as for `explain`. A small one must not be offered for deletion.
+    let Some(largest) =
+        facts.topics.iter().max_by_key(|topic| size(topic)).filter(|topic| size(topic) > disk.used_bytes / 4)
+    else {
         return REMEDY.to_owned();
     };
     let advice = if largest.settings.is_some_and(|settings| !settings.deletes) {
