@@ -73,6 +73,9 @@ fn mark_clean(of_dir: &InDir, broker_epoch: i64) {
         tracing::warn!(dir = %dir.path().display(), "not marked clean: a log that cannot be opened was not checked");
         return;
     }
+    if let Err(error) = dir.note_stop(broker_epoch) {
+        tracing::warn!(dir = %dir.path().display(), %error, "the next start cannot tell an older copy of this directory");
+    }
     if let Err(error) = dir.mark_clean(broker_epoch) {
         tracing::error!(dir = %dir.path().display(), %error, "cannot mark the log directory clean");
     }

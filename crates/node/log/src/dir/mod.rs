@@ -12,6 +12,7 @@ pub mod meta;
 pub mod names;
 mod removal;
 mod room;
+mod stopped;
 mod sync;
 pub(crate) mod writeback;
 
@@ -175,6 +176,8 @@ impl LogDir {
         let (journal_found, replayed) =
             spares.retry(Claim::Quorum, || journal::settle_at_start(disk, path, last_end)).map_err(io_at(path))?;
         let offsets = |name| read_offsets(disk, path, name).map_err(io_at(&path.join(name)));
+        let broker_epoch = marker.as_deref().and_then(marker::parse);
+        let at_stop = stopped::take(disk, path, broker_epoch).map_err(io_at(path))?;
         let lane = format!("log-dir {}", path.display());
         Ok(Arc::new(LogDir {
             journal: OnceLock::new(),
@@ -185,10 +188,10 @@ impl LogDir {
             meta,
             last_end,
             was_ours: found.is_some(),
-            broker_epoch: marker.as_deref().and_then(marker::parse),
+            broker_epoch,
             recovery_points: offsets(RECOVERY_POINT)?,
             log_starts: offsets(LOG_START)?,
-            high_watermarks: offsets(HIGH_WATERMARK)?,
+            high_watermarks: at_stop.map_or_else(|| offsets(HIGH_WATERMARK), Ok)?,
             cleaned: offsets(CLEANER)?,
             spares,
             offline: AtomicBool::new(false),

@@ -14,6 +14,8 @@ enum Loss {
     Tail(usize),
     Segment,
     Directory,
+    /// A backup with four batches and its own checkpoints is copied over the files.
+    Backup,
 }
 
 fn lose(cluster: &Cluster, loss: Loss) {
@@ -23,6 +25,12 @@ fn lose(cluster: &Cluster, loss: Loss) {
         Loss::Tail(percent) => {
             let length = log_of(cluster.broker(1), 0).len() * percent / 100;
             disk.open(segment.as_ref(), Open::Write).unwrap().set_len(length as u64).unwrap();
+        }
+        Loss::Backup => {
+            lose(cluster, Loss::Tail(40));
+            for name in ["replication-offset-checkpoint", "recovery-point-offset-checkpoint"] {
+                disk.replace(format!("{DIR}/{name}").as_ref(), b"0\n1\nt 0 4\n", false).unwrap();
+            }
         }
         Loss::Segment => disk.remove_file(segment.as_ref()).unwrap(),
         Loss::Directory => disk.remove_dir_all(format!("{DIR}/t-0").as_ref()).unwrap(),
@@ -51,7 +59,7 @@ fn records_after(seed: u64, min_insync: &'static str, loss: Loss) -> [usize; 3] 
 #[test]
 fn shortened_log_does_not_lead_over_intact_ones() {
     for seed in seeds(1) {
-        for loss in [Loss::Tail(40), Loss::Tail(45), Loss::Tail(0), Loss::Segment, Loss::Directory] {
+        for loss in [Loss::Tail(40), Loss::Tail(45), Loss::Tail(0), Loss::Segment, Loss::Directory, Loss::Backup] {
             for min_insync in ["1", "2"] {
                 assert_eq!(records_after(seed, min_insync, loss), [RECORDS; 3], "seed {seed}: {loss:?}, {min_insync}");
             }
