@@ -39,7 +39,8 @@ mod tests {
 
     #[test]
     fn binding_is_the_hash_that_the_signature_uses() {
-        let der = rcgen::generate_simple_self_signed(["db".to_owned()]).unwrap().cert.der().to_vec();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+        let der = rcgen::CertificateParams::default().self_signed(&key).unwrap().der().to_vec();
         assert_eq!(end_point_hash(&der).unwrap(), Sha256::digest(&der).to_vec());
         assert_eq!(end_point_hash(&der[1..]), Err(CertificateError::Malformed));
     }
