@@ -329,7 +329,7 @@ fn bytes_of_a_closed_peer_are_read_after_a_write_has_failed() {
         drop(client);
         assert!(matches!(server.poll_write(&mut task(), &[IoSlice::new(b"response")]), Poll::Ready(Err(_))));
         let mut read = Vec::new();
-        assert!(drain(&mut server, 100, &mut read).is_pending());
+        assert!(matches!(drain(&mut server, 100, &mut read), Poll::Ready(Ok(()))));
         assert_eq!(read, b"request");
     }
 }
