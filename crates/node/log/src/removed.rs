@@ -4,6 +4,8 @@
 //! that it knows. It has the format of a segment. Its name begins with an offset and ends with `.log`, as `dump-log`
 //! demands: `OFFSET.TOPIC-PARTITION.MILLISECONDS.removed-KIND.log`.
 
+pub use crate::dir::losses::Loss;
+
 use crate::dir::LogDir;
 use crate::segment::Segment;
 use crate::view::View;
@@ -13,8 +15,7 @@ use ottla_wire::ids::Offset;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::Ordering;
 
 /// Days after which a copy is deleted.
 pub const DAYS_KEPT: i64 = 7;
@@ -68,30 +69,6 @@ pub enum KeepError {
     Io(#[from] io::Error),
 }
 
-/// A removal of committed records.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Loss {
-    /// When they were removed.
-    pub at: WallClock,
-    /// None if no copy could be written.
-    pub copy: Option<PathBuf>,
-}
-
-/// What a log directory remembers of its losses. Only its own thread changes it.
-#[derive(Default)]
-pub(crate) struct Losses {
-    /// Whether the copies of earlier processes were looked for.
-    is_listed: AtomicBool,
-    /// A leaf of the lock order.
-    latest: Mutex<Option<Loss>>,
-}
-
-impl Losses {
-    fn set(&self, loss: Option<Loss>) {
-        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = loss;
-    }
-}
-
 /// A copy in a log directory.
 struct StoredCopy {
     path: PathBuf,
@@ -123,7 +100,7 @@ pub fn keep(view: &View, from: Offset, standing: Standing, now: WallClock) -> Re
 /// Returns the latest loss whose copy the operator has not taken away. It does not wait for the disk.
 #[must_use]
 pub fn latest_loss(dir: &LogDir) -> Option<Loss> {
-    dir.losses.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    dir.losses.latest()
 }
 
 /// Updates [`latest_loss`]. It lists the directory only at the first call, and when the latest copy is gone.

@@ -7,6 +7,7 @@ pub(crate) mod entries;
 mod epoch;
 pub mod files;
 pub mod journal;
+pub(crate) mod losses;
 pub mod marker;
 pub mod meta;
 pub mod names;
@@ -112,7 +113,7 @@ pub struct LogDir {
     appends: Appends,
     pub(crate) writeback: Arc<Writeback>,
     room: Room,
-    pub(crate) losses: crate::removed::Losses,
+    pub(crate) losses: losses::Losses,
     /// Partitions that this process has opened or created. A leaf of the lock order.
     opened: Mutex<BTreeSet<PartitionName>>,
     /// A leaf of the lock order.
@@ -198,7 +199,7 @@ impl LogDir {
             on_failure: OnceLock::new(),
             appends: Appends::default(),
             room: Room::default(),
-            losses: crate::removed::Losses::default(),
+            losses: losses::Losses::default(),
             opened: Mutex::default(),
             fault: Mutex::new(None),
             lock: Mutex::new(Some(lock)),
