@@ -9,7 +9,7 @@ from ..servers import REPOSITORY, Node, free_ports, ottla_binary, random_id
 from ..waiting import PATIENCE_S, until
 from .site import Settings, Site, address
 
-NAMES = REPOSITORY / "crates/node/broker/src/authentication/kerberos/kafka.txt"
+NAMES = REPOSITORY / "crates/node/broker/src/security/authentication/kerberos/kafka.txt"
 
 
 def names_are_kafkas(_site: Site) -> None:

@@ -9,10 +9,19 @@ type ItemPath = Vec<String>;
 /// The paths in each file's code, by the module of the file.
 type Files = BTreeMap<ItemPath, Vec<ItemPath>>;
 
+const CONTEXT: &str = "api/context.rs";
+
+#[test]
+fn the_broker_has_at_most_fifteen_modules() {
+    let modules: BTreeSet<String> =
+        sources("broker").into_iter().map(|source| source.module).filter(|name| name != "lib").collect();
+    assert!(modules.len() <= 15, "put new code into the folder of its feature: {modules:?}");
+}
+
 #[test]
 fn the_request_context_has_at_most_eight_fields_and_no_logic() {
     let all = sources("broker");
-    let context = &all.iter().find(|source| source.module == "context").unwrap().code;
+    let context = &all.iter().find(|source| source.path.ends_with(CONTEXT)).unwrap().code;
     let body = context.split("struct RequestContext {").nth(1).unwrap().split('}').next().unwrap();
     let fields = body.lines().filter(|line| line.contains(": ")).count();
     assert!((1..=8).contains(&fields), "RequestContext has {fields} fields: put new state into one of its handles");
@@ -20,7 +29,7 @@ fn the_request_context_has_at_most_eight_fields_and_no_logic() {
         context.matches("fn ").count() == 1 && context.contains("fn new("),
         "context.rs may only build the context"
     );
-    for source in all.iter().filter(|source| source.module != "context") {
+    for source in all.iter().filter(|source| !source.path.ends_with(CONTEXT)) {
         let extends = ["impl RequestContext", "for RequestContext"].iter().any(|words| source.code.contains(words));
         assert!(!extends, "{} gives RequestContext methods: put them on the handle that owns the state", source.path);
     }

@@ -18,6 +18,7 @@ pub mod setting;
 pub mod striped;
 pub mod tasks;
 pub mod text;
+mod watched;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +31,7 @@ pub use loggers::Loggers;
 pub use net::Net;
 pub use real::Runtime;
 pub use tasks::{BoxFuture, Tasks};
+pub use watched::Watched;
 
 /// All seams of one node. Cloning is cheap; every clone reaches the same outside.
 #[derive(Clone)]

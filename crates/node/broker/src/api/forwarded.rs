@@ -5,11 +5,11 @@ mod settings;
 
 use crate::api::call::{Answer, Outcome, Work};
 use crate::api::cluster::config_changes;
+use crate::api::context::RequestContext;
 use crate::api::row::Row;
 use crate::api::session::ClientSession;
-use crate::authentication::Identity;
 use crate::cluster::{Forwarded, Unforwarded};
-use crate::context::RequestContext;
+use crate::security::authentication::Identity;
 use bytes::Bytes;
 use ottla_host::BoxFuture;
 use ottla_messages::api::{Api, ApiKey};

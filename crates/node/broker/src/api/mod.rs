@@ -2,6 +2,7 @@
 
 pub(crate) mod call;
 mod cluster;
+pub(crate) mod context;
 mod forwarded;
 mod groups;
 pub(crate) mod meters;
@@ -10,6 +11,7 @@ mod quorum;
 pub(crate) mod records;
 mod row;
 mod security;
+pub(crate) mod serving;
 pub(crate) mod session;
 mod share;
 mod share_groups;

@@ -1,11 +1,11 @@
 //! Requests without a connection of their own: from this node to its own controller, or inside an envelope.
 
 use crate::api::call::{Outcome, Work};
+use crate::api::context::RequestContext;
 use crate::api::row::{Table, route};
 use crate::api::session::{ClientSession, ListenerKind};
-use crate::authentication::Identity;
 use crate::cluster::Handlers;
-use crate::context::RequestContext;
+use crate::security::authentication::Identity;
 use bytes::Bytes;
 use ottla_host::BoxFuture;
 use ottla_wire::frame::PREFIX;

@@ -4,9 +4,9 @@ mod pause;
 mod pipeline;
 mod writes;
 
-use crate::access::Caller;
-use crate::authentication::{Identity, Login};
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
+use crate::security::access::Caller;
+use crate::security::authentication::{Identity, Login};
 use ottla_metadata::acl::Principal;
 use ottla_wire::ids::BrokerId;
 use pause::Pause;

@@ -2,11 +2,11 @@
 
 use crate::api::call::{Call, Outcome, Work, handled_by};
 use crate::api::cluster::api_versions;
+use crate::api::context::RequestContext;
 use crate::api::forwarded;
 use crate::api::meters::Meters;
 use crate::api::row::{On, Row, Table, route};
 use crate::api::session::ListenerKind;
-use crate::context::RequestContext;
 use ottla_host::BoxFuture;
 use ottla_host::planted::{self, Bug};
 use ottla_messages::api::{Api, ApiKey, Request};

@@ -1,8 +1,8 @@
 //! Throttles a client over its quota. The response is sent immediately with the throttle time, and the connection is
 //! then muted for that time (KIP-219).
 
+use crate::api::context::RequestContext;
 use crate::api::session::ClientSession;
-use crate::context::RequestContext;
 use ottla_messages::api::{Api, Request};
 use ottla_metadata::acl::Operation;
 use ottla_metadata::quota::Limited;

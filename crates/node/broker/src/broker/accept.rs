@@ -1,9 +1,9 @@
 //! Starts the accept loops of the listeners.
 
 use super::Broker;
-use crate::authentication::Encryption;
 use crate::net::bind::{BindError, Bound};
 use crate::net::listener::{Endpoint, accept_all};
+use crate::security::authentication::Encryption;
 use std::sync::Arc;
 
 impl Broker {

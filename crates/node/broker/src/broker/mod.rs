@@ -4,27 +4,31 @@ mod accept;
 mod bounds;
 mod dirs;
 mod observed;
-mod tiered;
 
+use crate::api::context::RequestContext;
 use crate::api::own::Own;
 use crate::api::session::ListenerKind;
 use crate::api::table::TABLE;
-use crate::authentication::{Demand, SecurityError, add_system_properties};
 use crate::cluster::voters::Joining;
 use crate::cluster::{
-    self, Followers, Following, Home, HomeError, HostOrder, Introduction, MetadataError, Previous, Registration,
+    self, Cluster, Followers, Following, Home, HomeError, HostOrder, Introduction, MetadataError, Previous,
+    Registration,
 };
-use crate::context::RequestContext;
 use crate::net::bind::{BindError, bind_all, told};
 use crate::net::http::Shown;
 use crate::net::limits::Limits;
 use crate::net::server::Server;
-use crate::outgoing::{self, OutgoingError};
+use crate::partitions::hand_over;
+use crate::peers::outgoing::{self, OutgoingError};
 use crate::replication::Replicator;
 use crate::replication::shortened::disqualify;
+use crate::security::authentication::{Demand, SecurityError, add_system_properties};
+use crate::security::own_client;
 use crate::storage::Storage;
+use crate::storage::tasks;
+use crate::tier::open::open_tier;
 use crate::timings::traces::Collector;
-use crate::{hand_over, mirror, own_client, tasks};
+use crate::{mirror, tier};
 use arc_swap::ArcSwap;
 use dirs::Opened;
 use ottla_host::Host;
@@ -153,17 +157,7 @@ impl Broker {
         let addresses: Vec<_> = sockets.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
         let bounds = bounds::at_start(&host, &config).await?;
         let storage = Arc::new(Storage::new(host.clone(), config.clone(), (dirs, has_failed))?);
-        let cx = Arc::new(RequestContext::new(host.clone(), config.clone(), storage.clone()));
-        tiered::enable(&cx, store).map_err(StartError::Tier)?;
-        let (seams, outgoing) = (host.clone(), cx.cluster.control.outgoing().clone());
-        storage.follow_settings(Box::new(move |config| outgoing.change(&seams, config)));
-        cx.cluster.controller.serve_here_with(Arc::new(Own::new(&cx, TABLE)));
-        let to_controller = (&cx.cluster.control, cx.cluster.controller.another("isr"));
-        let measured = (&*storage, &cx.timings);
-        let replicator = Replicator::start(&host, &config, &cx.cluster.image_cell, to_controller, measured);
-        replicator.report_directories(&storage, cx.cluster.controller.another("directories"));
-        replicator.watch_followers(&storage, cx.cluster.controller.another("followers"));
-        storage.replicate_with(replicator);
+        let cx = connect_parts(&host, &config, &storage, store).map_err(StartError::Tier)?;
         let controllers = told(&config, &addresses, ListenerKind::Controller);
         let opened = cluster::open(&host, (&config, &cx.cluster.control), (&home, &metadata_dir), controllers).await?;
         cx.cluster.control.connect(opened.0.clone(), home.cluster_id.clone());
@@ -176,7 +170,9 @@ impl Broker {
         let server = Arc::new(Server::new(host, cx, Limits::new(bounds)));
         bounds::follow(&server.host, &storage, &server.limits);
         let mut tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
-        tasks.extend(tasks::tier::start(&server.cx.cluster, &storage, &server.cx.coordinators));
+        if let Some(remote) = &server.cx.partitions.remote {
+            tasks.extend(tier::tasks::start(&remote.tier, &server.cx.cluster, &storage, &server.cx.coordinators));
+        }
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
         tasks.extend(storage.dirs().iter().chain(&metadata_dir).map(tasks::keep_reserves));
         let opened = storage.clone();
@@ -498,4 +494,25 @@ impl Broker {
         }
         tasks::close(&self.storage, epoch).await;
     }
+}
+
+/// Creates the handles around `storage`, and gives it its tier and its replication.
+fn connect_parts(
+    host: &Host,
+    config: &Arc<BrokerConfig>,
+    storage: &Arc<Storage>,
+    store: Option<Arc<dyn Store>>,
+) -> Result<Arc<RequestContext>, Fault> {
+    let cluster = Arc::new(Cluster::new(host, config));
+    let remote = open_tier(&cluster, storage, store)?;
+    let cx = Arc::new(RequestContext::new(cluster.clone(), storage.clone(), remote.clone()));
+    let host = host.clone();
+    let outgoing = cluster.control.outgoing().clone();
+    storage.follow_settings(Box::new(move |config| outgoing.change(&host, config)));
+    cluster.controller.serve_here_with(Arc::new(Own::new(&cx, TABLE)));
+    let replicator = Replicator::start(&cluster, storage, remote, &cx.timings);
+    replicator.report_directories(storage, cluster.controller.another("directories"));
+    replicator.watch_followers(storage, cluster.controller.another("followers"));
+    storage.replicate_with(replicator);
+    Ok(cx)
 }

@@ -6,10 +6,10 @@ use crate::metrics::groups::GroupCounts;
 use crate::metrics::lag::Lags;
 use crate::metrics::late::Late;
 use crate::metrics::rates::Rates;
-use crate::metrics::shares::ShareLags;
 use crate::metrics::{self, State};
 use crate::net::bind::{BindError, bind};
 use crate::net::http;
+use crate::shares::metrics::ShareLags;
 use crate::timings::Origin;
 use crate::timings::traces::{Collector, Traces};
 use ottla_host::BoxFuture;
@@ -74,7 +74,7 @@ impl Broker {
             Box::pin(async move {
                 let Gathered { lags, late, share_lags, groups, dirs } = &*gathered;
                 late.refresh(&cx).await;
-                tokio::join!(lags.refresh(&cx), share_lags.refresh(&cx), groups.refresh(&cx), dirs.refresh(&cx));
+                tokio::join!(lags.refresh(&cx), share_lags.refresh(&cx.shares), groups.refresh(&cx), dirs.refresh(&cx));
             })
         };
         drop(self.shown.prepare.set(Box::new(prepare)));
@@ -82,7 +82,7 @@ impl Broker {
         self.shown.metrics.register(Box::new(move |scrape: &mut Scrape<'_>| {
             shown.lags.collect(scrape);
             shown.late.collect(scrape);
-            shown.share_lags.collect(&cx, scrape);
+            shown.share_lags.collect(&cx.shares, scrape);
             shown.groups.collect(scrape);
             shown.dirs.collect(&cx, scrape);
         }));

@@ -1,7 +1,7 @@
 //! Channel to the active controller: over a connection for another node, or in process for this node.
 
 use super::control::Control;
-use crate::outgoing::Toward;
+use crate::peers::outgoing::Toward;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_client::{CallError, Connection, Identity, Reply, Security};

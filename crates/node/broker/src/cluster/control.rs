@@ -8,9 +8,9 @@ mod unclean;
 
 use super::membership::Membership;
 use super::meters::Meters;
-use crate::outgoing::Outgoing;
-use crate::watched::Watched;
+use crate::peers::outgoing::Outgoing;
 use inquiry::Inquiry;
+use ottla_host::Watched;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::records::metadata::{AbortTransactionRecord, MetadataRecord};
 use ottla_metadata::controller::{

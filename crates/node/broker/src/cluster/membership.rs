@@ -1,6 +1,6 @@
 //! This node as a member of its cluster: the registration of its broker, and how far that broker has applied the metadata.
 
-use crate::watched::Watched;
+use ottla_host::Watched;
 use ottla_metadata::controller::Refusal;
 use ottla_wire::ids::Offset;
 use ottla_wire::{ErrorCode, Uuid};

@@ -4,7 +4,7 @@ use super::MetadataError;
 use super::control::Control;
 use super::peers::{Edge, Network};
 use super::previous::Previous;
-use crate::outgoing::Toward;
+use crate::peers::outgoing::Toward;
 use ottla_host::Host;
 use ottla_log::LogDir;
 use ottla_log::dir::meta::{META_PROPERTIES, MetaProperties};

@@ -5,7 +5,7 @@ mod untold;
 
 use super::channel::ActiveController;
 use super::control::Control;
-use crate::watched::Watched;
+use ottla_host::Watched;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::broker_heartbeat::BrokerHeartbeatRequest;

@@ -5,7 +5,7 @@ mod joining;
 pub(crate) use joining::Joining;
 
 use super::Control;
-use crate::outgoing::Toward;
+use crate::peers::outgoing::Toward;
 use ottla_client::{CallError, Connection, Identity, OpenError};
 use ottla_host::Host;
 use ottla_messages::add_raft_voter::AddRaftVoterRequest;

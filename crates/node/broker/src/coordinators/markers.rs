@@ -6,10 +6,10 @@
 mod elsewhere;
 
 use super::shards::Shards;
-use crate::brokers::Brokers;
-use crate::markers::{self, TransactionEnd, Unmarked};
-use crate::outgoing::Outgoing;
 use crate::partitions::Registry;
+use crate::partitions::markers::{self, TransactionEnd, Unmarked};
+use crate::peers::brokers::Brokers;
+use crate::peers::outgoing::Outgoing;
 use futures_util::StreamExt;
 use futures_util::future::{join, join_all};
 use futures_util::stream::FuturesUnordered;

@@ -6,16 +6,16 @@ mod markers;
 mod replica;
 mod routing;
 mod shards;
-mod share_states;
+pub(crate) mod share_states;
 mod transactions;
 
 pub(crate) use groups::warn_of_bounds;
 pub(crate) use routing::partition_of;
 pub(crate) use share_states::{NOTICE, StateClient};
 
-use crate::brokers::Brokers;
-use crate::markers::{TransactionEnd, Unmarked};
-use crate::outgoing::Outgoing;
+use crate::partitions::markers::{TransactionEnd, Unmarked};
+use crate::peers::brokers::Brokers;
+use crate::peers::outgoing::Outgoing;
 use crate::storage::Storage;
 use arc_swap::ArcSwap;
 use markers::MarkerWriter;

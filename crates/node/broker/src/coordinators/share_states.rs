@@ -1,6 +1,7 @@
 //! Runtime setup of the share coordinators: their topic, settings and metadata updates.
 
 mod client;
+pub(crate) mod metrics;
 mod prune;
 mod remote;
 mod requests;

@@ -1,6 +1,6 @@
 //! The state of the cluster: the ISRs of the partitions that this broker leads, the brokers, and the metadata quorum.
 
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_metadata::image::NO_LEADER;
 use ottla_raft::QuorumStatus;

@@ -1,6 +1,6 @@
 //! The state and the free space of the log directories.
 
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_log::dir::DirSpace;
 use parking_lot::Mutex;

@@ -1,7 +1,7 @@
 //! How many groups this broker coordinates, by protocol and state.
 
-use crate::context::RequestContext;
-use crate::context::groups::{Answer, Command};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::{Answer, Command};
 use ottla_host::metric::{Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};

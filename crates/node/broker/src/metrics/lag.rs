@@ -4,8 +4,8 @@
 //! Only the coordinator reports a group, so that sums over brokers are correct.
 
 use super::times::time_in_cluster;
-use crate::context::RequestContext;
-use crate::context::groups::{Answer, Command, Surveyed};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::{Answer, Command, Surveyed};
 use crate::coordinators::end_offsets::End;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_wire::Uuid;

@@ -1,7 +1,7 @@
 //! Transactions open for longer than any coordinator allows. They hang and block `read_committed` consumers (KIP-664).
 //! `ottla transactions find-hanging` lists their details, and `abort` ends them.
 
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::sync::Arc;

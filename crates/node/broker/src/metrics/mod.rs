@@ -5,18 +5,16 @@ pub(crate) mod dirs;
 pub(crate) mod groups;
 pub(crate) mod lag;
 pub(crate) mod late;
-mod mirrors;
 pub(crate) mod rates;
 mod requests;
 pub(crate) mod reserves;
-mod share_states;
-pub(crate) mod shares;
-mod tier;
 mod times;
 mod topics;
 
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
+use crate::coordinators::share_states;
 use crate::partitions::Meters;
+use crate::{mirror, tier};
 use ottla_host::metric::{Metric, Scrape, Unit};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -179,9 +177,12 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     cluster::collect(cx, scrape);
     requests::collect(cx, scrape);
     topics::collect(cx, scrape);
-    share_states::collect(cx, scrape);
-    tier::collect(cx, scrape);
-    mirrors::collect(cx, scrape);
+    let storage = &cx.partitions.storage;
+    share_states::metrics::collect(&cx.coordinators.share_states, storage.registry(), scrape);
+    if let Some(remote) = &cx.partitions.remote {
+        tier::metrics::collect(&remote.tier, storage.registry(), scrape);
+    }
+    mirror::metrics::collect(&storage.copies, cx.host.clock.monotonic(), scrape);
     let settings = cx.partitions.storage.settings();
     scrape.put(
         &CORDONED,

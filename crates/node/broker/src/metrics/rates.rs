@@ -1,6 +1,6 @@
 //! Metrics that Kafka exports as rates and averages. They cover the time since a scrape that is at least 30 s old.
 
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;

@@ -1,7 +1,7 @@
 //! The stages of requests, the waits for followers, and the usage of quotas.
 
+use crate::api::context::RequestContext;
 use crate::api::meters::{REQUESTS, TOTAL_TIME};
-use crate::context::RequestContext;
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER, Timings};
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_metadata::quota::Limited;

@@ -3,7 +3,7 @@
 //! Only the leader reports a partition, or the first replica if there is no leader, so that sums over brokers are
 //! correct.
 
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_metadata::Image;
 use ottla_metadata::image::{NO_LEADER, Partition};

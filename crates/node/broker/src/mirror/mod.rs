@@ -5,6 +5,7 @@
 
 mod leaders;
 mod link;
+pub(crate) mod metrics;
 mod reports;
 mod settings;
 mod stop;

@@ -1,8 +1,8 @@
 //! Writes the state of each mirror partition to `_ottla_mirrors`: periodically, and when it changes.
 
-use crate::brokers::Brokers;
 use crate::cluster::Cluster;
 use crate::partitions::copies::{Copied, Copies};
+use crate::peers::brokers::Brokers;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_metadata::controller::NewTopic;

@@ -3,11 +3,11 @@
 use crate::api::call::{Outcome, Work};
 use crate::api::session::ClientSession;
 use crate::api::table;
-use crate::authentication::Login;
 use crate::net::end::End;
 use crate::net::inbox::FrameError;
 use crate::net::memory::Account;
 use crate::net::server::Server;
+use crate::security::authentication::Login;
 use bytes::{Buf, Bytes, BytesMut};
 use ottla_host::net::Stream;
 use std::future::{pending, poll_fn};
@@ -89,8 +89,8 @@ impl Entry<'_> {
     /// Responds to a raw SASL token with the next token. An invalid token closes the connection without a response.
     async fn take_token(&mut self, login: &Login, token: &[u8]) -> Result<(), End> {
         let cx = &self.server.cx;
-        let Ok(answer) = login.step(cx, token) else {
-            login.pause(cx).await;
+        let Ok(answer) = login.step(&cx.cluster, token) else {
+            login.pause(&cx.cluster).await;
             return Ok(());
         };
         if login.is_known_by_ticket() {

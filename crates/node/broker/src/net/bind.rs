@@ -1,8 +1,8 @@
 //! Binds the configured listeners and determines their advertised addresses.
 
 use crate::api::session::ListenerKind;
-use crate::authentication::Demand;
 use crate::net::limits::Share;
+use crate::security::authentication::Demand;
 use ottla_host::Host;
 use ottla_host::net::{BoundPort, bind_at, unresolved};
 use ottla_metadata::BrokerConfig;

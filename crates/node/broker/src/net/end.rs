@@ -1,7 +1,7 @@
 //! Why connections end, and how that is logged.
 
-use crate::authentication::Login;
 use crate::net::inbox::FrameError;
+use crate::security::authentication::Login;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,13 +1,13 @@
 //! A listening socket that accepts connections within the limits.
 
 use crate::api::session::{ClientSession, ListenerKind};
-use crate::authentication::{Demand, Identity, Login};
 use crate::net::authenticate::{Entry, before_requests};
 use crate::net::connection::Connection;
 use crate::net::end::End;
 use crate::net::guests::Guests;
 use crate::net::limits::{Permit, Refused, Share};
 use crate::net::server::Server;
+use crate::security::authentication::{Demand, Identity, Login};
 use bytes::BytesMut;
 use ottla_host::net::{Listener, Stream};
 use ottla_host::reserves::{Rank, Seat};

@@ -1,8 +1,8 @@
 //! State shared by all connections of a broker, and their shutdown signal.
 
+use crate::api::context::RequestContext;
 use crate::api::meters::Meters;
 use crate::api::table::TABLE;
-use crate::context::RequestContext;
 use crate::net::end::End;
 use crate::net::inbox::Pool;
 use crate::net::limits::Limits;

@@ -14,10 +14,10 @@ mod successors;
 mod wait;
 pub(crate) mod works;
 
-use crate::brokers::{self, Brokers};
-use crate::cluster::{ActiveController, Control};
-use crate::outgoing::Toward;
+use crate::cluster::{ActiveController, Cluster, Control};
 use crate::partitions::Registry;
+use crate::peers::brokers::{self, Brokers};
+use crate::peers::outgoing::Toward;
 use crate::storage::throttles::Throttles;
 use crate::storage::{Replication, Storage};
 use crate::tier::fetch::RemoteReader;
@@ -208,14 +208,15 @@ struct State {
 }
 
 impl Replicator {
-    /// Starts sending ISR proposals. `controller` is a dedicated channel.
+    /// Starts sending ISR proposals.
     pub(crate) fn start(
-        host: &Host,
-        config: &BrokerConfig,
-        image: &Arc<ArcSwap<Image>>,
-        (control, controller): (&Arc<Control>, ActiveController),
-        (storage, timings): (&Storage, &Arc<Timings>),
+        cluster: &Cluster,
+        storage: &Storage,
+        remote: Option<Arc<RemoteReader>>,
+        timings: &Arc<Timings>,
     ) -> Arc<Replicator> {
+        let Cluster { host, config, control, image_cell: image, .. } = cluster;
+        let controller = cluster.controller.another("isr");
         let around = Arc::new(Around {
             host: host.clone(),
             node: config.node_id,
@@ -226,7 +227,7 @@ impl Replicator {
             control: control.clone(),
             registry: Arc::downgrade(storage.registry()),
             throttles: storage.throttles().clone(),
-            remote: storage.remote().cloned(),
+            remote,
             timings: timings.clone(),
             copied_bytes: SharedCounter::new(),
             contacts: Mutex::new(Contacts::new(isolation::patience(config))),

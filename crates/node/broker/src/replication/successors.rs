@@ -8,8 +8,8 @@
 use super::Around;
 use super::inbox::Inbox;
 use super::operations::id_of;
-use crate::brokers::Brokers;
-use crate::epoch_ends;
+use crate::peers::brokers::Brokers;
+use crate::peers::epoch_ends;
 use futures_util::future::join_all;
 use ottla_host::Monotonic;
 use ottla_metadata::Image;

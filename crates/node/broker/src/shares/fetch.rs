@@ -7,8 +7,8 @@ use super::member::Member;
 use super::reader::{Reader, Stop};
 use super::services::{Services, Warning};
 use super::waiting::Waiting;
+use crate::api::serving::Piece;
 use crate::partitions::read_ahead;
-use crate::serving::Piece;
 use ottla_log::Rest;
 use ottla_metadata::settings::config::shares::ShareSettings;
 use ottla_replica::{ReadLimit, ReadOptions};
@@ -142,9 +142,8 @@ impl Fetch<'_> {
     async fn acquire(&self, share: &Arc<LedShare>, limits: FetchLimits) -> Result<Fetched, ShareError> {
         let mut warm = None;
         loop {
-            let mut reader =
-                Reader::new(share.partition(), self.services.storage.remote().map(Arc::as_ref), self.upto(), warm);
-            reader.downloaded = self.services.storage.remote().and_then(|_| share.download.take());
+            let mut reader = Reader::new(share.partition(), self.services.remote.as_deref(), self.upto(), warm);
+            reader.downloaded = self.services.remote.as_ref().and_then(|_| share.download.take());
             let mut acquired = share.acquire((self.member, self.settings), limits, &mut reader)?;
             let Reader { kept, stop, .. } = reader;
             self.note_remote(share, &kept, stop.as_ref());
@@ -172,7 +171,7 @@ impl Fetch<'_> {
 
     /// Counts the remote bytes among `kept`, and begins to download what the reader has stopped at.
     fn note_remote(&self, share: &LedShare, kept: &[Piece], stop: Option<&Stop>) {
-        let Some(reader) = self.services.storage.remote() else { return };
+        let Some(reader) = self.services.remote.as_ref() else { return };
         let bytes: usize = kept.iter().filter(|piece| matches!(piece, Piece::Chunk(..))).map(Piece::size).sum();
         if bytes > 0 {
             reader.note_sent(share.partition(), bytes);

@@ -130,7 +130,7 @@ async fn first_younger_than(services: &Services, partition: &Partition, age: Dur
     let search = move || drop(done.send(view.offset_for_timestamp(timestamp.max(0))));
     services.host.tasks.offload(partition.view().log_dir().lane(), Box::new(search)).await;
     let Ok(Ok(mut found)) = found.await else { return Err(ErrorCode::KAFKA_STORAGE_ERROR.into()) };
-    if let Some(reader) = services.storage.remote().filter(|_| partition.view().has_remote_records()) {
+    if let Some(reader) = services.remote.as_ref().filter(|_| partition.view().has_remote_records()) {
         let search = reader.find_time(partition, timestamp.max(0), reader.settings().list_offsets_timeout);
         // The error is retriable, and no start is stored until the search succeeds.
         found = Box::pin(search).await.map_err(|_| ErrorCode::KAFKA_STORAGE_ERROR)?.or(found);

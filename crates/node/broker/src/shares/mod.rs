@@ -12,6 +12,7 @@ mod letters;
 mod load;
 mod member;
 pub(crate) mod meters;
+pub(crate) mod metrics;
 mod reader;
 mod services;
 mod waiting;
@@ -24,6 +25,7 @@ pub(crate) use member::Member;
 use crate::cluster::Cluster;
 use crate::coordinators::Coordinators;
 use crate::storage::Storage;
+use crate::tier::fetch::RemoteReader;
 use futures_util::future::join_all;
 use led::{LedShare, Owner};
 use ottla_coordinator::share::ShareKey;
@@ -77,8 +79,13 @@ pub(crate) struct Readable {
 }
 
 impl Shares {
-    pub(crate) fn new(cluster: &Arc<Cluster>, storage: &Arc<Storage>, coordinators: &Arc<Coordinators>) -> Shares {
-        let services = Services::new(cluster, storage, coordinators);
+    pub(crate) fn new(
+        cluster: &Arc<Cluster>,
+        storage: &Arc<Storage>,
+        coordinators: &Arc<Coordinators>,
+        remote: Option<Arc<RemoteReader>>,
+    ) -> Shares {
+        let services = Services::new(cluster, storage, coordinators, remote);
         let sessions = Sessions::new(services.config.shares.sessions_max);
         let table = Table { sessions, loaded: BTreeMap::new(), resting: BTreeMap::new(), last_holder: 0 };
         Shares { services: Arc::new(services), table: Arc::new(Mutex::new(table)) }

@@ -1,10 +1,11 @@
 //! What the share partitions of a broker have in common.
 
 use super::meters::ShareMeters;
-use crate::brokers::Brokers;
 use crate::cluster::{ActiveController, Cluster};
 use crate::coordinators::{Coordinators, StateClient};
+use crate::peers::brokers::Brokers;
 use crate::storage::Storage;
+use crate::tier::fetch::RemoteReader;
 use ottla_client::Connection;
 use ottla_host::{Host, Monotonic};
 use ottla_metadata::BrokerConfig;
@@ -33,6 +34,8 @@ pub(super) struct Services {
     pub(super) cluster: Arc<Cluster>,
     pub(super) coordinators: Arc<Coordinators>,
     pub(super) storage: Arc<Storage>,
+    /// None without tiered storage.
+    pub(super) remote: Option<Arc<RemoteReader>>,
     pub(super) states: Arc<StateClient>,
     /// The channel that creates dead letter topics.
     pub(super) letters_controller: ActiveController,
@@ -56,13 +59,19 @@ pub(super) enum Warning {
 }
 
 impl Services {
-    pub(super) fn new(cluster: &Arc<Cluster>, storage: &Arc<Storage>, coordinators: &Arc<Coordinators>) -> Services {
+    pub(super) fn new(
+        cluster: &Arc<Cluster>,
+        storage: &Arc<Storage>,
+        coordinators: &Arc<Coordinators>,
+        remote: Option<Arc<RemoteReader>>,
+    ) -> Services {
         Services {
             host: cluster.host.clone(),
             config: cluster.config.clone(),
             cluster: cluster.clone(),
             coordinators: coordinators.clone(),
             storage: storage.clone(),
+            remote,
             states: coordinators.share_states.clone(),
             letters_controller: cluster.controller.another("dead letters"),
             letters_in_flight: Semaphore::new(LETTER_BATCHES_MAX),

@@ -16,25 +16,24 @@ mod room;
 mod settings;
 mod shortened;
 mod start;
+pub(crate) mod tasks;
+pub(crate) mod threads;
 pub(crate) mod throttles;
 
 use crate::partitions::copies::Copies;
 use crate::partitions::{Registry, log_config};
-use crate::tier::Tier;
-use crate::tier::fetch::RemoteReader;
 use arc_swap::ArcSwap;
 use cleaner::Cleaner;
 use directories::Misplaced;
 pub(crate) use directories::Placement;
 use moves::Moves;
 use open::unique;
-use ottla_host::Host;
 use ottla_host::metric::Scrape;
+use ottla_host::{BoxFuture, Host};
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::finish_moves;
 use ottla_log::removed::{Loss, latest_loss};
 use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
-use ottla_metadata::settings::config::tiering::TieringConfig;
 use ottla_metadata::{BrokerConfig, ConfigResource, Image};
 use ottla_replica::state::Assignment;
 use ottla_replica::{BrokerContext, Partition, Proposals, Written};
@@ -102,7 +101,7 @@ pub(crate) struct Storage {
     /// Copies partitions from their leaders; none in a cluster of one broker.
     replication: OnceLock<Arc<dyn Replication>>,
     /// None without `remote.log.storage.system.enable`.
-    remote: OnceLock<Arc<RemoteReader>>,
+    tier: OnceLock<Arc<dyn RemoteSegments>>,
     misplaced: Misplaced,
     given_up: GivenUp,
     postponed: Postponed,
@@ -135,6 +134,12 @@ pub(crate) trait Replication: Proposals {
 
     /// Exports the replication metrics.
     fn collect(&self, scrape: &mut Scrape<'_>);
+}
+
+/// Tiered storage, as local retention needs it.
+pub(crate) trait RemoteSegments: Send + Sync {
+    /// Lets local retention delete the records that finished segments hold now, and no others.
+    fn refresh_copied<'a>(&'a self, partition: &'a Partition) -> BoxFuture<'a, ()>;
 }
 
 fn log_found_twice(partition: &impl std::fmt::Display, one: &LogDir, other: &LogDir) {
@@ -209,7 +214,7 @@ impl Storage {
             default_config: Arc::new(default_config),
             cleaner: Arc::default(),
             replication: OnceLock::new(),
-            remote: OnceLock::new(),
+            tier: OnceLock::new(),
             misplaced: Misplaced::default(),
             given_up: GivenUp::default(),
             postponed: Postponed::default(),
@@ -251,25 +256,14 @@ impl Storage {
     }
 
     /// Enables tiered storage. Call it before any partition is hosted.
-    pub(crate) fn tier_with(&self, tier: Tier, config: &TieringConfig) {
-        let reader = RemoteReader::new(Arc::new(tier), self.registry.clone(), config.clone());
-        let reader = self.remote.get_or_init(|| Arc::new(reader)).clone();
-        self.follow_settings(Box::new(move |config| {
-            if let Some(config) = &config.tiering {
-                reader.tier.configure(config);
-                reader.configure(config);
-            }
-        }));
-    }
-
-    /// Returns the reader of remote records, if this broker has tiered storage.
-    pub(crate) fn remote(&self) -> Option<&Arc<RemoteReader>> {
-        self.remote.get()
+    pub(crate) fn tier_with(&self, tier: Arc<dyn RemoteSegments>) {
+        let is_first = self.tier.set(tier).is_ok();
+        assert!(is_first, "one broker has one tier");
     }
 
     /// Returns tiered storage, if this broker has it.
-    pub(crate) fn tier(&self) -> Option<&Arc<Tier>> {
-        self.remote().map(|reader| &reader.tier)
+    pub(crate) fn tier(&self) -> Option<&Arc<dyn RemoteSegments>> {
+        self.tier.get()
     }
 
     /// Waits until a tiered partition has closed a segment or has a new leader epoch. Only one task may wait.

@@ -1,5 +1,5 @@
 //! Requested log directories of this broker's replicas (AlterReplicaLogDirs, KIP-113). The task in
-//! `crate::tasks::mover` copies replicas there, one at a time.
+//! `crate::storage::tasks::mover` copies replicas there, one at a time.
 
 use super::Storage;
 use super::throttles::given;

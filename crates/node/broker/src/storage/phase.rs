@@ -1,6 +1,6 @@
 //! Progress of opening the logs at startup, which tasks can wait for.
 
-use crate::watched::Watched;
+use ottla_host::Watched;
 
 /// ```text
 /// Running ──────────────► Open

@@ -1,7 +1,7 @@
 //! Reports the contents of this broker's log directories (KIP-113, KIP-827).
 
 use super::Storage;
-use crate::threads::on_directory_thread;
+use crate::storage::threads::on_directory_thread;
 use arc_swap::ArcSwap;
 use ottla_log::LogDir;
 use ottla_log::dir::DirSpace;

@@ -1,7 +1,7 @@
 //! Logs that have come back shorter than they were. As leaders they would make intact replicas remove records.
 
 use super::Storage;
-use crate::threads::on_directory_thread;
+use crate::storage::threads::on_directory_thread;
 use ottla_host::planted::{self, Bug};
 use ottla_log::{PartitionName, shortened};
 use ottla_metadata::image::Partition as Fact;

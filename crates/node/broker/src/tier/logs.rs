@@ -1,7 +1,7 @@
 //! The remote segments of all partitions, as far as this broker has read the metadata topic.
 
-use crate::watched::Watched;
 use ottla_client::partition_of_key;
+use ottla_host::Watched;
 use ottla_tier::RemoteLog;
 use ottla_tier::record::{Record, partitioning_key};
 use ottla_tier::shard::{Entry, Position, Shard};

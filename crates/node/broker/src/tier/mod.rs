@@ -1,11 +1,14 @@
-//! Tiered storage as the rest of the broker sees it: the object store, and the remote segments of each partition
-//! (KIP-405). The tasks that copy and delete are in `tasks/tier`.
+//! Tiered storage (KIP-405): the object store, the remote segments of each partition, and the `tasks` that copy and delete.
 
 mod cleared;
 pub(crate) mod fetch;
 mod logs;
 mod meters;
+pub(crate) mod metrics;
+pub(crate) mod open;
+pub(crate) mod record_time;
 mod reserve;
+pub(crate) mod tasks;
 mod topic;
 
 pub(crate) use logs::RemoteLogs;
@@ -13,22 +16,21 @@ pub(crate) use meters::{Count, WriteMeters};
 pub(crate) use reserve::Reserve;
 pub(crate) use topic::{MetadataTopic, TopicError};
 
-use crate::brokers::Brokers;
 use crate::partitions::Registry;
+use crate::peers::brokers::Brokers;
+use crate::storage::RemoteSegments;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use cleared::Cleared;
-use ottla_host::Host;
-use ottla_host::setting::Fault;
+use ottla_host::{BoxFuture, Host};
 use ottla_metadata::Image;
 use ottla_metadata::settings::config::tiering::TieringConfig;
 use ottla_replica::Partition;
 use ottla_tier::record::Record;
-use ottla_tier::storage::{Limits, RemoteStorage, Resources, SegmentRef, StorageSettings, Store};
+use ottla_tier::storage::{Limits, RemoteStorage, SegmentRef};
 use ottla_tier::{Lineage, RemoteLog, RemoteSegment, TierPartition};
 use ottla_wire::Uuid;
 use ottla_wire::ids::{Offset, PartitionIndex};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -53,22 +55,6 @@ pub(crate) struct Reach {
     pub(crate) image: Arc<ArcSwap<Image>>,
     pub(crate) registry: Arc<Registry>,
     pub(crate) brokers: Brokers,
-}
-
-/// Checks the settings of the object store and prepares its use, without a request. `store` replaces the configured one.
-pub(crate) fn open_objects(
-    host: &Host,
-    config: &TieringConfig,
-    cache_dir: Option<PathBuf>,
-    store: Option<Arc<dyn Store>>,
-) -> Result<RemoteStorage, Fault> {
-    let settings =
-        StorageSettings::read(config.storage_class.as_deref(), &config.storage_prefix, &config.plugin_settings)?;
-    let resources = Resources { memory_bytes: config.memory_bytes, cache_dir };
-    match store {
-        Some(store) => RemoteStorage::over(host, store, &settings, resources),
-        None => RemoteStorage::open(host, &settings, resources),
-    }
 }
 
 impl Tier {
@@ -113,11 +99,12 @@ impl Tier {
     async fn read_to(&self, shard: PartitionIndex, end: Offset) -> Result<(), TopicError> {
         self.host.within(READ_MAX, self.logs.until_read(shard, end)).await.ok_or(TopicError::Behind)
     }
+}
 
-    /// Lets local retention delete the records that finished segments hold now, and no others.
-    pub(crate) async fn refresh_copied(&self, partition: &Partition) {
-        let copied_end = |view: &_| self.remote_log(partition)?.copied_end(&Lineage::of(view));
-        partition.set_copied(|view| copied_end(view).unwrap_or_default()).await;
+impl RemoteSegments for Tier {
+    fn refresh_copied<'a>(&'a self, partition: &'a Partition) -> BoxFuture<'a, ()> {
+        let copied_end = move |view: &_| self.remote_log(partition)?.copied_end(&Lineage::of(view));
+        Box::pin(partition.set_copied(move |view| copied_end(view).unwrap_or_default()))
     }
 }
 

@@ -3,7 +3,7 @@
 //! While the store is away, the disks fill. Afterwards no segment leaves a disk until its copy is recorded, which needs
 //! room. So each log directory has a file that only occupies blocks, and is deleted when they are needed.
 
-use crate::threads::on_directory_thread;
+use crate::storage::threads::on_directory_thread;
 use ottla_host::disk::Open;
 use ottla_host::{Disk, Host};
 use ottla_log::LogDir;

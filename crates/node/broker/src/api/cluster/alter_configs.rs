@@ -2,7 +2,7 @@
 
 use super::config_changes::{Outcomes, check_own, check_right, check_setting_rights, submit, told};
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
 };

@@ -1,9 +1,9 @@
 //! ApiVersions: the APIs in the table, and the features (KIP-35, KIP-511, KIP-584, KIP-1242).
 
 use crate::api::call::{Answer, Call, Opened, Outcome, Work, answer};
+use crate::api::context::RequestContext;
 use crate::api::row::Table;
 use crate::api::session::ListenerKind;
-use crate::context::RequestContext;
 use ottla_messages::api::{ApiKey, VersionRange};
 use ottla_messages::api_versions::{
     self, ApiVersion as Served, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,

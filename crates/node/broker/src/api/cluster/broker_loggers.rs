@@ -1,7 +1,7 @@
 //! This broker's log levels as logger settings (KIP-412). Changes are not stored, and are lost at restart.
 
 use super::config_changes::Refused;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_host::loggers::{LogLevel, ROOT};
 use ottla_metadata::controller::{ConfigOperation, Refusal};
 use ottla_wire::ErrorCode;

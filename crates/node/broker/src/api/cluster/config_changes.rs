@@ -2,9 +2,9 @@
 //! controller.
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::api::session::ListenerKind;
-use crate::authentication::check_changed;
-use crate::context::RequestContext;
+use crate::security::authentication::check_changed;
 use ottla_host::setting::Fault;
 use ottla_messages::alter_configs::AlterConfigsRequest;
 use ottla_messages::api::ApiKey;

@@ -3,8 +3,8 @@
 
 use crate::api::call::Call;
 use crate::api::cluster::{nodes, rights};
+use crate::api::context::RequestContext;
 use crate::api::session::ListenerKind;
-use crate::context::RequestContext;
 use ottla_messages::describe_cluster::{self, DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;

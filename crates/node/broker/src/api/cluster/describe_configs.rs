@@ -4,7 +4,7 @@
 use super::broker_loggers;
 use super::config_changes::Refused;
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_client::admin::Timings;
 use ottla_host::loggers::LogLevel;
 use ottla_host::setting::Kind;

@@ -1,7 +1,7 @@
 //! DescribeLogDirs: the replicas and disk space of each log directory of this broker (KIP-113, KIP-827).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use crate::storage::report::{DirReport, ReplicaReport};
 use ottla_messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,

@@ -4,7 +4,7 @@
 use super::broker_loggers;
 use super::config_changes::{Outcomes, check_own, check_right, check_setting_rights, submit, told};
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };

@@ -2,7 +2,7 @@
 //! own settings.
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::list_config_resources::{
     self, ConfigResource as Shown, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };

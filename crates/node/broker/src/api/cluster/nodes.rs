@@ -1,7 +1,7 @@
 //! Broker addresses as advertised to the clients of a listener.
 
+use crate::api::context::RequestContext;
 use crate::api::session::ClientSession;
-use crate::context::RequestContext;
 use ottla_metadata::Image;
 use ottla_metadata::controller::is_online;
 use ottla_metadata::image::{Broker, Partition};

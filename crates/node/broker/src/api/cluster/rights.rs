@@ -1,7 +1,7 @@
 //! A caller's authorized operations as a bit field (KIP-430).
 
+use crate::api::context::RequestContext;
 use crate::api::session::ClientSession;
-use crate::context::RequestContext;
 use ottla_metadata::acl::{Operation, Resource};
 
 /// Value returned if the client did not request the authorized operations.

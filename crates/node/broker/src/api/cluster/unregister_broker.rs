@@ -1,7 +1,7 @@
 //! UnregisterBroker: removes the registration of a decommissioned broker.
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Command, Refusal};

@@ -1,7 +1,7 @@
 //! UnregisterController: removes the registration of a controller that has left the quorum.
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Command, Refusal};

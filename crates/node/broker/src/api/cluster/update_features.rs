@@ -1,8 +1,8 @@
 //! UpdateFeatures: upgrades and downgrades finalized features atomically (KIP-584, KIP-1022).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::voters;
-use crate::context::RequestContext;
 use ottla_messages::update_features::{
     FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };

@@ -2,8 +2,8 @@
 //! TxnOffsetCommit (KIP-890).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::transactions::{Add, Command, Producer};
+use crate::api::context::RequestContext;
+use crate::api::context::transactions::{Add, Command, Producer};
 use crate::coordinators::partition_of;
 use ottla_messages::add_offsets_to_txn::{self, AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use ottla_metadata::acl::{Operation, Resource};

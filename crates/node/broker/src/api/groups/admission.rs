@@ -1,9 +1,9 @@
 //! Authorization and member identity, shared by the requests of group members.
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::classic::Identity;
-use crate::context::groups::command::Client;
+use crate::api::context::RequestContext;
+use crate::api::context::groups::classic::Identity;
+use crate::api::context::groups::command::Client;
 use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::fmt::Write;

@@ -1,9 +1,9 @@
 //! Code shared by OffsetCommit and TxnOffsetCommit: validation of topics and partitions, and their error codes.
 
+use crate::api::context::RequestContext;
+use crate::api::context::groups::offsets::{Answer, CommitPartition, CommitTopic};
+use crate::api::context::groups::{self, Fault};
 use crate::api::session::ClientSession;
-use crate::context::RequestContext;
-use crate::context::groups::offsets::{Answer, CommitPartition, CommitTopic};
-use crate::context::groups::{self, Fault};
 use ottla_metadata::Image;
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ids::PartitionIndex;

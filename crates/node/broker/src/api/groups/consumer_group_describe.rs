@@ -3,9 +3,9 @@
 use super::consumer_group_heartbeat::is_served;
 use crate::api::call::Call;
 use crate::api::cluster::rights;
-use crate::context::RequestContext;
-use crate::context::groups::consumer::{Description, MemberDescription, Partitions};
-use crate::context::groups::{Answer, Command};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::consumer::{Description, MemberDescription, Partitions};
+use crate::api::context::groups::{Answer, Command};
 use ottla_messages::consumer_group_describe::{
     Assignment, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedGroup, Member, TopicPartitions,
 };

@@ -3,11 +3,11 @@
 
 use super::admission::client;
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::consumer::{self, Beat, Heartbeat, Looked, Unresolved, patterns};
-use crate::context::groups::{Answer, Command, Fault, Refused};
-use crate::random_id::fresh_uuid_text;
-use crate::threads::on_thread;
+use crate::api::context::RequestContext;
+use crate::api::context::groups::consumer::{self, Beat, Heartbeat, Looked, Unresolved, patterns};
+use crate::api::context::groups::{Answer, Command, Fault, Refused};
+use crate::security::random_id::fresh_uuid_text;
+use crate::storage::threads::on_thread;
 use ottla_messages::consumer_group_heartbeat::{
     self, Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ResponseTopicPartitions,
 };

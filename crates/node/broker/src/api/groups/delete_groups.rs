@@ -1,8 +1,8 @@
 //! DeleteGroups: deletes empty groups and their offsets or share state (KIP-229, KIP-932).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::{Answer, Command, share};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::{Answer, Command, share};
 use ottla_messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;

@@ -2,9 +2,9 @@
 
 use crate::api::call::Call;
 use crate::api::cluster::rights;
-use crate::context::RequestContext;
-use crate::context::groups::classic::{Description, MemberDescription};
-use crate::context::groups::{Answer, Command, Fault};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::classic::{Description, MemberDescription};
+use crate::api::context::groups::{Answer, Command, Fault};
 use ottla_messages::describe_groups::{
     self, DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
 };

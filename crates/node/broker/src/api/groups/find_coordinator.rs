@@ -3,8 +3,8 @@
 
 use crate::api::call::Call;
 use crate::api::cluster::nodes;
-use crate::context::RequestContext;
-use crate::context::share_states::ShareKey;
+use crate::api::context::RequestContext;
+use crate::api::context::share_states::ShareKey;
 use crate::coordinators::partition_of;
 use ottla_messages::find_coordinator::{self, Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use ottla_metadata::acl::{Operation, Resource};

@@ -2,8 +2,8 @@
 
 use super::admission::{admit, identity};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::{Command, classic};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::{Command, classic};
 use ottla_messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;

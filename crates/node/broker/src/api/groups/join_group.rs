@@ -3,10 +3,10 @@
 
 use super::admission::{admit, client, identity};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::classic::{self, Abilities, Join, Joined, Protocol};
-use crate::context::groups::{Answer, Command, Fault};
-use crate::random_id::fresh_uuid_text;
+use crate::api::context::RequestContext;
+use crate::api::context::groups::classic::{self, Abilities, Join, Joined, Protocol};
+use crate::api::context::groups::{Answer, Command, Fault};
+use crate::security::random_id::fresh_uuid_text;
 use ottla_messages::join_group::{
     self, JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse, JoinGroupResponseMember,
 };

@@ -2,9 +2,9 @@
 
 use super::admission::{admit, identity};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::classic::{self, Leave, LeftMember};
-use crate::context::groups::{Answer, Command};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::classic::{self, Leave, LeftMember};
+use crate::api::context::groups::{Answer, Command};
 use ottla_messages::leave_group::{self, LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! ListGroups: groups of every type that this broker coordinates, by state and type (KIP-518, KIP-848).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::command::Listing;
-use crate::context::groups::{Answer, Command, Fault, Refused};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::command::Listing;
+use crate::api::context::groups::{Answer, Command, Fault, Refused};
 use ottla_messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;

@@ -3,9 +3,9 @@
 use super::admission::identity;
 use super::commits::{Codes, Commits, Named};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::Command;
-use crate::context::groups::offsets::{self, Commit, CommitPartition};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::Command;
+use crate::api::context::groups::offsets::{self, Commit, CommitPartition};
 use ottla_messages::offset_commit::{
     self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitResponse, OffsetCommitResponsePartition,
     OffsetCommitResponseTopic,

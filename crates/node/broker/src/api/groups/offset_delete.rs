@@ -1,9 +1,9 @@
 //! OffsetDelete: deletes a group's offsets for topics that it does not subscribe to (KIP-496).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::offsets::{self, Delete};
-use crate::context::groups::{Answer, Command};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::offsets::{self, Delete};
+use crate::api::context::groups::{Answer, Command};
 use ottla_messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse, OffsetDeleteResponsePartition,
     OffsetDeleteResponseTopic,

@@ -1,9 +1,9 @@
 //! OffsetFetch: committed offsets of groups, batched since KIP-709 (KIP-88, KIP-447, KIP-848).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::offsets::{self, Fetch, FetchTopic, Fetched, FetchedTopic};
-use crate::context::groups::{Answer, Command, Fault};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::offsets::{self, Fetch, FetchTopic, Fetched, FetchedTopic};
+use crate::api::context::groups::{Answer, Command, Fault};
 use ottla_messages::offset_fetch::{
     self, OffsetFetchRequest, OffsetFetchResponse, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
@@ -206,7 +206,7 @@ fn shown_old<'a>((name, _, partitions): Told) -> OffsetFetchResponseTopic<'a> {
 #[cfg(test)]
 mod tests {
     use super::code_of;
-    use crate::context::groups::{Fault, Refused};
+    use crate::api::context::groups::{Fault, Refused};
     use ottla_wire::ErrorCode;
 
     #[test]

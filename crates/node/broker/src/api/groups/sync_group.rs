@@ -2,9 +2,9 @@
 
 use super::admission::{admit, identity};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::classic::{self, Sync, Synced};
-use crate::context::groups::{Answer, Command};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::classic::{self, Sync, Synced};
+use crate::api::context::groups::{Answer, Command};
 use ottla_messages::sync_group::{self, SyncGroupRequest, SyncGroupResponse};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;

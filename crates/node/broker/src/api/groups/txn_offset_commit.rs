@@ -3,10 +3,10 @@
 use super::admission::identity;
 use super::commits::{Codes, Commits, Named};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::offsets::{self, Commit, CommitPartition, CommitTopic, Transaction};
-use crate::context::groups::{Answer, Command, Fault, Refused};
-use crate::context::transactions::{Add, Fault as TransactionFault, Producer};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::offsets::{self, Commit, CommitPartition, CommitTopic, Transaction};
+use crate::api::context::groups::{Answer, Command, Fault, Refused};
+use crate::api::context::transactions::{Add, Fault as TransactionFault, Producer};
 use crate::coordinators::partition_of;
 use ottla_messages::txn_offset_commit::{
     self, TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitResponse,

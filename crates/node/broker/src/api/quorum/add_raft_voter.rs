@@ -1,8 +1,8 @@
 //! AddRaftVoter: adds a controller to the voters of the metadata quorum (KIP-853).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::voters;
-use crate::context::RequestContext;
 use ottla_messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::Refusal;

@@ -1,7 +1,7 @@
 //! AllocateProducerIds: a block of producer ids for a broker (KIP-730).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, PRODUCER_ID_BLOCK};

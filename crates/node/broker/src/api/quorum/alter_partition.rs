@@ -1,7 +1,7 @@
 //! AlterPartition: leaders propose ISR changes (KIP-497).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::alter_partition::{
     AlterPartitionRequest, AlterPartitionResponse, RequestPartitionData, ResponsePartitionData, ResponseTopicData,
 };

@@ -1,7 +1,7 @@
 //! AssignReplicasToDirs: a broker reports the log directories of its replicas (KIP-858).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, ResponseDirectoryData, ResponsePartitionData,
     ResponseTopicData,

@@ -1,8 +1,8 @@
 //! BeginQuorumEpoch: the new leader of the quorum makes itself known (KIP-595).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::peers::begin_quorum_epoch;
-use crate::context::RequestContext;
 use ottla_messages::begin_quorum_epoch::{BeginQuorumEpochRequest, BeginQuorumEpochResponse};
 
 /// Passes the request to the local quorum and returns its response.

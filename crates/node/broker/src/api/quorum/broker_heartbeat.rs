@@ -2,7 +2,7 @@
 //! KIP-1066).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, Heartbeat};

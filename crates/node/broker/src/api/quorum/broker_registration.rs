@@ -2,7 +2,7 @@
 
 use super::{endpoint, levels};
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, Refusal, Registration};

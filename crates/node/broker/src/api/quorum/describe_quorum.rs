@@ -1,8 +1,8 @@
 //! DescribeQuorum: the leader of the metadata quorum and the progress of each voter (KIP-595, KIP-853).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::peers::{Description, ReplicaStatus, TOPIC};
-use crate::context::RequestContext;
 use ottla_messages::describe_quorum::{
     self, DescribeQuorumRequest, DescribeQuorumResponse, Listener, Node, ReplicaState, ResponsePartitionData,
     ResponseTopicData,

@@ -1,8 +1,8 @@
 //! EndQuorumEpoch: the leader of the quorum steps down (KIP-595).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::peers::end_quorum_epoch;
-use crate::context::RequestContext;
 use ottla_messages::end_quorum_epoch::{EndQuorumEpochRequest, EndQuorumEpochResponse};
 
 /// Passes the request to the local quorum and returns its response.

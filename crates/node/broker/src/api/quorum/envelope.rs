@@ -1,11 +1,11 @@
 //! Envelope: a broker forwards a request of its client, which runs with the client's rights (KIP-590).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::api::own::{self, Served};
 use crate::api::row::Table;
 use crate::api::session::{ClientSession, ListenerKind};
-use crate::authentication::Identity;
-use crate::context::RequestContext;
+use crate::security::authentication::Identity;
 use bytes::Bytes;
 use ottla_messages::api::ApiKey;
 use ottla_messages::envelope::{EnvelopeRequest, EnvelopeResponse};

@@ -1,8 +1,8 @@
 //! Fetch of the metadata log by a replica, which listeners of the controller serve (KIP-595).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::peers::{Request, fetch};
-use crate::context::RequestContext;
 use ottla_messages::fetch::{self as messages, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use ottla_wire::ErrorCode;
 

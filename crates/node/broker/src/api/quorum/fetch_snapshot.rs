@@ -1,8 +1,8 @@
 //! FetchSnapshot: a replica that lacks the beginning of the metadata log gets a snapshot (KIP-630).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::peers::fetch_snapshot;
-use crate::context::RequestContext;
 use ottla_messages::fetch_snapshot::{FetchSnapshotRequest, FetchSnapshotResponse};
 
 /// Passes the request to the local quorum and returns its response.

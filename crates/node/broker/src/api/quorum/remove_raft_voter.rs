@@ -1,8 +1,8 @@
 //! RemoveRaftVoter: removes a controller from the voters of the metadata quorum (KIP-853).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::voters;
-use crate::context::RequestContext;
 use ottla_messages::remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::Refusal;

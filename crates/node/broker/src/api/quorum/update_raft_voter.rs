@@ -1,8 +1,8 @@
 //! UpdateRaftVoter: a voter of the metadata quorum reports its endpoints (KIP-853).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::peers::update_raft_voter;
-use crate::context::RequestContext;
 use ottla_messages::update_raft_voter::{UpdateRaftVoterRequest, UpdateRaftVoterResponse};
 
 /// Passes the request to the local quorum and returns its response.

@@ -1,8 +1,8 @@
 //! Vote: a replica of the quorum wants to lead it (KIP-595, KIP-996).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::cluster::peers::vote;
-use crate::context::RequestContext;
 use ottla_messages::vote::{VoteRequest, VoteResponse};
 
 /// Passes the request to the local quorum and returns its response.

@@ -4,10 +4,10 @@
 //! change. Each of them has its new log start in the checkpoint by then, so that a crash does not restore them.
 
 use crate::api::call::Call;
+use crate::api::context::{Partition, RequestContext};
 use crate::api::records::{led, outcome};
-use crate::context::{Partition, RequestContext};
 use crate::partitions::TopicReplicas;
-use crate::tasks::write_log_starts;
+use crate::storage::tasks::write_log_starts;
 use ottla_host::Monotonic;
 use ottla_messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,

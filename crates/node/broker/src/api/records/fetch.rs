@@ -9,14 +9,14 @@ mod withheld;
 pub(crate) use look::check_epoch;
 
 use crate::api::call::Call;
+use crate::api::context::{ReadLimit, RequestContext};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::topic;
+use crate::api::serving::Region;
+use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
-use crate::context::{ReadLimit, RequestContext};
-use crate::epoch_ends::DEBUGGING_REPLICA;
 use crate::partitions::{TopicReplicas, count, read_ahead};
-use crate::serving::Region;
-use crate::serving::sessions::{Audience, Turn, Wanted, fresh_id};
+use crate::peers::epoch_ends::DEBUGGING_REPLICA;
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
 use look::{Follower, Look, Looked, Place, Replicas, Tiered, look, note_progress, reading};
 use ottla_messages::fetch::{
@@ -184,7 +184,7 @@ async fn look_or_wait(
     if let Some(follower) = follower {
         note_all(&mut looked, follower);
     }
-    let mut remote = RemoteReads::new(cx.partitions.storage.remote());
+    let mut remote = RemoteReads::new(cx.partitions.remote.as_ref());
     look_all(&limits, &mut looked, &mut remote);
     // As in Kafka, a fetch with nothing but remote records waits for them even if the client wants no wait.
     let remote_wait = remote.wait_max().filter(|_| looked.iter().all(|one| one.look.size() == 0));
@@ -303,7 +303,7 @@ fn count_fetched(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, one: &L
         count(&meters.bytes_out, one.look.size() as u64);
         call.note(|timeline| timeline.topic = timeline.topic.take().or_else(|| Some(place.hosted.name.clone())));
     }
-    if let (Tiered::Read(bytes), Some(remote)) = (&one.look.tiered, cx.partitions.storage.remote()) {
+    if let (Tiered::Read(bytes), Some(remote)) = (&one.look.tiered, cx.partitions.remote.as_ref()) {
         remote.note_sent(&place.partition, bytes.len());
     }
     count(&meters.fetch_failures, u64::from(one.look.code != ErrorCode::NONE));

@@ -2,9 +2,9 @@
 //! unused id. With one, the coordinator fences the previous producer of that transactional id.
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
+use crate::api::context::transactions::{Command, Init, Producer};
 use crate::api::transactions::fresh_id;
-use crate::context::RequestContext;
-use crate::context::transactions::{Command, Init, Producer};
 use ottla_messages::init_producer_id::{self, InitProducerIdRequest, InitProducerIdResponse};
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;

@@ -1,8 +1,8 @@
 //! Adds the current leaders to responses, so that clients need no metadata request (KIP-951).
 
 use crate::api::cluster::nodes::{self, Address};
+use crate::api::context::RequestContext;
 use crate::api::session::ClientSession;
-use crate::context::RequestContext;
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 

@@ -2,11 +2,11 @@
 //! KIP-1023). Ottla's controllers also use it to announce a change of leader.
 
 use crate::api::call::Call;
+use crate::api::context::{Partition, RequestContext, TimestampOffset};
 use crate::api::records::{fetch, led, outcome, replica};
-use crate::context::{Partition, RequestContext, TimestampOffset};
-use crate::hand_over::{self, ANNOUNCEMENT};
 use crate::partitions::TopicReplicas;
-use crate::threads::on_directory_thread;
+use crate::partitions::hand_over::{self, ANNOUNCEMENT};
+use crate::storage::threads::on_directory_thread;
 use crate::tier::fetch::{RemoteFault, RemoteReader};
 use futures_util::future::join_all;
 use ottla_messages::list_offsets::{
@@ -169,7 +169,7 @@ async fn look(
         }
         Mark::MaxTimestamp | Mark::At(_) => {
             let local = search(cx, &partition, mark).await;
-            let remote = match (mark, cx.partitions.storage.remote()) {
+            let remote = match (mark, cx.partitions.remote.as_ref()) {
                 (Mark::At(timestamp), Some(reader)) if view.has_remote_records() => {
                     Box::pin(search_remotely(reader, call, &partition, timestamp)).await?
                 }
@@ -187,7 +187,7 @@ async fn look(
 /// Returns the offset of `LatestTiered` or `EarliestPendingUpload`; None if the topic is not tiered, or nothing is copied.
 fn tier_border(cx: &RequestContext, partition: &Partition, mark: Mark) -> Result<Option<Offset>, RemoteFault> {
     let view = partition.view();
-    let Some(reader) = cx.partitions.storage.remote().filter(|_| view.is_tiered()) else { return Ok(None) };
+    let Some(reader) = cx.partitions.remote.as_ref().filter(|_| view.is_tiered()) else { return Ok(None) };
     Ok(match reader.copied_end(partition)? {
         end if mark == Mark::LatestTiered => end.map(|end| end.plus(-1)),
         Some(end) => Some(end.max(view.start())),

@@ -10,7 +10,7 @@ pub(crate) mod open_transaction;
 pub(crate) mod outcome;
 pub(crate) mod produce;
 
-use crate::context::{Partition, RequestContext};
+use crate::api::context::{Partition, RequestContext};
 use crate::partitions::TopicReplicas;
 use ottla_wire::{ErrorCode, Uuid};
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! OffsetForLeaderEpoch: the end offset of a leader epoch in this log (KIP-101, KIP-320).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::api::records::led;
-use crate::context::RequestContext;
 use ottla_messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
 };

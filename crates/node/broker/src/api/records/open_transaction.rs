@@ -7,8 +7,8 @@
 
 use super::outcome::Rejected;
 use crate::api::call::Call;
-use crate::context::transactions::{Add, Fault, Producer, TopicPartition};
-use crate::context::{FirstBatch, Guard, Origin, Partition, RequestContext, RequiredAcks};
+use crate::api::context::transactions::{Add, Fault, Producer, TopicPartition};
+use crate::api::context::{FirstBatch, Guard, Origin, Partition, RequestContext, RequiredAcks};
 use ottla_messages::produce::{self, ProduceRequest};
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::SharedBatch;

@@ -1,6 +1,6 @@
 //! The only mapping from partition errors to Kafka's error codes.
 
-use crate::context::{AppendError, FetchError, ReadError, Refusal, Unavailable};
+use crate::api::context::{AppendError, FetchError, ReadError, Refusal, Unavailable};
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::BatchError;
 use std::borrow::Cow;

@@ -8,14 +8,14 @@ mod detached;
 mod waits;
 
 use crate::api::call::{Call, Outcome};
+use crate::api::context::{
+    AppendError, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
+};
 use crate::api::records;
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::open_transaction::{self, Opening};
 use crate::api::records::outcome::{self, Rejected};
 use crate::api::session::Stage;
-use crate::context::{
-    AppendError, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
-};
 use crate::partitions::{TopicReplicas, count};
 use bytes::Bytes;
 use ottla_messages::produce::{

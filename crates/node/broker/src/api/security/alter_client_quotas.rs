@@ -1,7 +1,7 @@
 //! AlterClientQuotas: quotas of users, client ids and addresses are set and removed (KIP-546).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, OpData, RequestEntityData, RequestEntryData,
     ResponseEntityData, ResponseEntryData,

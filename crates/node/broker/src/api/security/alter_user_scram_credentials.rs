@@ -1,7 +1,7 @@
 //! AlterUserScramCredentials: passwords of users are set and deleted, as salted hashes (KIP-554).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
     ScramCredentialUpsertion,

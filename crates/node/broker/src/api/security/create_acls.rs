@@ -2,7 +2,7 @@
 
 use super::{NO_AUTHORIZER, UNKNOWN};
 use crate::api::call::{Call, Outcome};
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, NewAcl, Refusal};

@@ -2,7 +2,7 @@
 
 use super::token_requests::{NO_TIME, REQUESTERS, are_allowed};
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
 use ottla_messages::records::metadata::DelegationTokenRecord;
 use ottla_metadata::acl::{Principal, Resource};

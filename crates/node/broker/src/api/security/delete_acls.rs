@@ -2,7 +2,7 @@
 
 use super::{NO_AUTHORIZER, UNKNOWN};
 use crate::api::call::{Call, Outcome};
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::delete_acls::{
     DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
 };

@@ -2,7 +2,7 @@
 
 use super::UNKNOWN;
 use crate::api::call::{Call, Outcome};
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse};
 use ottla_metadata::acl::{Acl, Filter, Resource};
 use ottla_wire::ErrorCode;

@@ -2,7 +2,7 @@
 
 use super::token_requests::{REQUESTERS, are_allowed};
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::describe_delegation_token::{
     DescribeDelegationTokenRequest, DescribeDelegationTokenResponse, DescribedDelegationToken,
     DescribedDelegationTokenRenewer,

@@ -1,7 +1,7 @@
 //! DescribeUserScramCredentials: which users have passwords, and by which mechanisms (KIP-554); never the passwords.
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::describe_user_scram_credentials::{
     CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
     DescribeUserScramCredentialsResult,

@@ -2,7 +2,7 @@
 
 use super::token_requests::change;
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::expire_delegation_token::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
 use ottla_metadata::controller::TokenEnd;
 

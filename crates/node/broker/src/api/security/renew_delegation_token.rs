@@ -2,7 +2,7 @@
 
 use super::token_requests::change;
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::renew_delegation_token::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
 use ottla_metadata::controller::TokenEnd;
 

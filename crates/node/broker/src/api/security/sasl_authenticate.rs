@@ -1,8 +1,8 @@
 //! SaslAuthenticate: carries SASL tokens (KIP-152) and the session lifetime (KIP-368).
 
 use crate::api::call::Call;
-use crate::authentication::Answer;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
+use crate::security::authentication::Answer;
 use ottla_messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_wire::ErrorCode;
 
@@ -21,14 +21,14 @@ pub(crate) async fn handle<'a>(
         let text = "SaslAuthenticate request received after successful authentication";
         return refused(ErrorCode::ILLEGAL_SASL_STATE, text.to_owned());
     };
-    match login.step(cx, &call.request.auth_bytes) {
+    match login.step(&cx.cluster, &call.request.auth_bytes) {
         Ok(Answer { token, lifetime }) => SaslAuthenticateResponse {
             auth_bytes: token.into(),
             session_lifetime_ms: i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX),
             ..SaslAuthenticateResponse::default()
         },
         Err(text) => {
-            login.pause(cx).await;
+            login.pause(&cx.cluster).await;
             refused(ErrorCode::SASL_AUTHENTICATION_FAILED, text)
         }
     }

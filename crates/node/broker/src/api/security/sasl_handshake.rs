@@ -1,7 +1,7 @@
 //! SaslHandshake: a client chooses the mechanism by which it logs in (KIP-43, KIP-152).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::sasl_handshake::{AUTHENTICATE_REQUEST, SaslHandshakeRequest, SaslHandshakeResponse};
 use ottla_wire::ErrorCode;
 
@@ -16,7 +16,7 @@ pub(crate) async fn handle<'a>(
     let is_raw = !call.version.can(AUTHENTICATE_REQUEST);
     let mut error = ErrorCode::NONE;
     if !login.begin(&call.request.mechanism, is_raw) {
-        login.pause(cx).await;
+        login.pause(&cx.cluster).await;
         error = ErrorCode::UNSUPPORTED_SASL_MECHANISM;
     }
     let mechanisms = login.settings().names().map(Into::into).collect();

@@ -1,7 +1,7 @@
 //! Code shared by the delegation token requests.
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_metadata::controller::{Answer, Command, TokenChange, TokenEnd};
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::token::TokenHmac;

@@ -1,6 +1,6 @@
 //! The partitions that requests of a connection have given batches to.
 
-use crate::context::Partition;
+use crate::api::context::Partition;
 use parking_lot::Mutex;
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! What ShareFetch and ShareAcknowledge have in common: the checks of the member, and acknowledgements.
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use crate::partitions::count;
 use crate::shares::{Confirmation, Member, ShareError};
 use ottla_metadata::acl::Resource;

@@ -3,9 +3,9 @@
 
 use super::acknowledgements::{self, Outcomes, Submitted};
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::session::Stage;
-use crate::context::RequestContext;
 use ottla_messages::share_acknowledge::{
     LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
     ShareAcknowledgeTopicResponse,

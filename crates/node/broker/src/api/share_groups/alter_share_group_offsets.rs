@@ -2,8 +2,8 @@
 
 use super::refusal::{Refusal, admit};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::share::Command;
+use crate::api::context::RequestContext;
+use crate::api::context::groups::share::Command;
 use ottla_messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition as AskedPartition,
     AlterShareGroupOffsetsRequestTopic as AskedTopic, AlterShareGroupOffsetsResponse,

@@ -2,9 +2,9 @@
 
 use super::refusal::{Refusal, admit};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::share::{Answer, Command};
-use crate::context::share_states::{StateError, Summary};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::share::{Answer, Command};
+use crate::api::context::share_states::{StateError, Summary};
 use crate::coordinators::end_offsets::End;
 use ottla_messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as AskedTopic,

@@ -1,8 +1,8 @@
 //! The checks and error texts that the APIs of share groups have in common.
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::groups::Fault;
+use crate::api::context::RequestContext;
+use crate::api::context::groups::Fault;
 use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;

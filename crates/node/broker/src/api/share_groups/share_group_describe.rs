@@ -3,8 +3,8 @@
 use super::refusal::{Refusal, admit};
 use crate::api::call::Call;
 use crate::api::cluster::rights;
-use crate::context::RequestContext;
-use crate::context::groups::share::{self, Answer, Command, Description};
+use crate::api::context::RequestContext;
+use crate::api::context::groups::share::{self, Answer, Command, Description};
 use ottla_messages::share_group_describe::{
     Assignment, DescribedGroup, Member, ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicPartitions,
 };

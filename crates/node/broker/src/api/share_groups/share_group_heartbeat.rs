@@ -2,10 +2,10 @@
 
 use super::refusal::admit;
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
+use crate::api::context::groups::share::{Answer, Beat, Command, Heartbeat};
+use crate::api::context::groups::{Fault, Refused};
 use crate::api::groups::admission::client;
-use crate::context::RequestContext;
-use crate::context::groups::share::{Answer, Beat, Command, Heartbeat};
-use crate::context::groups::{Fault, Refused};
 use ottla_messages::share_group_heartbeat::{
     Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
 };

@@ -2,8 +2,8 @@
 
 use super::operations::{self, Applied};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::share_states::Operation;
+use crate::api::context::RequestContext;
+use crate::api::context::share_states::Operation;
 use ottla_messages::initialize_share_group_state::{
     InitializeShareGroupStateRequest, InitializeShareGroupStateResponse, InitializeStateResult, PartitionData,
     PartitionResult,

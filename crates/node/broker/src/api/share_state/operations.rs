@@ -1,9 +1,9 @@
 //! What the five state APIs have in common: one operation per share partition, each with a result of its own.
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
+use crate::api::context::share_states::{Answer, Operation, ShareKey, StateError};
 use crate::api::session::Stage;
-use crate::context::RequestContext;
-use crate::context::share_states::{Answer, Operation, ShareKey, StateError};
 use crate::coordinators::NOTICE;
 use futures_util::future::join_all;
 use ottla_metadata::acl::Resource;

@@ -2,8 +2,8 @@
 
 use super::operations::{self, Applied};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::share_states::{Answer, Operation};
+use crate::api::context::RequestContext;
+use crate::api::context::share_states::{Answer, Operation};
 use ottla_messages::read_share_group_state::{
     PartitionData, PartitionResult, ReadShareGroupStateRequest, ReadShareGroupStateResponse, ReadStateResult,
     StateBatch,

@@ -2,8 +2,8 @@
 
 use super::operations::{self, Applied};
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::share_states::{Operation, StateBatch, StateWrite};
+use crate::api::context::RequestContext;
+use crate::api::context::share_states::{Operation, StateBatch, StateWrite};
 use ottla_messages::write_share_group_state::{
     PartitionData, PartitionResult, WriteShareGroupStateRequest, WriteShareGroupStateResponse, WriteStateResult,
 };

@@ -2,11 +2,11 @@
 
 use crate::api::call::Call;
 use crate::api::cluster::rights;
-use crate::context::RequestContext;
-use crate::context::groups::streams::{
+use crate::api::context::RequestContext;
+use crate::api::context::groups::streams::{
     self, Description, Layout, MemberDescription, Role, TaskOffsets, Tasks, by_subtopology,
 };
-use crate::context::groups::{Answer, Command, Fault};
+use crate::api::context::groups::{Answer, Command, Fault};
 use ottla_messages::records::group::streams_group_topology as stored;
 use ottla_messages::streams_group_describe::{
     Assignment, DescribedGroup, Endpoint, KeyValue, Member, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,

@@ -2,14 +2,14 @@
 //! and leave (KIP-1071).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
+use crate::api::context::groups::streams::{
+    self, Beat, Endpoint, Heartbeat, Hosted, Progress, Role, StatusCode, TaskId, TaskOffsets, Tasks, by_subtopology,
+};
+use crate::api::context::groups::{Answer, Command, Fault, Refused};
 use crate::api::forwarded::principal;
 use crate::api::groups::admission::client;
 use crate::cluster::Asking;
-use crate::context::RequestContext;
-use crate::context::groups::streams::{
-    self, Beat, Endpoint, Heartbeat, Hosted, Progress, Role, StatusCode, TaskId, TaskOffsets, Tasks, by_subtopology,
-};
-use crate::context::groups::{Answer, Command, Fault, Refused};
 use ottla_messages::streams_group_heartbeat::{
     self, EndpointToPartitions, ResponseEndpoint, ResponseTaskIds, Status, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse, TaskOffset, TopicPartition,

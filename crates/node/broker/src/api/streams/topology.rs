@@ -1,7 +1,7 @@
 //! The topology in a heartbeat: the names of its topics, and its form in the log.
 
-use crate::context::groups::Fault;
-use crate::context::groups::streams::TopologyValue;
+use crate::api::context::groups::Fault;
+use crate::api::context::groups::streams::TopologyValue;
 use ottla_messages::records::group::streams_group_topology as stored;
 use ottla_messages::streams_group_heartbeat::{CopartitionGroup, KeyValue, Subtopology, TopicInfo, Topology};
 use ottla_metadata::controller::check_topic_name;

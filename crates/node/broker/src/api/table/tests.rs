@@ -5,10 +5,10 @@ mod share_questions;
 
 use super::{Begun, On, Row, TABLE, serve};
 use crate::api::call::{Outcome, Work};
+use crate::api::context::RequestContext;
 use crate::api::meters::Meters;
 use crate::api::session::{ClientSession, ListenerKind};
-use crate::authentication::Identity;
-use crate::context::RequestContext;
+use crate::security::authentication::Identity;
 use crate::storage::Storage;
 use ottla_host::Runtime;
 use ottla_messages::api::ApiKey;
@@ -138,7 +138,8 @@ pub(in crate::api) fn cx(runtime: &Runtime) -> Arc<RequestContext> {
     let config = BrokerConfig::parse(&texts).expect("valid settings");
     let config = Arc::new(config);
     let storage = Storage::new(runtime.host(), config.clone(), (Vec::new(), false)).expect("no directory is read");
-    Arc::new(RequestContext::new(runtime.host(), config, Arc::new(storage)))
+    let cluster = crate::cluster::Cluster::new(&runtime.host(), &config);
+    Arc::new(RequestContext::new(Arc::new(cluster), Arc::new(storage), None))
 }
 
 #[test]

@@ -5,7 +5,7 @@ use super::within;
 use crate::api::call::Call;
 use crate::api::cluster::config_changes::check_lake_right;
 use crate::api::cluster::describe_configs::source_number;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::create_topics::{
     self, CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };

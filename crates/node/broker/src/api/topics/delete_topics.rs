@@ -2,7 +2,7 @@
 
 use super::within;
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::delete_topics::{self, DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{Answer, Command, DeletedTopic, Refusal, TopicChoice};

@@ -3,7 +3,7 @@
 use crate::api::call::Call;
 use crate::api::cluster::nodes::Serving;
 use crate::api::cluster::rights;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,
     DescribeTopicPartitionsResponseTopic, ResponseCursor,

@@ -4,9 +4,9 @@
 use crate::api::call::Call;
 use crate::api::cluster::nodes::{self, Serving};
 use crate::api::cluster::rights;
+use crate::api::context::RequestContext;
 use crate::api::forwarded::principal;
 use crate::cluster;
-use crate::context::RequestContext;
 use ottla_messages::metadata::{
     self, MetadataRequest, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };

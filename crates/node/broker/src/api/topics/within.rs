@@ -1,8 +1,8 @@
 //! Submits controller commands within the client's timeout and quota.
 
-use crate::access::quotas::Mutation;
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
+use crate::security::access::quotas::Mutation;
 use ottla_metadata::controller::{Answer, Budget, Command, PartitionChoice, Refusal, Winners};
 use ottla_wire::ErrorCode;
 use ottla_wire::version::Capability;

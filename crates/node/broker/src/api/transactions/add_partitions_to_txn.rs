@@ -2,9 +2,9 @@
 //! do, for several transactions at once, or only to verify that partitions belong to them (KIP-890).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
+use crate::api::context::transactions::{Add, Answer, Command, Fault, Producer, TopicPartition};
 use crate::api::session::Stage;
-use crate::context::RequestContext;
-use crate::context::transactions::{Add, Answer, Command, Fault, Producer, TopicPartition};
 use ottla_messages::add_partitions_to_txn::{
     self, AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
     AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,

@@ -1,8 +1,8 @@
 //! DescribeProducers: the idempotent and transactional producers that a partition remembers (KIP-664).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::api::records::{outcome, replica};
-use crate::context::RequestContext;
 use ottla_messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
 };

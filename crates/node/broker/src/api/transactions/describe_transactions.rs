@@ -1,8 +1,8 @@
 //! DescribeTransactions: the transactions of transactional ids that this broker coordinates (KIP-664).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::transactions::{Answer, Command, Description};
+use crate::api::context::RequestContext;
+use crate::api::context::transactions::{Answer, Command, Description};
 use ottla_messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
 };

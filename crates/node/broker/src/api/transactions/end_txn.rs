@@ -3,8 +3,8 @@
 
 use super::fresh_id;
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::transactions::{Command, End, Producer};
+use crate::api::context::RequestContext;
+use crate::api::context::transactions::{Command, End, Producer};
 use ottla_messages::end_txn::{self, EndTxnRequest, EndTxnResponse};
 use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;

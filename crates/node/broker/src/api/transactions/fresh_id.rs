@@ -1,7 +1,7 @@
 //! Commands that may need an unused producer id.
 
-use crate::context::RequestContext;
-use crate::context::transactions::{Answer, Command, Producer};
+use crate::api::context::RequestContext;
+use crate::api::context::transactions::{Answer, Command, Producer};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::ProducerId;
 

@@ -2,8 +2,8 @@
 //! (KIP-664, KIP-994, KIP-1152).
 
 use crate::api::call::Call;
-use crate::context::RequestContext;
-use crate::context::transactions::{Answer, Command, Fault, Filter, Refused};
+use crate::api::context::RequestContext;
+use crate::api::context::transactions::{Answer, Command, Fault, Filter, Refused};
 use ottla_messages::list_transactions::{ListTransactionsRequest, ListTransactionsResponse, TransactionState};
 use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;

@@ -2,10 +2,10 @@
 //! send it, and so does `kafka-transactions abort` for a transaction that hangs (KIP-664).
 
 use crate::api::call::Call;
+use crate::api::context::RequestContext;
 use crate::api::records::outcome;
 use crate::api::session::Stage;
-use crate::context::RequestContext;
-use crate::markers::{TransactionEnd, Unmarked};
+use crate::partitions::markers::{TransactionEnd, Unmarked};
 use futures_util::future::join_all;
 use ottla_messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,

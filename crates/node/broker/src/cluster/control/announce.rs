@@ -1,10 +1,10 @@
-//! Announces elections and reassignments to the leaders that they depose, so that these can [hand over](crate::hand_over).
+//! Announces elections and reassignments to the leaders that they depose, so that these can [hand over](crate::partitions::hand_over).
 //!
 //! An announcement changes no metadata, and the command is decided anew afterwards. So a failed one only delays the command.
 
 use super::inquiry::InquiryError;
 use super::{Control, Draft};
-use crate::hand_over::{ANNOUNCEMENT, CATCH_UP_MAX};
+use crate::partitions::hand_over::{ANNOUNCEMENT, CATCH_UP_MAX};
 use futures_util::future::join_all;
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ottla_messages::records::metadata::MetadataRecord;

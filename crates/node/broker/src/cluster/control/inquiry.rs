@@ -1,7 +1,7 @@
 //! Sends the questions of surveys to a broker, which may be Apache Kafka.
 
-use crate::epoch_ends::{VERSION, found, request};
-use crate::outgoing::{Outgoing, Toward};
+use crate::peers::epoch_ends::{VERSION, found, request};
+use crate::peers::outgoing::{Outgoing, Toward};
 use ottla_client::{CallError, Connection, Identity, OpenError};
 use ottla_host::{Host, Monotonic};
 use ottla_metadata::BrokerConfig;

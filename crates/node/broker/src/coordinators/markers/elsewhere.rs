@@ -1,7 +1,7 @@
 //! Markers for partitions that other brokers lead (WriteTxnMarkers).
 
-use crate::brokers::Brokers;
-use crate::markers::{TransactionEnd, Unmarked};
+use crate::partitions::markers::{TransactionEnd, Unmarked};
+use crate::peers::brokers::Brokers;
 use ottla_coordinator::transaction::command::TopicPartition;
 use ottla_host::Host;
 use ottla_messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};

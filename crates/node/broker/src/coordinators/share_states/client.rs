@@ -1,9 +1,9 @@
 //! Access to the state of share partitions, on whichever broker their share coordinator runs.
 
 use super::remote::Remote;
-use crate::brokers::Brokers;
 use crate::coordinators::routing::partition_of;
 use crate::coordinators::shards::Shards;
+use crate::peers::brokers::Brokers;
 use ottla_coordinator::share::{
     Answer, Command, Operation, ShareKey, ShareStates, StateError, StateWrite, StoredState, Summary,
 };

@@ -2,7 +2,7 @@
 //! that arrive meanwhile form the next round, with one request per group and kind of operation.
 
 use super::requests;
-use crate::brokers::Brokers;
+use crate::peers::brokers::Brokers;
 use futures_util::future::join_all;
 use ottla_client::Connection;
 use ottla_coordinator::share::{Answer, Operation, ShareKey, StateError};

@@ -133,7 +133,7 @@ impl Origin<'_> {
 
     /// Returns a reader that has the batch with `offset` in memory, if it can be read.
     async fn reader_at(&self, offset: Offset) -> Reader<'_> {
-        let remote = self.services.storage.remote().map(Arc::as_ref);
+        let remote = self.services.remote.as_deref();
         let mut reader = Reader::new(self.partition, remote, ReadLimit::Watermark, None);
         match (reader.seek(offset), reader.stop.take(), remote) {
             (None, Some(Stop::Cold(slice)), _) => {

@@ -1,11 +1,11 @@
 //! An enclosed request runs with the client's permissions, and requests that cannot be forwarded are rejected.
 
+use crate::api::context::RequestContext;
 use crate::api::own;
 use crate::api::session::{ClientSession, ListenerKind};
 use crate::api::table::{TABLE, tests::cx};
-use crate::authentication::Identity;
 use crate::cluster::Forwarded;
-use crate::context::RequestContext;
+use crate::security::authentication::Identity;
 use bytes::Bytes;
 use ottla_host::Runtime;
 use ottla_messages::api::{Api, ApiKey};

@@ -1,9 +1,9 @@
 //! Reads one partition for a fetch, and tracks a follower's position.
 
+use crate::api::context::{FetchError, Partition, ReadError, ReadLimit, ReadOptions, Rest, Slice};
 use crate::api::records::outcome;
-use crate::context::{FetchError, Partition, ReadError, ReadLimit, ReadOptions, Rest, Slice};
+use crate::api::serving::sessions::{Item, Seen, Spec, Told};
 use crate::partitions::TopicReplicas;
-use crate::serving::sessions::{Item, Seen, Spec, Told};
 use bytes::Bytes;
 use ottla_messages::fetch::{AbortedTransaction, EpochEndOffset};
 use ottla_replica::NotFollower;

@@ -1,7 +1,7 @@
 //! The reads from remote storage within one fetch. A look never waits for them: it takes what has arrived.
 
 use super::look::{Look, Tiered, listed, read_local};
-use crate::context::{Partition, ReadLimit, ReadOptions};
+use crate::api::context::{Partition, ReadLimit, ReadOptions};
 use crate::tier::fetch::{Remote, RemoteFault, RemoteReader};
 use futures_util::FutureExt;
 use ottla_host::BoxFuture;

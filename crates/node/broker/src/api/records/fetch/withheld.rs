@@ -3,7 +3,7 @@
 use super::follower;
 use super::look::{Follower, Looked, Withheld};
 use crate::api::call::Call;
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use ottla_messages::fetch::FetchRequest;
 use ottla_metadata::image::Broker;
 use ottla_wire::ids::{BrokerId, Offset};

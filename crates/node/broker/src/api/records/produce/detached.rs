@@ -2,7 +2,7 @@
 
 use super::{Batch, Progress, acknowledge};
 use crate::api::call::{Answer, Call, Opened, Outcome, Throttle, answer, open, throttle};
-use crate::context::RequestContext;
+use crate::api::context::RequestContext;
 use bytes::Bytes;
 use ottla_host::planted::{self, Bug};
 use ottla_messages::api::ApiKey;

@@ -2,8 +2,8 @@
 
 use super::{Batch, Progress};
 use crate::api::call::Call;
+use crate::api::context::{Partition, RequestContext, Written};
 use crate::api::records::outcome;
-use crate::context::{Partition, RequestContext, Written};
 use crate::timings::Timeline;
 use ottla_host::Monotonic;
 use ottla_messages::produce::{ProduceRequest, ProduceResponse};

@@ -1,0 +1,51 @@
+//! The partitions of this broker as requests use them, with the state that fetch and produce requests keep.
+
+mod meters;
+mod region;
+pub(crate) mod sessions;
+
+pub(crate) use region::{FileRegion, Piece, Region};
+
+use crate::partitions::TopicReplicas;
+use crate::storage::Storage;
+use crate::tier::fetch::RemoteReader;
+use meters::Meters;
+use ottla_metadata::BrokerConfig;
+use ottla_wire::Uuid;
+use sessions::Sessions;
+use std::sync::Arc;
+
+/// The handle to the partitions of this broker.
+pub(crate) struct Partitions {
+    pub(crate) storage: Arc<Storage>,
+    /// None without tiered storage.
+    pub(crate) remote: Option<Arc<RemoteReader>>,
+    pub(crate) sessions: Sessions,
+    pub(crate) meters: Meters,
+}
+
+impl Partitions {
+    pub(crate) fn new(storage: Arc<Storage>, remote: Option<Arc<RemoteReader>>, config: &BrokerConfig) -> Partitions {
+        Partitions {
+            storage,
+            remote,
+            sessions: Sessions::new(config.network.fetch_sessions_max),
+            meters: Meters::default(),
+        }
+    }
+
+    /// Returns a topic of which this broker has partitions.
+    pub(crate) fn topic(&self, name: &str) -> Option<Arc<TopicReplicas>> {
+        self.storage.registry().by_name(name)
+    }
+
+    /// Returns a topic of which this broker has partitions.
+    pub(crate) fn topic_by_id(&self, id: Uuid) -> Option<Arc<TopicReplicas>> {
+        self.storage.registry().by_id(id)
+    }
+
+    /// Returns whether the broker is stopping, so that waiting requests must complete with the available data.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.storage.registry().is_stopping()
+    }
+}

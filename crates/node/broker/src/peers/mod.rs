@@ -1,0 +1,5 @@
+//! The connections that this node opens to other nodes.
+
+pub(crate) mod brokers;
+pub(crate) mod epoch_ends;
+pub(crate) mod outgoing;

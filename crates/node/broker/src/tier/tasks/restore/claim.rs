@@ -1,0 +1,27 @@
+//! Stops this broker's copies and deletions once another cluster was restored from the objects of this one.
+
+use crate::tier::tasks::work::Work;
+use ottla_tier::restore::Bucket;
+use ottla_tier::storage::RemoteError;
+use std::sync::atomic::Ordering;
+
+/// Returns this cluster's folder in the store, or None if the layout allows no restore.
+pub(super) fn bucket(work: &Work) -> Option<Bucket> {
+    Some(Bucket::new(&work.tier.objects.archive()?, work.cluster.control.cluster_id()))
+}
+
+/// Reads the claim, and fails unless it is certain that the objects still belong to this cluster.
+pub(in crate::tier::tasks) async fn confirm(work: &Work) -> Result<(), RemoteError> {
+    if !work.is_fenced() {
+        let Some(bucket) = bucket(work) else { return Ok(()) };
+        let successor = bucket.successor().await.map_err(|error| RemoteError::Unavailable(error.to_string()))?;
+        let Some(successor) = successor else { return Ok(()) };
+        if !work.fenced.swap(true, Ordering::Relaxed) {
+            tracing::error!(
+                "cluster {successor:.100} was restored from this cluster's object store and owns the objects now, so this \
+                 broker copies and deletes no more; move the clients there, and stop this cluster"
+            );
+        }
+    }
+    Err(RemoteError::Refused("another cluster owns the objects".to_owned()))
+}
