@@ -254,7 +254,7 @@ impl Config {
         let cluster = Arc::new(Cluster::new(host, &settings, security)?);
         let deadline = self.connect_timeout.map_or_else(|| cluster.deadline(), |timeout| cluster.now() + timeout);
         cluster.bootstrap(deadline).await?;
-        let task = cluster.host().tasks.spawn("client metadata", Box::pin(cluster.clone().keep_fresh()));
+        let task = cluster.host().tasks.spawn("client metadata", cluster.clone().keep_fresh());
         *life.refreshing.lock() = Some(task);
         Ok(Client { cluster, life })
     }

@@ -5,6 +5,7 @@ use crate::client::Client;
 use crate::cluster::RequestError;
 use crate::consume::{Batch, ConsumeError, Consumer, Start, StartError};
 use crate::partition::TopicPartition;
+use ottla_host::BoxFuture;
 use ottla_host::tasks::TaskHandle;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,7 +64,7 @@ impl Client {
     pub async fn follow(&self, topic: &str, state: Arc<dyn Replay>) -> Result<Following, TableError> {
         let reader = self.reader().topics([topic]).start_at(Start::Earliest).set("isolation.level", "read_committed");
         let (reader, (sender, progress)) = (reader.start().await?, watch::channel(Progress::default()));
-        let task = self.cluster().host().tasks.spawn("follow topic", Box::pin(replay(reader, state, sender)));
+        let task = self.cluster().host().tasks.spawn("follow topic", replay(reader, state, sender));
         Ok(Following { client: self.clone(), topic: topic.to_owned(), progress, task })
     }
 }
@@ -79,15 +80,17 @@ impl Following {
     }
 
     /// Waits for the ends of all partitions. `select` chooses the kind of end.
-    pub(crate) async fn reach_ends(&self, select: fn(LogOffsets) -> LogOffsets) -> Result<(), TableError> {
-        let cluster = self.client.cluster();
-        let metadata = cluster.topics(&[&self.topic], cluster.deadline()).await?;
-        let count = metadata.topic(&self.topic).map_or(0, |topic| topic.partitions.len());
-        let partitions = (0..).take(count).map(|index| TopicPartition::new(&*self.topic, index));
-        for (place, end) in ends(&self.client, select(LogOffsets::of(partitions, At::Latest))).await? {
-            self.reach(place.partition, end).await?;
-        }
-        Ok(())
+    pub(crate) fn reach_ends(&self, select: fn(LogOffsets) -> LogOffsets) -> BoxFuture<'_, Result<(), TableError>> {
+        Box::pin(async move {
+            let cluster = self.client.cluster();
+            let metadata = cluster.topics(&[&self.topic], cluster.deadline()).await?;
+            let count = metadata.topic(&self.topic).map_or(0, |topic| topic.partitions.len());
+            let partitions = (0..).take(count).map(|index| TopicPartition::new(&*self.topic, index));
+            for (place, end) in ends(&self.client, select(LogOffsets::of(partitions, At::Latest))).await? {
+                self.reach(place.partition, end).await?;
+            }
+            Ok(())
+        })
     }
 
     /// Waits until all records of a partition before `offset` are applied.
@@ -151,26 +154,28 @@ async fn ends(client: &Client, wanted: LogOffsets) -> Result<Vec<(TopicPartition
 }
 
 /// Applies records until the topic cannot be read. Progress is published after the state has changed.
-async fn replay(mut reader: Consumer, state: Arc<dyn Replay>, progress: watch::Sender<Progress>) {
-    let (mut passes, mut last_applied) = (0, BTreeMap::new());
-    let error = loop {
-        match reader.next_move(&mut passes).await {
-            Ok(Some(batch)) => {
-                let first = batch.records().next().map(|record| record.offset);
-                if last_applied.insert(batch.partition(), first).is_some_and(|before| first <= before) {
-                    state.reset(batch.partition());
+fn replay(mut reader: Consumer, state: Arc<dyn Replay>, progress: watch::Sender<Progress>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (mut passes, mut last_applied) = (0, BTreeMap::new());
+        let error = loop {
+            match reader.next_move(&mut passes).await {
+                Ok(Some(batch)) => {
+                    let first = batch.records().next().map(|record| record.offset);
+                    if last_applied.insert(batch.partition(), first).is_some_and(|before| first <= before) {
+                        state.reset(batch.partition());
+                    }
+                    state.apply(batch);
                 }
-                state.apply(batch);
+                Ok(None) => {}
+                Err(error) => break error,
             }
-            Ok(None) => {}
-            Err(error) => break error,
+            let position = |place: TopicPartition| Some((place.partition, reader.position(&place)?.offset));
+            let reached = reader.assignment().into_iter().filter_map(position).collect();
+            progress.send_modify(|progress| progress.reached = reached);
+        };
+        if !matches!(error, ConsumeError::Closed) {
+            tracing::warn!(%error, "a topic is not followed any more");
         }
-        let position = |place: TopicPartition| Some((place.partition, reader.position(&place)?.offset));
-        let reached = reader.assignment().into_iter().filter_map(position).collect();
-        progress.send_modify(|progress| progress.reached = reached);
-    };
-    if !matches!(error, ConsumeError::Closed) {
-        tracing::warn!(%error, "a topic is not followed any more");
-    }
-    progress.send_modify(|progress| progress.failure = Some(error));
+        progress.send_modify(|progress| progress.failure = Some(error));
+    })
 }

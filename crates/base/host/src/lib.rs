@@ -20,7 +20,10 @@ pub mod tasks;
 pub mod text;
 mod watched;
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 pub use backoff::{Backoff, Pauses};
@@ -60,10 +63,18 @@ impl Host {
 
     /// Returns None if `work` takes longer than `time`. Work that is ready at once needs no timer.
     pub async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
-        tokio::select! {
-            biased;
-            result = work => Some(result),
-            () = self.sleep(time) => None,
-        }
+        let mut work = pin!(work);
+        let mut timer = None;
+        poll_fn(|cx| match work.as_mut().poll(cx) {
+            Poll::Ready(result) => Poll::Ready(Some(result)),
+            Poll::Pending if self.has_passed(time, &mut timer, cx) => Poll::Ready(None),
+            Poll::Pending => Poll::Pending,
+        })
+        .await
+    }
+
+    /// Polls a timer that starts with the first call. It is apart from `within`, which is compiled for each caller.
+    fn has_passed(&self, time: Duration, timer: &mut Option<BoxFuture<'static, ()>>, cx: &mut Context<'_>) -> bool {
+        timer.get_or_insert_with(|| self.tasks.sleep_until(self.clock.monotonic() + time)).as_mut().poll(cx).is_ready()
     }
 }

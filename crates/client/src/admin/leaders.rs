@@ -4,6 +4,7 @@ use super::topics::metadata_request;
 use super::{Admin, ByPartition, item, missing, read};
 use crate::cluster::{RequestError, Route};
 use crate::partition::TopicPartition;
+use ottla_host::BoxFuture;
 use ottla_messages::api::{Api, Request};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -86,27 +87,32 @@ fn has_moved(error: Option<&RequestError>, had_leader: bool) -> bool {
 }
 
 /// Returns the leader of each partition, or why there is none.
-async fn leaders(admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<ByPartition<BrokerId>, RequestError> {
-    let names: BTreeSet<&str> = partitions.iter().map(|place| place.topic.as_str()).collect();
-    let names: Vec<&str> = names.into_iter().collect();
-    let reply = admin.ask(&Route::Any, &metadata_request(Some(&names))).await?;
-    let response = read(&reply)?;
-    let mut by_name = BTreeMap::new();
-    for topic in &response.topics {
-        by_name.insert(topic.name.as_deref().unwrap_or_default(), topic);
-    }
-    let leader = |place: &TopicPartition| {
-        let subject = || format!("partition {place}");
-        let topic = by_name.get(place.topic.as_str()).ok_or_else(|| missing(subject()))?;
-        item(format_args!("partition {place}"), topic.error_code, None)?;
-        // Partitions mostly come in their order.
-        let in_order = usize::try_from(place.partition).ok().and_then(|index| topic.partitions.get(index));
-        let mut candidates = in_order.into_iter().chain(&topic.partitions);
-        let partition = candidates.find(|partition| partition.partition_index == place.partition);
-        let refused = |code: ErrorCode| RequestError::Refused { subject: subject(), code, message: None };
-        let partition = partition.ok_or_else(|| refused(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
-        let leader = Some(BrokerId(partition.leader_id)).filter(|id| id.0 >= 0);
-        leader.ok_or_else(|| refused(ErrorCode::LEADER_NOT_AVAILABLE))
-    };
-    Ok(partitions.iter().map(|place| (place.clone(), leader(place))).collect())
+fn leaders<'a>(
+    admin: &'a Admin,
+    partitions: &'a BTreeSet<TopicPartition>,
+) -> BoxFuture<'a, Result<ByPartition<BrokerId>, RequestError>> {
+    Box::pin(async move {
+        let names: BTreeSet<&str> = partitions.iter().map(|place| place.topic.as_str()).collect();
+        let names: Vec<&str> = names.into_iter().collect();
+        let reply = admin.ask(&Route::Any, &metadata_request(Some(&names))).await?;
+        let response = read(&reply)?;
+        let mut by_name = BTreeMap::new();
+        for topic in &response.topics {
+            by_name.insert(topic.name.as_deref().unwrap_or_default(), topic);
+        }
+        let leader = |place: &TopicPartition| {
+            let subject = || format!("partition {place}");
+            let topic = by_name.get(place.topic.as_str()).ok_or_else(|| missing(subject()))?;
+            item(format_args!("partition {place}"), topic.error_code, None)?;
+            // Partitions mostly come in their order.
+            let in_order = usize::try_from(place.partition).ok().and_then(|index| topic.partitions.get(index));
+            let mut candidates = in_order.into_iter().chain(&topic.partitions);
+            let partition = candidates.find(|partition| partition.partition_index == place.partition);
+            let refused = |code: ErrorCode| RequestError::Refused { subject: subject(), code, message: None };
+            let partition = partition.ok_or_else(|| refused(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
+            let leader = Some(BrokerId(partition.leader_id)).filter(|id| id.0 >= 0);
+            leader.ok_or_else(|| refused(ErrorCode::LEADER_NOT_AVAILABLE))
+        };
+        Ok(partitions.iter().map(|place| (place.clone(), leader(place))).collect())
+    })
 }

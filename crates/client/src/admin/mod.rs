@@ -53,6 +53,7 @@ use crate::client::Client;
 use crate::cluster::{Cluster, RequestError};
 use crate::connection::{CallError, Reply};
 use crate::partition::TopicPartition;
+use ottla_host::BoxFuture;
 use ottla_messages::api::Api;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
@@ -181,6 +182,11 @@ impl Admin {
         let left = cluster.answer_until(cluster.deadline()) - cluster.now();
         i32::try_from(left.as_millis()).unwrap_or(i32::MAX)
     }
+}
+
+/// Hides the type of a future, so that it is compiled here once, and not in each crate that awaits it.
+fn boxed<'a, T>(future: impl Future<Output = T> + Send + 'a) -> BoxFuture<'a, T> {
+    Box::pin(future)
 }
 
 /// Reads an answer.

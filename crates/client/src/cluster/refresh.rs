@@ -2,6 +2,7 @@
 
 use super::metadata::Metadata;
 use super::{Cluster, Lane, RequestError, within};
+use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use ottla_wire::ErrorCode;
@@ -43,33 +44,40 @@ impl Cluster {
         self.find(names, true, deadline).await
     }
 
-    async fn find(&self, names: &[&str], may_create: bool, deadline: Monotonic) -> Result<Arc<Metadata>, RequestError> {
-        let now = self.now();
-        {
-            let mut wishes = self.wishes.lock();
-            names.iter().for_each(|name| wishes.touch(name, may_create, now));
-        }
-        let mut image = self.metadata();
-        let mut failures = 0;
-        while let Some(missing) = names.iter().find(|name| image.topic(name).is_none()) {
-            self.refresh();
-            let newer = within(&self.host, deadline, self.newer_than(image.version)).await;
-            let Some(newer) = newer else {
-                let trouble = self.trouble.lock().clone();
-                return Err(trouble.unwrap_or_else(|| unknown(missing, image.errors.get(*missing).copied())));
-            };
-            image = newer;
-            // Errors in older images may have passed by now.
-            if let Some(code) = image.errors.get(*missing) {
-                let error = unknown(missing, Some(*code));
-                if !error.may_pass() {
-                    return Err(error);
-                }
-                failures += 1;
-                self.wait_to_retry(failures, deadline, error).await?;
+    fn find<'a>(
+        &'a self,
+        names: &'a [&'a str],
+        may_create: bool,
+        deadline: Monotonic,
+    ) -> BoxFuture<'a, Result<Arc<Metadata>, RequestError>> {
+        Box::pin(async move {
+            let now = self.now();
+            {
+                let mut wishes = self.wishes.lock();
+                names.iter().for_each(|name| wishes.touch(name, may_create, now));
             }
-        }
-        Ok(image)
+            let mut image = self.metadata();
+            let mut failures = 0;
+            while let Some(missing) = names.iter().find(|name| image.topic(name).is_none()) {
+                self.refresh();
+                let newer = within(&self.host, deadline, self.newer_than(image.version)).await;
+                let Some(newer) = newer else {
+                    let trouble = self.trouble.lock().clone();
+                    return Err(trouble.unwrap_or_else(|| unknown(missing, image.errors.get(*missing).copied())));
+                };
+                image = newer;
+                // Errors in older images may have passed by now.
+                if let Some(code) = image.errors.get(*missing) {
+                    let error = unknown(missing, Some(*code));
+                    if !error.may_pass() {
+                        return Err(error);
+                    }
+                    failures += 1;
+                    self.wait_to_retry(failures, deadline, error).await?;
+                }
+            }
+            Ok(image)
+        })
     }
 
     /// Keeps topics known until the watch is dropped.
@@ -96,34 +104,36 @@ impl Cluster {
     }
 
     /// Asks for metadata when it is wanted or old, for ever.
-    pub(crate) async fn keep_fresh(self: Arc<Self>) {
-        let mut failures = 0;
-        let mut known = self.now();
-        loop {
-            let old = self.now() + self.metadata_age_max;
-            if failures == 0 {
-                within(&self.host, old, self.wanted.notified()).await;
-            }
-            // Those who wait for the same topic ask at once, and one answer serves them all.
-            if failures > 0 || !self.wishes.lock().has_new() {
-                let until = self.now() + self.pause_after(failures.max(1));
-                within(&self.host, until, self.new_wish()).await;
-            }
-            match self.load().await {
-                Ok(()) => (failures, known) = (0, self.now()),
-                Err(error) => {
-                    // Time without a question does not count.
-                    known = if failures == 0 { self.now() } else { known };
-                    failures += 1;
-                    tracing::debug!(%error, failures, "metadata cannot be had");
-                    if self.rebootstraps && self.now() >= known + self.rebootstrap_after {
-                        tracing::warn!(%error, "no metadata for long: beginning again with bootstrap.servers");
-                        self.rebootstrap();
-                        known = self.now();
+    pub(crate) fn keep_fresh(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut failures = 0;
+            let mut known = self.now();
+            loop {
+                let old = self.now() + self.metadata_age_max;
+                if failures == 0 {
+                    within(&self.host, old, self.wanted.notified()).await;
+                }
+                // Those who wait for the same topic ask at once, and one answer serves them all.
+                if failures > 0 || !self.wishes.lock().has_new() {
+                    let until = self.now() + self.pause_after(failures.max(1));
+                    within(&self.host, until, self.new_wish()).await;
+                }
+                match self.load().await {
+                    Ok(()) => (failures, known) = (0, self.now()),
+                    Err(error) => {
+                        // Time without a question does not count.
+                        known = if failures == 0 { self.now() } else { known };
+                        failures += 1;
+                        tracing::debug!(%error, failures, "metadata cannot be had");
+                        if self.rebootstraps && self.now() >= known + self.rebootstrap_after {
+                            tracing::warn!(%error, "no metadata for long: beginning again with bootstrap.servers");
+                            self.rebootstrap();
+                            known = self.now();
+                        }
                     }
                 }
             }
-        }
+        })
     }
 
     /// Ends when a topic is wanted that was never asked for.
@@ -144,19 +154,21 @@ impl Cluster {
     }
 
     /// Loads the first metadata. Brokers that are not up yet are tried again until `deadline`.
-    pub(crate) async fn bootstrap(&self, deadline: Monotonic) -> Result<(), RequestError> {
-        let mut failures = 0_u32;
-        loop {
-            let error = match self.load().await {
-                Err(error) if error.may_pass() && self.now() < deadline => error,
-                ended => return ended,
-            };
-            if failures == 0 {
-                tracing::warn!(%error, "no bootstrap server is up: waiting for one");
+    pub(crate) fn bootstrap(&self, deadline: Monotonic) -> BoxFuture<'_, Result<(), RequestError>> {
+        Box::pin(async move {
+            let mut failures = 0_u32;
+            loop {
+                let error = match self.load().await {
+                    Err(error) if error.may_pass() && self.now() < deadline => error,
+                    ended => return ended,
+                };
+                if failures == 0 {
+                    tracing::warn!(%error, "no bootstrap server is up: waiting for one");
+                }
+                failures = failures.saturating_add(1);
+                self.wait_to_retry(failures, deadline, error).await?;
             }
-            failures = failures.saturating_add(1);
-            self.wait_to_retry(failures, deadline, error).await?;
-        }
+        })
     }
 
     /// Returns the error of the next request for metadata that fails.

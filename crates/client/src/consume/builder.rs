@@ -179,14 +179,14 @@ impl ConsumerBuilder {
         let subscription = self.subscription?;
         let shared = Arc::new(Shared::new(cluster.clone(), options, desk.clone(), subscription));
         let tasks = &cluster.host().tasks;
-        let mut background = vec![tasks.spawn("consumer positions", Box::pin(locate(shared.clone())))];
-        background.push(tasks.spawn("consumer topics", Box::pin(follow(shared.clone()))));
+        let mut background = vec![tasks.spawn("consumer positions", locate(shared.clone()))];
+        background.push(tasks.spawn("consumer topics", follow(shared.clone())));
         if let Some((desk, member)) = desk.zip(member) {
             let patience = member.poll_interval;
-            background.push(tasks.spawn("consumer group", Box::pin(keep(shared.clone(), desk.clone(), patience))));
+            background.push(tasks.spawn("consumer group", keep(shared.clone(), desk.clone(), patience)));
             let member = Member::new(cluster.clone(), member, desk);
             // The member ends by itself when it has left its group.
-            drop(tasks.spawn("group member", Box::pin(member.run())));
+            drop(tasks.spawn("group member", member.run()));
         }
         let finish: Arc<dyn Finish> = shared.clone();
         self.client.finish_at_close(&finish);

@@ -13,6 +13,7 @@ use super::{
 };
 use crate::cluster::{Cluster, Metadata, RequestError, Route, within};
 use crate::connection::{CallError, Connection};
+use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::{DecodeError, Uuid};
@@ -151,13 +152,15 @@ impl Member {
     }
 
     /// Takes part until the owner ends it or the coordinator wants this member no more.
-    pub(crate) async fn run(mut self) {
-        if let Err(error) = self.take_part().await {
-            self.desk.fail(error);
-        }
-        let closing = self.desk.closing().unwrap_or_default();
-        self.leave(closing).await;
-        self.desk.end();
+    pub(crate) fn run(mut self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            if let Err(error) = self.take_part().await {
+                self.desk.fail(error);
+            }
+            let closing = self.desk.closing().unwrap_or_default();
+            self.leave(closing).await;
+            self.desk.end();
+        })
     }
 
     async fn take_part(&mut self) -> Result<(), MemberError> {

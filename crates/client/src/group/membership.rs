@@ -52,7 +52,7 @@ impl Client {
         desk.subscribe(Vec::new());
         let member = Member::new(self.cluster().clone(), settings, desk.clone());
         // The task ends by itself when the member has left its group.
-        drop(self.cluster().host().tasks.spawn("group member", Box::pin(member.run())));
+        drop(self.cluster().host().tasks.spawn("group member", member.run()));
         Membership { desk, _client: self.clone() }
     }
 }

@@ -47,7 +47,7 @@ impl Handle {
     ) -> Arc<Handle> {
         let buffer = Arc::new(Buffer::new(options, scope));
         let sender = Sender::new(client.clone(), buffer.clone(), identity);
-        client.cluster().host().tasks.spawn("producer", Box::pin(sender.run()));
+        client.cluster().host().tasks.spawn("producer", sender.run());
         let handle = Arc::new(Handle { client, buffer });
         let user: Arc<dyn Finish> = handle.clone();
         handle.client.finish_at_close(&user);
@@ -116,27 +116,29 @@ impl Handle {
             return Ok(added);
         }
         // The caller moves this future once for each record, so the large state of waiting stays out of it.
-        Box::pin(self.add_waiting(item, now)).await
+        self.add_waiting(item, now).await
     }
 
     /// Waits for room and for the topic, and names the reason if the record cannot be added.
-    async fn add_waiting(&self, item: &Item<'_>, now: Monotonic) -> Result<Delivery, SendError> {
-        let deadline = now + self.buffer.options.max_block;
-        let mut is_fresh = false;
-        loop {
-            self.take_room(item.size, deadline).await?;
-            match self.put(item, now) {
-                Ok(Some(added)) => return Ok(added),
-                Ok(None) => {}
-                // The topic may have grown since the last metadata.
-                Err(SendError::NoPartition { .. }) if !is_fresh => {
-                    is_fresh = true;
-                    within(self.cluster().host(), deadline, Box::pin(self.cluster().load())).await;
+    fn add_waiting<'a>(&'a self, item: &'a Item<'_>, now: Monotonic) -> BoxFuture<'a, Result<Delivery, SendError>> {
+        Box::pin(async move {
+            let deadline = now + self.buffer.options.max_block;
+            let mut is_fresh = false;
+            loop {
+                self.take_room(item.size, deadline).await?;
+                match self.put(item, now) {
+                    Ok(Some(added)) => return Ok(added),
+                    Ok(None) => {}
+                    // The topic may have grown since the last metadata.
+                    Err(SendError::NoPartition { .. }) if !is_fresh => {
+                        is_fresh = true;
+                        within(self.cluster().host(), deadline, Box::pin(self.cluster().load())).await;
+                    }
+                    Err(error) => return Err(error),
                 }
-                Err(error) => return Err(error),
+                self.find(item.topic, deadline).await?;
             }
-            self.find(item.topic, deadline).await?;
-        }
+        })
     }
 
     /// Adds a record for which room was taken. Returns None, and gives the room back, if the topic has to be looked up first.

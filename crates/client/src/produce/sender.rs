@@ -106,23 +106,25 @@ impl Sender {
     }
 
     /// Runs until the producer is closed and every record has ended.
-    pub(super) async fn run(mut self) {
-        loop {
-            self.welcome();
-            let now = self.cluster.now();
-            self.expire(now);
-            self.buffer.spares.lock().expire(now);
-            self.give_up_transaction();
-            self.send(now);
-            self.renew();
-            self.announce();
-            if self.buffer.is_over() {
-                return;
+    pub(super) fn run(mut self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            loop {
+                self.welcome();
+                let now = self.cluster.now();
+                self.expire(now);
+                self.buffer.spares.lock().expire(now);
+                self.give_up_transaction();
+                self.send(now);
+                self.renew();
+                self.announce();
+                if self.buffer.is_over() {
+                    return;
+                }
+                let until = self.next_event(now);
+                let events = self.wait(until).await;
+                events.into_iter().for_each(|event| self.take(event));
             }
-            let until = self.next_event(now);
-            let events = self.wait(until).await;
-            events.into_iter().for_each(|event| self.take(event));
-        }
+        })
     }
 
     /// Makes lines for partitions that have got their first batches.

@@ -115,7 +115,7 @@ impl ShareConsumerBuilder {
         let options = Options::read(&settings, self.group, Uuid::from_chance(id).to_string(), self.topics);
         let shared = Arc::new(Shared::new(cluster.clone(), options));
         // Both tasks end by themselves when the consumer closes.
-        drop(cluster.host().tasks.spawn("share group member", Box::pin(membership::keep(shared.clone()))));
+        drop(cluster.host().tasks.spawn("share group member", membership::keep(shared.clone())));
         drop(cluster.host().tasks.spawn("share group leaders", Box::pin(membership::route(shared.clone()))));
         let finish: Arc<dyn Finish> = shared.clone();
         self.client.finish_at_close(&finish);

@@ -7,6 +7,7 @@ use crate::cluster::{RequestError, Route, within};
 use crate::connection::{Connection, Reply};
 use crate::consume::ConsumeError;
 use bytes::Bytes;
+use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
 use ottla_messages::api::{Api, ApiKey};
 use ottla_messages::share_acknowledge::{self, AcknowledgePartition, AcknowledgeTopic, ShareAcknowledgeRequest};
@@ -47,22 +48,24 @@ impl Exchange {
     }
 
     /// Serves the session until the consumer closes.
-    pub(super) async fn run(mut self, bell: Arc<Notify>) {
-        loop {
-            match self.step() {
-                Step::Wait(until) => drop(within(self.shared.cluster.host(), until, bell.notified()).await),
-                Step::End => break,
-                Step::Send(request) => {
-                    match self.send(&request).await {
-                        Ok(answer) => self.take_in(&request, answer),
-                        Err(error) => self.fail(error),
+    pub(super) fn run(mut self, bell: Arc<Notify>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            loop {
+                match self.step() {
+                    Step::Wait(until) => drop(within(self.shared.cluster.host(), until, bell.notified()).await),
+                    Step::End => break,
+                    Step::Send(request) => {
+                        match self.send(&request).await {
+                            Ok(answer) => self.take_in(&request, answer),
+                            Err(error) => self.fail(error),
+                        }
+                        self.shared.news.notify_waiters();
                     }
-                    self.shared.news.notify_waiters();
                 }
             }
-        }
-        self.shared.state.lock().exchanges -= 1;
-        self.shared.news.notify_waiters();
+            self.shared.state.lock().exchanges -= 1;
+            self.shared.news.notify_waiters();
+        })
     }
 
     /// A connection whose login is about to expire still carries acknowledgements. It is replaced when no record is held.

@@ -6,6 +6,7 @@ use super::session::Place;
 use super::shared::Shared;
 use crate::cluster::{Metadata, RequestError, Route, Verdict, within};
 use crate::consume::ConsumeError;
+use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
 use ottla_messages::share_group_heartbeat::{Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use ottla_wire::ErrorCode;
@@ -21,30 +22,36 @@ const FENCED: [ErrorCode; 2] = [ErrorCode::UNKNOWN_MEMBER_ID, ErrorCode::FENCED_
 type Beaten = (i32, Duration, Option<BTreeSet<Place>>);
 
 /// Sends heartbeats until the consumer closes or the group refuses the member.
-pub(super) async fn keep(shared: Arc<Shared>) {
-    let mut member = Member::default();
-    loop {
-        let now = shared.cluster.now();
-        let (is_wanted, is_closing) = standing(&shared, now);
-        match member.step(now, is_wanted) {
-            Step::Wait(_) if is_closing => break,
-            Step::Wait(until) => drop(within(shared.cluster.host(), until, shared.member_bell.notified()).await),
-            // If this fails, the member's session ends by itself.
-            Step::Leave(epoch) => drop(beat(&shared, epoch, None).await),
-            Step::Beat(epoch) => match beat(&shared, epoch, Some(&shared.options.topics)).await {
-                Ok((epoch, interval, assigned)) => member.answered(shared.cluster.now(), epoch, interval, assigned),
-                Err(error) if epoch != 0 && error.code().is_some_and(|code| FENCED.contains(&code)) => member.fenced(),
-                Err(error) if error.may_pass() => tracing::warn!(%error, "no heartbeat has reached the share group"),
-                Err(error) => {
-                    shared.state.lock().failure = Some(ConsumeError::Group(error.into()));
-                    shared.begin_closing();
-                }
-            },
+pub(super) fn keep(shared: Arc<Shared>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut member = Member::default();
+        loop {
+            let now = shared.cluster.now();
+            let (is_wanted, is_closing) = standing(&shared, now);
+            match member.step(now, is_wanted) {
+                Step::Wait(_) if is_closing => break,
+                Step::Wait(until) => drop(within(shared.cluster.host(), until, shared.member_bell.notified()).await),
+                // If this fails, the member's session ends by itself.
+                Step::Leave(epoch) => drop(beat(&shared, epoch, None).await),
+                Step::Beat(epoch) => match beat(&shared, epoch, Some(&shared.options.topics)).await {
+                    Ok((epoch, interval, assigned)) => member.answered(shared.cluster.now(), epoch, interval, assigned),
+                    Err(error) if epoch != 0 && error.code().is_some_and(|code| FENCED.contains(&code)) => {
+                        member.fenced()
+                    }
+                    Err(error) if error.may_pass() => {
+                        tracing::warn!(%error, "no heartbeat has reached the share group")
+                    }
+                    Err(error) => {
+                        shared.state.lock().failure = Some(ConsumeError::Group(error.into()));
+                        shared.begin_closing();
+                    }
+                },
+            }
+            assign(&shared, member.assigned());
         }
-        assign(&shared, member.assigned());
-    }
-    shared.state.lock().has_left = true;
-    shared.news.notify_waiters();
+        shared.state.lock().has_left = true;
+        shared.news.notify_waiters();
+    })
 }
 
 /// Returns whether the application wants to be a member, and whether the consumer closes. An application without progress for
@@ -150,7 +157,7 @@ fn distribute(shared: &Arc<Shared>, metadata: &Metadata) -> Option<usize> {
     drop(state);
     for (broker, bell) in new {
         let exchange = Exchange::new(shared.clone(), broker).run(bell);
-        drop(shared.cluster.host().tasks.spawn("share session", Box::pin(exchange)));
+        drop(shared.cluster.host().tasks.spawn("share session", exchange));
     }
     Some(leaderless)
 }

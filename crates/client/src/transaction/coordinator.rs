@@ -6,6 +6,7 @@ use crate::connection::Layouts;
 use crate::group::{Committed, GroupMember};
 use crate::partition::{TopicPartition, by_topic};
 use crate::produce::{Identity, Scope};
+use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
 use ottla_messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use ottla_messages::end_txn::{self, EndTxnRequest, EndTxnResponse};
@@ -34,35 +35,37 @@ pub(super) enum Ended {
 
 /// Gets producer id and epoch for a transactional id. Older producers with the id are fenced, and their transaction ends.
 /// With `known`, the same producer gets a higher epoch (KIP-360).
-pub(super) async fn begin(
-    cluster: &Cluster,
-    id: &str,
+pub(super) fn begin<'a>(
+    cluster: &'a Cluster,
+    id: &'a str,
     timeout_ms: i32,
     known: Option<Identity>,
-) -> Result<Identity, RequestError> {
-    let (producer_id, epoch) = known.unwrap_or((ProducerId::NONE, ProducerEpoch(-1)));
-    let request = InitProducerIdRequest {
-        transactional_id: Some(id.into()),
-        transaction_timeout_ms: timeout_ms,
-        producer_id: producer_id.0,
-        producer_epoch: epoch.0,
-        ..InitProducerIdRequest::default()
-    };
-    let request = Layouts::of(init_producer_id::EPOCH_BUMP, request, |older| {
-        older.producer_id = ProducerId::NONE.0;
-        older.producer_epoch = -1;
-    });
-    let judge = |response: InitProducerIdResponse, version: ApiVersion| {
-        let identity = (ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch));
-        // Before Kafka 2.5, the coordinator cannot check who asks. If the new epoch is not the next one, a successor has had
-        // the id meanwhile and may have committed work, which this producer must not repeat.
-        let is_overtaken = known.is_some() && identity != (producer_id, ProducerEpoch(epoch.0.wrapping_add(1)));
-        if response.error_code == 0 && is_overtaken && !version.can(init_producer_id::EPOCH_BUMP) {
-            return Verdict::Refused(ErrorCode::PRODUCER_FENCED, None);
-        }
-        Verdict::of(response.error_code, None, || identity)
-    };
-    cluster.ask(&Route::Transaction(id.to_owned()), &request, cluster.deadline(), judge).await
+) -> BoxFuture<'a, Result<Identity, RequestError>> {
+    Box::pin(async move {
+        let (producer_id, epoch) = known.unwrap_or((ProducerId::NONE, ProducerEpoch(-1)));
+        let request = InitProducerIdRequest {
+            transactional_id: Some(id.into()),
+            transaction_timeout_ms: timeout_ms,
+            producer_id: producer_id.0,
+            producer_epoch: epoch.0,
+            ..InitProducerIdRequest::default()
+        };
+        let request = Layouts::of(init_producer_id::EPOCH_BUMP, request, |older| {
+            older.producer_id = ProducerId::NONE.0;
+            older.producer_epoch = -1;
+        });
+        let judge = |response: InitProducerIdResponse, version: ApiVersion| {
+            let identity = (ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch));
+            // Before Kafka 2.5, the coordinator cannot check who asks. If the new epoch is not the next one, a successor has had
+            // the id meanwhile and may have committed work, which this producer must not repeat.
+            let is_overtaken = known.is_some() && identity != (producer_id, ProducerEpoch(epoch.0.wrapping_add(1)));
+            if response.error_code == 0 && is_overtaken && !version.can(init_producer_id::EPOCH_BUMP) {
+                return Verdict::Refused(ErrorCode::PRODUCER_FENCED, None);
+            }
+            Verdict::of(response.error_code, None, || identity)
+        };
+        cluster.ask(&Route::Transaction(id.to_owned()), &request, cluster.deadline(), judge).await
+    })
 }
 
 /// Ends the transaction of a producer.
@@ -93,47 +96,49 @@ pub(super) async fn end(cluster: &Cluster, scope: &Scope, ending: Ending, timeou
 }
 
 /// Makes offsets of a group part of the transaction. The group keeps them if the transaction is committed.
-pub(super) async fn add_offsets(
-    cluster: &Cluster,
-    scope: &Scope,
-    member: &GroupMember,
-    offsets: &BTreeMap<TopicPartition, Committed>,
-) -> Result<(), RequestError> {
-    let deadline = cluster.deadline();
-    scope.add_offsets();
-    if !scope.is_second {
-        announce_group(cluster, scope, &member.group, deadline).await?;
-    }
-    let metadata = cluster.metadata();
-    let topics = by_topic(offsets.iter()).into_iter().map(|(name, partitions)| TxnOffsetCommitRequestTopic {
-        name: name.into(),
-        topic_id: metadata.topic(name).map_or(Uuid::ZERO, |topic| topic.id),
-        partitions: partitions.into_iter().map(offset).collect(),
-    });
-    let topics: Vec<_> = topics.collect();
-    let before = |capability: Capability| ApiVersion(capability.since - 1);
-    let at_most = if !scope.is_second {
-        Some(before(txn_offset_commit::TRANSACTION_V2))
-    } else {
-        topics.iter().any(|topic| topic.topic_id == Uuid::ZERO).then(|| before(txn_offset_commit::TOPIC_IDS))
-    };
-    let (producer_id, epoch) = scope.identity();
-    let request = TxnOffsetCommitRequest {
-        transactional_id: (*scope.id).into(),
-        group_id: member.group.as_str().into(),
-        producer_id: producer_id.0,
-        producer_epoch: epoch.0,
-        generation_id_or_member_epoch: member.generation,
-        member_id: member.member.as_str().into(),
-        group_instance_id: member.instance.as_deref().map(Into::into),
-        topics,
-    };
-    let judge = |response: TxnOffsetCommitResponse<'_>, _| {
-        let mut codes =
-            response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
-        Verdict::of(codes.find(|code| *code != 0).unwrap_or(0), None, || ())
-    };
-    cluster.ask_at_most(&Route::Group(member.group.clone()), &request, at_most, deadline, judge).await
+pub(super) fn add_offsets<'a>(
+    cluster: &'a Cluster,
+    scope: &'a Scope,
+    member: &'a GroupMember,
+    offsets: &'a BTreeMap<TopicPartition, Committed>,
+) -> BoxFuture<'a, Result<(), RequestError>> {
+    Box::pin(async move {
+        let deadline = cluster.deadline();
+        scope.add_offsets();
+        if !scope.is_second {
+            announce_group(cluster, scope, &member.group, deadline).await?;
+        }
+        let metadata = cluster.metadata();
+        let topics = by_topic(offsets.iter()).into_iter().map(|(name, partitions)| TxnOffsetCommitRequestTopic {
+            name: name.into(),
+            topic_id: metadata.topic(name).map_or(Uuid::ZERO, |topic| topic.id),
+            partitions: partitions.into_iter().map(offset).collect(),
+        });
+        let topics: Vec<_> = topics.collect();
+        let before = |capability: Capability| ApiVersion(capability.since - 1);
+        let at_most = if !scope.is_second {
+            Some(before(txn_offset_commit::TRANSACTION_V2))
+        } else {
+            topics.iter().any(|topic| topic.topic_id == Uuid::ZERO).then(|| before(txn_offset_commit::TOPIC_IDS))
+        };
+        let (producer_id, epoch) = scope.identity();
+        let request = TxnOffsetCommitRequest {
+            transactional_id: (*scope.id).into(),
+            group_id: member.group.as_str().into(),
+            producer_id: producer_id.0,
+            producer_epoch: epoch.0,
+            generation_id_or_member_epoch: member.generation,
+            member_id: member.member.as_str().into(),
+            group_instance_id: member.instance.as_deref().map(Into::into),
+            topics,
+        };
+        let judge = |response: TxnOffsetCommitResponse<'_>, _| {
+            let mut codes =
+                response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
+            Verdict::of(codes.find(|code| *code != 0).unwrap_or(0), None, || ())
+        };
+        cluster.ask_at_most(&Route::Group(member.group.clone()), &request, at_most, deadline, judge).await
+    })
 }
 
 /// Makes a group known to the coordinator of the transaction, which the first version of transactions asks for.

@@ -6,6 +6,7 @@ use crate::data::Encode;
 use crate::group::{Committed, GroupMember};
 use crate::partition::TopicPartition;
 use crate::produce::{Delivery, Handle, NewRecord, Receipt, Scope, SendError};
+use ottla_host::BoxFuture;
 use ottla_host::planted::{Bug, active};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -173,34 +174,36 @@ impl Core {
     }
 
     /// Ends the transaction. Only the coordinator's word counts: without it, the same question is asked again.
-    async fn end(&self, ending: Ending) -> Result<Outcome, TransactionError> {
-        *self.state.lock() = State::Ending(ending);
-        let mut ending = ending;
-        let mut outcome = Outcome::Committed;
-        loop {
-            let ended = if self.scope.has_begun() {
-                coordinator::end(self.handle.cluster(), &self.scope, ending, self.timeout_ms).await
-            } else {
-                Ended::Next(self.scope.identity())
-            };
-            match ended {
-                Ended::Next(identity) => {
-                    self.scope.next(identity);
-                    *self.state.lock() = State::Ready;
-                    return Ok(outcome);
-                }
-                Ended::HasToAbort(error) if ending == Ending::Commit => {
-                    ending = Ending::Abort;
-                    *self.state.lock() = State::Ending(ending);
-                    outcome = Outcome::Aborted(SendError::Transaction(error));
-                }
-                Ended::Unknown(error) => return Err(TransactionError::Unsettled(error)),
-                Ended::Fenced => return Err(self.over(TransactionError::Fenced { id: self.scope.id.clone() })),
-                Ended::HasToAbort(error) | Ended::Refused(error) => {
-                    return Err(self.over(TransactionError::Refused(error)));
+    fn end(&self, ending: Ending) -> BoxFuture<'_, Result<Outcome, TransactionError>> {
+        Box::pin(async move {
+            *self.state.lock() = State::Ending(ending);
+            let mut ending = ending;
+            let mut outcome = Outcome::Committed;
+            loop {
+                let ended = if self.scope.has_begun() {
+                    coordinator::end(self.handle.cluster(), &self.scope, ending, self.timeout_ms).await
+                } else {
+                    Ended::Next(self.scope.identity())
+                };
+                match ended {
+                    Ended::Next(identity) => {
+                        self.scope.next(identity);
+                        *self.state.lock() = State::Ready;
+                        return Ok(outcome);
+                    }
+                    Ended::HasToAbort(error) if ending == Ending::Commit => {
+                        ending = Ending::Abort;
+                        *self.state.lock() = State::Ending(ending);
+                        outcome = Outcome::Aborted(SendError::Transaction(error));
+                    }
+                    Ended::Unknown(error) => return Err(TransactionError::Unsettled(error)),
+                    Ended::Fenced => return Err(self.over(TransactionError::Fenced { id: self.scope.id.clone() })),
+                    Ended::HasToAbort(error) | Ended::Refused(error) => {
+                        return Err(self.over(TransactionError::Refused(error)));
+                    }
                 }
             }
-        }
+        })
     }
 
     /// The producer writes nothing any more.

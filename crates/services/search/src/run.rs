@@ -11,6 +11,7 @@ use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
 use ottla_client::{Batch, Client, RequestError, Topic, TopicPartition};
+use ottla_host::BoxFuture;
 use ottla_host::reserves::MemoryUse;
 use ottla_host::{Host, Monotonic};
 use ottla_schema::client::{SchemaCache, SubjectVersion};
@@ -128,26 +129,43 @@ impl Searches {
     ///
     /// As long as the likely partition of a key has no hit, the rest has the other partitions too. Its first hit takes
     /// them out, so the rest alone tells a later request whether they are still to be searched.
-    pub async fn find(&self, client: &Client, query: &Query, limits: Limits) -> Result<Found, SearchError> {
-        let search = Search { client, query, matcher: self.matcher(query)?, hits_max: limits.hits };
-        let admin = client.admin();
-        let topic = Box::pin(admin.describe(Topic::named(&query.topic))).await?;
-        let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        let first = Box::pin(spans(client, query, &topic, query.partitions(count)?)).await?;
-        let turn = self.turn().await;
-        let deadline = self.host.clock.monotonic() + limits.time;
-        let likely_partition = query.likely_partition(count)?;
-        let found = Found { likely_partition, ..Box::pin(turn.run(&search, first, deadline)).await? };
-        let others = other_partitions(query, likely_partition, count);
-        if !found.hits.is_empty() || others.is_empty() {
-            return Ok(found);
-        }
-        let others = Box::pin(spans(client, query, &topic, others)).await?;
-        if found.rest.is_empty() {
-            return Ok(Found { is_widened: true, ..found.and(Box::pin(turn.run(&search, others, deadline)).await?) });
-        }
-        let Spans { wanted, ends, remarks, skips_remote } = others;
-        Ok(found.and(Found { total: wanted.count(), rest: wanted, ends, remarks, skips_remote, ..Found::default() }))
+    pub fn find<'a>(
+        &'a self,
+        client: &'a Client,
+        query: &'a Query,
+        limits: Limits,
+    ) -> BoxFuture<'a, Result<Found, SearchError>> {
+        Box::pin(async move {
+            let search = Search { client, query, matcher: self.matcher(query)?, hits_max: limits.hits };
+            let admin = client.admin();
+            let topic = Box::pin(admin.describe(Topic::named(&query.topic))).await?;
+            let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+            let first = Box::pin(spans(client, query, &topic, query.partitions(count)?)).await?;
+            let turn = self.turn().await;
+            let deadline = self.host.clock.monotonic() + limits.time;
+            let likely_partition = query.likely_partition(count)?;
+            let found = Found { likely_partition, ..Box::pin(turn.run(&search, first, deadline)).await? };
+            let others = other_partitions(query, likely_partition, count);
+            if !found.hits.is_empty() || others.is_empty() {
+                return Ok(found);
+            }
+            let others = Box::pin(spans(client, query, &topic, others)).await?;
+            if found.rest.is_empty() {
+                return Ok(Found {
+                    is_widened: true,
+                    ..found.and(Box::pin(turn.run(&search, others, deadline)).await?)
+                });
+            }
+            let Spans { wanted, ends, remarks, skips_remote } = others;
+            Ok(found.and(Found {
+                total: wanted.count(),
+                rest: wanted,
+                ends,
+                remarks,
+                skips_remote,
+                ..Found::default()
+            }))
+        })
     }
 
     /// Returns the bytes of a key or value that a person has typed as JSON, with the id of its schema.

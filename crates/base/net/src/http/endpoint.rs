@@ -7,6 +7,7 @@ use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::header::{ACCEPT, HOST, HeaderValue};
 use hyper::http::uri::Authority;
 use hyper::{HeaderMap, StatusCode, Uri};
+use ottla_host::BoxFuture;
 use ottla_host::Host;
 use std::io;
 use std::pin::pin;
@@ -119,14 +120,21 @@ impl HttpEndpoint {
     ///
     /// # Errors
     /// There is no whole response in time. After [`HttpError::Connect`], nothing was sent.
-    pub async fn call(&self, host: &Host, mut request: Request, timeout: Duration) -> Result<Response, HttpError> {
-        let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
-        let target = format!("{}{target}", self.uri.path().trim_end_matches('/'));
-        *request.uri_mut() = target.parse().map_err(|error| HttpError::Connect(io::Error::other(error)))?;
-        remove_hop_by_hop(request.headers_mut());
-        let mut response = self.exchange(host, request, timeout, RESPONSE_BYTES_MAX).await?;
-        remove_hop_by_hop(response.headers_mut());
-        Ok(response)
+    pub fn call<'a>(
+        &'a self,
+        host: &'a Host,
+        mut request: Request,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<Response, HttpError>> {
+        Box::pin(async move {
+            let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
+            let target = format!("{}{target}", self.uri.path().trim_end_matches('/'));
+            *request.uri_mut() = target.parse().map_err(|error| HttpError::Connect(io::Error::other(error)))?;
+            remove_hop_by_hop(request.headers_mut());
+            let mut response = self.exchange(host, request, timeout, RESPONSE_BYTES_MAX).await?;
+            remove_hop_by_hop(response.headers_mut());
+            Ok(response)
+        })
     }
 
     async fn exchange(

@@ -4,6 +4,7 @@ pub(super) mod documented;
 pub(super) mod features;
 pub(super) mod versions;
 
+use crate::admin::boxed;
 use crate::admin::{Admin, Alter, Describe, List, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
 use crate::connection::Layouts;
@@ -257,8 +258,8 @@ impl Describe for Vec<Configs> {
 impl Describe for Configs {
     type Description = Vec<Setting>;
 
-    async fn describe(self, admin: &Admin) -> Result<Vec<Setting>, RequestError> {
-        only(vec![self].describe(admin).await?)
+    fn describe(self, admin: &Admin) -> impl Future<Output = Result<Vec<Setting>, RequestError>> + Send {
+        boxed(async move { only(vec![self].describe(admin).await?) })
     }
 }
 
@@ -291,8 +292,8 @@ impl Alter for Vec<Configs> {
 impl Alter for Configs {
     type Altered = ();
 
-    async fn alter(self, admin: &Admin) -> Result<(), RequestError> {
-        only(vec![self].alter(admin).await?)
+    fn alter(self, admin: &Admin) -> impl Future<Output = Result<(), RequestError>> + Send {
+        boxed(async move { only(vec![self].alter(admin).await?) })
     }
 }
 

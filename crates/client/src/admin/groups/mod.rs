@@ -9,6 +9,7 @@ mod several;
 pub(super) mod share;
 pub(super) mod streams;
 
+use crate::admin::boxed;
 use crate::admin::{Admin, Delete, Describe, List, is_unsupported, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
 use crate::group::{Partitions, read_assignment};
@@ -135,21 +136,23 @@ impl List for Groups {
     /// Sorted by name.
     type Found = Vec<GroupListing>;
 
-    async fn list(self, admin: &Admin) -> Result<Vec<GroupListing>, RequestError> {
-        let request = ListGroupsRequest {
-            states_filter: self.states.iter().map(|state| state.as_str().into()).collect(),
-            types_filter: self.kinds.iter().map(|kind| kind.as_str().into()).collect(),
-        };
-        let mut found = Vec::new();
-        for (broker, reply) in admin.ask_all(&request).await? {
-            let response = read(&reply)?;
-            item(format_args!("groups of broker {broker}"), response.error_code, None)?;
-            found.extend(response.groups.iter().map(listing));
-        }
-        found.sort_by(|left, right| left.name.cmp(&right.name));
-        // A group that moves meanwhile is in the lists of two brokers.
-        found.dedup_by(|left, right| left.name == right.name);
-        Ok(found)
+    fn list(self, admin: &Admin) -> impl Future<Output = Result<Vec<GroupListing>, RequestError>> + Send {
+        boxed(async move {
+            let request = ListGroupsRequest {
+                states_filter: self.states.iter().map(|state| state.as_str().into()).collect(),
+                types_filter: self.kinds.iter().map(|kind| kind.as_str().into()).collect(),
+            };
+            let mut found = Vec::new();
+            for (broker, reply) in admin.ask_all(&request).await? {
+                let response = read(&reply)?;
+                item(format_args!("groups of broker {broker}"), response.error_code, None)?;
+                found.extend(response.groups.iter().map(listing));
+            }
+            found.sort_by(|left, right| left.name.cmp(&right.name));
+            // A group that moves meanwhile is in the lists of two brokers.
+            found.dedup_by(|left, right| left.name == right.name);
+            Ok(found)
+        })
     }
 }
 
@@ -157,17 +160,19 @@ impl Describe for Group {
     type Description = GroupDescription;
 
     /// Asks as KIP-848 has it, and as the classic protocol has it if the group is one of those.
-    async fn describe(self, admin: &Admin) -> Result<GroupDescription, RequestError> {
-        let modern = match modern(admin, &self).await {
-            Err(error) if is_unsupported(&error) => None,
-            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Some(error),
-            described => return described,
-        };
-        match classic(admin, &self).await {
-            // The first answer says more about a group that does not exist.
-            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Err(modern.unwrap_or(error)),
-            described => described,
-        }
+    fn describe(self, admin: &Admin) -> impl Future<Output = Result<GroupDescription, RequestError>> + Send {
+        boxed(async move {
+            let modern = match modern(admin, &self).await {
+                Err(error) if is_unsupported(&error) => None,
+                Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Some(error),
+                described => return described,
+            };
+            match classic(admin, &self).await {
+                // The first answer says more about a group that does not exist.
+                Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Err(modern.unwrap_or(error)),
+                described => described,
+            }
+        })
     }
 }
 

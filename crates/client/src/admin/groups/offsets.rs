@@ -1,6 +1,7 @@
 //! Offsets that groups have committed: read, set from outside, and forgotten.
 
 use super::several::{self, ByGroup, Question};
+use crate::admin::boxed;
 use crate::admin::topics::Topic;
 use crate::admin::topics::log_offsets::{At, LogOffsets};
 use crate::admin::{Admin, Alter, ByPartition, Delete, Describe, item, missing, read};
@@ -77,13 +78,15 @@ impl Describe for Offsets {
     type Description = BTreeMap<TopicPartition, Committed>;
 
     /// Returns all offsets of the group, whatever is mentioned.
-    async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
-        let route = Route::Group(self.group.clone());
-        let request = fetch_request(&[&self.group]);
-        let reply = admin.ask_in(Some(WITH_NAMES), &route, &request).await?;
-        let groups = request.groups(read(&reply)?, reply.version());
-        let group = groups.iter().find(|found| found.group_id == self.group);
-        fetched(group.ok_or_else(|| missing(format_args!("group {}", self.group)))?)
+    fn describe(self, admin: &Admin) -> impl Future<Output = Result<Self::Description, RequestError>> + Send {
+        boxed(async move {
+            let route = Route::Group(self.group.clone());
+            let request = fetch_request(&[&self.group]);
+            let reply = admin.ask_in(Some(WITH_NAMES), &route, &request).await?;
+            let groups = request.groups(read(&reply)?, reply.version());
+            let group = groups.iter().find(|found| found.group_id == self.group);
+            fetched(group.ok_or_else(|| missing(format_args!("group {}", self.group)))?)
+        })
     }
 }
 
@@ -153,35 +156,38 @@ impl Alter for Offsets {
     type Altered = ();
 
     /// Fails with the first partition that is refused. A group takes no offsets from outside while it has members.
-    async fn alter(self, admin: &Admin) -> Result<(), RequestError> {
-        let offsets = resolve(admin, self.mentioned(admin).await?).await?;
-        let partition = |(partition_index, committed_offset)| OffsetCommitRequestPartition {
-            partition_index,
-            committed_offset,
-            committed_leader_epoch: LeaderEpoch::UNKNOWN.0,
-            committed_metadata: Some("".into()),
-        };
-        let topics = by_topic(offsets.iter().map(|(place, offset)| (place, *offset)));
-        let topics = topics.into_iter().map(|(name, partitions)| OffsetCommitRequestTopic {
-            name: name.into(),
-            partitions: partitions.into_iter().map(partition).collect(),
-            ..OffsetCommitRequestTopic::default()
-        });
-        let request = OffsetCommitRequest {
-            group_id: self.group.as_str().into(),
-            generation_id_or_member_epoch: OUTSIDE,
-            topics: topics.collect(),
-            ..OffsetCommitRequest::default()
-        };
-        let at_most = Some(ApiVersion(offset_commit::TOPIC_IDS.since - 1));
-        let reply = admin.ask_in(at_most, &Route::Group(self.group.clone()), &request).await?;
-        for topic in &read(&reply)?.topics {
-            for result in &topic.partitions {
-                let subject = format!("offset of {}-{} in group {}", topic.name, result.partition_index, self.group);
-                item(subject, result.error_code, None)?;
+    fn alter(self, admin: &Admin) -> impl Future<Output = Result<(), RequestError>> + Send {
+        boxed(async move {
+            let offsets = resolve(admin, self.mentioned(admin).await?).await?;
+            let partition = |(partition_index, committed_offset)| OffsetCommitRequestPartition {
+                partition_index,
+                committed_offset,
+                committed_leader_epoch: LeaderEpoch::UNKNOWN.0,
+                committed_metadata: Some("".into()),
+            };
+            let topics = by_topic(offsets.iter().map(|(place, offset)| (place, *offset)));
+            let topics = topics.into_iter().map(|(name, partitions)| OffsetCommitRequestTopic {
+                name: name.into(),
+                partitions: partitions.into_iter().map(partition).collect(),
+                ..OffsetCommitRequestTopic::default()
+            });
+            let request = OffsetCommitRequest {
+                group_id: self.group.as_str().into(),
+                generation_id_or_member_epoch: OUTSIDE,
+                topics: topics.collect(),
+                ..OffsetCommitRequest::default()
+            };
+            let at_most = Some(ApiVersion(offset_commit::TOPIC_IDS.since - 1));
+            let reply = admin.ask_in(at_most, &Route::Group(self.group.clone()), &request).await?;
+            for topic in &read(&reply)?.topics {
+                for result in &topic.partitions {
+                    let subject =
+                        format!("offset of {}-{} in group {}", topic.name, result.partition_index, self.group);
+                    item(subject, result.error_code, None)?;
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 
@@ -189,27 +195,30 @@ impl Delete for Offsets {
     type Deleted = ByPartition<()>;
 
     /// Forgets the offsets of the partitions that are mentioned.
-    async fn delete(self, admin: &Admin) -> Result<ByPartition<()>, RequestError> {
-        let places: BTreeSet<TopicPartition> = self.mentioned(admin).await?.into_keys().collect();
-        let partition = |(partition_index, ())| OffsetDeleteRequestPartition { partition_index };
-        let topics = by_topic(places.iter().map(|place| (place, ())));
-        let topics = topics.into_iter().map(|(name, partitions)| OffsetDeleteRequestTopic {
-            name: name.into(),
-            partitions: partitions.into_iter().map(partition).collect(),
-        });
-        let request = OffsetDeleteRequest { group_id: self.group.as_str().into(), topics: topics.collect() };
-        let reply = admin.ask(&Route::Group(self.group.clone()), &request).await?;
-        let response = read(&reply)?;
-        item(format_args!("group {}", self.group), response.error_code, None)?;
-        let mut results = ByPartition::new();
-        for topic in &response.topics {
-            for result in &topic.partitions {
-                let place = TopicPartition::new(topic.name.as_ref(), result.partition_index);
-                let answer = item(format_args!("offset of {place} in group {}", self.group), result.error_code, None);
-                results.insert(place, answer);
+    fn delete(self, admin: &Admin) -> impl Future<Output = Result<ByPartition<()>, RequestError>> + Send {
+        boxed(async move {
+            let places: BTreeSet<TopicPartition> = self.mentioned(admin).await?.into_keys().collect();
+            let partition = |(partition_index, ())| OffsetDeleteRequestPartition { partition_index };
+            let topics = by_topic(places.iter().map(|place| (place, ())));
+            let topics = topics.into_iter().map(|(name, partitions)| OffsetDeleteRequestTopic {
+                name: name.into(),
+                partitions: partitions.into_iter().map(partition).collect(),
+            });
+            let request = OffsetDeleteRequest { group_id: self.group.as_str().into(), topics: topics.collect() };
+            let reply = admin.ask(&Route::Group(self.group.clone()), &request).await?;
+            let response = read(&reply)?;
+            item(format_args!("group {}", self.group), response.error_code, None)?;
+            let mut results = ByPartition::new();
+            for topic in &response.topics {
+                for result in &topic.partitions {
+                    let place = TopicPartition::new(topic.name.as_ref(), result.partition_index);
+                    let answer =
+                        item(format_args!("offset of {place} in group {}", self.group), result.error_code, None);
+                    results.insert(place, answer);
+                }
             }
-        }
-        Ok(results)
+            Ok(results)
+        })
     }
 }
 

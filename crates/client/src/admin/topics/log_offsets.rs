@@ -1,5 +1,6 @@
 //! Offsets that partitions have at a time.
 
+use crate::admin::boxed;
 use crate::admin::leaders::{self, Question};
 use crate::admin::{Admin, ByPartition, Describe, item};
 use crate::cluster::RequestError;
@@ -107,15 +108,17 @@ impl Describe for LogOffsets {
     /// None if no record is at or after the time.
     type Description = ByPartition<Option<LogOffset>>;
 
-    async fn describe(self, admin: &Admin) -> Result<Self::Description, RequestError> {
-        let At::Offset(offset) = self.at else {
-            let timestamp = self.at.timestamp(admin.cluster().host().clock.wall().0).unwrap_or(NONE);
-            let isolation_level = if self.is_committed { READ_COMMITTED } else { 0 };
-            let question = Times { timestamp, isolation_level, since: self.at.capability() };
-            return leaders::ask(admin, &question, &self.partitions).await;
-        };
-        let position = Some(LogOffset { offset, timestamp: None, leader_epoch: None });
-        Ok(self.partitions.into_iter().map(|place| (place, Ok(position))).collect())
+    fn describe(self, admin: &Admin) -> impl Future<Output = Result<Self::Description, RequestError>> + Send {
+        boxed(async move {
+            let At::Offset(offset) = self.at else {
+                let timestamp = self.at.timestamp(admin.cluster().host().clock.wall().0).unwrap_or(NONE);
+                let isolation_level = if self.is_committed { READ_COMMITTED } else { 0 };
+                let question = Times { timestamp, isolation_level, since: self.at.capability() };
+                return leaders::ask(admin, &question, &self.partitions).await;
+            };
+            let position = Some(LogOffset { offset, timestamp: None, leader_epoch: None });
+            Ok(self.partitions.into_iter().map(|place| (place, Ok(position))).collect())
+        })
     }
 }
 

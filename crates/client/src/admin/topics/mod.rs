@@ -6,6 +6,7 @@ pub(super) mod positions;
 pub(super) mod ranges;
 pub(super) mod records;
 
+use crate::admin::boxed;
 use crate::admin::configs::Configs;
 use crate::admin::{Admin, Alter, Create, Delete, Describe, List, is_unsupported, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
@@ -209,8 +210,8 @@ impl Create for Vec<Topic> {
 impl Create for Topic {
     type Created = CreatedTopic;
 
-    async fn create(self, admin: &Admin) -> Result<CreatedTopic, RequestError> {
-        only(vec![self].create(admin).await?)
+    fn create(self, admin: &Admin) -> impl Future<Output = Result<CreatedTopic, RequestError>> + Send {
+        boxed(async move { only(vec![self].create(admin).await?) })
     }
 }
 
@@ -283,35 +284,43 @@ impl Describe for Topic {
     type Description = TopicDescription;
 
     /// Partitions come page by page.
-    async fn describe(self, admin: &Admin) -> Result<TopicDescription, RequestError> {
-        let mut description =
-            TopicDescription { name: self.name.clone(), id: Uuid::ZERO, is_internal: false, partitions: Vec::new() };
-        let mut next = None;
-        loop {
-            let request = DescribeTopicPartitionsRequest {
-                topics: vec![TopicRequest { name: self.name.as_str().into() }],
-                response_partition_limit: self.page,
-                cursor: next
-                    .map(|partition_index| RequestCursor { topic_name: self.name.as_str().into(), partition_index }),
+    fn describe(self, admin: &Admin) -> impl Future<Output = Result<TopicDescription, RequestError>> + Send {
+        boxed(async move {
+            let mut description = TopicDescription {
+                name: self.name.clone(),
+                id: Uuid::ZERO,
+                is_internal: false,
+                partitions: Vec::new(),
             };
-            let reply = match admin.ask(&Route::Any, &request).await {
-                // Kafka before 3.8.
-                Err(error) if is_unsupported(&error) => return described_by_metadata(admin, &self).await,
-                reply => reply?,
-            };
-            let response = read(&reply)?;
-            let found = response.topics.iter().find(|topic| topic.name.as_deref() == Some(&self.name));
-            let found = found.ok_or_else(|| missing(self.subject()))?;
-            item(self.subject(), found.error_code, None)?;
-            (description.id, description.is_internal) = (found.topic_id, found.is_internal);
-            description.partitions.extend(found.partitions.iter().map(described));
-            let last = next;
-            next = response.next_cursor.map(|cursor| cursor.partition_index);
-            // A page without progress would be asked for again and again.
-            if next.is_none() || next <= last {
-                return Ok(description);
+            let mut next = None;
+            loop {
+                let request = DescribeTopicPartitionsRequest {
+                    topics: vec![TopicRequest { name: self.name.as_str().into() }],
+                    response_partition_limit: self.page,
+                    cursor: next.map(|partition_index| RequestCursor {
+                        topic_name: self.name.as_str().into(),
+                        partition_index,
+                    }),
+                };
+                let reply = match admin.ask(&Route::Any, &request).await {
+                    // Kafka before 3.8.
+                    Err(error) if is_unsupported(&error) => return described_by_metadata(admin, &self).await,
+                    reply => reply?,
+                };
+                let response = read(&reply)?;
+                let found = response.topics.iter().find(|topic| topic.name.as_deref() == Some(&self.name));
+                let found = found.ok_or_else(|| missing(self.subject()))?;
+                item(self.subject(), found.error_code, None)?;
+                (description.id, description.is_internal) = (found.topic_id, found.is_internal);
+                description.partitions.extend(found.partitions.iter().map(described));
+                let last = next;
+                next = response.next_cursor.map(|cursor| cursor.partition_index);
+                // A page without progress would be asked for again and again.
+                if next.is_none() || next <= last {
+                    return Ok(description);
+                }
             }
-        }
+        })
     }
 }
 
@@ -336,13 +345,15 @@ impl Describe for Vec<Topic> {
 impl List for Topics {
     type Found = Vec<TopicDescription>;
 
-    async fn list(self, admin: &Admin) -> Result<Vec<TopicDescription>, RequestError> {
-        let reply = admin.ask(&Route::Any, &metadata_request(None)).await?;
-        let response = read(&reply)?;
-        let shown = response.topics.iter().filter(|topic| !(self.without_internal && topic.is_internal));
-        let mut topics: Vec<TopicDescription> = shown.map(of_metadata).collect();
-        topics.sort_by(|left, right| left.name.cmp(&right.name));
-        Ok(topics)
+    fn list(self, admin: &Admin) -> impl Future<Output = Result<Vec<TopicDescription>, RequestError>> + Send {
+        boxed(async move {
+            let reply = admin.ask(&Route::Any, &metadata_request(None)).await?;
+            let response = read(&reply)?;
+            let shown = response.topics.iter().filter(|topic| !(self.without_internal && topic.is_internal));
+            let mut topics: Vec<TopicDescription> = shown.map(of_metadata).collect();
+            topics.sort_by(|left, right| left.name.cmp(&right.name));
+            Ok(topics)
+        })
     }
 }
 

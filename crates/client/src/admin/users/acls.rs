@@ -1,5 +1,6 @@
 //! Rules that allow or deny operations to principals.
 
+use crate::admin::boxed;
 use crate::admin::{Admin, Create, Delete, List, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
 use ottla_messages::create_acls::{AclCreation, CreateAclsRequest};
@@ -272,21 +273,24 @@ fn permission(allows: bool) -> i8 {
 impl List for AclFilter {
     type Found = Vec<Acl>;
 
-    async fn list(self, admin: &Admin) -> Result<Vec<Acl>, RequestError> {
-        let request = DescribeAclsRequest {
-            resource_type_filter: self.kind.map_or(ANY, |kind| kind as i8),
-            resource_name_filter: self.name.as_deref().map(Into::into),
-            pattern_type_filter: self.pattern.unwrap_or(ANY),
-            principal_filter: self.principal.as_deref().map(Into::into),
-            host_filter: self.host.as_deref().map(Into::into),
-            operation: self.operation.map_or(ANY, |operation| operation as i8),
-            permission_type: self.permission(),
-        };
-        let reply = admin.ask(&Route::Any, &request).await?;
-        let response = read(&reply)?;
-        item("the list of rules", response.error_code, response.error_message.as_deref())?;
-        let rules = response.resources.iter().flat_map(|resource| resource.acls.iter().map(|acl| rule(resource, acl)));
-        Ok(rules.collect())
+    fn list(self, admin: &Admin) -> impl Future<Output = Result<Vec<Acl>, RequestError>> + Send {
+        boxed(async move {
+            let request = DescribeAclsRequest {
+                resource_type_filter: self.kind.map_or(ANY, |kind| kind as i8),
+                resource_name_filter: self.name.as_deref().map(Into::into),
+                pattern_type_filter: self.pattern.unwrap_or(ANY),
+                principal_filter: self.principal.as_deref().map(Into::into),
+                host_filter: self.host.as_deref().map(Into::into),
+                operation: self.operation.map_or(ANY, |operation| operation as i8),
+                permission_type: self.permission(),
+            };
+            let reply = admin.ask(&Route::Any, &request).await?;
+            let response = read(&reply)?;
+            item("the list of rules", response.error_code, response.error_message.as_deref())?;
+            let rules =
+                response.resources.iter().flat_map(|resource| resource.acls.iter().map(|acl| rule(resource, acl)));
+            Ok(rules.collect())
+        })
     }
 }
 

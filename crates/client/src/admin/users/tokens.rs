@@ -2,6 +2,7 @@
 //!
 //! Periods are in ms. A negative one stands for what the brokers have set.
 
+use crate::admin::boxed;
 use crate::admin::{Admin, Alter, Create, List, item, read};
 use crate::cluster::{RequestError, Route};
 use ottla_messages::create_delegation_token::{CreatableRenewers, CreateDelegationTokenRequest};
@@ -116,37 +117,39 @@ fn parts(user: &str) -> (&str, &str) {
 impl Create for NewToken {
     type Created = Token;
 
-    async fn create(self, admin: &Admin) -> Result<Token, RequestError> {
-        // Without an owner the token speaks for who asks for it.
-        let (kind, name) = self.owner.as_deref().map_or(("", ""), parts);
-        let renewer = |renewer: &'_ String| {
-            let (kind, name) = parts(renewer);
-            CreatableRenewers { principal_type: kind.to_owned().into(), principal_name: name.to_owned().into() }
-        };
-        let request = CreateDelegationTokenRequest {
-            owner_principal_type: Some(kind.into()),
-            owner_principal_name: Some(name.into()),
-            renewers: self.renewers.iter().map(renewer).collect(),
-            max_lifetime_ms: self.life_ms,
-        };
-        let reply = admin.ask(&Route::Any, &request).await?;
-        let response = read(&reply)?;
-        item(SUBJECT, response.error_code, None)?;
-        let owner = format!("{}:{}", response.principal_type, response.principal_name);
-        // Brokers that do not know of requesters make tokens for these alone.
-        let requester = match &*response.token_requester_principal_name {
-            "" => owner.clone(),
-            name => format!("{}:{name}", response.token_requester_principal_type),
-        };
-        Ok(Token {
-            id: response.token_id.to_string(),
-            hmac: TokenHmac::new(&response.hmac),
-            owner,
-            requester,
-            renewers: self.renewers,
-            issued: response.issue_timestamp_ms,
-            expires: response.expiry_timestamp_ms,
-            ends: response.max_timestamp_ms,
+    fn create(self, admin: &Admin) -> impl Future<Output = Result<Token, RequestError>> + Send {
+        boxed(async move {
+            // Without an owner the token speaks for who asks for it.
+            let (kind, name) = self.owner.as_deref().map_or(("", ""), parts);
+            let renewer = |renewer: &'_ String| {
+                let (kind, name) = parts(renewer);
+                CreatableRenewers { principal_type: kind.to_owned().into(), principal_name: name.to_owned().into() }
+            };
+            let request = CreateDelegationTokenRequest {
+                owner_principal_type: Some(kind.into()),
+                owner_principal_name: Some(name.into()),
+                renewers: self.renewers.iter().map(renewer).collect(),
+                max_lifetime_ms: self.life_ms,
+            };
+            let reply = admin.ask(&Route::Any, &request).await?;
+            let response = read(&reply)?;
+            item(SUBJECT, response.error_code, None)?;
+            let owner = format!("{}:{}", response.principal_type, response.principal_name);
+            // Brokers that do not know of requesters make tokens for these alone.
+            let requester = match &*response.token_requester_principal_name {
+                "" => owner.clone(),
+                name => format!("{}:{name}", response.token_requester_principal_type),
+            };
+            Ok(Token {
+                id: response.token_id.to_string(),
+                hmac: TokenHmac::new(&response.hmac),
+                owner,
+                requester,
+                renewers: self.renewers,
+                issued: response.issue_timestamp_ms,
+                expires: response.expiry_timestamp_ms,
+                ends: response.max_timestamp_ms,
+            })
         })
     }
 }

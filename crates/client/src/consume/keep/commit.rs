@@ -6,6 +6,7 @@ use crate::consume::error::CommitError;
 use crate::consume::shared::Shared;
 use crate::group::{self, Committed, Desk, Partitions, topic_id};
 use crate::partition::TopicPartition;
+use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
@@ -59,12 +60,12 @@ impl Shared {
     }
 
     /// Commits offsets of the topics that have these names now.
-    pub(in crate::consume) async fn commit(
+    pub(in crate::consume) fn commit(
         &self,
         offsets: BTreeMap<TopicPartition, Committed>,
         deadline: Monotonic,
-    ) -> Result<(), CommitError> {
-        self.commit_in(self.cluster.metadata(), offsets, deadline).await
+    ) -> BoxFuture<'_, Result<(), CommitError>> {
+        Box::pin(async move { self.commit_in(self.cluster.metadata(), offsets, deadline).await })
     }
 
     /// Commits offsets that are new or due for renewal. They belong to the topics of `metadata`: one that is created again

@@ -8,38 +8,41 @@ use crate::consume::consumer::event::{Event, Revocation};
 use crate::consume::error::CommitError;
 use crate::consume::shared::Shared;
 use crate::group::{Desk, Effect, Loss, Partitions};
+use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Keeps the consumer in step with its group, for ever. `patience` is how long the group waits for a member.
-pub(in crate::consume) async fn keep(shared: Arc<Shared>, desk: Arc<Desk>, patience: Duration) {
-    let interval = shared.options.commit_interval;
-    let next = |now: Monotonic| interval.map_or(Monotonic(u64::MAX), |interval| now + interval);
-    let mut commit_at = next(shared.cluster.now());
-    // Whether a commit waits for the application to say how far it is.
-    let mut is_asked = false;
-    loop {
-        while let Some(effect) = desk.begin() {
-            apply(&shared, &desk, effect, patience).await;
+pub(in crate::consume) fn keep(shared: Arc<Shared>, desk: Arc<Desk>, patience: Duration) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let interval = shared.options.commit_interval;
+        let next = |now: Monotonic| interval.map_or(Monotonic(u64::MAX), |interval| now + interval);
+        let mut commit_at = next(shared.cluster.now());
+        // Whether a commit waits for the application to say how far it is.
+        let mut is_asked = false;
+        loop {
+            while let Some(effect) = desk.begin() {
+                apply(&shared, &desk, effect, patience).await;
+            }
+            if let Some(error) = desk.failure() {
+                shared.state.lock().ended = Some(error);
+                shared.news.notify_one();
+            }
+            let now = shared.cluster.now();
+            let is_answered = is_asked && !shared.wants_progress();
+            if now >= commit_at {
+                shared.ask_progress();
+                commit_at = next(now);
+                is_asked = true;
+                commit(&shared, None, now + patience).await;
+            } else if is_answered {
+                is_asked = false;
+                commit(&shared, None, now + patience).await;
+            }
+            within(shared.cluster.host(), commit_at, desk.owner.notified()).await;
         }
-        if let Some(error) = desk.failure() {
-            shared.state.lock().ended = Some(error);
-            shared.news.notify_one();
-        }
-        let now = shared.cluster.now();
-        let is_answered = is_asked && !shared.wants_progress();
-        if now >= commit_at {
-            shared.ask_progress();
-            commit_at = next(now);
-            is_asked = true;
-            commit(&shared, None, now + patience).await;
-        } else if is_answered {
-            is_asked = false;
-            commit(&shared, None, now + patience).await;
-        }
-        within(shared.cluster.host(), commit_at, desk.owner.notified()).await;
-    }
+    })
 }
 
 async fn apply(shared: &Arc<Shared>, desk: &Desk, effect: Effect, patience: Duration) {

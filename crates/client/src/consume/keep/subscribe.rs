@@ -5,6 +5,7 @@ use crate::consume::error::ConsumeError;
 use crate::consume::shared::Shared;
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
+use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
 use ottla_wire::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,44 +61,46 @@ impl Subscription {
 }
 
 /// Tells the group what to read, or reads all partitions if there is no group, whenever that changes.
-pub(in crate::consume) async fn follow(shared: Arc<Shared>) {
-    let mut followed = None;
-    let mut told: Option<BTreeMap<String, usize>> = None;
-    let mut reported = BTreeSet::new();
-    let (mut version, mut misses) = (0, 0);
-    loop {
-        let (subscription, change) = shared.subscription.lock().clone();
-        if followed.as_ref().is_none_or(|(known, _)| *known != change) {
-            // An older image may lack topics that were not asked for.
-            version = shared.cluster.metadata().version;
-            followed = Some((change, subscription.watch(&shared)));
-            let is_known = matches!(subscription, Subscription::Topics(_));
-            if !is_known {
-                tokio::select! {
-                    biased;
-                    _ = shared.cluster.newer_than(version) => {}
-                    () = shared.subscribed.notified() => continue,
+pub(in crate::consume) fn follow(shared: Arc<Shared>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut followed = None;
+        let mut told: Option<BTreeMap<String, usize>> = None;
+        let mut reported = BTreeSet::new();
+        let (mut version, mut misses) = (0, 0);
+        loop {
+            let (subscription, change) = shared.subscription.lock().clone();
+            if followed.as_ref().is_none_or(|(known, _)| *known != change) {
+                // An older image may lack topics that were not asked for.
+                version = shared.cluster.metadata().version;
+                followed = Some((change, subscription.watch(&shared)));
+                let is_known = matches!(subscription, Subscription::Topics(_));
+                if !is_known {
+                    tokio::select! {
+                        biased;
+                        _ = shared.cluster.newer_than(version) => {}
+                        () = shared.subscribed.notified() => continue,
+                    }
                 }
             }
+            let metadata = shared.cluster.metadata();
+            version = version.max(metadata.version);
+            if let Some(found) = subscription.find(&metadata, shared.options.excludes_internal)
+                && told.as_ref() != Some(&found)
+            {
+                announce(&shared, &found);
+                told = Some(found);
+            }
+            let is_complete = report(&shared, &subscription, &metadata, &mut reported);
+            misses = if is_complete { 0 } else { misses + 1 };
+            let again = if is_complete { Duration::MAX } else { shared.cluster.pause_after(misses) };
+            tokio::select! {
+                biased;
+                _ = shared.cluster.newer_than(version) => {}
+                () = shared.subscribed.notified() => {}
+                () = shared.cluster.host().tasks.sleep_until(later(shared.cluster.now(), again)) => shared.cluster.refresh(),
+            }
         }
-        let metadata = shared.cluster.metadata();
-        version = version.max(metadata.version);
-        if let Some(found) = subscription.find(&metadata, shared.options.excludes_internal)
-            && told.as_ref() != Some(&found)
-        {
-            announce(&shared, &found);
-            told = Some(found);
-        }
-        let is_complete = report(&shared, &subscription, &metadata, &mut reported);
-        misses = if is_complete { 0 } else { misses + 1 };
-        let again = if is_complete { Duration::MAX } else { shared.cluster.pause_after(misses) };
-        tokio::select! {
-            biased;
-            _ = shared.cluster.newer_than(version) => {}
-            () = shared.subscribed.notified() => {}
-            () = shared.cluster.host().tasks.sleep_until(later(shared.cluster.now(), again)) => shared.cluster.refresh(),
-        }
-    }
+    })
 }
 
 fn later(now: Monotonic, pause: Duration) -> Monotonic {

@@ -10,6 +10,7 @@ use crate::consume::shared::{Shared, leader_epoch};
 use crate::consume::{Position, Start};
 use crate::group::{self, Partitions, Reading, topic_id};
 use crate::partition::{TopicPartition, by_topic};
+use ottla_host::BoxFuture;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{Monotonic, WallClock};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
@@ -44,30 +45,32 @@ impl Drop for Fetchers {
 type Asked<T> = Vec<(TopicPartition, u64, T)>;
 
 /// Learns what the positions need, for ever.
-pub(in crate::consume) async fn locate(shared: Arc<Shared>) {
-    let fetchers = Fetchers::default();
-    let mut version = 0;
-    loop {
-        let metadata = shared.cluster.metadata();
-        version = metadata.version.max(version);
-        let now = shared.cluster.now();
-        let (needs, due) = {
-            let mut state = shared.state.lock();
-            state.identify(&metadata);
-            state.positions.follow_leaders(|place| leader_epoch(&metadata, place));
-            (state.positions.needs(now, |place| leader_epoch(&metadata, place)), state.positions.due(now))
-        };
-        ask(&shared, needs);
-        start_fetchers(&shared, &fetchers);
-        shared.wake_fetchers();
-        tokio::select! {
-            biased;
-            () = shared.work.notified() => {}
-            _ = shared.cluster.newer_than(version) => {}
-            error = shared.cluster.next_failure() => shared.report_refusal(&error),
-            () = shared.cluster.host().tasks.sleep_until(due.unwrap_or(Monotonic(u64::MAX))) => {}
+pub(in crate::consume) fn locate(shared: Arc<Shared>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let fetchers = Fetchers::default();
+        let mut version = 0;
+        loop {
+            let metadata = shared.cluster.metadata();
+            version = metadata.version.max(version);
+            let now = shared.cluster.now();
+            let (needs, due) = {
+                let mut state = shared.state.lock();
+                state.identify(&metadata);
+                state.positions.follow_leaders(|place| leader_epoch(&metadata, place));
+                (state.positions.needs(now, |place| leader_epoch(&metadata, place)), state.positions.due(now))
+            };
+            ask(&shared, needs);
+            start_fetchers(&shared, &fetchers);
+            shared.wake_fetchers();
+            tokio::select! {
+                biased;
+                () = shared.work.notified() => {}
+                _ = shared.cluster.newer_than(version) => {}
+                error = shared.cluster.next_failure() => shared.report_refusal(&error),
+                () = shared.cluster.host().tasks.sleep_until(due.unwrap_or(Monotonic(u64::MAX))) => {}
+            }
         }
-    }
+    })
 }
 
 /// Starts a task for each broker that leads or follows a partition of ours.

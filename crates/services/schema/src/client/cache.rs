@@ -107,7 +107,7 @@ impl SchemaCache {
         }
         let record = self.record_name(&naming, wanted).await?;
         let subject = naming.subject(topic, part, record.as_deref()).ok_or(CacheError::Unnamed)?;
-        let found = Box::pin(self.client.fetch_version(&self.host, &subject, wanted)).await?;
+        let found = self.client.fetch_version(&self.host, &subject, wanted).await?;
         let memory = found.memory + key.len();
         let codec = Codec::new(found.schema)?;
         let writer = SubjectVersion { subject, id: found.id, version: found.version, codec, fetched: now, memory };

@@ -7,6 +7,7 @@ use super::stored::{self, Reference, Version};
 use crate::frame::SchemaId;
 use crate::{Format, Import, InvalidSchema, Policy, Schema};
 use ottla_client::data::Part;
+use ottla_host::BoxFuture;
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Settings};
 use ottla_net::http::escape;
@@ -154,31 +155,36 @@ impl RegistryClient {
         Ok((version, Registered { id, schema }))
     }
 
-    pub(super) async fn fetch_version(
-        &self,
-        host: &Host,
-        subject: &str,
-        wanted: &Wanted,
-    ) -> Result<Fetched, ClientError> {
-        let target = |end: &str| format!("/subjects/{}{end}", escape(subject));
-        let lookup = target(&format!("?normalize={}", self.settings.normalizes));
-        let found: Version = match wanted {
-            Wanted::Number(number) => self.connection.call(host, &target(&format!("/versions/{number}")), None).await?,
-            Wanted::Latest => self.connection.call(host, &target("/versions/latest"), None).await?,
-            Wanted::Id(id) => {
-                let schema: stored::Schema = self.connection.call(host, &SchemaId::Number(*id).target(), None).await?;
-                Version { id: *id, ..self.connection.call(host, &lookup, Some(json!(schema).to_string())).await? }
-            }
-            Wanted::Text(format, text) => {
-                let body = json!({"schemaType": format, "schema": text}).to_string();
-                match self.connection.call(host, &lookup, Some(body.clone())).await {
-                    Err(ClientError::Refused(_)) => self.submit(host, subject, body).await?,
-                    found => found?,
+    pub(super) fn fetch_version<'a>(
+        &'a self,
+        host: &'a Host,
+        subject: &'a str,
+        wanted: &'a Wanted,
+    ) -> BoxFuture<'a, Result<Fetched, ClientError>> {
+        Box::pin(async move {
+            let target = |end: &str| format!("/subjects/{}{end}", escape(subject));
+            let lookup = target(&format!("?normalize={}", self.settings.normalizes));
+            let found: Version = match wanted {
+                Wanted::Number(number) => {
+                    self.connection.call(host, &target(&format!("/versions/{number}")), None).await?
                 }
-            }
-        };
-        refuse_encryption(subject, &found.rule_set)?;
-        self.parse(host, found).await
+                Wanted::Latest => self.connection.call(host, &target("/versions/latest"), None).await?,
+                Wanted::Id(id) => {
+                    let schema: stored::Schema =
+                        self.connection.call(host, &SchemaId::Number(*id).target(), None).await?;
+                    Version { id: *id, ..self.connection.call(host, &lookup, Some(json!(schema).to_string())).await? }
+                }
+                Wanted::Text(format, text) => {
+                    let body = json!({"schemaType": format, "schema": text}).to_string();
+                    match self.connection.call(host, &lookup, Some(body.clone())).await {
+                        Err(ClientError::Refused(_)) => self.submit(host, subject, body).await?,
+                        found => found?,
+                    }
+                }
+            };
+            refuse_encryption(subject, &found.rule_set)?;
+            self.parse(host, found).await
+        })
     }
 
     /// Returns the Java class that names the subjects of keys or of values.
@@ -189,18 +195,25 @@ impl RegistryClient {
         }
     }
 
-    async fn submit_all(&self, host: &Host, subject: &str, own: &Definition) -> Result<Version, ClientError> {
-        let body = |text: &str, imports: &[String], known: &[Reference]| {
-            let references: Vec<_> =
-                imports.iter().filter_map(|name| known.iter().find(|one| one.name == *name)).collect();
-            json!({"schemaType": own.format, "schema": text, "references": references}).to_string()
-        };
-        let mut known = Vec::new();
-        for Dependency { schema: Import { name, text }, imports } in &own.dependencies {
-            let version = self.submit(host, name, body(text, imports, &known)).await?.number;
-            known.push(Reference { name: name.clone(), subject: name.clone(), version });
-        }
-        self.submit(host, subject, body(&own.text, &own.imports, &known)).await
+    fn submit_all<'a>(
+        &'a self,
+        host: &'a Host,
+        subject: &'a str,
+        own: &'a Definition,
+    ) -> BoxFuture<'a, Result<Version, ClientError>> {
+        Box::pin(async move {
+            let body = |text: &str, imports: &[String], known: &[Reference]| {
+                let references: Vec<_> =
+                    imports.iter().filter_map(|name| known.iter().find(|one| one.name == *name)).collect();
+                json!({"schemaType": own.format, "schema": text, "references": references}).to_string()
+            };
+            let mut known = Vec::new();
+            for Dependency { schema: Import { name, text }, imports } in &own.dependencies {
+                let version = self.submit(host, name, body(text, imports, &known)).await?.number;
+                known.push(Reference { name: name.clone(), subject: name.clone(), version });
+            }
+            self.submit(host, subject, body(&own.text, &own.imports, &known)).await
+        })
     }
 
     /// Registers a schema if the settings allow it, and returns it as its subject has it.
@@ -217,32 +230,36 @@ impl RegistryClient {
     }
 
     /// Fetches the imports of a schema depth first, each name once, and parses it.
-    async fn parse(&self, host: &Host, found: Version) -> Result<Fetched, ClientError> {
-        let (mut imports, mut seen) = (Vec::new(), BTreeSet::new());
-        let mut bytes = 0;
-        let mut open = vec![(None, found.schema.references.into_iter())];
-        while let Some((_, references)) = open.last_mut() {
-            let Some(Reference { name, subject, version }) = references.find(|one| seen.insert(one.name.clone()))
-            else {
-                imports.extend(open.pop().and_then(|(import, _)| import));
-                continue;
-            };
-            if seen.len() > IMPORTS_MAX {
-                return Err(ClientError::Refused(format!("the schema imports more than {IMPORTS_MAX} others")));
+    fn parse<'a>(&'a self, host: &'a Host, found: Version) -> BoxFuture<'a, Result<Fetched, ClientError>> {
+        Box::pin(async move {
+            let (mut imports, mut seen) = (Vec::new(), BTreeSet::new());
+            let mut bytes = 0;
+            let mut open = vec![(None, found.schema.references.into_iter())];
+            while let Some((_, references)) = open.last_mut() {
+                let Some(Reference { name, subject, version }) = references.find(|one| seen.insert(one.name.clone()))
+                else {
+                    imports.extend(open.pop().and_then(|(import, _)| import));
+                    continue;
+                };
+                if seen.len() > IMPORTS_MAX {
+                    return Err(ClientError::Refused(format!("the schema imports more than {IMPORTS_MAX} others")));
+                }
+                let target = format!("/subjects/{}/versions/{version}?deleted=true", escape(&subject));
+                let inner: stored::Schema = self.connection.call(host, &target, None).await?;
+                let weight = |one: &Reference| size_of::<Reference>() + one.name.len() + one.subject.len();
+                bytes += inner.text.len() + inner.references.iter().map(weight).sum::<usize>();
+                if bytes > IMPORTED_BYTES_MAX {
+                    return Err(ClientError::Refused(format!(
+                        "the schema imports more than {IMPORTED_BYTES_MAX} bytes"
+                    )));
+                }
+                open.push((Some(Import { name, text: inner.text }), inner.references.into_iter()));
             }
-            let target = format!("/subjects/{}/versions/{version}?deleted=true", escape(&subject));
-            let inner: stored::Schema = self.connection.call(host, &target, None).await?;
-            let weight = |one: &Reference| size_of::<Reference>() + one.name.len() + one.subject.len();
-            bytes += inner.text.len() + inner.references.iter().map(weight).sum::<usize>();
-            if bytes > IMPORTED_BYTES_MAX {
-                return Err(ClientError::Refused(format!("the schema imports more than {IMPORTED_BYTES_MAX} bytes")));
-            }
-            open.push((Some(Import { name, text: inner.text }), inner.references.into_iter()));
-        }
-        let schema = Schema::parse(found.schema.format, &found.schema.text, &imports)?;
-        let memory =
-            imports.iter().map(|import| &import.text).chain([&found.schema.text]).map(|text| memory(text)).sum();
-        Ok(Fetched { id: found.id, version: found.number, schema, memory })
+            let schema = Schema::parse(found.schema.format, &found.schema.text, &imports)?;
+            let memory =
+                imports.iter().map(|import| &import.text).chain([&found.schema.text]).map(|text| memory(text)).sum();
+            Ok(Fetched { id: found.id, version: found.number, schema, memory })
+        })
     }
 }
 

@@ -20,6 +20,7 @@ pub use settings::{LoginOptions, is_free_setting};
 pub use stored::{ScramUsers, StoredUsers};
 pub use user::{LoginError, User};
 
+use ottla_host::BoxFuture;
 use attempts::Attempts;
 use brokers::{Brokers, Entry};
 use headers::Cache;
@@ -145,26 +146,32 @@ impl Logins {
     }
 
     /// Logs in with an `Authorization` header. Requests with the same header share one client.
-    pub async fn of_header(&self, authorization: Option<&HeaderValue>, peer: IpAddr) -> Result<Arc<User>, LoginError> {
-        let header = authorization.and_then(|value| value.to_str().ok()).ok_or(LoginError::Missing)?;
-        let slot = self.cache.slot(self.key.derive("header", header), self.host.clock.monotonic());
-        // Requests that arrive together wait here for one login.
-        let mut cached = slot.lock().await;
-        if let Some(user) = cached.take()
-            && self.holds(&user).await
-        {
-            return Ok(cached.insert(user).clone());
-        }
-        let user = match headers::parse(header).ok_or(LoginError::Missing)? {
-            headers::Given::Basic(name, password) => self.of_password(&name, password, peer).await?,
-            headers::Given::Bearer(token) => {
-                let name = self.key.derive("token", token.reveal());
-                self.attempt(peer, &name, Box::pin(self.check_bearer(token))).await?
+    pub fn of_header<'a>(
+        &'a self,
+        authorization: Option<&'a HeaderValue>,
+        peer: IpAddr,
+    ) -> BoxFuture<'a, Result<Arc<User>, LoginError>> {
+        Box::pin(async move {
+            let header = authorization.and_then(|value| value.to_str().ok()).ok_or(LoginError::Missing)?;
+            let slot = self.cache.slot(self.key.derive("header", header), self.host.clock.monotonic());
+            // Requests that arrive together wait here for one login.
+            let mut cached = slot.lock().await;
+            if let Some(user) = cached.take()
+                && self.holds(&user).await
+            {
+                return Ok(cached.insert(user).clone());
             }
-        };
-        *cached = Some(user.clone());
-        self.cache.trim();
-        Ok(user)
+            let user = match headers::parse(header).ok_or(LoginError::Missing)? {
+                headers::Given::Basic(name, password) => self.of_password(&name, password, peer).await?,
+                headers::Given::Bearer(token) => {
+                    let name = self.key.derive("token", token.reveal());
+                    self.attempt(peer, &name, Box::pin(self.check_bearer(token))).await?
+                }
+            };
+            *cached = Some(user.clone());
+            self.cache.trim();
+            Ok(user)
+        })
     }
 
     /// Returns whether the credential of a user is still good. Brokers that are down end no login.
@@ -177,7 +184,7 @@ impl Logins {
         &self,
         peer: IpAddr,
         name: &str,
-        check: ottla_host::BoxFuture<'_, Result<User, LoginError>>,
+        check: BoxFuture<'_, Result<User, LoginError>>,
     ) -> Result<Arc<User>, LoginError> {
         if !self.attempts.lock().begin(peer, name, self.host.clock.monotonic()) {
             return Err(LoginError::TooMany);
@@ -223,15 +230,22 @@ impl Logins {
     }
 
     /// Returns the user of a person whom the provider has vouched for.
-    async fn of_person(&self, person: &Person, ends: Option<ottla_host::WallClock>) -> Result<User, LoginError> {
-        if self.brokers.entry != Entry::Sasl {
-            return Ok(User::new(&self.host, &person.name, self.brokers.anonymous().await?, Proof::None));
-        }
-        let life_max_ms = i64::try_from(self.options.session_max.as_millis()).unwrap_or(i64::MAX);
-        let left_ms = ends.map_or(life_max_ms, |ends| ends.0.saturating_sub(self.host.clock.wall().0));
-        // A period below zero would stand for the brokers' maximum.
-        let (client, token) = self.brokers.with_token(&person.kafka_user, left_ms.max(60_000).min(life_max_ms)).await?;
-        Ok(User::new(&self.host, &person.name, client, Proof::Token(token)).speaking_for(&person.kafka_user))
+    fn of_person<'a>(
+        &'a self,
+        person: &'a Person,
+        ends: Option<ottla_host::WallClock>,
+    ) -> BoxFuture<'a, Result<User, LoginError>> {
+        Box::pin(async move {
+            if self.brokers.entry != Entry::Sasl {
+                return Ok(User::new(&self.host, &person.name, self.brokers.anonymous().await?, Proof::None));
+            }
+            let life_max_ms = i64::try_from(self.options.session_max.as_millis()).unwrap_or(i64::MAX);
+            let left_ms = ends.map_or(life_max_ms, |ends| ends.0.saturating_sub(self.host.clock.wall().0));
+            // A period below zero would stand for the brokers' maximum.
+            let (client, token) =
+                self.brokers.with_token(&person.kafka_user, left_ms.max(60_000).min(life_max_ms)).await?;
+            Ok(User::new(&self.host, &person.name, client, Proof::Token(token)).speaking_for(&person.kafka_user))
+        })
     }
 }
 
