@@ -151,7 +151,7 @@ impl Compression {
             Codec::Gzip => gzip::compress(data, self.level, out),
             Codec::Snappy => snappy::compress(data, Lease::take().workspace(), out),
             Codec::Lz4 => {
-                lz4::compress(data, out);
+                lz4::compress(data, Lease::take().workspace(), out);
                 Ok(())
             }
             Codec::Zstd => zstd::compress(data, self.level, Lease::take().workspace(), out),

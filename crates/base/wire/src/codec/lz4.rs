@@ -1,12 +1,10 @@
 //! LZ4 frames as Kafka writes them (independent blocks of 64 KB, no checksums) and accepts them.
 //!
-//! lz4_flex decodes the blocks, in safe code. Its own frames copy each block twice and allocate for each frame.
-
-mod block;
+//! lz4_flex encodes and decodes the blocks, in safe code. Its own frames copy each block twice and allocate for each frame.
 
 use super::piece::{Damaged, Piece, require, take};
 use super::workspace::Workspace;
-use lz4_flex::block::decompress_into;
+use lz4_flex::block::{CompressTable, compress_into_with_table, decompress_into, get_maximum_output_size};
 use std::hash::Hasher;
 use twox_hash::XxHash32;
 
@@ -15,6 +13,7 @@ const MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
 const DESCRIPTOR: [u8; 3] = [0x60, 0x40, 0x82];
 /// Bit of a block's length that says the block is stored as it is.
 const STORED: u32 = 0x8000_0000;
+const BLOCK_BYTES: usize = 64 << 10;
 const END_MARK: [u8; 4] = [0; 4];
 
 const HAS_BLOCK_CHECKSUMS: u8 = 0x10;
@@ -24,17 +23,19 @@ const HAS_CONTENT_CHECKSUM: u8 = 0x04;
 const REQUIRED_FLAGS: u8 = 0x60;
 
 /// Appends `data` as one frame.
-pub(super) fn compress(data: &[u8], out: &mut Vec<u8>) {
+pub(super) fn compress(data: &[u8], workspace: &mut Workspace, out: &mut Vec<u8>) {
     out.extend_from_slice(&MAGIC);
     out.extend_from_slice(&DESCRIPTOR);
-    for content in data.chunks(block::BYTES_MAX) {
-        let length_at = out.len();
-        out.extend_from_slice(&(content.len() as u32 | STORED).to_le_bytes());
-        let start = out.len();
-        if block::compress(content, out) {
-            let length = (out.len() - start) as u32;
-            out[length_at..start].copy_from_slice(&length.to_le_bytes());
+    // A small table would grow with the first full block, and equal data would then give other bytes.
+    let table = workspace.lz4_table.get_or_insert_with(CompressTable::large);
+    for content in data.chunks(BLOCK_BYTES) {
+        let room = workspace.buffer.room(get_maximum_output_size(content.len()));
+        let length = compress_into_with_table(content, room, table).expect("the room has the largest size of a block");
+        if length < content.len() {
+            out.extend_from_slice(&(length as u32).to_le_bytes());
+            out.extend_from_slice(&room[..length]);
         } else {
+            out.extend_from_slice(&(content.len() as u32 | STORED).to_le_bytes());
             out.extend_from_slice(content);
         }
     }

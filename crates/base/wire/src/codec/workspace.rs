@@ -26,6 +26,7 @@ thread_local! {
 pub(super) struct Workspace {
     pub(super) buffer: Buffer,
     pub(super) gzip_decoder: Option<flate2::Decompress>,
+    pub(super) lz4_table: Option<lz4_flex::block::CompressTable>,
     pub(super) snappy_encoder: Option<Box<snap::raw::Encoder>>,
     pub(super) zstd_decoder: Option<DCtx<'static>>,
     pub(super) zstd_encoder: Option<CCtx<'static>>,
