@@ -2,7 +2,7 @@
 
 use ottla_host::java::{JAAS_FILE, JavaError, SystemProperties};
 use ottla_host::text;
-use regex_lite::Regex;
+use regex::Regex;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
@@ -11,7 +11,7 @@ use std::io::Read;
 /// Size limit of a JAAS file.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 /// Matches a comment or, in the first group, a quoted text, a word or a sign.
-const TOKEN: &str = r#"(?s:/\*.*?\*/)|/.*|("(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|[^\s{};=/"']+|\S)"#;
+const TOKEN: &str = r#"(?s:/\*.*?\*/)|/.*|("(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|[^[:space:]{};=/"']+|[^[:space:]])"#;
 const FLAGS: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
 /// Options by which a process logs in to others.
 const OWN_LOGIN: [&str; 2] = ["username", "password"];

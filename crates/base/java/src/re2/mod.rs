@@ -2,9 +2,11 @@
 
 #[cfg(test)]
 mod tests;
+mod text;
 mod translate;
 
 pub use regex::bytes::Regex;
+pub use text::TextPattern;
 
 use regex::bytes::RegexBuilder;
 use translate::translate;

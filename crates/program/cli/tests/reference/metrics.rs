@@ -1,7 +1,7 @@
 //! The table of metrics, from their declarations in the sources.
 
 use crate::page::{cell, keep_part, read, root};
-use regex_lite::Regex;
+use regex::Regex;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;

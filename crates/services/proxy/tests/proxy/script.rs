@@ -141,7 +141,7 @@ impl Run {
 
     fn text_fits(&self, pattern: &str, actual: &str) -> bool {
         let pattern = pattern.replace('~', &(self.proxy.proxy.url() + &self.proxy.path("~")));
-        let parts: Vec<String> = pattern.split('*').map(regex_lite::escape).collect();
-        regex_lite::Regex::new(&format!("(?s)^{}$", parts.join(".*"))).expect("the parts are escaped").is_match(actual)
+        let parts: Vec<String> = pattern.split('*').map(regex::escape).collect();
+        regex::Regex::new(&format!("(?s)^{}$", parts.join(".*"))).expect("the parts are escaped").is_match(actual)
     }
 }

@@ -4,11 +4,11 @@ use super::record::MASKED;
 use crate::error::InputError;
 use crate::value::Tree;
 use ottla_client::data::Part;
-use regex_lite::Regex;
+use ottla_java::re2::TextPattern;
 
 /// All rules of a cluster.
 #[derive(Clone, Debug, Default)]
-pub struct Masks(Vec<(Regex, Hidden)>);
+pub struct Masks(Vec<(TextPattern, Hidden)>);
 
 /// What is hidden in one topic.
 #[derive(Clone, Debug, Default)]
@@ -35,7 +35,7 @@ impl Masks {
     }
 }
 
-fn rule_of(rule: &str) -> Result<(Regex, Hidden), String> {
+fn rule_of(rule: &str) -> Result<(TextPattern, Hidden), String> {
     let (topics, field) = rule.split_once(':').ok_or("write TOPICS:FIELD, such as payments.*:value.card.number")?;
     let (topics, field) = (topics.trim(), field.trim());
     // A properties file keeps quotes and comments in the value, and the rule would then match nothing.
@@ -48,7 +48,7 @@ fn rule_of(rule: &str) -> Result<(Regex, Hidden), String> {
     if topics.is_empty() || topics.match_indices('*').any(|(at, _)| !topics[..at].ends_with(['.', ')', ']'])) {
         return Err("the topics are a regular expression, so write .* for any text".to_owned());
     }
-    let topics = Regex::new(&format!("^(?:{topics})$")).map_err(|error| format!("the topics are wrong: {error}"))?;
+    let topics = TextPattern::whole(topics).map_err(|error| format!("the topics are wrong: {error}"))?;
     let (root, rest) = field.split_once('.').map_or((field, None), |(root, rest)| (root, Some(rest)));
     let path: Vec<String> = rest.into_iter().flat_map(|rest| rest.split('.')).map(str::to_owned).collect();
     if path.iter().any(|step| step.is_empty() || step.contains('[') || step.contains('*') && step != "*") {

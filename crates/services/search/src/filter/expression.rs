@@ -2,7 +2,7 @@
 
 use crate::value::Tree;
 use ottla_client::data::Part;
-use regex_lite::Regex;
+use ottla_java::re2::TextPattern;
 
 /// An expression. The parser limits its depth.
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(crate) enum Expression {
     Compare(Comparison, Box<Expression>, Box<Expression>),
     /// The receiver of a method is the first argument.
     Call(Function, Vec<Expression>),
-    Matches(Box<Expression>, Regex),
+    Matches(Box<Expression>, TextPattern),
     /// `list.exists(x, condition)`. `all` is its negation with the negated condition.
     Exists(Box<Expression>, Box<Expression>),
 }

@@ -3,13 +3,13 @@
 use super::expression::{Comparison, Expression, Function, Property};
 use super::tokens::{Token, is_in_word, split};
 use ottla_client::data::Part;
-use regex_lite::RegexBuilder;
+use ottla_java::re2::TextPattern;
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
 const DEPTH_MAX: usize = 32;
 /// The time of a match grows with the size of the compiled pattern.
-const PATTERN_BYTES_MAX: usize = 16 << 10;
+const PATTERN_BYTES_MAX: usize = 256 << 10;
 
 const PROPERTIES: [(&str, Property); 8] = [
     ("key", Property::Decoded(Part::Key)),
@@ -188,9 +188,7 @@ fn property(name: &str) -> Parsed {
 fn call(name: &str, mut arguments: Vec<Expression>) -> Parsed {
     if name == "matches" {
         let pattern = arguments.get(1).and_then(Expression::text).filter(|_| arguments.len() == 2);
-        let pattern = RegexBuilder::new(pattern.ok_or("matches takes one pattern in quotes")?)
-            .size_limit(PATTERN_BYTES_MAX)
-            .build()
+        let pattern = TextPattern::anywhere(pattern.ok_or("matches takes one pattern in quotes")?, PATTERN_BYTES_MAX)
             .map_err(|error| format!("its pattern is no regular expression ({error})"))?;
         return Ok(Expression::Matches(arguments.remove(0).into(), pattern));
     }

@@ -4,10 +4,10 @@
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::transactions::{Answer, Command, Fault, Filter, Refused};
+use ottla_java::re2::TextPattern;
 use ottla_messages::list_transactions::{ListTransactionsRequest, ListTransactionsResponse, TransactionState};
 use ottla_metadata::acl::Resource;
 use ottla_wire::ErrorCode;
-use regex::{Regex, RegexBuilder};
 
 /// Names of the states, as clients may filter by them.
 const STATES: [&str; 8] = [
@@ -20,8 +20,6 @@ const STATES: [&str; 8] = [
     "Dead",
     "PrepareEpochFence",
 ];
-/// Bytes that a compiled pattern may take.
-const PATTERN_BYTES_MAX: usize = 1 << 20;
 
 /// Lists the transactional ids that the caller may see.
 pub(crate) async fn handle<'a>(
@@ -30,7 +28,7 @@ pub(crate) async fn handle<'a>(
 ) -> ListTransactionsResponse<'a> {
     let request = &call.request;
     let pattern = match request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty()) {
-        Some(pattern) => match compile(pattern) {
+        Some(pattern) => match TextPattern::whole(pattern) {
             Ok(pattern) => Some(pattern),
             Err(_) => return failed(ErrorCode::INVALID_REGULAR_EXPRESSION),
         },
@@ -68,14 +66,6 @@ pub(crate) async fn handle<'a>(
         transaction_states,
         ..ListTransactionsResponse::default()
     }
-}
-
-/// Compiles the pattern to match whole ids.
-fn compile(pattern: &str) -> Result<Regex, regex::Error> {
-    let build = |pattern: &str| RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build();
-    // Compile the pattern alone first, because the wrapping group would make an invalid one such as `a)(b` valid.
-    build(pattern)?;
-    build(&format!(r"\A(?:{pattern})\z"))
 }
 
 fn failed<'a>(code: ErrorCode) -> ListTransactionsResponse<'a> {
