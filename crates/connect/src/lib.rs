@@ -18,7 +18,6 @@ mod store;
 #[doc(hidden)]
 pub mod task;
 mod transform;
-mod waits;
 mod worker;
 
 #[doc(hidden)]

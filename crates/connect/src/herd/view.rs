@@ -2,7 +2,7 @@
 
 use super::{Herd, Outcome, Refusal};
 use crate::store::Job;
-use crate::waits;
+use ottla_connector::waits;
 use ottla_host::Monotonic;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;

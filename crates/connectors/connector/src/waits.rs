@@ -1,8 +1,14 @@
-//! The long waits of a task, which its status shows.
+//! The long waits of a task, which its status or the log shows.
 
+use ottla_host::{BoxFuture, Host};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 
+/// A wait that is longer than this is announced. A group needs less to replace a lost worker.
+pub const PATIENCE: Duration = Duration::from_secs(15);
+/// Further announcements of one wait are this many times as far apart.
+const REMINDER_FACTOR: u32 = 4;
 /// The most reasons that a status shows.
 const SHOWN_MAX: usize = 8;
 
@@ -51,9 +57,45 @@ impl Drop for Wait {
     }
 }
 
+/// Awaits `work`. While it takes long, calls `announce` with the time since its start.
+pub async fn announced<T>(host: &Host, work: BoxFuture<'_, T>, announce: impl Fn(Duration) + Send) -> T {
+    announced_after(host, PATIENCE, work, announce).await
+}
+
+/// Awaits `work`, and logs a warning while it takes long. `subject` completes "still waiting for".
+pub async fn logged<T>(host: &Host, subject: &str, work: BoxFuture<'_, T>) -> T {
+    announced(host, work, |waited| tracing::warn!(?waited, "still waiting for {subject}")).await
+}
+
+async fn announced_after<T>(
+    host: &Host,
+    patience: Duration,
+    mut work: BoxFuture<'_, T>,
+    announce: impl Fn(Duration) + Send,
+) -> T {
+    let mut waited = Duration::ZERO;
+    loop {
+        let interval = if waited.is_zero() { patience } else { patience * REMINDER_FACTOR };
+        if let Some(result) = host.within(interval, &mut work).await {
+            return result;
+        }
+        waited += interval;
+        announce(waited);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn long_wait_is_announced_again_and_again_and_its_work_goes_on() {
+        let host = ottla_host::real::host_of_caller().unwrap();
+        let (sender, mut heard) = watch::channel(Vec::new());
+        let work = Box::pin(async { heard.wait_for(|times| times.len() == 3).await.unwrap().clone() });
+        let announce = |waited: Duration| sender.send_modify(|times| times.push(waited.as_millis()));
+        assert_eq!(announced_after(&host, Duration::from_millis(1), work, announce).await, [1, 5, 9]);
+    }
 
     #[test]
     fn reason_is_shown_once_and_until_its_last_wait_ends() {

@@ -7,7 +7,7 @@ use crate::store::Job;
 use crate::store::config::{Configs, TargetState};
 use crate::store::status::JobState;
 use crate::task::{Handle, Reports, State, Target, TaskStart};
-use crate::waits::{self, PATIENCE};
+use ottla_connector::waits::{self, PATIENCE};
 use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::sync::Arc;

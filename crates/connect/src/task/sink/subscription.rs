@@ -1,10 +1,10 @@
 //! Chooses the topics of a sink task, and reports if the task reads less than its config seems to ask for.
 
 use crate::config::rows::SinkSettings;
-use crate::waits::PATIENCE;
 use crate::{Done, Fault};
 use ottla_client::ConsumerBuilder;
 use ottla_connector::pattern;
+use ottla_connector::waits::PATIENCE;
 use ottla_host::Monotonic;
 use std::sync::{Arc, OnceLock};
 
