@@ -10,7 +10,6 @@ use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, Header, NewRecord};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
 
 /// A batch takes no further letter at this size.
 const BATCH_BYTES: usize = 1 << 20;
