@@ -5,8 +5,8 @@ use crate::client::Client;
 use crate::cluster::RequestError;
 use crate::consume::{Batch, ConsumeError, Consumer, Start, StartError};
 use crate::partition::TopicPartition;
-use ottla_host::BoxFuture;
 use ottla_host::tasks::TaskHandle;
+use ottla_host::{BoxFuture, CollectTree};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -170,7 +170,7 @@ fn replay(mut reader: Consumer, state: Arc<dyn Replay>, progress: watch::Sender<
                 Err(error) => break error,
             }
             let position = |place: TopicPartition| Some((place.partition, reader.position(&place)?.offset));
-            let reached = reader.assignment().into_iter().filter_map(position).collect();
+            let reached = reader.assignment().into_iter().filter_map(position).collect_tree();
             progress.send_modify(|progress| progress.reached = reached);
         };
         if !matches!(error, ConsumeError::Closed) {

@@ -18,6 +18,7 @@ pub mod setting;
 pub mod striped;
 pub mod tasks;
 pub mod text;
+mod trees;
 mod watched;
 
 use std::future::poll_fn;
@@ -34,6 +35,7 @@ pub use loggers::Loggers;
 pub use net::Net;
 pub use real::Runtime;
 pub use tasks::{BoxFuture, Tasks};
+pub use trees::CollectTree;
 pub use watched::Watched;
 
 /// All seams of one node. Cloning is cheap; every clone reaches the same outside.

@@ -4,7 +4,7 @@ use super::topics::metadata_request;
 use super::{Admin, ByPartition, item, missing, read};
 use crate::cluster::{RequestError, Route};
 use crate::partition::TopicPartition;
-use ottla_host::BoxFuture;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_messages::api::{Api, Request};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -92,7 +92,7 @@ fn leaders<'a>(
     partitions: &'a BTreeSet<TopicPartition>,
 ) -> BoxFuture<'a, Result<ByPartition<BrokerId>, RequestError>> {
     Box::pin(async move {
-        let names: BTreeSet<&str> = partitions.iter().map(|place| place.topic.as_str()).collect();
+        let names: BTreeSet<&str> = partitions.iter().map(|place| place.topic.as_str()).collect_tree();
         let names: Vec<&str> = names.into_iter().collect();
         let reply = admin.ask(&Route::Any, &metadata_request(Some(&names))).await?;
         let response = read(&reply)?;
@@ -113,6 +113,6 @@ fn leaders<'a>(
             let leader = Some(BrokerId(partition.leader_id)).filter(|id| id.0 >= 0);
             leader.ok_or_else(|| refused(ErrorCode::LEADER_NOT_AVAILABLE))
         };
-        Ok(partitions.iter().map(|place| (place.clone(), leader(place))).collect())
+        Ok(partitions.iter().map(|place| (place.clone(), leader(place))).collect_tree())
     })
 }

@@ -4,6 +4,7 @@ use super::leaders::{self, Question};
 use super::{Admin, ByPartition, Delete, Describe, List, item, missing, read};
 use crate::cluster::{RequestError, Route};
 use crate::partition::{TopicPartition, by_topic};
+use ottla_host::CollectTree;
 use ottla_messages::describe_producers::{self, DescribeProducersRequest, DescribeProducersResponse, TopicRequest};
 use ottla_messages::describe_transactions::DescribeTransactionsRequest;
 use ottla_messages::init_producer_id::InitProducerIdRequest;
@@ -158,7 +159,7 @@ impl HangingTransaction {
 impl Producers {
     /// The producers that these partitions remember.
     pub fn of(partitions: impl IntoIterator<Item = TopicPartition>) -> Producers {
-        Producers { partitions: partitions.into_iter().collect(), broker: None }
+        Producers { partitions: partitions.into_iter().collect_tree(), broker: None }
     }
 
     /// As the replicas on this broker remember them, instead of the leaders.
@@ -214,7 +215,7 @@ impl Describe for Transaction {
             state: found.transaction_state.to_string(),
             timeout: Duration::from_millis(found.transaction_timeout_ms.try_into().unwrap_or(0)),
             started_ms: Some(found.transaction_start_time_ms).filter(|start| *start >= 0),
-            partitions: places.collect(),
+            partitions: places.collect_tree(),
         })
     }
 }
@@ -269,7 +270,7 @@ impl Describe for Producers {
         let partitions: Vec<TopicPartition> = self.partitions.iter().cloned().collect();
         let request = self.request(&partitions, admin.timeout_ms());
         let reply = admin.ask(&Route::Broker(broker), &request).await?;
-        Ok(Producers::results(&read(&reply)?).into_iter().collect())
+        Ok(Producers::results(&read(&reply)?).into_iter().collect_tree())
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Cluster, Metadata, Node, RequestError};
 use crate::connection::Connection;
+use ottla_host::CollectTree;
 use ottla_messages::api::ApiKey;
 use ottla_messages::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 use ottla_wire::ErrorCode;
@@ -42,7 +43,7 @@ impl Metadata {
             version: self.version + 1,
             cluster_id: Some(response.cluster_id.as_ref().into()),
             controller: Some(BrokerId(response.controller_id)).filter(|id| id.0 >= 0),
-            brokers: response.brokers.iter().filter_map(node).map(|node| (node.id, node)).collect(),
+            brokers: response.brokers.iter().filter_map(node).map(|node| (node.id, node)).collect_tree(),
             ..Metadata::default()
         }
     }

@@ -1,5 +1,6 @@
 //! What is known of the cluster: brokers, topics, and who leads each partition. Answers of brokers are merged into it.
 
+use ottla_host::CollectTree;
 use ottla_messages::metadata::{MetadataResponse, MetadataResponsePartition, MetadataResponseTopic};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Uuid};
@@ -101,7 +102,7 @@ impl Metadata {
         }
         next.controller = Some(BrokerId(response.controller_id)).filter(|id| id.0 >= 0);
         if !response.brokers.is_empty() {
-            next.brokers = response.brokers.iter().filter_map(node).map(|node| (node.id, node)).collect();
+            next.brokers = response.brokers.iter().filter_map(node).map(|node| (node.id, node)).collect_tree();
         }
         for topic in &response.topics {
             let Some(name) = topic.name.as_deref() else { continue };

@@ -1,5 +1,6 @@
 //! Finding out which versions both sides know (KIP-511). Peers that do not know a version of ApiVersions answer in version 0.
 
+use ottla_host::CollectTree;
 use ottla_messages::api::{ApiKey, VersionRange};
 use ottla_messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use ottla_wire::{ApiVersion, Cursor, DecodeError, ErrorCode};
@@ -25,7 +26,7 @@ impl Versions {
         });
         let features = response.finalized_features.iter();
         let features = features.map(|feature| (feature.name.to_string(), feature.max_version_level));
-        Versions { apis: known.collect(), features: features.collect() }
+        Versions { apis: known.collect_tree(), features: features.collect_tree() }
     }
 
     /// The level of a feature (KIP-584), 0 if the peer names none.

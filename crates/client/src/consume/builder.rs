@@ -11,7 +11,7 @@ use super::shared::Shared;
 use crate::client::{Client, Finish};
 use crate::config::{Given, consumer};
 use crate::group::{Assignor, Desk, Member, Protocol, StreamsMember};
-use ottla_host::BoxFuture;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_java::pattern::Pattern;
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -79,7 +79,7 @@ impl ConsumerBuilder {
 
     /// Reads these topics.
     pub fn topics<T: Into<String>>(mut self, topics: impl IntoIterator<Item = T>) -> ConsumerBuilder {
-        self.subscription = Ok(Subscription::Topics(topics.into_iter().map(Into::into).collect()));
+        self.subscription = Ok(Subscription::Topics(topics.into_iter().map(Into::into).collect_tree()));
         self
     }
 

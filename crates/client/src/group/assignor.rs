@@ -2,7 +2,7 @@
 
 use super::bytes;
 use super::{Partitions, Strategy, Topics};
-use ottla_host::BoxFuture;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_wire::EncodeError;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -116,7 +116,7 @@ impl Strategy {
         let members: Vec<Subscriber> = members.iter().map(|member| bytes::with_history(self, member)).collect();
         let shares = self.assign(&members, topics).into_iter();
         let share = |partitions| Share { partitions, user_data: Vec::new() };
-        shares.map(|(member, partitions)| (member, share(partitions))).collect()
+        shares.map(|(member, partitions)| (member, share(partitions))).collect_tree()
     }
 }
 

@@ -3,6 +3,7 @@
 use super::assignor::{Assignor, Share, Standing, Subscriber};
 use super::{Partitions, Strategy};
 use crate::partition::{TopicPartition, by_topic};
+use ottla_host::CollectTree;
 use ottla_messages::join_group::JoinGroupResponseMember;
 use ottla_messages::records::consumer_protocol::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, consumer_protocol_assignment,
@@ -52,7 +53,7 @@ pub fn read_assignment(bytes: &[u8]) -> Result<Share, DecodeError> {
     let place = |topic: &str, partition: &i32| TopicPartition::new(topic, *partition);
     let partitions = topics.flat_map(|topic| topic.partitions.iter().map(|partition| place(&topic.topic, partition)));
     let user_data = assignment.user_data.as_deref().unwrap_or_default().to_vec();
-    Ok(Share { partitions: partitions.collect(), user_data })
+    Ok(Share { partitions: partitions.collect_tree(), user_data })
 }
 
 /// Writes what a member gets.
@@ -117,8 +118,8 @@ pub fn subscriber(member: &JoinGroupResponseMember<'_>) -> Result<Subscriber, De
         member: member.member_id.to_string(),
         instance: member.group_instance_id.as_deref().map(str::to_owned),
         rack: subscription.rack_id.as_deref().map(str::to_owned),
-        topics: subscription.topics.iter().map(ToString::to_string).collect(),
-        owned: owned.collect(),
+        topics: subscription.topics.iter().map(ToString::to_string).collect_tree(),
+        owned: owned.collect_tree(),
         generation: subscription.generation_id,
         user_data: subscription.user_data.as_deref().unwrap_or_default().to_vec(),
     })

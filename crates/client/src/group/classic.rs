@@ -4,6 +4,7 @@
 //! what the new assignment no longer has, and joins once more, so that another gets it.
 
 use super::{Answer, Assignments, Closing, Effect, Identity, Loss, Partitions, Request, Subscriber};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use std::time::Duration;
 
@@ -153,7 +154,7 @@ impl Classic {
 
     fn synced(&mut self, now: Duration, assigned: Partitions, effects: &mut Vec<Effect>) {
         let beat_at = now + self.interval;
-        let revoked: Partitions = self.owned.difference(&assigned).cloned().collect();
+        let revoked: Partitions = self.owned.difference(&assigned).cloned().collect_tree();
         self.phase = if revoked.is_empty() { Phase::In { beat_at } } else { Phase::GivingUp { beat_at } };
         if !revoked.is_empty() {
             effects.push(Effect::Revoke(revoked));

@@ -1,6 +1,7 @@
 //! The protocol of KIP-848: one heartbeat says what the member reads and learns what it is to read.
 
 use super::{Answer, Closing, Effect, Identity, Loss, Partitions, Request};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use std::time::Duration;
 
@@ -125,7 +126,7 @@ impl Consumer {
 
     /// Changes over to a new assignment.
     fn assigned(&mut self, assignment: Partitions, effects: &mut Vec<Effect>) {
-        let revoked: Partitions = self.owned.difference(&assignment).cloned().collect();
+        let revoked: Partitions = self.owned.difference(&assignment).cloned().collect_tree();
         if !revoked.is_empty() {
             effects.push(Effect::Revoke(revoked));
         }

@@ -13,8 +13,8 @@ use super::{
 };
 use crate::cluster::{Cluster, Metadata, RequestError, Route, within};
 use crate::connection::{CallError, Connection};
-use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::{DecodeError, Uuid};
 use std::sync::Arc;
@@ -354,7 +354,9 @@ impl Member {
         let metadata = look_up(&self.cluster, names, self.cluster.now() + TOPICS_WITHIN).await;
         let shares = assignor.assign(members, &partitions(&metadata, members)).await.map_err(unassigned)?;
         if assignor.is_raw() {
-            return Ok(Answer::Shared(shares.into_iter().map(|(member, share)| (member, share.user_data)).collect()));
+            return Ok(Answer::Shared(
+                shares.into_iter().map(|(member, share)| (member, share.user_data)).collect_tree(),
+            ));
         }
         assignments(&shares).map(Answer::Shared).map_err(|error| unassigned(error.to_string()))
     }

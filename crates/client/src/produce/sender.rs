@@ -18,7 +18,7 @@ use crate::connection::{CallError, Reply};
 use crate::partition::TopicPartition;
 use bytes::Bytes;
 use ottla_host::planted::{Bug, active};
-use ottla_host::{BoxFuture, Monotonic};
+use ottla_host::{BoxFuture, CollectTree, Monotonic};
 use ottla_messages::produce::ProduceApi;
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::renumber;
@@ -249,7 +249,8 @@ impl Sender {
 
     /// Sends what can be sent.
     fn send(&mut self, now: Monotonic) {
-        let leaders: BTreeSet<BrokerId> = self.active.iter().filter_map(|place| self.lines[place.0].leader).collect();
+        let leaders: BTreeSet<BrokerId> =
+            self.active.iter().filter_map(|place| self.lines[place.0].leader).collect_tree();
         if self.active.iter().any(|place| self.lines[place.0].leader.is_none()) {
             self.cluster.refresh();
         }

@@ -7,8 +7,8 @@ use crate::cluster::{RequestError, Route, within};
 use crate::connection::{Connection, Reply};
 use crate::consume::ConsumeError;
 use bytes::Bytes;
-use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_messages::api::{Api, ApiKey};
 use ottla_messages::share_acknowledge::{self, AcknowledgePartition, AcknowledgeTopic, ShareAcknowledgeRequest};
 use ottla_messages::share_fetch::{self, FetchPartition, FetchTopic, ForgottenTopic, PartitionData, ShareFetchRequest};
@@ -127,7 +127,7 @@ impl Exchange {
                 ..Default::default()
             }
         };
-        let mentioned: BTreeSet<&Place> = added.iter().chain(request.acknowledgements.keys()).collect();
+        let mentioned: BTreeSet<&Place> = added.iter().chain(request.acknowledgements.keys()).collect_tree();
         let topics = by_topic(mentioned, partition).map(|(topic_id, partitions)| FetchTopic { topic_id, partitions });
         let forgotten = by_topic(forgotten, |place| place.1);
         ShareFetchRequest {

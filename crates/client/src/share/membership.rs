@@ -6,8 +6,8 @@ use super::session::Place;
 use super::shared::Shared;
 use crate::cluster::{Metadata, RequestError, Route, Verdict, within};
 use crate::consume::ConsumeError;
-use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_messages::share_group_heartbeat::{Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -98,7 +98,7 @@ async fn beat(shared: &Shared, epoch: i32, topics: Option<&[String]>) -> Result<
 
 fn places(assignment: &Assignment) -> BTreeSet<Place> {
     let topics = assignment.topic_partitions.iter();
-    topics.flat_map(|topic| topic.partitions.iter().map(|partition| (topic.topic_id, *partition))).collect()
+    topics.flat_map(|topic| topic.partitions.iter().map(|partition| (topic.topic_id, *partition))).collect_tree()
 }
 
 /// Follows the assignment and the leaders until the consumer closes.

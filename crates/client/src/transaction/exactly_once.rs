@@ -10,8 +10,8 @@ use crate::data::Encode;
 use crate::group::{Committed, Partitions};
 use crate::partition::TopicPartition;
 use crate::produce::{Delivery, NewRecord, Receipt, SendError};
-use ottla_host::BoxFuture;
 use ottla_host::planted::{Bug, active};
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_messages::api::ApiKey;
 use ottla_messages::txn_offset_commit;
 use ottla_wire::ids::Uuid;
@@ -305,7 +305,7 @@ impl Step<'_> {
         let _ = work.engine.offsets(&member, &offsets).await;
         // From here on, only the coordinator knows how the step ends, also if nobody waits for it any more.
         work.is_begun = false;
-        work.unsettled = offsets.into_keys().collect();
+        work.unsettled = offsets.into_keys().collect_tree();
         let outcome = work.engine.commit().await?;
         work.unsettled.clear();
         let batches = std::mem::take(&mut self.batches);

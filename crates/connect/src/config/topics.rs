@@ -5,6 +5,7 @@ use crate::{Kind, Properties, Setting, Valid};
 use ottla_client::Topic;
 use ottla_connector::class::{Invalid, below};
 use ottla_connector::pattern::whole;
+use ottla_host::CollectTree;
 use ottla_host::setting::Field;
 use ottla_java::pattern::{Pattern, TooManySteps};
 
@@ -39,7 +40,7 @@ impl Creation {
         inherited.retain(|name, _| name == PARTITIONS.name || name == REPLICAS.name);
         let group = |alias: &str| {
             let prefix = format!("topic.creation.{alias}.");
-            Group::read(inherited.clone().into_iter().chain(below(config, &prefix)).collect())
+            Group::read(inherited.clone().into_iter().chain(below(config, &prefix)).collect_tree())
                 .map_err(|invalid| invalid.under(&prefix))
         };
         let default = group("default")?;
@@ -79,7 +80,8 @@ impl Group {
 }
 
 fn take<T: Field>(row: &Setting, settings: &mut Properties) -> Result<T, Invalid> {
-    row.field(&settings.remove_entry(row.name).into_iter().collect()).map_err(|fault| Invalid::new(row.name, fault.0))
+    row.field(&settings.remove_entry(row.name).into_iter().collect_tree())
+        .map_err(|fault| Invalid::new(row.name, fault.0))
 }
 
 impl SinkSettings {

@@ -1,8 +1,8 @@
 //! The levels of a worker's log, and when each was changed (KIP-495, KIP-976).
 
 use crate::plugin::java::Java;
-use ottla_host::Host;
 use ottla_host::loggers::{LogLevel, ROOT};
+use ottla_host::{CollectTree, Host};
 use parking_lot::Mutex;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ impl LogLevels {
         LogLevels {
             host: host.clone(),
             java: java.clone(),
-            loggers: Mutex::new(host.loggers.levels().into_iter().map(logger).collect()),
+            loggers: Mutex::new(host.loggers.levels().into_iter().map(logger).collect_tree()),
         }
     }
 

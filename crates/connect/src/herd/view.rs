@@ -3,7 +3,7 @@
 use super::{Herd, Outcome, Refusal};
 use crate::store::Job;
 use ottla_connector::waits;
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -99,6 +99,6 @@ impl Herd {
             let class = self.runner.need(&connector.config);
             jobs.extend(connector.jobs(name).map(|job| (job, class.clone())));
         }
-        jobs.into_iter().collect()
+        jobs.into_iter().collect_tree()
     }
 }

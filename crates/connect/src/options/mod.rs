@@ -8,6 +8,7 @@ use crate::Properties;
 use crate::plugin::java::JavaSettings;
 use crate::task::{ExactlyOnce, TaskDefaults};
 use ottla_client::config::client;
+use ottla_host::CollectTree;
 use ottla_host::setting::{Fault, Setting, Settings, nearest};
 
 /// All settings of workers that have a fixed name, apart from those of their connections.
@@ -89,7 +90,7 @@ impl Options {
     /// Returns the settings that have a prefix, without that prefix.
     pub(crate) fn under(&self, prefix: &str) -> Properties {
         let values = self.values.iter();
-        values.filter_map(|(name, value)| Some((name.strip_prefix(prefix)?.to_owned(), value.clone()))).collect()
+        values.filter_map(|(name, value)| Some((name.strip_prefix(prefix)?.to_owned(), value.clone()))).collect_tree()
     }
 
     /// Returns the settings for HTTPS. As in Kafka, one setting with the prefix hides all that lack it.

@@ -2,7 +2,7 @@
 
 use crate::herd::{Failing, Outcome};
 use crate::options::Options;
-use ottla_host::Host;
+use ottla_host::{CollectTree, Host};
 use ottla_java::pattern::Pattern;
 use ottla_net::http::HeaderMap;
 use ottla_net::http::header::HeaderName;
@@ -42,7 +42,7 @@ fn credentials(host: &Host, options: &Options) -> Outcome<Credentials> {
             Err(format!("set the same {} on all workers", NODE_SECRET.name))
         }
         (false, true) => {
-            let client = options.connection().map(|(name, value)| (name.clone(), value.clone())).collect();
+            let client = options.connection().map(|(name, value)| (name.clone(), value.clone())).collect_tree();
             Credentials::kafka(host, &client, &options.values)
         }
         (true, true) => Err("remove rest.extension.classes".to_owned()),

@@ -2,6 +2,7 @@
 
 use super::{Entry, Image, Job, Stamp, parse_job};
 use crate::Properties;
+use ottla_host::CollectTree;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
@@ -211,7 +212,7 @@ fn field<T: serde::de::DeserializeOwned>(entry: &Entry, name: &str) -> Option<T>
 /// Java's workers may have stored null as a value, which means the same as no value.
 fn properties(entry: &Entry) -> Option<Arc<Properties>> {
     let values: BTreeMap<String, Option<String>> = field(entry, "properties")?;
-    Some(Arc::new(values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()))
+    Some(Arc::new(values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect_tree()))
 }
 
 pub(crate) fn config_entry(job: &Job, config: &Properties) -> Entry {

@@ -26,6 +26,7 @@ use crate::{Done, Properties};
 use attempt::Work;
 use job::{Job, Shared};
 use ottla_client::Client;
+use ottla_host::CollectTree;
 use ottla_host::metric::Scrape;
 use ottla_host::panics;
 use ottla_host::properties::providers::Resolved;
@@ -96,7 +97,7 @@ impl Runner {
     pub(crate) fn offers(&self) -> BTreeSet<String> {
         let plugins = self.catalogue().plugins().into_iter();
         let connectors = plugins.filter(|plugin| matches!(plugin.kind, PluginType::Source | PluginType::Sink));
-        connectors.map(|plugin| plugin.class).chain(self.0.java_offers()).collect()
+        connectors.map(|plugin| plugin.class).chain(self.0.java_offers()).collect_tree()
     }
 
     /// Returns the plugins.

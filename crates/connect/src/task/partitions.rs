@@ -3,6 +3,7 @@
 //! A task's config names source partitions by a hash, because a partition may hold a value of a config provider.
 
 use crate::{Done, Fault, Properties};
+use ottla_host::CollectTree;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
@@ -32,7 +33,7 @@ pub(super) fn spread(base: &Properties, listed: &[Json], tasks_max: usize) -> Ve
     let tasks = tasks_max.min(partitions.len());
     let config = |task| {
         let hashes: Vec<&str> = partitions.keys().skip(task).step_by(tasks).map(String::as_str).collect();
-        base.clone().into_iter().chain([(PARTITIONS.to_owned(), hashes.join(","))]).collect()
+        base.clone().into_iter().chain([(PARTITIONS.to_owned(), hashes.join(","))]).collect_tree()
     };
     (0..tasks).map(config).collect()
 }
@@ -57,7 +58,7 @@ fn by_hash(partitions: &[Json]) -> BTreeMap<String, &Json> {
         partition.sort_all_objects();
         format!("{:032x}", twox_hash::XxHash3_128::oneshot(partition.to_string().as_bytes()))
     };
-    partitions.iter().map(|partition| (hash(partition.clone()), partition)).collect()
+    partitions.iter().map(|partition| (hash(partition.clone()), partition)).collect_tree()
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ pub(crate) use table::TRANSFORMS;
 use crate::data::BadRecord;
 use crate::{Data, Kind, OldName, Properties, Record, Setting, Settings, settings};
 use ottla_connector::class::{self, Class, Invalid, below};
+use ottla_host::CollectTree;
 
 /// Whether a record goes on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -156,7 +157,7 @@ pub(crate) fn configure<T>(
 /// Returns the aliases of `transforms` or `predicates`.
 pub(crate) fn aliases(list: &'static str, config: &Properties) -> Result<Vec<String>, Invalid> {
     let aliases: Vec<String> = Setting::new(list, Kind::List, "").field(config)?;
-    if aliases.iter().collect::<std::collections::BTreeSet<_>>().len() < aliases.len() {
+    if aliases.iter().collect_tree::<std::collections::BTreeSet<_>>().len() < aliases.len() {
         return Err(Invalid::value(list, format!("[{}]", aliases.join(", ")), "Duplicate alias provided."));
     }
     Ok(aliases)

@@ -1,6 +1,7 @@
 //! Converters, transforms and predicates are chosen by the name of a Java class, and read their settings under a prefix.
 
 use crate::{Properties, Setting, Settings};
+use ottla_host::CollectTree;
 use ottla_host::setting::{self, Value};
 use std::fmt::Display;
 
@@ -82,7 +83,10 @@ pub fn read(row: &Setting, prefix: &str, settings: &Properties) -> Result<Option
 
 /// Returns the settings that begin with `prefix`, without it.
 pub fn below(config: &Properties, prefix: &str) -> Properties {
-    config.iter().filter_map(|(name, value)| Some((name.strip_prefix(prefix)?.to_owned(), value.clone()))).collect()
+    config
+        .iter()
+        .filter_map(|(name, value)| Some((name.strip_prefix(prefix)?.to_owned(), value.clone())))
+        .collect_tree()
 }
 
 /// Returns whether `name` is the class, its simple name, or that without the kind of plugin at its end.

@@ -2,6 +2,7 @@
 
 use crate::plugin::{AnyReader, AnySink, AnySource, AnyWriter, OpenWriter};
 use crate::{Batch, Done, Fault, OldName, Properties, Record, Room, Settings, Sink, Source, TopicPartition, sleep};
+use ottla_host::CollectTree;
 use serde_json::Value as Json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -131,6 +132,6 @@ async fn put_whole(
 }
 
 fn properties(old_names: &[OldName], settings: &[(&str, &str)]) -> Done<Properties> {
-    let written = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    let written = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect_tree();
     OldName::resolve(old_names, &written).map_err(Fault::stuck)
 }

@@ -8,7 +8,7 @@ use crate::dir::names::{DirKind, FileKind, PartitionName};
 use crate::segment::entry::{Entry, OffsetEntry, last_where};
 use crate::segment::scan::{LOOK, Scan};
 use ottla_host::disk::{Open, read_exact_at};
-use ottla_host::{Disk, File};
+use ottla_host::{CollectTree, Disk, File};
 use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
 use ottla_wire::ids::Offset;
 use std::collections::BTreeSet;
@@ -45,7 +45,7 @@ pub fn find(dir: &LogDir) -> io::Result<Vec<ShortenedLog>> {
     };
     // After a kill, the checkpoint may still describe a log that the broker has deleted or moved itself.
     let renamed = dir.partitions()?.0.into_iter().filter(|found| !is_clean && found.kind == DirKind::Delete);
-    let deleted: BTreeSet<PartitionName> = renamed.map(|found| found.name).collect();
+    let deleted: BTreeSet<PartitionName> = renamed.map(|found| found.name).collect_tree();
     let mut shortened = Vec::new();
     for (name, watermark) in dir.high_watermarks() {
         let former_end = dir.recovery_point(name).filter(|_| is_clean).unwrap_or(*watermark).max(*watermark);

@@ -1,5 +1,6 @@
 //! Features: the one table of names, levels and what each level means for the records that are written (KIP-584, KIP-1022).
 
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 use ottla_messages::records::metadata::MetadataRecord;
@@ -85,7 +86,7 @@ pub struct SupportedLevels {
 pub fn supported() -> BTreeMap<String, SupportedLevels> {
     let levels = |feature: &Feature| SupportedLevels { min: feature.min, max: feature.max };
     let mirrors = (crate::mirror_names::FEATURE.to_owned(), SupportedLevels { min: 0, max: 1 });
-    FEATURES.iter().map(|feature| (feature.name.to_owned(), levels(feature))).chain([mirrors]).collect()
+    FEATURES.iter().map(|feature| (feature.name.to_owned(), levels(feature))).chain([mirrors]).collect_tree()
 }
 
 /// A level of `metadata.version`.

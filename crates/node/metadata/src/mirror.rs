@@ -22,6 +22,7 @@
 //! A mirror topic has a topic id of its own, because the source's id may belong to a topic that was deleted here.
 //! Two topics share their history if the [`SOURCE_TOPIC_ID`] of one is the id of the other.
 
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -185,7 +186,7 @@ impl MirrorTopic {
             (SOURCE_EPOCH, source_epoch.0.max(0).to_string()),
             (SOURCE_TOPIC_ID, id.unwrap_or_default()),
         ];
-        settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+        settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect_tree()
     }
 
     /// Reads a topic's overrides. Returns None for a topic that has never been a mirror topic.

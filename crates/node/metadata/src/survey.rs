@@ -10,7 +10,7 @@ mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, Offset, PartitionIndex};
 
@@ -91,7 +91,7 @@ impl Surveys {
     /// Returns the brokers that a survey waits for, whether they serve or not.
     #[must_use]
     pub fn awaited(&self) -> BTreeSet<BrokerId> {
-        self.open.values().flat_map(Survey::awaited).collect()
+        self.open.values().flat_map(Survey::awaited).collect_tree()
     }
 
     /// Returns the next question for each replica of a broker, ordered by topic.

@@ -3,7 +3,7 @@
 use crate::status::{self, IMPORTING, Key, PartitionReport, PartitionState, SyncReport, Trouble};
 use ottla_client::admin::{self, ConfigKind, PartitionDescription, TopicDescription, Topics};
 use ottla_client::{Admin, Client, RequestError, Route, Table, TableError, Topic, TopicPartition};
-use ottla_host::WallClock;
+use ottla_host::{CollectTree, WallClock};
 use ottla_messages::api::ApiKey;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_metadata::mirror::{Mirror, MirrorTopic, State};
@@ -101,7 +101,7 @@ impl Reports {
         self.0 = Some(table);
         // A later release may write keys of other kinds.
         let known = rows.into_iter().filter_map(|(key, value)| Some((serde_json::from_slice(&key).ok()?, value)));
-        Ok(Snapshot(known.collect()))
+        Ok(Snapshot(known.collect_tree()))
     }
 }
 
@@ -135,7 +135,7 @@ impl Snapshot {
 pub async fn mirrors(admin: &Admin) -> Result<Vec<Mirror>, RequestError> {
     let described = admin.describe(admin::Configs::all_brokers()).await?;
     let settings = described.into_iter().map(|setting| (setting.name, setting.value.unwrap_or_default()));
-    Ok(Mirror::all_of(&settings.collect()))
+    Ok(Mirror::all_of(&settings.collect_tree()))
 }
 
 /// Returns the topics that have mirror settings.
@@ -178,7 +178,7 @@ async fn mirror_settings(
             });
         }
         let values = result.configs.into_iter().filter_map(|it| Some((it.name.into_owned(), it.value?.into_owned())));
-        found.extend(MirrorTopic::of(&values.collect()).map(|topic| (result.resource_name.into_owned(), topic)));
+        found.extend(MirrorTopic::of(&values.collect_tree()).map(|topic| (result.resource_name.into_owned(), topic)));
     }
     Ok(found)
 }

@@ -3,6 +3,7 @@
 use crate::settings::Filter;
 use ottla_client::admin::{self, ByPartition, GroupListing, LogOffsets, Setting, SettingSource, ShareOffsets};
 use ottla_client::{Admin, CallError, Committed, Groups, Offsets, RequestError, TopicPartition};
+use ottla_host::CollectTree;
 use ottla_metadata::settings::describe::Configs;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
@@ -122,7 +123,7 @@ pub async fn groups(admin: &Admin, filter: &Filter) -> Result<Vec<Group>, Reques
 pub async fn share_offsets(admin: &Admin, group: &str) -> Result<GroupOffsets, RequestError> {
     let found = or_none(admin.describe(ShareOffsets::of(group)).await)?;
     let start = |offset| Committed { offset, ..Committed::default() };
-    Ok(found.into_iter().filter_map(|(place, found)| Some((place, start(found.start?)))).collect())
+    Ok(found.into_iter().filter_map(|(place, found)| Some((place, start(found.start?)))).collect_tree())
 }
 
 /// Counts a group that does not exist as one without offsets.

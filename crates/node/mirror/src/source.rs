@@ -4,7 +4,7 @@ use crate::status::Trouble;
 use ottla_client::admin::{ClusterId, TopicDescription};
 use ottla_client::config::Given;
 use ottla_client::{Admin, Client, ConnectError, Connection, RequestError, Route, Topic};
-use ottla_host::Host;
+use ottla_host::{CollectTree, Host};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -76,7 +76,7 @@ impl Source {
         let cluster_id = self.cluster_id().await?;
         let wanted: Vec<Topic> = topics.iter().copied().map(Topic::named).collect();
         let found = self.admin().describe(wanted).await?;
-        Ok(Survey { cluster_id, topics: topics.iter().map(|&name| name.to_owned()).zip(found).collect() })
+        Ok(Survey { cluster_id, topics: topics.iter().map(|&name| name.to_owned()).zip(found).collect_tree() })
     }
 
     /// Opens a connection to one broker that belongs to the caller: encrypted, logged in, and with negotiated versions.

@@ -1,6 +1,7 @@
 //! Share sessions. A session belongs to a broker, a group and a member. It lists the partitions that the member
 //! fetches, and it ends with its connection.
 
+use ottla_host::CollectTree;
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -233,7 +234,7 @@ impl<M> Session<M> {
     /// Returns an upper bound of its partitions after a request.
     fn size_after(&self, request: &SessionRequest<'_>) -> usize {
         let is_listed = |partition: &&PartitionId| self.partitions.contains_key(*partition);
-        let forgotten: BTreeSet<_> = request.forgotten.iter().filter(is_listed).collect();
+        let forgotten: BTreeSet<_> = request.forgotten.iter().filter(is_listed).collect_tree();
         self.partitions.len() - forgotten.len() + request.added.iter().filter(|one| !is_listed(one)).count()
     }
 

@@ -4,7 +4,7 @@ use super::settings::NodeSettings;
 use crate::record::to_json;
 use ottla_client::group::{Change, MemberError, Membership, Share, Standing, Subscriber, Timeouts, Topics};
 use ottla_client::{Assignor, Client};
-use ottla_host::BoxFuture;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_net::http::Origin;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -114,7 +114,7 @@ impl Voter {
     fn elect(&self, members: &[Subscriber]) -> Assignment {
         let read = |member: &Subscriber| Some((member.member.clone(), serde_json::from_slice(&member.user_data).ok()?));
         let nodes: Vec<(String, Identity)> = members.iter().filter_map(read).collect();
-        let urls: BTreeSet<String> = nodes.iter().map(|(_, node)| node.url()).collect();
+        let urls: BTreeSet<String> = nodes.iter().map(|(_, node)| node.url()).collect_tree();
         let eligible = nodes.iter().filter(|(_, node)| node.master_eligibility);
         let claimants: Vec<_> = eligible.clone().filter(|(_, node)| self.is_sticky && node.leader).collect();
         let winner = if let [only] = claimants[..] { Some(only) } else { eligible.min_by_key(|(_, node)| node.url()) };
@@ -154,7 +154,10 @@ impl Assignor for Voter {
         _: &'a Topics,
     ) -> BoxFuture<'a, Result<BTreeMap<String, Share>, String>> {
         let share = Share { user_data: to_json(&self.elect(members)), ..Share::default() };
-        Box::pin(std::future::ready(Ok(members.iter().map(|member| (member.member.clone(), share.clone())).collect())))
+        Box::pin(std::future::ready(Ok(members
+            .iter()
+            .map(|member| (member.member.clone(), share.clone()))
+            .collect_tree())))
     }
 
     fn assigned(&self, share: &Share, generation: i32) {

@@ -18,8 +18,8 @@ use election::{Election, Identity};
 use log::Log;
 use ottla_client::Client;
 use ottla_client::admin::ClusterId;
-use ottla_host::Host;
 use ottla_host::tasks::TaskHandle;
+use ottla_host::{CollectTree, Host};
 use ottla_web::{Parsers, Port, Ports};
 use service::Service;
 use std::sync::Arc;
@@ -85,7 +85,8 @@ impl Registry {
     /// As [`Registry::start`], or a setting is wrong.
     pub async fn local(bootstrap: &str, settings: &[(&str, &str)]) -> Result<Registry, RegistryError> {
         let defaults = [("listeners", "http://127.0.0.1:0"), ("kafkastore.bootstrap.servers", bootstrap)];
-        let given = defaults.iter().chain(settings).map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let given =
+            defaults.iter().chain(settings).map(|&(name, value)| (name.to_owned(), value.to_owned())).collect_tree();
         let host = ottla_host::real::host_of_caller()
             .ok_or_else(|| RegistryError::setting("Registry::local needs a tokio runtime"))?;
         Box::pin(Registry::start(host, &RegistryConfig::parse(&given)?)).await

@@ -3,6 +3,7 @@
 use super::RegistryError;
 use super::access::AccessSettings;
 use crate::rest::Options;
+use ottla_host::CollectTree;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
 use ottla_web::confluent::{MISSING_PROTECTIONS, check_protections};
 use std::collections::BTreeMap;
@@ -166,7 +167,7 @@ impl RegistryConfig {
         let fixed = [("acks", "all"), ("enable.idempotence", "true"), ("allow.auto.create.topics", "false")];
         let all = [("client.id", "schema-registry"), ("linger.ms", "0")].into_iter().chain(passed).chain(fixed);
         let all = all.chain([("bootstrap.servers", &*brokers), ("max.request.size", &bytes_max)]);
-        all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+        all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree()
     }
 
     pub(super) fn topic_settings(&self) -> impl Iterator<Item = (&str, &String)> {

@@ -2,6 +2,7 @@
 
 use super::lenient::{nullable, texts};
 use md5::{Digest, Md5};
+use ottla_host::CollectTree;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +82,7 @@ impl Merge for Metadata {
 impl Merge for RuleSet {
     fn merge(self, upper: RuleSet) -> RuleSet {
         let merge = |mut lower: Vec<Rule>, upper: Vec<Rule>| {
-            let replaced: BTreeSet<&String> = upper.iter().map(|rule| &rule.name).collect();
+            let replaced: BTreeSet<&String> = upper.iter().map(|rule| &rule.name).collect_tree();
             lower.retain(|rule| !replaced.contains(&rule.name));
             [lower, upper].concat()
         };

@@ -6,6 +6,7 @@ use ottla_client::admin::{
     ReplicaLog, ReplicaLogDescription, Replicas, ResourceKind, Setting, Topic, TopicDescription, Topics,
 };
 use ottla_client::{Admin, RequestError, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,7 +96,7 @@ impl Cluster for Remote<'_> {
             Err(error) if error.code() == Some(ErrorCode::SECURITY_DISABLED) => return Ok(true),
             rules => rules?,
         };
-        let mut names: BTreeSet<String> = rules.iter().map(name_under).chain([UNNAMED.to_owned()]).collect();
+        let mut names: BTreeSet<String> = rules.iter().map(name_under).chain([UNNAMED.to_owned()]).collect_tree();
         for topic in self.topics()? {
             names.remove(&topic.name);
         }

@@ -1,8 +1,8 @@
 //! Where tables lie: a directory or a bucket, and the paths by which readers know its objects.
 
 use bytes::Bytes;
-use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};
+use ottla_host::{CollectTree, Host};
 use ottla_objects::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames};
 use ottla_objects::{Directory, Key, LISTED_MAX, Put, S3, Store, StoreError, whole};
 use std::ops::Range;
@@ -116,7 +116,7 @@ impl S3Settings {
 pub(crate) fn chain(providers: &'static [Provider]) -> Credentials {
     let variables =
         std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    Credentials::Chain { providers, environment: variables.collect() }
+    Credentials::Chain { providers, environment: variables.collect_tree() }
 }
 
 /// Returns a path in the one spelling that Ottla writes: `s3://bucket/key` or `/path`.

@@ -2,6 +2,7 @@
 //! implemented here, stops the start.
 
 use ottla_client::config::{self, consumer, producer};
+use ottla_host::CollectTree;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
 use ottla_web::ALLOWED_HOSTS;
 use ottla_web::confluent::{Listener, MISSING_PROTECTIONS, check_protections};
@@ -168,7 +169,7 @@ fn client(given: &Texts) -> Result<Texts, String> {
 /// Returns and checks the settings of producers or of consumers.
 fn of_client(given: &Texts, prefix: &str, rows: &[Setting]) -> Result<Texts, String> {
     let own = below(given, prefix).filter(|(name, _)| !is_of_connection(name));
-    let own: Texts = own.map(|(name, value)| (name.to_owned(), value.clone())).collect();
+    let own: Texts = own.map(|(name, value)| (name.to_owned(), value.clone())).collect_tree();
     for row in rows.iter().chain(config::client::ROWS).filter(|row| own.contains_key(row.name)) {
         row.read(&own).map_err(|fault| format!("{prefix}*: {fault}"))?;
     }

@@ -11,8 +11,8 @@ use crate::display::{Decoder, Hit, Mask, Masks};
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
 use ottla_client::{Batch, Client, RequestError, Topic, TopicPartition};
-use ottla_host::BoxFuture;
 use ottla_host::reserves::MemoryUse;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_host::{Host, Monotonic};
 use ottla_schema::client::{SchemaCache, SubjectVersion};
 use ottla_wire::ErrorCode;
@@ -229,7 +229,7 @@ impl Searches {
 /// Returns the partitions in which a key is looked for after its likely one.
 fn other_partitions(query: &Query, likely: Option<i32>, count: i32) -> Vec<i32> {
     let Some(likely) = likely.filter(|_| query.key_scope == KeyScope::LikelyFirst) else { return Vec::new() };
-    let left: Option<BTreeSet<i32>> = query.rest.as_ref().map(|rest| rest.0.iter().map(|(it, _)| *it).collect());
+    let left: Option<BTreeSet<i32>> = query.rest.as_ref().map(|rest| rest.0.iter().map(|(it, _)| *it).collect_tree());
     (0..count).filter(|it| *it != likely && left.as_ref().is_none_or(|left| left.contains(it))).collect()
 }
 

@@ -3,6 +3,7 @@
 use super::rows::Row;
 use crate::chain::{At, Cx, Headers, RawRecord};
 use foldhash::fast::RandomState;
+use ottla_host::CollectTree;
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::{Bound, RangeBounds};
@@ -102,7 +103,7 @@ impl Index {
     /// Sorts the rows, and keeps them so.
     pub(super) fn sort(&mut self) {
         if let Index::Hashed(rows) = self {
-            *self = Index::Sorted(std::mem::take(rows).into_iter().collect());
+            *self = Index::Sorted(std::mem::take(rows).into_iter().collect_tree());
         }
     }
 
@@ -113,7 +114,7 @@ impl Index {
                 let range = (from, to);
                 let is_within = |(key, _): &(&Rc<[u8]>, &Entry)| RangeBounds::<[u8]>::contains(&range, &***key);
                 let within: BTreeMap<&[u8], &Entry> =
-                    rows.iter().filter(is_within).map(|(key, entry)| (&**key, entry)).collect();
+                    rows.iter().filter(is_within).map(|(key, entry)| (&**key, entry)).collect_tree();
                 Box::new(within.into_iter())
             }
             Index::Sorted(rows) => Box::new(rows.range::<[u8], _>((from, to)).map(|(key, entry)| (&**key, entry))),

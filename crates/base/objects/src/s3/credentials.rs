@@ -4,7 +4,7 @@ use super::config::{ConfigError, S3Config};
 use async_trait::async_trait;
 use object_store::CredentialProvider;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
-use ottla_host::{Host, Monotonic, properties};
+use ottla_host::{CollectTree, Host, Monotonic, properties};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -170,7 +170,7 @@ impl Keys {
         let heading = format!("[{profile}]");
         let section = text.lines().map(str::trim).skip_while(|line| *line != heading).skip(1);
         let pairs = section.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
-        let values: BTreeMap<&str, &str> = pairs.map(|(name, value)| (name.trim(), value.trim())).collect();
+        let values: BTreeMap<&str, &str> = pairs.map(|(name, value)| (name.trim(), value.trim())).collect_tree();
         let get = |name: &str| values.get(name).map(|value| (*value).to_owned());
         Some(Keys {
             id: get("aws_access_key_id")?,

@@ -14,6 +14,7 @@ use crate::admin::{Admin, Delete, Describe, List, is_unsupported, item, missing,
 use crate::cluster::{RequestError, Route};
 use crate::group::{Partitions, read_assignment};
 use crate::partition::TopicPartition;
+use ottla_host::CollectTree;
 use ottla_messages::api::ApiKey;
 use ottla_messages::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
 use ottla_messages::delete_groups::DeleteGroupsRequest;
@@ -304,7 +305,7 @@ fn modern_member(member: &consumer_group_describe::Member<'_>) -> MemberDescript
         let places = topics.flat_map(|topic| {
             topic.partitions.iter().map(|partition| TopicPartition::new(topic.topic_name.as_ref(), *partition))
         });
-        places.collect()
+        places.collect_tree()
     };
     MemberDescription {
         id: member.member_id.to_string(),

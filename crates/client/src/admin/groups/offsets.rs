@@ -9,6 +9,7 @@ use crate::cluster::{RequestError, Route};
 use crate::connection::CallError;
 use crate::group::{Committed, OffsetFetch};
 use crate::partition::{TopicPartition, by_topic};
+use ottla_host::CollectTree;
 use ottla_messages::offset_commit::{
     self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -197,7 +198,7 @@ impl Delete for Offsets {
     /// Forgets the offsets of the partitions that are mentioned.
     fn delete(self, admin: &Admin) -> impl Future<Output = Result<ByPartition<()>, RequestError>> + Send {
         boxed(async move {
-            let places: BTreeSet<TopicPartition> = self.mentioned(admin).await?.into_keys().collect();
+            let places: BTreeSet<TopicPartition> = self.mentioned(admin).await?.into_keys().collect_tree();
             let partition = |(partition_index, ())| OffsetDeleteRequestPartition { partition_index };
             let topics = by_topic(places.iter().map(|place| (place, ())));
             let topics = topics.into_iter().map(|(name, partitions)| OffsetDeleteRequestTopic {

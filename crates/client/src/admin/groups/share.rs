@@ -7,6 +7,7 @@ use crate::admin::topics::log_offsets::At;
 use crate::admin::{Admin, Alter, Delete, Describe, item, missing, read};
 use crate::cluster::{RequestError, Route};
 use crate::partition::{TopicPartition, by_topic};
+use ottla_host::CollectTree;
 use ottla_messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -179,7 +180,7 @@ fn member(member: &Member<'_>) -> MemberDescription {
         instance: None,
         client: member.client_id.to_string(),
         host: member.client_host.to_string(),
-        assigned: assigned.collect(),
+        assigned: assigned.collect_tree(),
         target: None,
         epoch: Some(member.member_epoch),
         is_modern: None,
@@ -253,7 +254,7 @@ impl Delete for ShareOffsets {
     async fn delete(self, admin: &Admin) -> Result<Self::Deleted, RequestError> {
         let Offsets { group, topics, partitions } = &self.offsets;
         let of_partitions = partitions.iter().map(|(place, _)| &place.topic);
-        let names: BTreeSet<&String> = topics.iter().map(|(name, _)| name).chain(of_partitions).collect();
+        let names: BTreeSet<&String> = topics.iter().map(|(name, _)| name).chain(of_partitions).collect_tree();
         let topics =
             names.into_iter().map(|name| DeleteShareGroupOffsetsRequestTopic { topic_name: name.as_str().into() });
         let request = DeleteShareGroupOffsetsRequest { group_id: group.as_str().into(), topics: topics.collect() };
@@ -264,7 +265,7 @@ impl Delete for ShareOffsets {
             let subject = format!("offsets of {} in group {group}", topic.topic_name);
             (topic.topic_name.to_string(), item(subject, topic.error_code, topic.error_message.as_deref()))
         });
-        Ok(results.collect())
+        Ok(results.collect_tree())
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::admin::{Admin, Describe, item, missing, read};
 use crate::cluster::{RequestError, Route};
+use ottla_host::CollectTree;
 use ottla_messages::streams_group_describe::{self as message, StreamsGroupDescribeRequest};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -134,7 +135,7 @@ impl StreamsGroupDescription {
         let group = StreamsGroup::named(&self.name);
         let used =
             self.subtopologies.values().flat_map(|known| known.repartition_sources.iter().chain(&known.changelogs));
-        used.filter(|topic| group.names_internal(topic) && !self.is_input(topic)).collect()
+        used.filter(|topic| group.names_internal(topic) && !self.is_input(topic)).collect_tree()
     }
 }
 
@@ -156,7 +157,7 @@ impl Describe for StreamsGroup {
             epoch: found.group_epoch,
             assignment_epoch: found.assignment_epoch,
             topology_epoch: found.topology.as_ref().map_or(0, |topology| topology.epoch),
-            subtopologies: subtopologies.map(subtopology).collect(),
+            subtopologies: subtopologies.map(subtopology).collect_tree(),
             members: found.members.iter().map(member).collect(),
         })
     }
@@ -200,7 +201,7 @@ fn progress(task: &message::TaskOffset<'_>, ends: &[message::TaskOffset<'_>]) ->
 
 fn tasks(assignment: &message::Assignment<'_>) -> Tasks {
     let by_id = |tasks: &[message::TaskIds<'_>]| {
-        tasks.iter().map(|ids| (ids.subtopology_id.to_string(), ids.partitions.clone())).collect()
+        tasks.iter().map(|ids| (ids.subtopology_id.to_string(), ids.partitions.clone())).collect_tree()
     };
     Tasks {
         active: by_id(&assignment.active_tasks),

@@ -6,6 +6,7 @@ use crate::admin::{Admin, ByPartition, Describe, item};
 use crate::cluster::RequestError;
 use crate::connection::Since;
 use crate::partition::{TopicPartition, by_topic};
+use ottla_host::CollectTree;
 use ottla_messages::list_offsets::{
     self, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
 };
@@ -94,7 +95,7 @@ pub struct LogOffset {
 impl LogOffsets {
     /// The offsets that these partitions have at `at`.
     pub fn of(partitions: impl IntoIterator<Item = TopicPartition>, at: At) -> LogOffsets {
-        LogOffsets { partitions: partitions.into_iter().collect(), at, is_committed: false }
+        LogOffsets { partitions: partitions.into_iter().collect_tree(), at, is_committed: false }
     }
 
     /// Has [`At::Latest`] stand before the first open transaction, as consumers with `read_committed` see it.
@@ -117,7 +118,7 @@ impl Describe for LogOffsets {
                 return leaders::ask(admin, &question, &self.partitions).await;
             };
             let position = Some(LogOffset { offset, timestamp: None, leader_epoch: None });
-            Ok(self.partitions.into_iter().map(|place| (place, Ok(position))).collect())
+            Ok(self.partitions.into_iter().map(|place| (place, Ok(position))).collect_tree())
         })
     }
 }

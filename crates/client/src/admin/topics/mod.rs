@@ -11,6 +11,7 @@ use crate::admin::configs::Configs;
 use crate::admin::{Admin, Alter, Create, Delete, Describe, List, is_unsupported, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
 use crate::connection::Layouts;
+use ottla_host::CollectTree;
 use ottla_messages::create_partitions::{
     CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic, CreatePartitionsTopicResult,
 };
@@ -332,7 +333,7 @@ impl Describe for Vec<Topic> {
         let names: Vec<&str> = self.iter().map(|topic| topic.name.as_str()).collect();
         let reply = admin.ask(&Route::Any, &metadata_request(Some(&names))).await?;
         let response = read(&reply)?;
-        let by_name: BTreeMap<_, _> = response.topics.iter().map(|topic| (topic.name.as_deref(), topic)).collect();
+        let by_name: BTreeMap<_, _> = response.topics.iter().map(|topic| (topic.name.as_deref(), topic)).collect_tree();
         let result = |topic: &Topic| {
             let found = by_name.get(&Some(topic.name.as_str())).ok_or_else(|| missing(topic.subject()))?;
             item(topic.subject(), found.error_code, None)?;

@@ -4,6 +4,7 @@ use super::log_offsets::{At, LogOffsets};
 use crate::admin::{Admin, Describe, missing};
 use crate::cluster::RequestError;
 use crate::partition::TopicPartition;
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 /// A wanted place in each of some partitions.
@@ -39,7 +40,7 @@ pub enum Correction {
 impl Positions {
     /// The places in these partitions.
     pub fn of(wanted: impl IntoIterator<Item = (TopicPartition, At)>) -> Positions {
-        Positions { wanted: wanted.into_iter().collect() }
+        Positions { wanted: wanted.into_iter().collect_tree() }
     }
 }
 

@@ -4,6 +4,7 @@ use crate::admin::leaders::{self, Question};
 use crate::admin::{Admin, ByPartition, Delete, item};
 use crate::cluster::RequestError;
 use crate::partition::{TopicPartition, by_topic};
+use ottla_host::CollectTree;
 use ottla_messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsResponse, DeleteRecordsTopic,
 };
@@ -44,7 +45,7 @@ impl Delete for Records {
     type Deleted = ByPartition<i64>;
 
     async fn delete(self, admin: &Admin) -> Result<ByPartition<i64>, RequestError> {
-        let partitions: BTreeSet<TopicPartition> = self.before.keys().cloned().collect();
+        let partitions: BTreeSet<TopicPartition> = self.before.keys().cloned().collect_tree();
         leaders::ask(admin, &self, &partitions).await
     }
 }

@@ -7,6 +7,7 @@ pub(super) mod tokens;
 
 use crate::admin::{Admin, Alter, List, item, missing, read};
 use crate::cluster::{RequestError, Route};
+use ottla_host::CollectTree;
 use ottla_messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
 };
@@ -97,7 +98,7 @@ impl List for Users {
         let reply = admin.ask(&Route::Any, &DescribeUserScramCredentialsRequest { users }).await?;
         let response = read(&reply)?;
         item("the list of users", response.error_code, response.error_message.as_deref())?;
-        Ok(response.results.iter().map(|result| (result.user.to_string(), credentials(result))).collect())
+        Ok(response.results.iter().map(|result| (result.user.to_string(), credentials(result))).collect_tree())
     }
 }
 

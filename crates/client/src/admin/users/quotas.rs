@@ -2,6 +2,7 @@
 
 use crate::admin::{Admin, Alter, List, item, missing, read};
 use crate::cluster::{RequestError, Route};
+use ottla_host::CollectTree;
 use ottla_messages::alter_client_quotas::{AlterClientQuotasRequest, OpData, RequestEntityData, RequestEntryData};
 use ottla_messages::describe_client_quotas::{ComponentData, DescribeClientQuotasRequest, EntryData};
 use std::collections::BTreeMap;
@@ -127,7 +128,7 @@ fn quotas(entry: &EntryData<'_>) -> (QuotaEntity, BTreeMap<String, f64>) {
         let name = part.entity_name.as_deref().map(str::to_owned);
         (part.entity_type.to_string(), name)
     });
-    (entity.collect(), entry.values.iter().map(|value| (value.key.to_string(), value.value)).collect())
+    (entity.collect_tree(), entry.values.iter().map(|value| (value.key.to_string(), value.value)).collect_tree())
 }
 
 impl Alter for Quota {

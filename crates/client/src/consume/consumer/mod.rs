@@ -19,8 +19,8 @@ use crate::consume::shared::{Handed, Shared};
 use crate::consume::{Position, Start};
 use crate::group::{self, Closing, Committed, Desk, GroupMember, Partitions, Reading};
 use crate::partition::TopicPartition;
-use ottla_host::BoxFuture;
 use ottla_host::tasks::TaskHandle;
+use ottla_host::{BoxFuture, CollectTree};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
@@ -302,7 +302,7 @@ impl Consumer {
 
     /// Reads other topics from now on.
     pub fn subscribe<T: Into<String>>(&self, topics: impl IntoIterator<Item = T>) {
-        self.shared.subscribe(Subscription::Topics(topics.into_iter().map(Into::into).collect()));
+        self.shared.subscribe(Subscription::Topics(topics.into_iter().map(Into::into).collect_tree()));
     }
 
     /// Reads these partitions too, without the group's help.

@@ -12,7 +12,7 @@ use crate::data::{DataError, Decode};
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
 use futures_core::Stream;
-use ottla_host::BoxFuture;
+use ottla_host::{BoxFuture, CollectTree};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -251,7 +251,8 @@ impl Unfinished {
         }
         drop(state);
         drop(revoked);
-        let paused = partitions.into_iter().filter(|(_, (_, is_paused))| *is_paused).map(|(place, _)| place).collect();
+        let paused =
+            partitions.into_iter().filter(|(_, (_, is_paused))| *is_paused).map(|(place, _)| place).collect_tree();
         self.shared.resume(&paused);
     }
 }

@@ -17,7 +17,7 @@ use crate::consume::shared::{Shared, leader_epoch};
 use crate::group::Partitions;
 use crate::partition::{TopicPartition, by_topic};
 use bytes::Bytes;
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_messages::fetch::{self, FetchApi, FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, PartitionData};
 use ottla_wire::batch::{BatchError, StoredBatches, ValidBatch};
 use ottla_wire::ids::{BrokerId, Uuid};
@@ -214,7 +214,7 @@ fn take_in(shared: &Shared, session: &mut Session, plan: &Plan, reply: &Reply<Fe
         return;
     }
     let by_id: BTreeMap<Uuid, &str> =
-        plan.partitions.iter().map(|(place, wanted)| (wanted.topic_id, place.topic.as_str())).collect();
+        plan.partitions.iter().map(|(place, wanted)| (wanted.topic_id, place.topic.as_str())).collect_tree();
     for topic in &response.responses {
         let is_named = topic.topic_id == Uuid::ZERO;
         let name = if is_named { Some(&*topic.topic) } else { by_id.get(&topic.topic_id).copied() };

@@ -6,8 +6,8 @@ use crate::consume::error::CommitError;
 use crate::consume::shared::Shared;
 use crate::group::{self, Committed, Desk, Partitions, topic_id};
 use crate::partition::TopicPartition;
-use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ impl Shared {
             leader_epoch: position.leader_epoch,
             metadata: String::new(),
         };
-        let offsets = finished.into_iter().map(|(place, position)| (place, of(position))).collect();
+        let offsets = finished.into_iter().map(|(place, position)| (place, of(position))).collect_tree();
         self.commit_in(metadata, offsets, deadline).await
     }
 

@@ -8,8 +8,8 @@ use crate::consume::consumer::event::{Event, Revocation};
 use crate::consume::error::CommitError;
 use crate::consume::shared::Shared;
 use crate::group::{Desk, Effect, Loss, Partitions};
-use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
+use ottla_host::{BoxFuture, CollectTree};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,7 +62,7 @@ async fn apply(shared: &Arc<Shared>, desk: &Desk, effect: Effect, patience: Dura
         }
         Effect::Assign(partitions) => {
             let known = shared.state.lock().positions.assigned();
-            let news: Partitions = partitions.difference(&known).cloned().collect();
+            let news: Partitions = partitions.difference(&known).cloned().collect_tree();
             if !news.is_empty() {
                 shared.assign_and_tell(news);
             }

@@ -5,8 +5,8 @@ use crate::consume::error::ConsumeError;
 use crate::consume::shared::Shared;
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
-use ottla_host::BoxFuture;
 use ottla_host::Monotonic;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_wire::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -54,7 +54,7 @@ impl Subscription {
             Subscription::Pattern(accepts) => {
                 let topics = metadata.topics.values().filter(|topic| !(topic.is_internal && excludes_internal));
                 let matching = topics.filter(|topic| accepts(&topic.name));
-                Some(matching.map(|topic| (topic.name.to_string(), topic.partitions.len())).collect())
+                Some(matching.map(|topic| (topic.name.to_string(), topic.partitions.len())).collect_tree())
             }
         }
     }
@@ -116,10 +116,10 @@ fn announce(shared: &Shared, found: &BTreeMap<String, usize>) {
         let topic = topic.clone();
         numbers.map(move |number| TopicPartition::new(topic.as_str(), number))
     };
-    let all: Partitions = found.iter().flat_map(of_topic).collect();
+    let all: Partitions = found.iter().flat_map(of_topic).collect_tree();
     let known = shared.state.lock().positions.assigned();
-    shared.remove(&known.difference(&all).cloned().collect());
-    let news: Partitions = all.difference(&known).cloned().collect();
+    shared.remove(&known.difference(&all).cloned().collect_tree());
+    let news: Partitions = all.difference(&known).cloned().collect_tree();
     if !news.is_empty() {
         shared.assign_and_tell(news);
     }

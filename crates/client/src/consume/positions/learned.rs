@@ -4,6 +4,7 @@ use super::{Fault, Phase, Positions};
 use crate::consume::{Position, Start};
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
+use ottla_host::CollectTree;
 use ottla_host::planted::{Bug, active};
 use ottla_wire::ids::Uuid;
 use std::collections::BTreeSet;
@@ -17,11 +18,11 @@ impl Positions {
             return Partitions::new();
         }
         (self.image, self.has_news) = (image, false);
-        let read: BTreeSet<&str> = self.partitions.keys().map(|place| place.topic.as_str()).collect();
+        let read: BTreeSet<&str> = self.partitions.keys().map(|place| place.topic.as_str()).collect_tree();
         let replaced = self.topics.learn(&read, id);
         let of_replaced =
             |place: &&TopicPartition| replaced.contains(place.topic.as_str()) && !active(Bug::KeptPosition);
-        let renewed: Partitions = self.partitions.keys().filter(of_replaced).cloned().collect();
+        let renewed: Partitions = self.partitions.keys().filter(of_replaced).cloned().collect_tree();
         for place in &renewed {
             // While the group is asked, its offset decides: another member may have read the new topic.
             let is_asked = self.partitions.get(place).is_some_and(|reading| reading.phase == Phase::Committed);

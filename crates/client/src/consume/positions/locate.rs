@@ -10,8 +10,8 @@ use crate::consume::shared::{Shared, leader_epoch};
 use crate::consume::{Position, Start};
 use crate::group::{self, Partitions, Reading, topic_id};
 use crate::partition::{TopicPartition, by_topic};
-use ottla_host::BoxFuture;
 use ottla_host::tasks::TaskHandle;
+use ottla_host::{BoxFuture, CollectTree};
 use ottla_host::{Monotonic, WallClock};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ottla_messages::offset_for_leader_epoch::{
@@ -137,7 +137,7 @@ async fn ask_committed(shared: Arc<Shared>, asked: Asked<()>) {
         shared.work.notify_one();
         return;
     };
-    let partitions: Partitions = asked.iter().map(|(place, ..)| place.clone()).collect();
+    let partitions: Partitions = asked.iter().map(|(place, ..)| place.clone()).collect_tree();
     let reading = Reading { is_stable: shared.options.is_committed, has_epoch: desk.is_consumer_group() };
     let deadline = shared.cluster.answer_until(Monotonic(u64::MAX));
     let metadata = shared.cluster.metadata();

@@ -16,7 +16,7 @@ use crate::consume::positions::identity::Identities;
 use crate::consume::{Position, Start};
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -194,7 +194,7 @@ impl Positions {
 
     /// All partitions.
     pub(in crate::consume) fn assigned(&self) -> Partitions {
-        self.partitions.keys().cloned().collect()
+        self.partitions.keys().cloned().collect_tree()
     }
 
     /// Returns what has to be learned now. `leader` returns the leader's epoch, None while there is no leader.
@@ -347,7 +347,7 @@ impl Positions {
     /// How far each partition is finished, if its position is known.
     pub(in crate::consume) fn committable(&self) -> BTreeMap<TopicPartition, Position> {
         let known = self.partitions.iter().filter(|(_, reading)| reading.phase == Phase::Read);
-        known.map(|(place, reading)| (place.clone(), reading.finished.committable())).collect()
+        known.map(|(place, reading)| (place.clone(), reading.finished.committable())).collect_tree()
     }
 
     /// What is known of a partition's log.

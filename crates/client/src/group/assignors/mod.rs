@@ -9,6 +9,7 @@ mod tests;
 
 use super::{Partitions, Subscriber};
 use crate::partition::TopicPartition;
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The partitions of each topic.
@@ -99,12 +100,12 @@ fn sorted(members: &[Subscriber]) -> Vec<&Subscriber> {
 
 /// Nothing for each member.
 fn nothing(members: &[Subscriber]) -> Assignment {
-    members.iter().map(|member| (member.member.clone(), Partitions::new())).collect()
+    members.iter().map(|member| (member.member.clone(), Partitions::new())).collect_tree()
 }
 
 /// The partitions of topics that somebody reads, by topic and number.
 fn subscribed<'a>(members: &'a [Subscriber], topics: &'a Topics) -> impl Iterator<Item = TopicPartition> + 'a {
-    let read: BTreeSet<&String> = members.iter().flat_map(|member| &member.topics).collect();
+    let read: BTreeSet<&String> = members.iter().flat_map(|member| &member.topics).collect_tree();
     let read = topics.iter().filter(move |(topic, _)| read.contains(topic));
     read.flat_map(|(topic, all)| all.iter().map(|partition| TopicPartition::new(topic.as_str(), *partition)))
 }

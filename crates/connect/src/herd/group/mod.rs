@@ -6,6 +6,7 @@ use super::view::{Leader, Plan};
 use super::{Herd, Outcome, RETRY_PAUSE, Refusal};
 use crate::options::GroupSettings;
 use ottla_client::group::{Change, MemberError, Membership, Timeouts};
+use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
 use protocol::{Protocol, jobs_of};
 use std::sync::Arc;
@@ -101,10 +102,10 @@ impl Group {
         let herd = &self.herd;
         let jobs = herd.jobs_with_classes();
         herd.release(|job| !jobs.contains_key(job)).await;
-        let holders = jobs.keys().map(|job| (job.clone(), herd.url.clone())).collect();
+        let holders = jobs.keys().map(|job| (job.clone(), herd.url.clone())).collect_tree();
         let plan = Arc::new(Plan { jobs, holders, due: None });
         herd.view.send_modify(|view| view.leader = Leader::This(plan.clone()));
-        herd.acquire(plan.jobs.keys().cloned().collect());
+        herd.acquire(plan.jobs.keys().cloned().collect_tree());
     }
 
     pub(super) async fn leave(self) {

@@ -8,7 +8,7 @@ use crate::herd::{Failing, Herd, Outcome, worker_id};
 use crate::store::Job;
 use ottla_client::group::{Share, Standing, Subscriber, Topics};
 use ottla_client::{Assignor, Partitions, TopicPartition};
-use ottla_host::{BoxFuture, Monotonic};
+use ottla_host::{BoxFuture, CollectTree, Monotonic};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,7 +113,7 @@ impl Protocol {
             candidates.push(Candidate { owned, generation: member.generation, classes });
             urls.push(url);
         }
-        let workers: BTreeSet<String> = urls.iter().map(|url| worker_id(url).to_owned()).collect();
+        let workers: BTreeSet<String> = urls.iter().map(|url| worker_id(url).to_owned()).collect_tree();
         if workers.len() < urls.len() {
             tracing::error!(
                 ?urls,
@@ -153,7 +153,7 @@ impl Protocol {
         awaited.retain(|worker, until| now < *until && !workers.contains(worker));
         let statuses = self.herd.statuses.image();
         let waiting = statuses.jobs.iter().filter(|(_, status)| awaited.contains_key(&status.worker_id));
-        (waiting.map(|(job, _)| job.clone()).collect(), awaited.values().min().copied())
+        (waiting.map(|(job, _)| job.clone()).collect_tree(), awaited.values().min().copied())
     }
 }
 
@@ -161,9 +161,9 @@ pub(super) fn jobs_of(partitions: &Partitions) -> BTreeSet<Job> {
     partitions
         .iter()
         .map(|place| Job { connector: place.topic.clone(), task: place.partition.try_into().ok() })
-        .collect()
+        .collect_tree()
 }
 
 fn partitions_of(jobs: &BTreeSet<Job>) -> Partitions {
-    jobs.iter().map(|job| TopicPartition::new(&job.connector, job.task.map_or(-1, u32::cast_signed))).collect()
+    jobs.iter().map(|job| TopicPartition::new(&job.connector, job.task.map_or(-1, u32::cast_signed))).collect_tree()
 }

@@ -5,6 +5,7 @@ use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::config::{self, Connector, Restart, TargetState};
 use crate::store::{Entry, Job};
 use crate::{Fault, Properties};
+use ottla_host::CollectTree;
 use ottla_host::secrets::Secrets;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,7 +57,7 @@ impl Herd {
     pub(crate) async fn patch(self: &Arc<Self>, name: &str, patch: Draft) -> Outcome<Connector> {
         let _turn = self.turn(name).await?;
         let old = Arc::unwrap_or_clone(self.connector(name)?.config);
-        let mut draft: Draft = old.into_iter().map(|(name, value)| (name, Some(value))).collect();
+        let mut draft: Draft = old.into_iter().map(|(name, value)| (name, Some(value))).collect_tree();
         draft.extend(patch);
         draft.retain(|_, value| value.is_some());
         self.write_configs(vec![self.checked(name, draft).await?]).await?;
@@ -132,5 +133,5 @@ fn warn_of_plain_passwords(connector: &str, config: &Properties) {
 }
 
 fn without_nulls(draft: &Draft) -> Properties {
-    draft.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()
+    draft.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect_tree()
 }

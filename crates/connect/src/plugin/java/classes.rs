@@ -3,6 +3,7 @@
 use super::launch::{JAR, JavaSettings, Launch, file_name, is_file_plugin, variable};
 use crate::Properties;
 use ottla_connector::plugin::PluginType;
+use ottla_host::CollectTree;
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -96,7 +97,7 @@ pub(super) fn discovery(worker: &Properties, launch: Option<&Launch>) -> Propert
     }
     let path = (!entries.is_empty()).then(|| ("plugin.path".to_owned(), entries.join(",")));
     let mode = worker.get_key_value("plugin.discovery").map(|(name, mode)| (name.clone(), mode.clone()));
-    path.into_iter().chain(mode).collect()
+    path.into_iter().chain(mode).collect_tree()
 }
 
 pub(super) fn has_plugins(discovery: &Properties) -> bool {

@@ -3,8 +3,8 @@
 use super::Java;
 use super::launch::Launch;
 use crate::{Done, Fault, Properties};
-use ottla_host::Host;
 use ottla_host::properties::providers::{ForeignTexts, PROVIDERS, ProviderError, Providers, Resolved};
+use ottla_host::{CollectTree, Host};
 use ottla_java::pattern::matches;
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -42,7 +42,7 @@ impl Resolver {
                 .iter()
                 .filter(|(name, _)| is_wanted(name))
                 .map(|(name, value)| (name.clone(), value.clone()))
-                .collect()
+                .collect_tree()
         };
         let providers = Providers::with_foreign(worker, matches)?;
         let of_java = providers.resolve(&part(|name| name.starts_with("java.") || name.starts_with("plugin.")))?;

@@ -11,7 +11,7 @@ use crate::task::metrics::Counts;
 use crate::task::reports::{OffsetStore, Reports};
 use crate::task::sink;
 use crate::{Done, Fault, Properties, begin_wait};
-use ottla_host::BoxFuture;
+use ottla_host::{BoxFuture, CollectTree};
 use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
@@ -174,7 +174,7 @@ impl Relay {
 
     /// As in Kafka, a setting that refers to a provider gets its reference back, so that the config topic has no secret.
     fn stored(&self, task: BTreeMap<String, Option<String>>) -> Properties {
-        let mut task: Properties = task.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let mut task: Properties = task.into_iter().filter_map(|(name, value)| Some((name, value?))).collect_tree();
         for name in &self.provided {
             task.entry(name.clone()).and_modify(|value| value.clone_from(&self.written[name]));
         }

@@ -12,6 +12,7 @@ use crate::task::job::{Job, PARTS};
 use crate::task::reports::Refusal;
 use crate::transform::{self, Fate, PREDICATES, Predicate, TRANSFORMS, Transform};
 use crate::{Data, Done, Fault, Record, Value};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -68,7 +69,7 @@ impl<'a> Steps<'a> {
     pub(in crate::task) async fn open(job: &'a Job) -> Done<Option<Steps<'a>>> {
         let config = job.config();
         let wanted: BTreeMap<_, _> =
-            job.shared.java_steps(config).into_iter().map(|it| (it.prefix.clone(), it)).collect();
+            job.shared.java_steps(config).into_iter().map(|it| (it.prefix.clone(), it)).collect_tree();
         if wanted.is_empty() {
             return Ok(None);
         }

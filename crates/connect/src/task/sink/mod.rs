@@ -26,7 +26,7 @@ use ottla_client::admin::{Group, Members, Topic};
 use ottla_client::{Admin, Batch as Consumed, Client, Committed, Consumer, Event, Partitions, RequestError, Start};
 use ottla_connector::plugin::{AnySink, AnyWriter};
 use ottla_connector::waits;
-use ottla_host::{BoxFuture, Monotonic};
+use ottla_host::{BoxFuture, CollectTree, Monotonic};
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -147,7 +147,7 @@ impl SinkTask<'_> {
                 () = attempt.stopping() => return Ok(()),
                 Some((put, result)) = self.puts.next() => self.finish(put, result).await?,
                 () = &mut tick => {
-                    let replaced = self.lanes.keys().filter(|place| self.is_replaced(place)).cloned().collect();
+                    let replaced = self.lanes.keys().filter(|place| self.is_replaced(place)).cloned().collect_tree();
                     self.renew(replaced).await?;
                     self.subscription.check(attempt.now(), self.lanes.len())?;
                     self.commit().await;
@@ -381,7 +381,7 @@ impl SinkTask<'_> {
         let exists =
             |place: &TopicPartition| self.consumer.topic_id(&place.topic).is_some() && !self.is_replaced(place);
         let offsets = self.lanes.iter().filter_map(|(place, lane)| Some((place.clone(), committed(lane)?)));
-        offsets.filter(|(place, _)| exists(place)).collect()
+        offsets.filter(|(place, _)| exists(place)).collect_tree()
     }
 
     async fn commit(&mut self) {

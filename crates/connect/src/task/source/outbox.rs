@@ -9,7 +9,7 @@ use crate::transform::Fate;
 use crate::{Done, Fault, Record};
 use ottla_client::NewRecord;
 use ottla_client::config::producer::MAX_REQUEST_SIZE;
-use ottla_host::WallClock;
+use ottla_host::{CollectTree, WallClock};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -116,7 +116,7 @@ impl Outbox {
     }
 
     pub(super) fn topics(&self) -> BTreeSet<&Arc<str>> {
-        self.topics.iter().collect()
+        self.topics.iter().collect_tree()
     }
 
     pub(super) fn record(&self, at: usize) -> NewRecord<'_, Option<&[u8]>, Option<&[u8]>> {

@@ -9,6 +9,7 @@ use crate::transform::{Condition, PREDICATES, TRANSFORMS, aliases};
 use crate::{KAFKA_VERSION, Kind, Properties, Setting, Settings, Width};
 use ottla_connector::class::{self, Class, Invalid, below};
 use ottla_connector::plugin::{Connector, PluginType};
+use ottla_host::CollectTree;
 use ottla_host::secrets::HIDDEN;
 use std::collections::BTreeSet;
 
@@ -115,7 +116,7 @@ impl<'a> Form<'a> {
         shown.value = chosen.map(str::to_owned);
         let of_java = self.shared.java().classes();
         let of_java = of_java.iter().filter(|class| class.kind == kind).map(|class| class.name);
-        let names: BTreeSet<&str> = classes.map(|class| class.name).chain(of_java).collect();
+        let names: BTreeSet<&str> = classes.map(|class| class.name).chain(of_java).collect_tree();
         shown.recommended_values = names.into_iter().map(str::to_owned).collect();
     }
 

@@ -3,6 +3,7 @@
 use super::tls::SYSTEM;
 use super::{Dialect, Endpoint, Identity, Names, SslMode, Store, Tls, is_host};
 use ottla_connector::{Done, Fault, Properties};
+use ottla_host::CollectTree;
 use std::time::Duration;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -138,7 +139,7 @@ impl Parameters {
         let of_url = [("user", user), ("password", password)].into_iter().chain(pairs);
         let all = settings.chain(of_url.map(|(name, value)| (name, decoded(value))));
         Parameters(
-            all.filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_lowercase(), value)).collect(),
+            all.filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_lowercase(), value)).collect_tree(),
         )
     }
 

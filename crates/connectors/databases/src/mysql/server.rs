@@ -9,6 +9,7 @@ use crate::connection::{Endpoint, mysql};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Value};
 use ottla_connector::{Done, Fault};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -65,7 +66,7 @@ impl Server {
         let endpoint = settings.endpoint();
         let rows = texts(&mut mysql::connect(&endpoint).await?, VARIABLES).await;
         let rows = rows.map_err(|error| mysql::fault(&endpoint, &error))?;
-        let variables: BTreeMap<_, _> = rows.into_iter().map(|[name, value]| (name, value)).collect();
+        let variables: BTreeMap<_, _> = rows.into_iter().map(|[name, value]| (name, value)).collect_tree();
         let kind = match variables.get("gtid_mode").map(String::as_str) {
             _ if variables.get("version").is_some_and(|version| version.contains("MariaDB")) => ServerKind::MariaDb,
             Some("ON") => ServerKind::MySqlWithGtids,

@@ -6,6 +6,7 @@ use super::settings::Autocreate;
 use super::wire::Connection;
 use crate::changes::{Patterns, TableId};
 use ottla_connector::{Done, Fault};
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// The SQLSTATE of a write on a standby.
@@ -83,7 +84,7 @@ async fn statement(connection: &mut Connection, server: &Server, tables: &[(Tabl
     let unlogged = connection.rows("SELECT oid FROM pg_class WHERE relpersistence <> 'p'").await?;
     let wanted: Vec<_> = tables.iter().filter(|(_, oid)| !unlogged.contains(&[oid.to_string()])).collect();
     let list = wanted.iter().map(|(table, _)| format!("ONLY {}", qualified(table))).collect::<Vec<_>>().join(", ");
-    let published: BTreeSet<u32> = members.iter().filter_map(|[_, oid]| oid.parse().ok()).collect();
+    let published: BTreeSet<u32> = members.iter().filter_map(|[_, oid]| oid.parse().ok()).collect_tree();
     let create = |tables: &str| Ok(Some(format!("CREATE PUBLICATION {name}{tables}{}", options(server))));
     match (mode, members.first().map(|[has_all, _]| has_all == "t")) {
         (Autocreate::AllTables, None) => create(" FOR ALL TABLES"),
@@ -100,7 +101,7 @@ async fn statement(connection: &mut Connection, server: &Server, tables: &[(Tabl
             "the publication {name} is FOR ALL TABLES and cannot be filtered. Set publication.autocreate.mode=all_tables"
         ))),
         (Autocreate::Filtered, Some(false)) => {
-            let is_current = wanted.is_empty() || published == wanted.iter().map(|(_, oid)| *oid).collect();
+            let is_current = wanted.is_empty() || published == wanted.iter().map(|(_, oid)| *oid).collect_tree();
             Ok((!is_current).then(|| format!("ALTER PUBLICATION {name} SET TABLE {list}")))
         }
         (Autocreate::AllTables | Autocreate::NoTables | Autocreate::Disabled, Some(_)) => Ok(None),
@@ -125,7 +126,7 @@ async fn warn_of_unpublished(connection: &mut Connection, server: &Server, table
     let query =
         format!("SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = {}", literal(publication));
     let published: BTreeSet<_> =
-        connection.rows(&query).await?.into_iter().map(|[schema, name]| TableId::new(schema, name)).collect();
+        connection.rows(&query).await?.into_iter().map(|[schema, name]| TableId::new(schema, name)).collect_tree();
     let tables: Vec<String> =
         tables.iter().filter(|(table, _)| !published.contains(table)).map(|(table, _)| table.to_string()).collect();
     if !tables.is_empty() {

@@ -5,6 +5,7 @@ use super::literal::Literals;
 use super::settings::Mode;
 use super::table::{Access, Column, Shape};
 use crate::connection::Dialect;
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// A text ends at the first row behind so many bytes. MySQL's `max_allowed_packet` is at least four times as large by default.
@@ -137,7 +138,7 @@ impl<'a> Script<'a> {
     fn count(&mut self, rows: &[&'a Change]) {
         let first = rows[0];
         let shape = &*first.shape;
-        let keys: BTreeSet<&str> = rows.iter().map(|row| row.key()).collect();
+        let keys: BTreeSet<&str> = rows.iter().map(|row| row.key()).collect_tree();
         let expected = keys.len();
         let table = &shape.table;
         let names = list(shape.key(), ",", |column| column.name.clone());

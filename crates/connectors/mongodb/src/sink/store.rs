@@ -8,6 +8,7 @@ use crate::server::{Server, Setback};
 use mongodb::bson::raw::cstr;
 use mongodb::bson::{Document, RawDocumentBuf, rawdoc};
 use ottla_connector::{Record, TopicPartition};
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -146,7 +147,7 @@ impl Store {
         if written.is_empty() {
             return Ok(new);
         }
-        for namespace in written.iter().map(Step::namespace).collect::<BTreeSet<_>>() {
+        for namespace in written.iter().map(Step::namespace).collect_tree::<BTreeSet<_>>() {
             if self.target.kind(namespace).await?.is_some() {
                 self.note_skips(next);
                 return Ok(new);

@@ -2,7 +2,7 @@
 
 use super::Coordinators;
 use futures_util::future::join_all;
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ottla_metadata::Image;
 use ottla_metadata::image::NO_LEADER;
@@ -34,7 +34,7 @@ impl Coordinators {
         }
         let ends =
             join_all(by_leader.iter().map(|(leader, led)| self.ends_at(&image, *leader, led, (end, deadline)))).await;
-        ends.into_iter().flatten().collect()
+        ends.into_iter().flatten().collect_tree()
     }
 
     async fn ends_at(
@@ -45,7 +45,7 @@ impl Coordinators {
         (end, deadline): (End, Monotonic),
     ) -> Ends {
         if leader == self.config.node_id {
-            return partitions.iter().map(|partition| (*partition, self.end_here(*partition, end))).collect();
+            return partitions.iter().map(|partition| (*partition, self.end_here(*partition, end))).collect_tree();
         }
         let (known, otherwise) = match leader {
             NO_LEADER => (None, ErrorCode::LEADER_NOT_AVAILABLE),
@@ -56,7 +56,7 @@ impl Coordinators {
         };
         let found =
             |partition| known.as_ref().and_then(|known| known.get(partition)).copied().unwrap_or(Err(otherwise));
-        partitions.iter().map(|partition| (*partition, found(partition))).collect()
+        partitions.iter().map(|partition| (*partition, found(partition))).collect_tree()
     }
 
     fn end_here(&self, (topic, index): Partition, end: End) -> Result<i64, ErrorCode> {

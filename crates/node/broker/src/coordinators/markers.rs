@@ -19,7 +19,7 @@ use ottla_coordinator::runtime::{Marker, Shard};
 use ottla_coordinator::transaction::command::{Answer, Command, Marked, Markers, TopicPartition};
 use ottla_coordinator::transaction::{Fault, Transactions};
 use ottla_host::tasks::TaskHandle;
-use ottla_host::{Backoff, Host, Pauses};
+use ottla_host::{Backoff, CollectTree, Host, Pauses};
 use ottla_log::Refusal;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::internal::OFFSETS;
@@ -65,10 +65,11 @@ impl MarkerWriter {
         let is_of_groups = |(topic, _): &TopicPartition| **topic == *OFFSETS.name;
         let plain: Vec<_> = partitions.iter().filter(|partition| !is_of_groups(partition)).cloned().collect();
         let indexes = partitions.iter().filter(|partition| is_of_groups(partition)).map(|(_, index)| *index);
-        let shards: BTreeMap<_, _> = indexes.filter_map(|index| Some((index, self.groups.shard(index)?))).collect();
+        let shards: BTreeMap<_, _> =
+            indexes.filter_map(|index| Some((index, self.groups.shard(index)?))).collect_tree();
         let of_groups = join_all(shards.values().map(|shard| Self::end_in_groups(shard, end)));
         let (plain, of_groups) = join(markers::write(&self.host, &self.registry, end, &plain), of_groups).await;
-        let of_groups: BTreeMap<_, _> = shards.into_keys().zip(of_groups).collect();
+        let of_groups: BTreeMap<_, _> = shards.into_keys().zip(of_groups).collect_tree();
         let mut plain = plain.into_iter();
         let mut outcomes = Vec::with_capacity(partitions.len());
         for partition in partitions {
@@ -268,7 +269,7 @@ async fn report(
     let marked = Marked {
         transactional_id: markers.transactional_id.clone(),
         producer: markers.producer,
-        partitions: partitions.into_iter().collect(),
+        partitions: partitions.into_iter().collect_tree(),
         ticket: markers.ticket,
     };
     loop {

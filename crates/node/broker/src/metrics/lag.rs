@@ -7,6 +7,7 @@ use super::times::time_in_cluster;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::{Answer, Command, Surveyed};
 use crate::coordinators::end_offsets::End;
+use ottla_host::CollectTree;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_wire::Uuid;
 use ottla_wire::ids::Offset;
@@ -163,7 +164,7 @@ async fn measure(cx: &RequestContext, groups: &mut [Group]) {
     let mut offsets: Vec<((Uuid, i32), &mut Behind)> = (groups.iter_mut().flat_map(|group| &mut group.offsets))
         .filter_map(|behind| Some(((image.topic(&behind.place.0)?.id, behind.place.1), behind)))
         .collect();
-    let all: BTreeSet<_> = offsets.iter().map(|(partition, _)| *partition).collect();
+    let all: BTreeSet<_> = offsets.iter().map(|(partition, _)| *partition).collect_tree();
     let (ends, mut lagging) = (
         cx.coordinators.end_offsets(&all, End::HighWatermark, cx.host.clock.monotonic() + LEADER_TIME_MAX).await,
         BTreeSet::new(),

@@ -10,7 +10,7 @@ use crate::cluster::ActiveController;
 use crate::cluster::peers::TOPIC;
 use crate::storage::{Placement, Storage};
 use futures_util::future::join_all;
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_messages::assign_replicas_to_dirs::AssignReplicasToDirsRequest;
 use ottla_messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, RequestPartitionData, RequestTopicData,
@@ -113,8 +113,8 @@ impl Isolation {
     async fn look(&mut self, suspects: &BTreeSet<BrokerId>) -> Result<(), Failure> {
         let witnesses = self.witnesses(suspects);
         let reached = join_all(suspects.iter().chain(&witnesses).map(|id| async { (*id, self.reach(*id).await) }));
-        let reached: BTreeMap<BrokerId, Reach> = reached.await.into_iter().collect();
-        let refusing = suspects.iter().copied().filter(|id| reached[id] == Reach::Refuses).collect();
+        let reached: BTreeMap<BrokerId, Reach> = reached.await.into_iter().collect_tree();
+        let refusing = suspects.iter().copied().filter(|id| reached[id] == Reach::Refuses).collect_tree();
         let signs = Signs { at_controller: self.at_controller().await?, refusing };
         let now = self.now();
         let followers = self.around.contacts.lock().judge(now, suspects, &signs);

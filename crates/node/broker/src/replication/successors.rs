@@ -11,7 +11,7 @@ use super::operations::id_of;
 use crate::peers::brokers::Brokers;
 use crate::peers::epoch_ends;
 use futures_util::future::join_all;
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_metadata::Image;
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
 use ottla_metadata::mirror::{MirrorTopic, State};
@@ -74,7 +74,7 @@ pub(super) async fn run(around: Arc<Around>, brokers: Brokers, inbox: Arc<Inbox<
         let deadline = around.host.clock.monotonic() + ROUND_MAX;
         let queries =
             questions(&image, &open).into_iter().map(|(leader, asked)| query(&brokers, leader, asked, deadline));
-        let logs = join_all(queries).await.into_iter().flatten().flatten().collect();
+        let logs = join_all(queries).await.into_iter().flatten().flatten().collect_tree();
         open = settle(open, &logs, around.host.clock.monotonic());
     }
 }

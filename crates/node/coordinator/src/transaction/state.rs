@@ -1,6 +1,7 @@
 //! The state of one transactional id, and its transitions.
 
 use super::command::{Producer, TopicPartition};
+use ottla_host::CollectTree;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use std::collections::BTreeSet;
 
@@ -172,7 +173,7 @@ impl Transaction {
     /// Partitions are added to the transaction, which begins if there is none.
     pub(super) fn with(&self, added: &BTreeSet<TopicPartition>, level: i16, now_ms: i64) -> Transaction {
         let start_ms = if self.state == State::Ongoing { self.start_ms } else { now_ms };
-        let partitions = self.partitions.union(added).cloned().collect();
+        let partitions = self.partitions.union(added).cloned().collect_tree();
         Transaction { partitions, start_ms, level, ..self.next(State::Ongoing, now_ms) }
     }
 

@@ -2,6 +2,7 @@
 
 use super::names::PartitionName;
 use crate::epochs::EpochStart;
+use ottla_host::CollectTree;
 use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -58,7 +59,7 @@ pub fn read_offsets(text: &str) -> Result<Offsets, CheckpointError> {
         let offset = Offset(words.next()?.parse().ok()?);
         words.next().is_none().then(|| (PartitionName::new(topic, partition), offset))
     })?;
-    Ok(entries.into_iter().collect())
+    Ok(entries.into_iter().collect_tree())
 }
 
 /// Text of a leader-epoch checkpoint.

@@ -8,6 +8,7 @@
 use super::boot::LastEnd;
 use super::names::PartitionName;
 use super::{LogDir, SMALL_FILE_MAX};
+use ottla_host::CollectTree;
 use ottla_wire::Uuid;
 use std::collections::BTreeSet;
 use std::io;
@@ -17,7 +18,7 @@ const EPOCH: &str = ".ottla-epoch";
 
 /// Returns the text before the epoch. It names all log directories of the broker, so that a missing one is noticed.
 fn head(directories: &[Uuid]) -> String {
-    let ids: BTreeSet<String> = directories.iter().map(Uuid::to_string).collect();
+    let ids: BTreeSet<String> = directories.iter().map(Uuid::to_string).collect_tree();
     format!("version=1\ndirectories={}\nepoch=", Vec::from_iter(ids).join(","))
 }
 
@@ -58,7 +59,7 @@ impl LogDir {
     /// Returns a partition that had committed records at the last checkpoint, and whose directory is gone. The broker
     /// renames a directory long before it removes it, so another program has removed this one.
     pub fn missing_log(&self) -> io::Result<Option<PartitionName>> {
-        let present: BTreeSet<PartitionName> = self.partitions()?.0.into_iter().map(|found| found.name).collect();
+        let present: BTreeSet<PartitionName> = self.partitions()?.0.into_iter().map(|found| found.name).collect_tree();
         let mut expected = self.high_watermarks.iter().filter(|(_, offset)| offset.0 > 0).map(|(name, _)| name);
         Ok(expected.find(|name| !present.contains(*name)).cloned())
     }

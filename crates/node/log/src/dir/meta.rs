@@ -1,5 +1,6 @@
 //! `meta.properties`: which node and cluster a directory belongs to.
 
+use ottla_host::CollectTree;
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 
@@ -55,7 +56,7 @@ impl MetaProperties {
             .filter(|line| !line.starts_with(['#', '!']))
             .filter_map(|line| line.split_once(['=', ':']))
             .map(|(key, value)| (key.trim(), value.trim()))
-            .collect();
+            .collect_tree();
         let required = |key| values.get(key).copied().ok_or(MetaError::Missing(key));
         let invalid = |key, value: &str| MetaError::Invalid { key, value: value.to_owned() };
         let node_key = match values.get("version").copied() {

@@ -30,7 +30,7 @@ use meta::{META_PROPERTIES, MetaError, MetaProperties};
 use names::{DirKind, MOVED, PartitionName};
 use ottla_host::disk::DirLock;
 use ottla_host::reserves::Shortage;
-use ottla_host::{Disk, Host};
+use ottla_host::{CollectTree, Disk, Host};
 use ottla_wire::ids::Offset;
 use room::{Room, Spares};
 use std::collections::{BTreeMap, BTreeSet};
@@ -311,7 +311,8 @@ impl LogDir {
     /// Writes and syncs a checkpoint, as Kafka does. `file` is one of the names in [`checkpoint`]. Partitions that this
     /// process has not opened keep their previous offsets, because nothing newer is known about them.
     pub fn write_checkpoint(&self, file: &str, offsets: &BTreeMap<PartitionName, Offset>) -> io::Result<()> {
-        let mut all: BTreeMap<&PartitionName, Offset> = offsets.iter().map(|(name, offset)| (name, *offset)).collect();
+        let mut all: BTreeMap<&PartitionName, Offset> =
+            offsets.iter().map(|(name, offset)| (name, *offset)).collect_tree();
         let before = match file {
             RECOVERY_POINT => Some(&self.recovery_points),
             LOG_START => Some(&self.log_starts),

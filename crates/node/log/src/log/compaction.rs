@@ -8,8 +8,8 @@ use crate::compact::{
 use crate::dir::names::{CLEANED, FileKind, SWAP};
 use crate::dir::{Flush, PendingDeletion};
 use crate::segment::Segment;
-use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
+use ottla_host::{CollectTree, WallClock};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::path::PathBuf;
@@ -79,7 +79,7 @@ impl Log {
             last_offset: producer.last().map(|batch| batch.last_offset),
             epoch: producer.epoch,
         };
-        let producers = self.producers.iter().map(|(id, producer)| (id, last_of(producer))).collect();
+        let producers = self.producers.iter().map(|(id, producer)| (id, last_of(producer))).collect_tree();
         let (view, config) = (Arc::clone(&self.view), Arc::clone(&self.config));
         Compaction::new(Subject { view, config, producers, watermark, now }, plan, limits)
     }

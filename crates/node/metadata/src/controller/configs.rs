@@ -1,5 +1,6 @@
 //! Settings are changed one by one (KIP-339).
 
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 use ottla_host::setting::{Kind, Setting};
@@ -114,7 +115,7 @@ fn alter_one(
     let before = image.configs(resource).map(|configs| (**configs).clone()).unwrap_or_default();
     let mut after = change.applied_to(&before)?;
     let of_mirrors = mirrors::alter(image, resource, &before, &mut after, around)?;
-    let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect_tree();
     let changed: Vec<_> = names.into_iter().filter(|name| before.get(*name) != after.get(*name)).collect();
     if changed.iter().filter_map(|name| after.get(*name)).any(|value| value.len() > VALUE_BYTES_MAX) {
         return Err(wrong(format!(
@@ -149,7 +150,7 @@ fn check_can_cordon(image: &Image) -> Result<(), Refusal> {
 }
 
 fn check_operations(operations: &[(String, ConfigOperation, Option<String>)]) -> Result<(), Refusal> {
-    let names: BTreeSet<&String> = operations.iter().map(|(name, ..)| name).collect();
+    let names: BTreeSet<&String> = operations.iter().map(|(name, ..)| name).collect_tree();
     if names.len() != operations.len() {
         return Err(invalid("Error due to duplicate config keys"));
     }

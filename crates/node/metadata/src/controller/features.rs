@@ -1,5 +1,6 @@
 //! Finalized features go up and down (KIP-584, KIP-1022), to levels that every node of the cluster works with.
 
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 use ottla_messages::records::metadata::{FeatureLevelRecord, MetadataRecord};
@@ -40,7 +41,7 @@ pub(super) fn update(
     updates: &[FeatureUpdate],
     kraft_version: i16,
 ) -> Result<Decision, Refusal> {
-    let updates: BTreeMap<&str, &FeatureUpdate> = updates.iter().map(|one| (one.name.as_str(), one)).collect();
+    let updates: BTreeMap<&str, &FeatureUpdate> = updates.iter().map(|one| (one.name.as_str(), one)).collect_tree();
     let level_after = |name: &str| updates.get(name).map_or_else(|| image.feature(name), |update| update.level);
     let mut records = Vec::new();
     for update in updates.values() {

@@ -1,5 +1,6 @@
 //! Which topic names are allowed.
 
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -66,7 +67,7 @@ impl<'a> Collisions<'a> {
             return Collisions::Seek(image);
         }
         let names = image.topics().map(|topic| &topic.name).filter(|name| has_collision_characters(name));
-        Collisions::Sorted(names.map(|name| (name.replace('.', "_"), Arc::clone(name))).collect())
+        Collisions::Sorted(names.map(|name| (name.replace('.', "_"), Arc::clone(name))).collect_tree())
     }
 
     pub(super) fn check(&self, name: &str) -> Result<(), Refusal> {

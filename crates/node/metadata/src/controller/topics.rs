@@ -1,5 +1,6 @@
 //! Topics are created, all or as far as each is right, and deleted.
 
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_messages::records::metadata::{ConfigRecord, MetadataRecord, RemoveTopicRecord, TopicRecord};
@@ -102,7 +103,7 @@ impl<'a> Creation<'a> {
             return Err(wrong(format!("Null value not supported for topic configs: {}", nulls.join(","))));
         }
         let given = topic.configs.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
-        let configs: Configs = given.collect();
+        let configs: Configs = given.collect_tree();
         topic_config::check_overrides(&self.controller.layers(self.image), &configs)
             .map_err(|fault| wrong(fault.to_string()))?;
         Ok(self.tiered_by_default(&topic.name, &configs).unwrap_or(configs))

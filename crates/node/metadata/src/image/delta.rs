@@ -1,5 +1,6 @@
 //! What a batch of records changed, for those who must act on it.
 
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -54,7 +55,7 @@ impl Delta {
             |one: &ConfigResource, configs: &_| former.configs(one).map(|configs| &**configs) != Some(configs);
         delta.configs.extend(new.filter(|(one, configs)| is_other(one, configs)).map(|(one, _)| one.clone()));
         let all = former.brokers().chain(later.brokers()).map(|broker| broker.id);
-        delta.brokers = all.filter(|id| former.broker(*id) != later.broker(*id)).collect();
+        delta.brokers = all.filter(|id| former.broker(*id) != later.broker(*id)).collect_tree();
         delta
     }
 

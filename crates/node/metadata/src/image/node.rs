@@ -1,5 +1,6 @@
 //! Brokers and controllers as facts: where they are, what they can, whether they serve.
 
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 use ottla_messages::records::metadata::{
@@ -71,7 +72,7 @@ impl Broker {
                         SupportedLevels { min: one.min_supported_version, max: one.max_supported_version },
                     )
                 })
-                .collect(),
+                .collect_tree(),
             rack: record.rack.as_deref().map(str::to_owned),
             fenced: record.fenced,
             in_controlled_shutdown: record.in_controlled_shutdown,
@@ -178,7 +179,7 @@ impl Controller {
                         SupportedLevels { min: one.min_supported_version, max: one.max_supported_version },
                     )
                 })
-                .collect(),
+                .collect_tree(),
             migration_ready: record.zk_migration_ready,
         }
     }

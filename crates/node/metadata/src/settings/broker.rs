@@ -12,6 +12,7 @@ mod tiered;
 mod topics;
 mod transactions;
 
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -38,7 +39,7 @@ pub fn all() -> impl Iterator<Item = &'static Setting> {
 
 /// The rows by name; settings are looked up for every topic.
 static BY_NAME: LazyLock<BTreeMap<&str, &Setting>> =
-    LazyLock::new(|| all().map(|setting| (setting.name, setting)).collect());
+    LazyLock::new(|| all().map(|setting| (setting.name, setting)).collect_tree());
 
 /// The setting of this name.
 #[must_use]

@@ -1,5 +1,6 @@
 //! Broker settings that are changed while the broker runs (KIP-226): which may be, how they are checked, and what holds then.
 
+use ottla_host::CollectTree;
 use ottla_host::setting::{Effect, Fault, Kind, Reach, Setting, Valid};
 
 use super::broker;
@@ -56,7 +57,7 @@ pub fn is_password(name: &str) -> bool {
 /// Returns the settings that are new in `after`, or have another value there.
 #[must_use]
 pub fn changed(before: &Configs, after: &Configs) -> Configs {
-    after.clone().into_iter().filter(|(name, value)| before.get(name) != Some(value)).collect()
+    after.clone().into_iter().filter(|(name, value)| before.get(name) != Some(value)).collect_tree()
 }
 
 /// The name without `listener.name.<listener>.`; None without such a prefix.

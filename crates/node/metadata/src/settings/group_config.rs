@@ -1,5 +1,6 @@
 //! The settings of one group: what a user may give it, and which of its values hold under the bounds of the broker.
 
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 use ottla_host::setting::{Effect, Fault, Value};
@@ -80,7 +81,7 @@ fn check_tags(overrides: &Configs) -> Result<(), Fault> {
         return Ok(());
     }
     let tags: Vec<&str> = text.split(',').map(str::trim).collect();
-    if tags.iter().collect::<BTreeSet<_>>().len() != tags.len() {
+    if tags.iter().collect_tree::<BTreeSet<_>>().len() != tags.len() {
         return Err(Fault(format!("{TAGS} must not contain duplicate tag keys.")));
     }
     if tags.contains(&"") {

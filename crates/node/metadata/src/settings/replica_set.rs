@@ -1,5 +1,6 @@
 //! Replicas that a setting names.
 
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 use ottla_wire::ids::BrokerId;
@@ -23,7 +24,7 @@ impl ReplicaSet {
             let (partition, broker) = item.split_once(':')?;
             Some((partition.trim().parse().ok()?, broker.trim().parse().ok()?))
         };
-        ReplicaSet::Some(items.iter().filter_map(replica).collect())
+        ReplicaSet::Some(items.iter().filter_map(replica).collect_tree())
     }
 
     /// Whether a partition's replica on a broker is among them.

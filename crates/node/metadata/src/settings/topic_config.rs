@@ -2,6 +2,7 @@
 
 mod tiering;
 
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -216,7 +217,7 @@ impl Reader<'_> {
 
 /// The rows by name; settings are looked up for every topic.
 static BY_NAME: LazyLock<BTreeMap<&str, &TopicSetting>> =
-    LazyLock::new(|| topic::ROWS.iter().chain(lake::TOPIC_ROWS).map(|row| (row.setting.name, row)).collect());
+    LazyLock::new(|| topic::ROWS.iter().chain(lake::TOPIC_ROWS).map(|row| (row.setting.name, row)).collect_tree());
 
 /// The topic setting of this name.
 #[must_use]

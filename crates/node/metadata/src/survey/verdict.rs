@@ -1,5 +1,6 @@
 //! The result of a survey: its winner, and what it found at each replica.
 
+use ottla_host::CollectTree;
 use std::fmt;
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ pub struct Verdict {
 /// Returns the winners for [`ElectionKind::Unclean`].
 #[must_use]
 pub fn winners(verdicts: &[Verdict]) -> Winners {
-    verdicts.iter().map(|verdict| ((verdict.topic_id, verdict.index), verdict.winner)).collect()
+    verdicts.iter().map(|verdict| ((verdict.topic_id, verdict.index), verdict.winner)).collect_tree()
 }
 
 /// Returns the command that elects the winners.

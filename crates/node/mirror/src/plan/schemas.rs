@@ -1,6 +1,7 @@
 //! Which versions of the source's schema registry are imported or deleted here.
 
 use crate::status::Trouble;
+use ottla_host::CollectTree;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -47,7 +48,8 @@ pub(crate) fn changes<'a>(
     ours: &[Version],
     is_verified: impl Fn(&Version) -> bool,
 ) -> Changes<'a> {
-    let ours: BTreeMap<(&str, i32), &Version> = ours.iter().map(|own| ((&*own.subject, own.version), own)).collect();
+    let ours: BTreeMap<(&str, i32), &Version> =
+        ours.iter().map(|own| ((&*own.subject, own.version), own)).collect_tree();
     let mut changes = Changes::default();
     for wanted in source {
         let own = ours.get(&(&*wanted.subject, wanted.version));

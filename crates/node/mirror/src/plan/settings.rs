@@ -3,6 +3,7 @@
 use super::switch::{FENCE_BYTES, FENCE_SETTING};
 use crate::query::TopicSettings;
 use crate::settings::Patterns;
+use ottla_host::CollectTree;
 use ottla_metadata::settings::describe::Configs;
 use ottla_metadata::settings::topic::ROWS;
 
@@ -44,7 +45,7 @@ pub(crate) fn changes(source: &TopicSettings, ours: &Configs, excluded: &Pattern
     let is_copied = |name: &str| !LOCAL.iter().any(|local| name.starts_with(local)) && !excluded.matches(name);
     let effective = source.effective.iter().filter(|(name, _)| EFFECTIVE.contains(&name.as_str()));
     let wanted: Configs =
-        effective.chain(&source.overrides).map(|(name, value)| (name.clone(), value.clone())).collect();
+        effective.chain(&source.overrides).map(|(name, value)| (name.clone(), value.clone())).collect_tree();
     let mut changes = Changes::default();
     for (name, value) in wanted.iter().filter(|(name, _)| is_copied(name)) {
         match ROWS.iter().find(|row| row.setting.name == name) {

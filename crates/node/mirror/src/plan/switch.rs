@@ -2,6 +2,7 @@
 
 use crate::status::listed;
 use ottla_client::TopicPartition;
+use ottla_host::CollectTree;
 use ottla_host::planted::{self, Bug};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -129,7 +130,7 @@ impl Watch {
     }
 
     fn recent(&self, now: Duration, time: Duration) -> BTreeSet<Activity> {
-        self.seen.iter().filter(|(_, at)| now < **at + time).map(|(activity, _)| activity.clone()).collect()
+        self.seen.iter().filter(|(_, at)| now < **at + time).map(|(activity, _)| activity.clone()).collect_tree()
     }
 
     fn transactions(&self) -> impl Iterator<Item = Activity> {

@@ -6,6 +6,7 @@ use crate::query::is_unsupported;
 use crate::status::Trouble;
 use ottla_client::admin::{Acl, AclFilter, Quota, QuotaEntity, QuotaFilter, Users};
 use ottla_client::{Admin, RequestError};
+use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,7 +43,7 @@ pub(super) async fn copy_acls(round: &mut Round<'_>, findings: &mut Findings) ->
     let ours = acls(&round.here).await.map_err(|error| trouble_here(&error))?;
     let ours = ours.filter(|_| !round.site.relies_on_missing_acls).ok_or_else(|| unprotected(source.len()))?;
     copied.retain(|name, _| ours.get(name).is_none_or(|acl| round.rules.acls.admits(&acl_text(acl))));
-    let names = |acls: &BTreeMap<String, Acl>| acls.keys().map(|name| (name.clone(), ())).collect();
+    let names = |acls: &BTreeMap<String, Acl>| acls.keys().map(|name| (name.clone(), ())).collect_tree();
     let changes = access::changes(&names(&source), &names(&ours), &copied);
     changes.write.iter().for_each(|name| round.journal.remember(ACL, name, &[()]));
     round.journal.flush().await?;
@@ -82,7 +83,7 @@ async fn create_acls(admin: &Admin, acls: &[Acl], findings: &mut Findings) -> Re
 /// Returns the ACLs by their names, or None for a cluster without an authorizer.
 async fn acls(admin: &Admin) -> Result<Option<BTreeMap<String, Acl>>, RequestError> {
     match admin.list(AclFilter::all()).await {
-        Ok(acls) => Ok(Some(acls.into_iter().map(|acl| (acl_name(&acl), acl)).collect())),
+        Ok(acls) => Ok(Some(acls.into_iter().map(|acl| (acl_name(&acl), acl)).collect_tree())),
         Err(error) if error.code() == Some(ErrorCode::SECURITY_DISABLED) || is_unsupported(&error) => Ok(None),
         Err(error) => Err(error),
     }
@@ -105,7 +106,8 @@ pub(super) async fn copy_quotas(round: &mut Round<'_>, findings: &mut Findings) 
     source.retain(|_, limit| is_admitted(limit));
     let mut copied: BTreeMap<String, Vec<f64>> = round.journal.all(QUOTA);
     copied.retain(|name, _| ours.get(name).is_none_or(is_admitted));
-    let values = |all: &BTreeMap<String, Limit>| all.iter().map(|(name, limit)| (name.clone(), limit.value)).collect();
+    let values =
+        |all: &BTreeMap<String, Limit>| all.iter().map(|(name, limit)| (name.clone(), limit.value)).collect_tree();
     let changes = access::changes(&values(&source), &values(&ours), &copied);
     findings.quotas = source.len() - changes.kept.len();
     for name in &changes.write {
@@ -121,7 +123,7 @@ pub(super) async fn copy_quotas(round: &mut Round<'_>, findings: &mut Findings) 
         round.here.alter(limit.quota().unset(&limit.key)).await.map_err(|error| trouble_here(&error))?;
     }
     changes.remove.iter().chain(&changes.forget).for_each(|name| round.journal.forget(QUOTA, name));
-    let kept = changes.kept.into_iter().collect();
+    let kept = changes.kept.into_iter().collect_tree();
     findings.note_names("These quotas were set here, and differ from the source's", &kept);
     Ok(())
 }
@@ -161,7 +163,7 @@ pub(super) async fn name_missing_users(round: &Round<'_>, findings: &mut Finding
     match (users(&round.there).await, users(&round.here).await) {
         (Ok(source), Ok(ours)) => findings.note_names(
             "SCRAM passwords cannot be copied. Set them here with `ottla configs` for these users",
-            &source.difference(&ours).cloned().collect(),
+            &source.difference(&ours).cloned().collect_tree(),
         ),
         (Err(error), _) | (_, Err(error)) => {
             let why = if is_unsupported(&error) {
@@ -175,5 +177,5 @@ pub(super) async fn name_missing_users(round: &Round<'_>, findings: &mut Finding
 }
 
 async fn users(admin: &Admin) -> Result<BTreeSet<String>, RequestError> {
-    Ok(admin.list(Users::all()).await?.into_keys().collect())
+    Ok(admin.list(Users::all()).await?.into_keys().collect_tree())
 }

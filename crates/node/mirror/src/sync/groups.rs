@@ -8,6 +8,7 @@ use crate::source::trouble_asking;
 use crate::status::Trouble;
 use ottla_client::admin::{At, ByPartition, LogOffsets, ShareOffsets};
 use ottla_client::{Admin, Offsets, RequestError, Route, TopicPartition, by_topic};
+use ottla_host::CollectTree;
 use ottla_messages::api::ApiKey;
 use ottla_messages::offset_commit::{
     self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -54,7 +55,7 @@ pub(super) async fn copy(round: &mut Round<'_>, findings: &mut Findings) {
 
 async fn try_copy(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), Trouble> {
     let states: BTreeMap<String, State> =
-        round.copies().into_iter().map(|copy| (copy.name, copy.settings.state)).collect();
+        round.copies().into_iter().map(|copy| (copy.name, copy.settings.state)).collect_tree();
     if states.is_empty() {
         findings.ahead = Some(BTreeSet::new());
         return Ok(());
@@ -86,7 +87,7 @@ async fn try_copy(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), 
         }
     }
     let unfinished = groups.iter().filter(|group| group.is_share() && is_behind(group, &here));
-    let unfinished: BTreeSet<String> = unfinished.map(|group| group.name.clone()).collect();
+    let unfinished: BTreeSet<String> = unfinished.map(|group| group.name.clone()).collect_tree();
     let again = "These share groups get every record from their start offset again, also acknowledged ones, unless \
                  `ottla share-groups --reset-offsets` moves it on";
     findings.note_names(again, &unfinished);
@@ -121,7 +122,7 @@ async fn look_here(admin: &Admin, groups: &[Group], states: &BTreeMap<String, St
         places.extend(offsets.keys().cloned());
     }
     let draining = states.iter().filter(|(_, state)| **state == State::Draining).map(|(name, _)| name.clone());
-    let draining: BTreeSet<String> = draining.collect();
+    let draining: BTreeSet<String> = draining.collect_tree();
     let high_watermarks = query::offsets(admin, LogOffsets::of(places, At::Latest)).await?;
     let mut offsets = BTreeMap::new();
     let readable: Vec<&Group> = groups.iter().filter(|group| !group.is_share()).collect();

@@ -3,6 +3,7 @@
 use crate::overview::{Reports, Snapshot};
 use crate::status::{self, Key, SyncReport, Trouble, encode};
 use ottla_client::{Client, NewRecord, Producer};
+use ottla_host::CollectTree;
 use ottla_metadata::Image;
 use ottla_metadata::mirror::{Mirror, MirrorTopic};
 use serde::Serialize;
@@ -43,8 +44,8 @@ impl Journal {
         let mut journal = Journal {
             mirror: mirror.to_owned(),
             producer,
-            copied: own.map(|(key, value)| (key.clone(), value.clone())).collect(),
-            pending: orphans(&snapshot, &image()).into_iter().map(|key| (key, None)).collect(),
+            copied: own.map(|(key, value)| (key.clone(), value.clone())).collect_tree(),
+            pending: orphans(&snapshot, &image()).into_iter().map(|key| (key, None)).collect_tree(),
             ahead: snapshot.sync(mirror).map(|report| report.ahead).unwrap_or_default(),
             answered: snapshot.sync(mirror).map_or(0, |report| report.request),
         };
@@ -58,7 +59,7 @@ impl Journal {
             Key::Copied { what, name, .. } if what == kind => Some((name.clone(), serde_json::from_slice(value).ok()?)),
             Key::Copied { .. } | Key::Partition { .. } | Key::Sync { .. } => None,
         };
-        self.copied.iter().filter_map(read).collect()
+        self.copied.iter().filter_map(read).collect_tree()
     }
 
     /// Remembers a value from the next flush on.

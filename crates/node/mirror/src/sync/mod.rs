@@ -17,7 +17,7 @@ use crate::status::{INTERVAL, SyncReport, Trouble};
 use journal::Journal;
 use ottla_client::Client;
 use ottla_client::admin::{ClusterId, Configs, Topics};
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_metadata::mirror::{self, Mirror, MirrorTopic, SOURCE_CLUSTER_ID};
 pub use round::Site;
 use round::{Findings, Round, trouble_here};
@@ -173,7 +173,7 @@ impl<'a> Task<'a> {
 
     async fn report(&mut self, mut findings: Findings, failure: Option<Trouble>) -> Result<(), Trouble> {
         findings.add(self.slow.clone());
-        findings.ahead.get_or_insert_with(|| self.journal.ahead.iter().cloned().collect());
+        findings.ahead.get_or_insert_with(|| self.journal.ahead.iter().cloned().collect_tree());
         let report = SyncReport {
             time_ms: self.site.host.clock.wall().0,
             request: self.mirror.get(REQUEST).and_then(|text| text.parse().ok()).unwrap_or(0),
@@ -181,7 +181,7 @@ impl<'a> Task<'a> {
             ..findings.into_report()
         };
         let obstacles = report.obstacles.iter().map(|obstacle| &obstacle.trouble);
-        let troubles: BTreeSet<Trouble> = report.failure.iter().chain(obstacles).cloned().collect();
+        let troubles: BTreeSet<Trouble> = report.failure.iter().chain(obstacles).cloned().collect_tree();
         for trouble in troubles.difference(&self.logged) {
             tracing::warn!(mirror = self.mirror.name, %trouble, "a mirror does not copy everything");
         }

@@ -3,7 +3,7 @@
 use crate::plan::schemas::Version;
 use crate::settings::RegistryAccess;
 use crate::status::Trouble;
-use ottla_host::Host;
+use ottla_host::{CollectTree, Host};
 use ottla_metadata::mirror::Mirror;
 use ottla_net::http::header::{CONTENT_TYPE, HeaderValue};
 use ottla_net::http::{Failover, Method, Nodes, Response, StatusCode, basic, escape, request};
@@ -54,7 +54,7 @@ impl Registry {
         let mut all = self.listed(true).await?;
         // In this order, a version that is registered between the two listings does not count as deleted.
         let live: BTreeSet<(String, i32)> =
-            self.listed(false).await?.into_iter().map(|it| (it.subject, it.version)).collect();
+            self.listed(false).await?.into_iter().map(|it| (it.subject, it.version)).collect_tree();
         for version in &mut all {
             version.is_deleted = !live.contains(&(version.subject.clone(), version.version));
         }

@@ -6,6 +6,7 @@ use super::round::{Findings, Round, Site};
 use crate::plan::schemas::{self, Version};
 use crate::settings::Rules;
 use crate::status::{IMPORTING, Trouble};
+use ottla_host::CollectTree;
 use ottla_metadata::mirror::Mirror;
 use std::collections::BTreeSet;
 
@@ -25,7 +26,7 @@ impl Importer {
         let target = Registry::new(&round.site.host, round.mirror, &registries.target)?;
         let wanted = source.versions().await?;
         let ours = target.versions().await?;
-        let mut scopes: BTreeSet<&str> = wanted.iter().map(|version| schemas::context(&version.subject)).collect();
+        let mut scopes: BTreeSet<&str> = wanted.iter().map(|version| schemas::context(&version.subject)).collect_tree();
         scopes.insert("");
         for context in &scopes {
             round.journal.remember(IMPORTING, context, &true);

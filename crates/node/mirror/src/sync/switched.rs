@@ -7,6 +7,7 @@ use crate::source::trouble_asking;
 use crate::status::Trouble;
 use ottla_client::TopicPartition;
 use ottla_client::admin::{At, LogOffsets};
+use ottla_host::CollectTree;
 use ottla_metadata::mirror::{MirrorTopic, State};
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ pub(super) async fn check(round: &Round<'_>, findings: &mut Findings) -> Result<
     let image = (round.site.image)();
     if !switched.is_empty() {
         let is_left = |name: &&String| round.rules.could_copy_topic(name) && image.topic(name).is_none();
-        let left = round.listed.iter().map(|topic| &topic.name).filter(is_left).cloned().collect();
+        let left = round.listed.iter().map(|topic| &topic.name).filter(is_left).cloned().collect_tree();
         findings.note_names("These topics of the source do not exist here. `ottla migrate` copies them", &left);
     }
     let mut places = Vec::new();
@@ -55,5 +56,5 @@ fn switched(round: &Round<'_>) -> BTreeMap<String, Vec<i64>> {
         let ends = value.split(',').map(|end| end.parse().ok()).collect::<Option<Vec<i64>>>()?;
         topic.source_topic_id.is_none_or(|id| id == source.id).then(|| (name.to_owned(), ends))
     };
-    round.mirror.settings.iter().filter_map(read).collect()
+    round.mirror.settings.iter().filter_map(read).collect_tree()
 }

@@ -10,6 +10,7 @@ use crate::source::trouble_asking;
 use crate::status::Trouble;
 use ottla_client::admin::{At, LogOffsets};
 use ottla_client::{RequestError, Topic, TopicPartition};
+use ottla_host::CollectTree;
 use ottla_metadata::Image;
 use ottla_metadata::mirror::{MirrorTopic, SOURCE_EPOCH, SOURCE_PARTITIONS, State};
 use ottla_metadata::settings::describe::Configs;
@@ -61,7 +62,7 @@ pub(super) async fn copy(round: &mut Round<'_>, findings: &mut Findings) -> Resu
             adopted.push(Order { name, partitions: ours.partitions, topic });
         }
     }
-    groups::forget_topics(round.journal, &adopted.iter().map(|order| order.name.as_str()).collect());
+    groups::forget_topics(round.journal, &adopted.iter().map(|order| order.name.as_str()).collect_tree());
     round.journal.flush().await?;
     let mut started = send(round, Verb::Create, created, findings).await?;
     started.extend(send(round, Verb::Alter, adopted, findings).await?);
@@ -191,7 +192,7 @@ fn note_differences(round: &Round<'_>, image: &Image, names: &[&str], findings: 
         let source = round.source_topic(name)?.partitions.iter().map(|partition| partition.replicas.len()).min()?;
         (ours < source).then(|| format!("{name} ({ours} of {source})"))
     };
-    let fewer = names.iter().copied().filter_map(has_fewer).collect();
+    let fewer = names.iter().copied().filter_map(has_fewer).collect_tree();
     findings.note_names("These topics have fewer replicas here than on the source", &fewer);
     if round.rules.registries.is_none()
         && round.source_topic(SCHEMAS_TOPIC).is_some()

@@ -1,5 +1,6 @@
 //! Who votes and where a log stands: the small values that raft's messages are made of.
 
+use ottla_host::CollectTree;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, Uuid};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -130,7 +131,7 @@ impl VoterSet {
     /// A set; of two voters with one node id the later counts.
     #[must_use]
     pub fn new(voters: impl IntoIterator<Item = Voter>) -> VoterSet {
-        VoterSet { voters: voters.into_iter().map(|voter| (voter.key.id, voter)).collect() }
+        VoterSet { voters: voters.into_iter().map(|voter| (voter.key.id, voter)).collect_tree() }
     }
 
     /// The members by node id.

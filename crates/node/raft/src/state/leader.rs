@@ -5,7 +5,7 @@ use super::event::{Answer, Body, Breach, Effect, Found, Refusal, Request, Reques
 use super::facts::Lookup;
 use super::ids::{OffsetAndEpoch, ReplicaKey};
 use super::role::{Leader, OBSERVER_SESSION, Progress, Resigned, Role, WAITING_FETCHES_MAX};
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +54,7 @@ impl State {
     pub(super) fn become_leader(&mut self, now: Monotonic, granting: Vec<BrokerId>, out: &mut Vec<Effect>) {
         let epoch = self.epoch;
         let voters: BTreeMap<BrokerId, Progress> =
-            self.voters.last().iter().map(|voter| (voter.key.id, Progress::new(voter.key))).collect();
+            self.voters.last().iter().map(|voter| (voter.key.id, Progress::new(voter.key))).collect_tree();
         let ids = voters.keys().copied().collect();
         let role = Leader {
             epoch_start: self.log.end,
@@ -349,7 +349,7 @@ impl State {
     fn become_resigned(&mut self, now: Monotonic, successors: Vec<ReplicaKey>, out: &mut Vec<Effect>) {
         self.fail_waiting(out);
         let role = Resigned {
-            unacknowledged: self.other_voters().collect(),
+            unacknowledged: self.other_voters().collect_tree(),
             successors,
             election: now + self.election_timeout(),
         };

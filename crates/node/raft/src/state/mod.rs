@@ -21,7 +21,7 @@ mod tests;
 use event::{Answer, Body, Breach, CallId, Effect, Election, Event, Leadership, Request};
 use facts::LogFacts;
 use ids::{Endpoint, ReplicaKey, Voter, VoterHistory, VoterSet, recoveries_before};
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use peers::{Peers, Timing};
 use role::{Ballots, Candidate, Follower, Leader, Prospective, Resigned, Role, Unattached};
@@ -122,7 +122,7 @@ impl State {
         }
         let role = match (election.leader, election.voted) {
             (Some(leader), _) if leader == self.me.id => Role::Resigned(Resigned {
-                unacknowledged: self.other_voters().collect(),
+                unacknowledged: self.other_voters().collect_tree(),
                 successors: Vec::new(),
                 election: now + self.election_timeout(),
             }),

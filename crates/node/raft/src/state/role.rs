@@ -2,7 +2,7 @@
 
 use super::event::{Request, RequestToken};
 use super::ids::{OffsetAndEpoch, ReplicaKey, Voter, VoterSet};
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::ids::{BrokerId, Offset};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -169,7 +169,7 @@ pub struct Ballots {
 impl Ballots {
     /// With the vote of the candidate itself, if it has one.
     pub(crate) fn with_own(own: &ReplicaKey, voters: &VoterSet) -> Ballots {
-        let granted = voters.contains(own).then_some(own.id).into_iter().collect();
+        let granted = voters.contains(own).then_some(own.id).into_iter().collect_tree();
         Ballots { granted, rejected: BTreeSet::new(), voters: voters.len() }
     }
 

@@ -13,7 +13,7 @@
 //! former process would have ended.
 
 use crate::fetch::PartitionId;
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -108,11 +108,11 @@ impl Contacts {
     #[must_use]
     pub fn suspects(&self, now: Monotonic) -> BTreeSet<BrokerId> {
         let silent = self.followers.iter().filter(|(_, contact)| now.since(contact.heard_at) >= self.patience.silence);
-        let silent: BTreeSet<BrokerId> = silent.map(|(id, _)| *id).collect();
+        let silent: BTreeSet<BrokerId> = silent.map(|(id, _)| *id).collect_tree();
         if silent.is_empty() {
             return silent;
         }
-        self.followed_only_by(&silent).flat_map(|partition| &self.led[&partition]).copied().collect()
+        self.followed_only_by(&silent).flat_map(|partition| &self.led[&partition]).copied().collect_tree()
     }
 
     /// Takes in what was found out about `suspects`. Returns those that are cut off.

@@ -16,8 +16,8 @@
 //! ISR, and joins one only after it has taken over the log start of the leader.
 
 use super::{Assignment, Effect, Ends, FollowerFetch, Intake, IsrOutcome, Moment, Proposal};
-use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
+use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -213,7 +213,7 @@ impl Leader {
     /// Who is in the ISR, or may be by now.
     #[must_use]
     pub fn members(&self) -> BTreeSet<BrokerId> {
-        self.isr.union(&self.proposed).copied().collect()
+        self.isr.union(&self.proposed).copied().collect_tree()
     }
 
     fn is_member(&self, id: BrokerId) -> bool {

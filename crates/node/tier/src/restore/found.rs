@@ -6,7 +6,7 @@ use crate::layout::names::main_path;
 use crate::layout::{Malformed, SegmentRef};
 use crate::remote_log::RemoteLog;
 use crate::segment::{RemoteSegment, SegmentState, TierPartition};
-use ottla_host::WallClock;
+use ottla_host::{CollectTree, WallClock};
 use ottla_log::epochs::EpochStart;
 use ottla_metadata::controller::check_topic_name;
 use ottla_wire::Uuid;
@@ -75,7 +75,7 @@ struct NameText {
 
 /// Returns the names of the manifests whose other two objects exist, by their partition.
 pub(super) fn manifests(names: &[String]) -> BTreeMap<TierPartition, Vec<&str>> {
-    let all: BTreeSet<&str> = names.iter().map(String::as_str).collect();
+    let all: BTreeSet<&str> = names.iter().map(String::as_str).collect_tree();
     let is_whole = |stem: &str| ["log", "indexes"].iter().all(|suffix| all.contains(&*format!("{stem}.{suffix}")));
     let mut manifests = BTreeMap::<_, Vec<_>>::new();
     for name in all.iter().filter(|name| name.strip_suffix(MANIFEST).is_some_and(is_whole)) {

@@ -5,6 +5,7 @@ use super::saved::{GroupOffset, Retention, SavedMetadata};
 use crate::plan::TierRules;
 use crate::record::{Change, Record, Update};
 use crate::segment::{RemoteSegment, SegmentState, TierPartition};
+use ottla_host::CollectTree;
 use ottla_messages::records::metadata::{
     ConfigRecord, MetadataRecord, PartitionRecord, ProducerIdsRecord, TopicRecord,
 };
@@ -124,7 +125,7 @@ pub(super) fn plan(source: &Source, target: &Target) -> Plan {
         brokers: target.brokers.clone(),
         metadata: SavedMetadata { records, nodes: [].into(), ..source.metadata.clone() },
         segments: source.found.iter().flat_map(|(partition, found)| copies(partition, found)).collect(),
-        offsets: offsets.map(|(index, offsets)| (*index, limited(offsets))).collect(),
+        offsets: offsets.map(|(index, offsets)| (*index, limited(offsets))).collect_tree(),
         report: Vec::new(),
     }
 }

@@ -13,6 +13,7 @@ use crate::segment::{RemoteSegment, TierPartition};
 use crate::storage::archive::{Archive, FOLDER};
 use crate::storage::{RemoteError, RemoteStorage};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use ottla_host::CollectTree;
 use ottla_log::dir::checkpoint::read_epochs;
 use ottla_log::epochs::Epochs;
 use ottla_messages::records::storage::producer_snapshot::ProducerSnapshot;
@@ -112,7 +113,8 @@ async fn existing(new: &Bucket, wish: &Wish) -> Result<Option<Plan>, RestoreErro
 async fn choose(archive: &Archive, wish: &Wish) -> Result<Option<String>, RestoreError> {
     let names = archive.list(FOLDER).await?;
     let objects = names.iter().filter_map(|name| name.strip_prefix(FOLDER)?.split_once('/'));
-    let all: BTreeSet<_> = objects.filter(|(_, object)| [METADATA, PLAN].contains(object)).map(|(id, _)| id).collect();
+    let all: BTreeSet<_> =
+        objects.filter(|(_, object)| [METADATA, PLAN].contains(object)).map(|(id, _)| id).collect_tree();
     let is_wanted = |id: &str| id != wish.cluster_id && wish.source.as_deref().is_none_or(|named| named == id);
     let mut open = Vec::new();
     for id in all.iter().filter(|id| is_wanted(id)) {
@@ -185,7 +187,7 @@ impl Reader<'_> {
         self.read(own.iter()).await?;
         let surveys = stream::iter(&own).map(|(partition, names)| self.survey(partition, names));
         let surveys: Vec<_> = surveys.buffered(REQUESTS_MAX).try_collect().await?;
-        source.found = own.keys().cloned().zip(surveys).filter_map(|(key, found)| Some((key, found?))).collect();
+        source.found = own.keys().cloned().zip(surveys).filter_map(|(key, found)| Some((key, found?))).collect_tree();
         let mut plan = plan(&source, target);
         plan.report = [vec![heading(former)], report(&source), self.skipped(&own, &foreign)].concat();
         match serde_json::to_vec(&plan.metadata).map_or(usize::MAX, |json| json.len()) {
@@ -217,7 +219,7 @@ impl Reader<'_> {
     /// Returns for each name the topic that was copied last. The others with that name were deleted.
     fn newest_topics<'n>(&self, listed: &'n BTreeMap<TierPartition, Vec<&str>>) -> Option<BTreeMap<&'n str, Uuid>> {
         let copied = |names: &[&str]| self.segments(names).map(|segment| segment.event_time.0).max();
-        let by_time: BTreeSet<_> = listed.iter().filter_map(|(one, names)| Some((copied(names)?, one))).collect();
+        let by_time: BTreeSet<_> = listed.iter().filter_map(|(one, names)| Some((copied(names)?, one))).collect_tree();
         let mut topics = BTreeMap::new();
         for (_, partition) in by_time {
             topics.insert(&*partition.topic, partition.topic_id);
@@ -266,7 +268,7 @@ impl Reader<'_> {
             own.values().flatten().filter_map(|name| Some((name, self.manifests.get(*name)?.as_ref().err()?)));
         let mut lines: Vec<_> =
             damaged.map(|(name, why)| format!("Lost: the segment of {name}, because {why}.")).collect();
-        let folders: BTreeSet<_> = foreign.keys().map(|one| format!("{}-{}", one.topic, one.topic_id)).collect();
+        let folders: BTreeSet<_> = foreign.keys().map(|one| format!("{}-{}", one.topic, one.topic_id)).collect_tree();
         if !folders.is_empty() {
             let folders = Vec::from_iter(folders).join(", ");
             lines.push(format!("Left alone, because they belong to deleted topics or other clusters: {folders}."));

@@ -1,6 +1,7 @@
 //! What a cluster saves for its restore, as JSON.
 
 use crate::plan::TierRules;
+use ottla_host::CollectTree;
 use ottla_messages::records::metadata::{ConfigRecord, MetadataRecord, PartitionRecord};
 use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::settings::Layers;
@@ -62,8 +63,8 @@ impl SavedMetadata {
         let brokers = image.brokers().map(|broker| broker.id.0);
         SavedMetadata {
             records: image.to_records().filter_map(lasting).collect(),
-            nodes: brokers.chain(image.controllers().map(|controller| controller.id.0)).collect(),
-            retentions: image.topics().filter_map(|topic| retention(topic)).collect(),
+            nodes: brokers.chain(image.controllers().map(|controller| controller.id.0)).collect_tree(),
+            retentions: image.topics().filter_map(|topic| retention(topic)).collect_tree(),
             withheld: BTreeSet::new(),
         }
     }

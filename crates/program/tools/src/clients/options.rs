@@ -5,6 +5,7 @@ use crate::output;
 use crate::when::duration;
 use ottla_client::config::{self, client, consumer};
 use ottla_client::group::Strategy;
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -31,8 +32,9 @@ impl Options {
     pub(crate) fn read(settings: &BTreeMap<String, String>) -> Result<Options, Failure> {
         let mut translated = config::Given::default();
         settings.iter().for_each(|(name, value)| translated.set(name, value));
-        let given =
-            Given { settings: translated.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect() };
+        let given = Given {
+            settings: translated.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree(),
+        };
         match given.text("isolation.level", "read_uncommitted").as_str() {
             "read_committed" | "read_uncommitted" => {}
             other => {
@@ -141,7 +143,7 @@ impl Given {
     /// Names what was given and not understood.
     fn warn(&self) {
         let rows = client::ROWS.iter().chain(consumer::ROWS);
-        let known: BTreeSet<&str> = rows.map(|row| row.name).collect();
+        let known: BTreeSet<&str> = rows.map(|row| row.name).collect_tree();
         for key in self.settings.keys().filter(|key| !known.contains(key.as_str())) {
             output::note(format_args!("WARN The setting {key} does nothing here."));
         }

@@ -4,6 +4,7 @@ use crate::connection::Trouble;
 use crate::output;
 use ottla_client::admin::{Broker, ServedApi, Versions};
 use ottla_client::{Admin, Wait};
+use ottla_host::CollectTree;
 use ottla_messages::api::{API_TABLE, ApiKey};
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ pub(super) fn print(admin: &Admin, node: &Broker) {
 
 /// A line for each API that the node serves or that a client might want from it.
 fn lines(served: &[ServedApi]) -> Vec<String> {
-    let mut lines: BTreeMap<i16, String> = served.iter().map(|api| (api.key, line(*api))).collect();
+    let mut lines: BTreeMap<i16, String> = served.iter().map(|api| (api.key, line(*api))).collect_tree();
     for info in API_TABLE.iter().filter(|info| info.listeners.broker) {
         let key = info.key as i16;
         lines.entry(key).or_insert_with(|| format!("{}({key}): UNSUPPORTED", info.name));

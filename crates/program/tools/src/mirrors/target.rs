@@ -5,7 +5,7 @@ use crate::failure::{Failure, While};
 use ottla_client::admin::{Brokers, ConfigKind, Configs};
 use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
 use ottla_client::{Admin, Client, RequestError, Route, Wait};
-use ottla_host::WallClock;
+use ottla_host::{CollectTree, WallClock};
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_metadata::mirror::{self, Mirror, SOURCE_CLUSTER_ID, State, THROTTLED_RATE};
 use ottla_mirror::overview::{self, MirrorView, Reports, Snapshot, TopicView};
@@ -230,7 +230,7 @@ pub(super) fn now() -> WallClock {
 
 /// Returns changes that set all of these keys.
 pub(super) fn setting(properties: Properties) -> Changes {
-    properties.into_iter().map(|(key, value)| (key, Some(value))).collect()
+    properties.into_iter().map(|(key, value)| (key, Some(value))).collect_tree()
 }
 
 /// Returns the changes that replace a mirror's settings. The keys that tools and brokers have written stay, unless
@@ -242,7 +242,7 @@ pub(super) fn replacing(mirror: &Mirror, properties: Properties) -> Changes {
             || key.starts_with(ENDS)
     };
     let removed = mirror.settings.keys().filter(|key| !stays(key)).map(|key| (key.clone(), None));
-    removed.chain(setting(properties)).collect()
+    removed.chain(setting(properties)).collect_tree()
 }
 
 /// Returns the checked keys of a mirror.

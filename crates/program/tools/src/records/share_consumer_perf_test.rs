@@ -6,6 +6,7 @@ use crate::connection::{Properties, set_option};
 use crate::failure::Failure;
 use crate::output;
 use ottla_client::{ShareConsumer, Wait};
+use ottla_host::CollectTree;
 use std::time::Duration;
 
 /// How long a consumer waits for a record before it looks at the common count again.
@@ -127,7 +128,7 @@ impl Arguments {
         let id = settings.remove("client.id").unwrap_or_else(|| "perf-share-consumer-client".to_owned());
         let of_thread = |number| {
             let id = if self.threads == 1 { id.clone() } else { format!("{id}-{number}") };
-            settings.clone().into_iter().chain([("client.id".to_owned(), id)]).collect()
+            settings.clone().into_iter().chain([("client.id".to_owned(), id)]).collect_tree()
         };
         Ok((1..=self.threads).map(of_thread).collect())
     }

@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::Records;
 use ottla_client::{TopicPartition, Wait};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 /// Delete the records of partitions below an offset.
@@ -50,7 +51,7 @@ fn read(text: &str) -> Result<BTreeMap<TopicPartition, i64>, Failure> {
         let text = format!("Offset json file contains duplicate topic partitions: {}", duplicates.join(","));
         return Err(Failure::new(text));
     }
-    Ok(offsets.into_iter().collect())
+    Ok(offsets.into_iter().collect_tree())
 }
 
 #[cfg(test)]

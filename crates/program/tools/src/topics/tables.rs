@@ -7,6 +7,7 @@ use ottla_balance::tables::{self, ENABLE, GROUP_PREFIX, TableState};
 use ottla_balance::words::{bytes, seconds};
 use ottla_client::admin::{Configs, Topics};
 use ottla_client::{Admin, Groups, Wait};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 const COLUMNS: [&str; 11] =
@@ -37,7 +38,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         (topic, state)
     };
     let states: BTreeMap<String, TableState> =
-        topics(&admin, arguments.topic.as_deref())?.into_iter().map(read).collect();
+        topics(&admin, arguments.topic.as_deref())?.into_iter().map(read).collect_tree();
     if states.is_empty() {
         let topic = arguments.topic.as_deref();
         output::line(

@@ -6,6 +6,7 @@ use crate::rest::RestError;
 use crate::rest::call::{Call, Decided, Outcome};
 use crate::rest::options::Listing;
 use crate::rest::view::View;
+use ottla_host::CollectTree;
 use ottla_schema::Format;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -106,7 +107,7 @@ fn uses<'a>(call: &Call<'a>) -> Result<BTreeMap<&'a str, i32>, RestError> {
     Ok(uses
         .filter(|version| call.may_read(&version.subject))
         .map(|version| (version.subject.as_str(), version.number))
-        .collect())
+        .collect_tree())
 }
 
 /// Returns a version from each context that has the GUID of the path.

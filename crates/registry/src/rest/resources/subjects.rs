@@ -7,6 +7,7 @@ use crate::rest::evolution::Submission;
 use crate::rest::options::Listing;
 use crate::rest::view::View;
 use crate::store::Selection;
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 pub(in crate::rest) fn list(call: &Call<'_>) -> Decided {
@@ -43,7 +44,7 @@ pub(in crate::rest) fn text(call: &Call<'_>) -> Decided {
 
 pub(in crate::rest) fn referrers(call: &Call<'_>) -> Decided {
     let referrers = call.store.versions.referrers(find(call, Selection::All)?, call.selection());
-    let ids: BTreeSet<(&str, i32)> = referrers.map(|referrer| (referrer.context(), referrer.id)).collect();
+    let ids: BTreeSet<(&str, i32)> = referrers.map(|referrer| (referrer.context(), referrer.id)).collect_tree();
     Ok(call.page(Listing::Schemas, ids.into_iter().map(|(_, id)| id)))
 }
 

@@ -9,6 +9,7 @@ use crate::facts::{Facts, Partition};
 use crate::words::counted;
 use ottla_client::admin::Setting;
 use ottla_client::{RequestError, TopicPartition};
+use ottla_host::CollectTree;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -45,8 +46,9 @@ pub fn explain_name(cluster: &dyn Cluster, name: &str, verdict: &Verdict) -> Res
 
 /// Explains the state of a partition. Fails if it does not exist.
 pub(crate) fn explain(cluster: &dyn Cluster, place: &TopicPartition, verdict: &Verdict) -> Result<Explanation, Error> {
-    let fenced =
-        || cluster.brokers().map(|all| all.iter().filter(|it| it.is_fenced).map(|it| it.id).collect::<BTreeSet<_>>());
+    let fenced = || {
+        cluster.brokers().map(|all| all.iter().filter(|it| it.is_fenced).map(|it| it.id).collect_tree::<BTreeSet<_>>())
+    };
     let before = fenced()?;
     let explanation = explain_once(cluster, place, verdict)?;
     // A request to a silent broker waits until it is fenced. What was read before that is out of date.

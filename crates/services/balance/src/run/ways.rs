@@ -2,6 +2,7 @@
 
 use ottla_client::TopicPartition;
 use ottla_client::admin::Reassignment;
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The broker's setting for bytes a second that it sends of throttled replicas.
@@ -34,16 +35,16 @@ impl Ways {
     pub fn new(moving: &Moving, proposed: &Assignment, current: &Assignment) -> Ways {
         let mut ways: BTreeMap<TopicPartition, Way> = BTreeMap::new();
         for (place, moving) in moving {
-            let destinations: BTreeSet<i32> = moving.adding.iter().map(|id| id.0).collect();
-            let sources = moving.replicas.iter().map(|id| id.0).filter(|id| !destinations.contains(id)).collect();
+            let destinations: BTreeSet<i32> = moving.adding.iter().map(|id| id.0).collect_tree();
+            let sources = moving.replicas.iter().map(|id| id.0).filter(|id| !destinations.contains(id)).collect_tree();
             ways.insert(place.clone(), Way { sources, destinations });
         }
         for (place, replicas) in proposed {
             let sources: BTreeSet<i32> = match ways.get(place) {
                 Some(way) => way.sources.clone(),
-                None => current.get(place).into_iter().flatten().copied().collect(),
+                None => current.get(place).into_iter().flatten().copied().collect_tree(),
             };
-            let destinations = replicas.iter().copied().filter(|broker| !sources.contains(broker)).collect();
+            let destinations = replicas.iter().copied().filter(|broker| !sources.contains(broker)).collect_tree();
             ways.insert(place.clone(), Way { sources, destinations });
         }
         Ways(ways)
@@ -52,7 +53,7 @@ impl Ways {
     /// The brokers that send or receive.
     #[must_use]
     pub fn brokers(&self) -> BTreeSet<i32> {
-        self.0.values().flat_map(|way| way.sources.iter().chain(&way.destinations)).copied().collect()
+        self.0.values().flat_map(|way| way.sources.iter().chain(&way.destinations)).copied().collect_tree()
     }
 
     /// Per topic the throttled replicas of leaders and of followers, `partition:broker,…`, with `zeros` before each broker.
@@ -66,7 +67,7 @@ impl Ways {
             followers.extend(way.destinations.iter().map(replica));
         }
         let joined = |replicas: BTreeSet<String>| replicas.into_iter().collect::<Vec<_>>().join(",");
-        topics.into_iter().map(|(topic, both)| (topic, both.map(joined))).collect()
+        topics.into_iter().map(|(topic, both)| (topic, both.map(joined))).collect_tree()
     }
 }
 

@@ -1,8 +1,8 @@
 //! Connect's REST interface, as Ottla's and Java's workers serve it.
 
 use super::service::{Call, Kind, Presence, Service, ServiceError, items, text};
-use ottla_host::Host;
 use ottla_host::secrets::{Config, Secrets, is_secret_name};
+use ottla_host::{CollectTree, Host};
 use ottla_net::http::Method;
 use serde_json::{Value, json};
 
@@ -135,7 +135,7 @@ impl Workers<'_> {
     /// Returns the config with its secrets.
     pub(crate) async fn config(self, name: &str) -> Result<Config, ServiceError> {
         let config = self.get("/connectors/*/config", &[name]).await?;
-        Ok(config.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect())
+        Ok(config.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect_tree())
     }
 
     /// Returns the secrets of a config. Where the workers cannot describe a class, names and values alone decide.

@@ -6,7 +6,7 @@ use crate::facts::{BrokerFacts, DiskFacts, Facts, Gap, TopicFacts, Unlisted};
 use futures_util::future::join_all;
 use ottla_client::admin::{Broker, Brokers, LogDir, LogDirs, Versions};
 use ottla_client::{Admin, RequestError, Topic};
-use ottla_host::Host;
+use ottla_host::{CollectTree, Host};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -103,7 +103,7 @@ fn mark_all_full(broker: BrokerId, topics: &mut [TopicFacts]) {
 /// Log directories also show the topics that the login may not describe.
 fn unlisted_names(dirs: &[LogDir], topics: &[TopicFacts]) -> BTreeSet<String> {
     let held = dirs.iter().flat_map(|dir| &dir.replicas).map(|replica| &replica.place.topic);
-    held.filter(|name| find(topics, name).is_none()).cloned().collect()
+    held.filter(|name| find(topics, name).is_none()).cloned().collect_tree()
 }
 
 async fn unlisted(admin: &Admin, names: &BTreeSet<String>, known: Option<&Unlisted>) -> Option<Unlisted> {

@@ -2,6 +2,7 @@
 
 use crate::facts::{BrokerFacts, Change, Facts, Gap, GroupFacts, GroupKind, Pace, Subject, TopicFacts};
 use crate::words::counted;
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -61,7 +62,7 @@ fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) 
 /// Counts the partitions with records but without an offset. `group.uncommitted` names the topics of its members.
 fn uncommitted(group: &GroupFacts, facts: &Facts) -> Vec<(Arc<str>, usize)> {
     let committed = group.by_topic().filter(|positions| !positions[0].is_left).map(|positions| &positions[0].topic);
-    let names: BTreeSet<&Arc<str>> = committed.chain(group.uncommitted.iter().map(|(name, _)| name)).collect();
+    let names: BTreeSet<&Arc<str>> = committed.chain(group.uncommitted.iter().map(|(name, _)| name)).collect_tree();
     let count = |topic: &Arc<TopicFacts>| {
         let filled = (0..).zip(&topic.partitions).filter(|(_, partition)| partition.offsets() != Some(0));
         (topic.name.clone(), filled.filter(|(number, _)| group.position(&topic.name, *number).is_none()).count())

@@ -5,7 +5,7 @@ use crate::facts::{Facts, TopicFacts};
 use ottla_balance::tiering::{Ledger, Log, METADATA_TOPIC, Standing, time_at};
 use ottla_client::admin::{At, LogOffsets};
 use ottla_client::{Admin, Client, TopicPartition};
-use ottla_host::{Host, WallClock};
+use ottla_host::{CollectTree, Host, WallClock};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -92,7 +92,7 @@ async fn offsets(admin: &Admin, topics: &[TopicFacts], at: At) -> Offsets {
         places.extend(led.map(|(number, _)| TopicPartition::new(&*topic.name, number)));
     }
     let found = Box::pin(admin.describe(LogOffsets::of(places, at))).await.unwrap_or_default();
-    found.into_iter().filter_map(|(place, found)| Some((place, found.ok()?.map(|found| found.offset)))).collect()
+    found.into_iter().filter_map(|(place, found)| Some((place, found.ok()?.map(|found| found.offset)))).collect_tree()
 }
 
 #[cfg(test)]

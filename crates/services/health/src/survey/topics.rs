@@ -5,6 +5,7 @@ use ottla_balance::tables;
 use ottla_balance::tiering::Rules;
 use ottla_client::admin::{At, LogOffsets, Topics};
 use ottla_client::{Admin, Client, RequestError, Route, TopicPartition};
+use ottla_host::CollectTree;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -62,7 +63,7 @@ pub(super) async fn settings(client: &Client, topics: &mut [TopicFacts], before:
     let is_new = |topic: &TopicFacts| before.topic(&topic.name).is_none_or(|known| known.id != topic.id);
     let due = topics.iter().enumerate().filter(|(index, topic)| part.contains(index) || is_new(topic));
     let names: Vec<Arc<str>> = due.map(|(_, topic)| topic.name.clone()).collect();
-    let keys: BTreeSet<&str> = SETTINGS.into_iter().chain([tables::ENABLE]).chain(Rules::SETTINGS).collect();
+    let keys: BTreeSet<&str> = SETTINGS.into_iter().chain([tables::ENABLE]).chain(Rules::SETTINGS).collect_tree();
     for some in names.chunks(SETTINGS_MAX) {
         let resources = some.iter().map(|name| DescribeConfigsResource {
             resource_type: TOPIC,

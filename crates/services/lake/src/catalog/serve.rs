@@ -7,7 +7,7 @@ use crate::error::TableError;
 use crate::store::Folder;
 use ctutils::CtEq;
 use ottla_host::setting::Fault;
-use ottla_host::{Host, Tasks};
+use ottla_host::{CollectTree, Host, Tasks};
 use ottla_net::http::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use ottla_net::http::{Handler, Head, Method, Query, Request, Response, StatusCode, empty, response};
 use ottla_web::login::LoginRequirement;
@@ -169,7 +169,7 @@ impl Server {
             Resource::Config => json!({"defaults": {}, "overrides": {}, "endpoints": endpoints()}),
             Resource::Namespaces if namespace.is_empty() => {
                 let names: BTreeSet<[String; 1]> =
-                    self.tables().await?.into_iter().map(|name| [name.namespace]).collect();
+                    self.tables().await?.into_iter().map(|name| [name.namespace]).collect_tree();
                 json!({"namespaces": names})
             }
             Resource::Table => return self.table(&format!("{namespace}.{table}")).await,

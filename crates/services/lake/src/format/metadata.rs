@@ -3,6 +3,7 @@
 use super::fields::{self, Field};
 use super::partition::Spec;
 use super::progress::{OFFSETS, OFFSETS_BEFORE, Progress};
+use ottla_host::CollectTree;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,7 +130,7 @@ impl Metadata {
 
     /// After a rollback to another program's snapshot, the property is too new. Our first snapshot after that one knows better.
     fn progress_before_rollback(&self) -> Option<&String> {
-        let main: BTreeSet<i64> = self.ancestors().map(|snapshot| snapshot.snapshot_id).collect();
+        let main: BTreeSet<i64> = self.ancestors().map(|snapshot| snapshot.snapshot_id).collect_tree();
         let branches_off = |snapshot: &&Snapshot| {
             let parents =
                 std::iter::successors(snapshot.parent_snapshot_id, |id| self.snapshot(*id)?.parent_snapshot_id);
@@ -187,7 +188,7 @@ impl Metadata {
         // A gap in the log would send a query by time to the wrong snapshot.
         let last_gone = self.snapshot_log.iter().rposition(|entry| expired.contains(&entry.snapshot_id));
         self.snapshot_log.drain(..last_gone.map_or(0, |at| at + 1));
-        let used: BTreeSet<i32> = self.snapshots.iter().filter_map(|snapshot| snapshot.schema_id).collect();
+        let used: BTreeSet<i32> = self.snapshots.iter().filter_map(|snapshot| snapshot.schema_id).collect_tree();
         let is_used = |id: i64| id >= self.current_schema_id.into() || used.contains(&(id as i32));
         self.schemas.retain(|schema| schema["schema-id"].as_i64().is_none_or(is_used));
         for name in ["statistics", "partition-statistics"] {

@@ -4,7 +4,7 @@
 use super::Member;
 use ottla_client::group::{Assignor, Share, Standing, Subscriber, Topics};
 use ottla_client::{Client, Closing, Consumer};
-use ottla_host::{BoxFuture, Host};
+use ottla_host::{BoxFuture, CollectTree, Host};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,9 +57,12 @@ impl Assignor for RosterAssignor {
         let all: Roster = members
             .iter()
             .flat_map(|member| serde_json::from_slice::<Roster>(&member.user_data).unwrap_or_default())
-            .collect();
+            .collect_tree();
         let share = Share { user_data: serde_json::to_vec(&all).unwrap_or_default(), ..Share::default() };
-        Box::pin(std::future::ready(Ok(members.iter().map(|member| (member.member.clone(), share.clone())).collect())))
+        Box::pin(std::future::ready(Ok(members
+            .iter()
+            .map(|member| (member.member.clone(), share.clone()))
+            .collect_tree())))
     }
 
     fn assigned(&self, share: &Share, _: i32) {

@@ -7,7 +7,7 @@ use crate::records::Input;
 use crate::table::status::{State, Status};
 use crate::table::{Caches, Context, Job, Writer};
 use ottla_client::{Client, ConsumeError, Consumer, Start, TopicPartition};
-use ottla_host::{Backoff, Host, Monotonic, panics};
+use ottla_host::{Backoff, CollectTree, Host, Monotonic, panics};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -243,7 +243,7 @@ impl Session<'_> {
                 .is_none_or(|next| next.offset < position.offset)
                 .then_some((partition, Next { offset: position.offset, epoch }))
         };
-        job.share().filter_map(passed).filter(|_| self.check_topic().is_ok()).collect()
+        job.share().filter_map(passed).filter(|_| self.check_topic().is_ok()).collect_tree()
     }
 
     async fn commit(&mut self) -> Result<(), TableError> {
@@ -320,7 +320,7 @@ impl Session<'_> {
             problem: self.tidy_problem.clone().or(absent),
             behind_since_ms: None,
             contents: Some(contents),
-            positions: job.share().map(position).collect(),
+            positions: job.share().map(position).collect_tree(),
             ..known
         };
         self.owner.status.send_if_modified(|known| std::mem::replace(known, status) != *known);

@@ -4,7 +4,7 @@
 use super::LakeTopic;
 use crate::table::status::Status;
 use ottla_client::{Client, CommitError, Committed, Consumer, TopicPartition};
-use ottla_host::Host;
+use ottla_host::{CollectTree, Host};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -49,8 +49,12 @@ pub(super) async fn report(host: Host, client: Client, topic: LakeTopic, mut sta
 
 async fn commit(consumer: &Consumer, topic: &str, mut status: Status, now_ms: i64) -> Result<(), CommitError> {
     let place = |partition: &i32| TopicPartition::new(topic, *partition);
-    let unknown: ottla_client::Partitions =
-        status.positions.iter().filter(|(_, next)| next.is_none()).map(|(partition, _)| place(partition)).collect();
+    let unknown: ottla_client::Partitions = status
+        .positions
+        .iter()
+        .filter(|(_, next)| next.is_none())
+        .map(|(partition, _)| place(partition))
+        .collect_tree();
     let former = if unknown.is_empty() { BTreeMap::new() } else { consumer.committed(&unknown).await? };
     status.problem = status.problem.map(|problem| problem.chars().take(PROBLEM_CHARS).collect());
     let mut text = serde_json::to_value(&status).unwrap_or_default();

@@ -16,9 +16,9 @@ use crate::table::status::{Board, Slot, State, Status};
 use crate::table::{Context, Indexes, Job};
 use ottla_client::Client;
 use ottla_client::admin::ClusterId;
-use ottla_host::Host;
 use ottla_host::reserves::MemoryUse;
 use ottla_host::tasks::TaskHandle;
+use ottla_host::{CollectTree, Host};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -185,7 +185,7 @@ impl Supervisor {
         let obstacle = Obstacle { state, why: error.to_string() };
         let duty =
             |topic: &LakeTopic| ((topic.name.clone(), 0), Duty { topic: topic.clone(), job: Err(obstacle.clone()) });
-        self.apply(wanted.topics.iter().map(duty).collect(), None).await;
+        self.apply(wanted.topics.iter().map(duty).collect_tree(), None).await;
         self.host.sleep(RETRY_PAUSE).await;
     }
 
@@ -266,7 +266,7 @@ impl Supervisor {
             problem: obstacle.map(|obstacle| obstacle.why.clone()),
             behind_since_ms: obstacle.map(|_| self.host.clock.wall().0),
             contents: None,
-            positions: partitions.into_iter().map(|partition| (partition, None)).collect(),
+            positions: partitions.into_iter().map(|partition| (partition, None)).collect_tree(),
         });
         obstacle
             .into_iter()

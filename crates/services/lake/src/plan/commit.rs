@@ -5,6 +5,7 @@ use crate::format::manifest::{Content, DataFile, Entry, Status};
 use crate::format::manifest_list::{FieldRange, ManifestFile};
 use crate::format::metadata::Properties;
 use crate::format::partition::{Literal, Partitioning};
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -181,5 +182,5 @@ pub(crate) fn summary(change: &Change, plan: &Plan) -> Properties {
         (false, true, false) => "delete",
     };
     let counts = counts.into_iter().map(|(name, number)| (name.to_owned(), number.to_string()));
-    counts.chain([("operation".to_owned(), operation.to_owned())]).collect()
+    counts.chain([("operation".to_owned(), operation.to_owned())]).collect_tree()
 }

@@ -1,6 +1,7 @@
 //! Which snapshots leave the table's metadata.
 
 use crate::format::metadata::{Metadata, Snapshot};
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// The most snapshots, because each commit writes them all.
@@ -30,7 +31,7 @@ pub(crate) fn expiry(metadata: &Metadata, retention_ms: i64, now_ms: i64) -> Opt
     }
     let gone = &free[..surplus.max(replaced_before(retention_ms))];
     let due_ms = gone.iter().map(|pair| pair[1].timestamp_ms).max()?.saturating_add(retention_ms);
-    let ids: BTreeSet<i64> = gone.iter().map(|pair| pair[0].snapshot_id).collect();
+    let ids: BTreeSet<i64> = gone.iter().map(|pair| pair[0].snapshot_id).collect_tree();
     let is_kept = |snapshot: &&&Snapshot| !ids.contains(&snapshot.snapshot_id);
     // A snapshot whose parent is kept has an older file only if that parent has it, or if a program has added it again.
     let is_witness = |snapshot: &&&Snapshot| {
@@ -47,5 +48,5 @@ pub(crate) fn expiry(metadata: &Metadata, retention_ms: i64, now_ms: i64) -> Opt
 /// Returns the heads of `main`, of branches and of tags.
 fn protected(metadata: &Metadata) -> BTreeSet<i64> {
     let named = metadata.refs.values().filter_map(|reference| reference["snapshot-id"].as_i64());
-    named.chain(metadata.current().map(|current| current.snapshot_id)).collect()
+    named.chain(metadata.current().map(|current| current.snapshot_id)).collect_tree()
 }

@@ -3,6 +3,7 @@
 use crate::columns::{Batch, Cell, Layout};
 use crate::format::metadata::Metadata;
 use crate::format::partition::{Literal, Partition, Partitioning, Source, Spec, SpecField, Transform};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 /// One entry of the setting.
@@ -101,7 +102,7 @@ pub(crate) fn bind(spec: &Spec, layout: &Layout) -> Option<Partitioning> {
 pub(crate) fn divide(batch: &Batch, rows: Vec<usize>, partitioning: &Partitioning) -> BTreeMap<Partition, Vec<usize>> {
     let spec = partitioning.spec.spec_id;
     if partitioning.sources.is_empty() {
-        return (!rows.is_empty()).then(|| (Partition { spec, values: Vec::new() }, rows)).into_iter().collect();
+        return (!rows.is_empty()).then(|| (Partition { spec, values: Vec::new() }, rows)).into_iter().collect_tree();
     }
     let leaf = |field: &SpecField| batch.layout.paths.iter().position(|path| path.id == field.source_id);
     let columns: Vec<_> =

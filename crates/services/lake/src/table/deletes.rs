@@ -9,6 +9,7 @@ use crate::format::fields::{Field, Primitive, Type};
 use crate::format::manifest::{Content, DataFile};
 use crate::format::partition::Partition;
 use crate::plan::names::Kind;
+use ottla_host::CollectTree;
 use ottla_objects::Put;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -73,7 +74,7 @@ impl Deletes {
         }
         self.head = table.head();
         let live: BTreeMap<&[u8], &DataFile> =
-            table.files(Content::Rows).map(|entry| (entry.file.path.as_bytes(), &*entry.file)).collect();
+            table.files(Content::Rows).map(|entry| (entry.file.path.as_bytes(), &*entry.file)).collect_tree();
         let files: Vec<&DataFile> = table.files(Content::PositionDeletes).map(|entry| &*entry.file).collect();
         self.rows.retain(|path, _| live.contains_key(path.as_bytes()));
         for file in files.iter().filter(|file| !self.read.contains(&file.path)) {
@@ -82,7 +83,7 @@ impl Deletes {
                 add(&reader.batch(group, &LAYOUT).await?, &live, &mut self.rows);
             }
         }
-        self.read = files.iter().map(|file| file.path.clone()).collect();
+        self.read = files.iter().map(|file| file.path.clone()).collect_tree();
         Ok(())
     }
 }

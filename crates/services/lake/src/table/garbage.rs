@@ -7,6 +7,7 @@ use crate::plan::expire::{Expiry, expiry};
 use crate::plan::names::written_ms;
 use crate::store::{Folder, normal};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 const DAY_MS: i64 = 24 * 3_600_000;
@@ -53,10 +54,11 @@ impl Garbage {
         let Expiry { expired, witnesses, due_ms } = expiry;
         let kept = reach(table.folder(), &witnesses).await?;
         let gone = reach(table.folder(), &expired).await?;
-        let before: BTreeSet<i64> = table.metadata().snapshots.iter().map(|snapshot| snapshot.snapshot_id).collect();
+        let before: BTreeSet<i64> =
+            table.metadata().snapshots.iter().map(|snapshot| snapshot.snapshot_id).collect_tree();
         table
             .update(&Update {
-                expired: expired.iter().map(|snapshot| snapshot.snapshot_id).collect(),
+                expired: expired.iter().map(|snapshot| snapshot.snapshot_id).collect_tree(),
                 ..Update::default()
             })
             .await?;
@@ -88,7 +90,7 @@ impl Garbage {
 
 /// Returns the paths of the manifest lists, manifests and files of some snapshots.
 pub(super) async fn reach(folder: &Folder, snapshots: &[Snapshot]) -> Result<BTreeSet<String>, TableError> {
-    let mut paths: BTreeSet<String> = snapshots.iter().map(|snapshot| normal(&snapshot.manifest_list)).collect();
+    let mut paths: BTreeSet<String> = snapshots.iter().map(|snapshot| normal(&snapshot.manifest_list)).collect_tree();
     let mut manifests = Vec::new();
     let reads: Vec<_> = snapshots.iter().map(|snapshot| read_list(folder, snapshot)).collect();
     let mut lists = stream::iter(reads).buffered(REQUESTS_MAX);

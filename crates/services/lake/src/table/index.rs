@@ -12,6 +12,7 @@ use crate::format::manifest::{Content, DataFile};
 use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 use foldhash::HashMap;
+use ottla_host::CollectTree;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -211,9 +212,9 @@ impl Index {
             *self = Index::default();
         }
         self.stamp(table);
-        let live: BTreeSet<&str> = table.files(Content::Rows).map(|entry| entry.file.path.as_str()).collect();
+        let live: BTreeSet<&str> = table.files(Content::Rows).map(|entry| entry.file.path.as_str()).collect_tree();
         self.files.retain(|_, file| live.contains(file.path.as_str()));
-        let known: BTreeSet<String> = self.files.values().map(|file| file.path.clone()).collect();
+        let known: BTreeSet<String> = self.files.values().map(|file| file.path.clone()).collect_tree();
         let layout = Arc::new(table.layout.only(&[PARTITION, TIMESTAMP, KEY]));
         let new: Vec<&Arc<DataFile>> =
             table.files(Content::Rows).map(|entry| &entry.file).filter(|file| !known.contains(&file.path)).collect();

@@ -11,6 +11,7 @@ use crate::plan::commit::{Added, Change};
 use crate::plan::merge::{self, Candidate, DELETE_FILES_MAX};
 use crate::plan::names::written_ms;
 use crate::plan::planted::{Bug, active};
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -29,7 +30,8 @@ pub(super) async fn drop_old(table: &mut Table, deletes: &mut Deletes, retention
         return Ok(());
     }
     deletes.sync(table).await?;
-    let change = Change { removed: old.iter().map(|entry| entry.file.path.clone()).collect(), ..Change::default() };
+    let change =
+        Change { removed: old.iter().map(|entry| entry.file.path.clone()).collect_tree(), ..Change::default() };
     commit(table, deletes, change).await
 }
 
@@ -98,14 +100,19 @@ fn groups(table: &Table, deletes: &Deletes, retention_ms: Option<i64>) -> Vec<Ve
 fn crowded(table: &Table) -> BTreeSet<Partition> {
     let mut counts = BTreeMap::<&Partition, usize>::new();
     table.files(Content::PositionDeletes).for_each(|entry| *counts.entry(&entry.file.partition).or_default() += 1);
-    counts.into_iter().filter(|(_, count)| *count > DELETE_FILES_MAX).map(|(partition, _)| partition.clone()).collect()
+    counts
+        .into_iter()
+        .filter(|(_, count)| *count > DELETE_FILES_MAX)
+        .map(|(partition, _)| partition.clone())
+        .collect_tree()
 }
 
 /// Commits a change, and replaces the delete files that name its removed files or are too many. It holds on a newer table
 /// as long as its files are there and no row has been deleted since.
 async fn commit(table: &mut Table, deletes: &Deletes, mut change: Change) -> Result<(), TableError> {
-    let paths =
-        |table: &Table, content| table.files(content).map(|entry| entry.file.path.clone()).collect::<BTreeSet<_>>();
+    let paths = |table: &Table, content| {
+        table.files(content).map(|entry| entry.file.path.clone()).collect_tree::<BTreeSet<_>>()
+    };
     let all_deletes =
         |table: &Table| [Content::PositionDeletes, Content::EqualityDeletes].map(|content| paths(table, content));
     let sources = change.removed.clone();
@@ -119,7 +126,7 @@ async fn commit(table: &mut Table, deletes: &Deletes, mut change: Change) -> Res
         change.removed.extend(files(Content::PositionDeletes).map(|file| file.path.clone()));
         let staying = files(Content::Rows).filter(|file| !sources.contains(&file.path));
         let positions: Positions =
-            staying.filter_map(|file| Some((file.path.clone(), deletes.of(&file.path)?.clone()))).collect();
+            staying.filter_map(|file| Some((file.path.clone(), deletes.of(&file.path)?.clone()))).collect_tree();
         if positions.values().any(|rows| rows.count > 0) {
             change.added.push(deletes::write(table, partition, &positions).await?.into());
         }

@@ -12,6 +12,7 @@ use crate::plan::commit::Change;
 use crate::plan::planted::{Bug, active};
 use crate::plan::spec::Term;
 use foldhash::HashMap;
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -191,7 +192,7 @@ impl Upserts {
         let mut change = staging.change();
         if self.is_truncated {
             let all = staging.table.files(Content::Rows).chain(staging.table.files(Content::PositionDeletes));
-            change.removed = all.map(|entry| entry.file.path.clone()).collect();
+            change.removed = all.map(|entry| entry.file.path.clone()).collect_tree();
         }
         for (partition, positions) in deleted {
             change.added.push(deletes::write(&staging.table, partition, &positions).await?.into());

@@ -10,7 +10,7 @@ use crate::error::{BAD_CONSUMER, ILLEGAL_STATE, RestError};
 use crate::format::Format;
 use bytes::Bytes;
 use ottla_client::{Client, Committed, Consumer, Event, Held, Partitions, Revocation, Start, TopicPartition};
-use ottla_host::{Host, Monotonic};
+use ottla_host::{CollectTree, Host, Monotonic};
 use ottla_web::login::User;
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
@@ -115,11 +115,11 @@ impl Instance {
             (Source::Nothing | Source::Assigned(_), Source::Assigned(new)) => {
                 self.commit_if_automatic().await;
                 let old = self.consumer.assignment();
-                let gone: Partitions = old.difference(new).cloned().collect();
+                let gone: Partitions = old.difference(new).cloned().collect_tree();
                 self.consumer.unassign(&gone);
                 gone.iter().for_each(|place| self.forget(place));
                 if !new.is_subset(&old) {
-                    self.consumer.assign(&new.difference(&old).cloned().collect(), Start::Committed);
+                    self.consumer.assign(&new.difference(&old).cloned().collect_tree(), Start::Committed);
                 }
             }
             (Source::Nothing | Source::Pattern(_), Source::Pattern(pattern)) => self.restart(Some(pattern)).await?,
@@ -180,7 +180,7 @@ impl Instance {
         let mut collected = Collected::default();
         let ended = Box::pin(self.collect(service, reading, &mut collected)).await;
         // No wait follows, so the records leave `unreturned` only if the response is complete.
-        self.unreturned = self.rest.iter().map(|(held, next)| (held.place().clone(), *next)).collect();
+        self.unreturned = self.rest.iter().map(|(held, next)| (held.place().clone(), *next)).collect_tree();
         self.used = self.host.clock.monotonic();
         match ended {
             Err(error) if collected.is_empty() => return Err(error),

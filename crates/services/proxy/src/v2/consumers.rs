@@ -6,6 +6,7 @@ use crate::request::{Answer, Call, Fields, Outcome, offset_at};
 use crate::state::{Instance, Reading, Source};
 use jiff::Timestamp;
 use ottla_client::{At, Committed, Partitions, Topic, TopicPartition};
+use ottla_host::CollectTree;
 use ottla_net::http::{StatusCode, disconnected, escape, response};
 use ottla_web::login::random_text;
 use serde_json::{Map, Value, json};
@@ -60,8 +61,8 @@ pub(super) async fn subscribe(call: &Call) -> Outcome {
 pub(super) async fn subscription(call: &Call) -> Outcome {
     let instance = instance(call).await?;
     let topics: BTreeSet<String> = match &instance.source {
-        Source::Topics(topics) => topics.iter().cloned().collect(),
-        Source::Pattern(_) => instance.consumer.assignment().into_iter().map(|place| place.topic).collect(),
+        Source::Topics(topics) => topics.iter().cloned().collect_tree(),
+        Source::Pattern(_) => instance.consumer.assignment().into_iter().map(|place| place.topic).collect_tree(),
         Source::Nothing | Source::Assigned(_) => BTreeSet::new(),
     };
     Ok(Answer::Json(json!({"topics": topics})))

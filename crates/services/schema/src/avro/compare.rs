@@ -4,6 +4,7 @@ use super::model::{AvroSchema, Field, Kind, Type, TypeId};
 use crate::comparison::Comparison;
 use crate::rules::{Incompatibility, Policy, Rule};
 use crate::source::Format;
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
@@ -84,7 +85,7 @@ fn has_name(out: &mut Out, reader: &Type, writer: &Type) -> bool {
 
 fn symbols(out: &mut Out, read: &[String], written: &[String]) {
     spend_on_names(out, read.iter().chain(written));
-    let [read, written] = [read, written].map(|all| all.iter().map(String::as_str).collect::<BTreeSet<_>>());
+    let [read, written] = [read, written].map(|all| all.iter().map(String::as_str).collect_tree::<BTreeSet<_>>());
     let missing: Vec<&str> = written.difference(&read).copied().collect();
     if !missing.is_empty() {
         report(out, Rule::MissingEnumSymbols, "symbols", format!("[{}]", missing.join(", ")));
@@ -93,7 +94,7 @@ fn symbols(out: &mut Out, read: &[String], written: &[String]) {
 
 fn fields(out: &mut Out, read: &[Field], written: &[Field]) {
     spend_on_names(out, read.iter().chain(written).flat_map(|field| field.aliases.iter().chain([&field.name])));
-    let written: BTreeMap<&String, TypeId> = written.iter().map(|field| (&field.name, field.of)).collect();
+    let written: BTreeMap<&String, TypeId> = written.iter().map(|field| (&field.name, field.of)).collect_tree();
     for (at, field) in read.iter().enumerate() {
         if let Some(of) = [&field.name].into_iter().chain(&field.aliases).find_map(|name| written.get(name)) {
             require(out, field.of, *of, format_args!("fields/{at}/type"));

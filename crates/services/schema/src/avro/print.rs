@@ -1,6 +1,7 @@
 //! Writes an Avro schema with the order of attributes that Avro's Java library has.
 
 use super::model::{AvroSchema, Field, Kind, Name, Type, TypeId};
+use ottla_host::CollectTree;
 use serde::Serialize;
 use serde_json::ser::{CharEscape, CompactFormatter, Formatter};
 use serde_json::{Map, Value};
@@ -34,7 +35,7 @@ struct JavaSpelling;
 
 pub(crate) fn print(schema: &AvroSchema, layout: Layout) -> String {
     let imported = schema.imported.iter().filter_map(|id| schema[*id].name.as_ref());
-    let written = imported.filter(|_| layout != Layout::Resolved).collect();
+    let written = imported.filter(|_| layout != Layout::Resolved).collect_tree();
     let json = Printer { schema, layout, written }.any(schema.root, "", 0);
     let mut serializer = serde_json::Serializer::with_formatter(Vec::new(), JavaSpelling);
     json.serialize(&mut serializer).expect("the keys of a Value are strings, and writing to a Vec cannot fail");

@@ -4,6 +4,7 @@ use super::part::{Demand, Part};
 use super::patterns::PatternError;
 use crate::comparison::Comparison;
 use crate::rules::Rule;
+use ottla_host::CollectTree;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -108,7 +109,7 @@ fn dependencies<'a>(out: &mut Out<'a>, reader: Part<'a>, writer: Part<'a>) {
     let [read, written] = [reader, writer].map(|part| {
         let all =
             ["dependencies", "dependentRequired", "dependentSchemas"].into_iter().flat_map(|key| part.members(key));
-        all.map(|(name, json)| ((name, json.is_array()), json)).collect::<BTreeMap<_, _>>()
+        all.map(|(name, json)| ((name, json.is_array()), json)).collect_tree::<BTreeMap<_, _>>()
     });
     for (key, json) in read {
         let steps = format!("dependencies/{}", key.0);
@@ -203,5 +204,5 @@ fn rests<'a>(out: &mut Out<'a>, parts: [Option<Part<'a>>; 2], keyword: &str, [cl
 }
 
 fn names(list: &[Value]) -> BTreeSet<&str> {
-    list.iter().filter_map(Value::as_str).collect()
+    list.iter().filter_map(Value::as_str).collect_tree()
 }

@@ -6,6 +6,7 @@ use super::tree::{Block, Field};
 use crate::comparison::Comparison;
 use crate::rules::{Incompatibility, Policy, Rule};
 use crate::source::Format;
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A part is the full name of a message, or `None` for the file.
@@ -81,7 +82,7 @@ fn exclusive(out: &mut Out, oneof: &Block, written: &Fields) {
 
 /// Reports required fields that the reader lacks, and fields that have left a oneof which the reader still has.
 fn removed(out: &mut Out, read: &Fields, written: &Fields) {
-    let remaining: BTreeSet<&str> = read.values().filter_map(|(_, oneof)| *oneof).collect();
+    let remaining: BTreeSet<&str> = read.values().filter_map(|(_, oneof)| *oneof).collect_tree();
     for (number, (field, oneof)) in written {
         let home = read.get(number).map(|(_, home)| *home);
         if let Some(oneof) = oneof.filter(|oneof| remaining.contains(oneof) && home != Some(Some(oneof))) {
@@ -140,7 +141,9 @@ impl<'a> Side<'a> {
     fn fields(self) -> Fields<'a> {
         let homes =
             self.block.oneofs.iter().map(|oneof| (oneof, Some(oneof.name.as_str()))).chain([(self.block, None)]);
-        homes.flat_map(|(block, oneof)| block.fields.iter().map(move |field| (field.number, (field, oneof)))).collect()
+        homes
+            .flat_map(|(block, oneof)| block.fields.iter().map(move |field| (field.number, (field, oneof))))
+            .collect_tree()
     }
 
     /// Returns the encoding of the keys if the field is a map, and the type of its values.

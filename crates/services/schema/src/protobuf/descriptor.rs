@@ -8,6 +8,7 @@ use super::message::{UnreadableMessage, decode_within};
 use super::names::SCALARS;
 use super::tokens::Tokens;
 use super::tree::{Block, Constant, Field, File, Method, NUMBER_MAX, Range, Ranges, Setting};
+use ottla_host::CollectTree;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +32,7 @@ pub(super) fn decode(bytes: &[u8], pool: &DescriptorPool) -> Result<File, Unread
         ..File::default()
     };
     file.body = Block { name: String::new(), ..node.block(file.is_proto3()) };
-    let public: BTreeSet<i32> = node.values("public_dependency").iter().filter_map(Value::as_i32).collect();
+    let public: BTreeSet<i32> = node.values("public_dependency").iter().filter_map(Value::as_i32).collect_tree();
     for (at, path) in (0..).zip(node.texts("dependency")) {
         if public.contains(&at) { &mut file.public_imports } else { &mut file.imports }.push(path);
     }
@@ -63,9 +64,9 @@ impl<'a> Node<'a> {
     /// Adds each field to its message, oneof or `extend` block. A group takes its message along.
     fn place_fields(self, block: &mut Block, is_proto3: bool) {
         let nodes = || self.nodes("field").chain(self.nodes("extension"));
-        let groups: BTreeSet<String> = nodes().filter_map(Node::group_name).collect();
+        let groups: BTreeSet<String> = nodes().filter_map(Node::group_name).collect_tree();
         let bodies = block.messages.extract_if(.., |message| groups.contains(&message.name));
-        let mut bodies: BTreeMap<_, _> = bodies.map(|body| (body.name.clone(), body)).collect();
+        let mut bodies: BTreeMap<_, _> = bodies.map(|body| (body.name.clone(), body)).collect_tree();
         let mut extends = BTreeMap::new();
         for node in nodes() {
             let mut field = node.field(is_proto3);
@@ -206,7 +207,7 @@ fn constant(value: &Value, kind: &Kind) -> Constant {
         Value::List(values) => Constant::List(values.iter().map(|value| constant(value, kind)).collect()),
         Value::Map(entries) => {
             let of = kind.as_message().map_or(Kind::String, |entry| entry.map_entry_value_field().kind());
-            let sorted: BTreeMap<_, _> = entries.iter().collect();
+            let sorted: BTreeMap<_, _> = entries.iter().collect_tree();
             let entry =
                 |key, value| vec![("key".to_owned(), constant(&key, &of)), ("value".to_owned(), constant(value, &of))];
             Constant::List(

@@ -7,6 +7,7 @@ use super::print::escaped;
 use super::tokens::{Parsed, integer};
 use super::tree::{Block, Constant, Field, File, Imports, Range, Ranges};
 use crate::source::InvalidSchema;
+use ottla_host::CollectTree;
 use prost_reflect::prost_types::descriptor_proto::{ExtensionRange, ReservedRange};
 use prost_reflect::prost_types::enum_descriptor_proto::EnumReservedRange;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
@@ -44,7 +45,7 @@ pub(super) fn lower(
     kept: Kept,
 ) -> Parsed<FileDescriptorProto> {
     let visible = file.visible(imports);
-    let paths = visible.iter().copied().chain([path]).collect();
+    let paths = visible.iter().copied().chain([path]).collect_tree();
     let view = View { names, paths: &paths, scope: scope_of(&file.package) };
     let missing = file.all_imports().find(|path| !imports.contains_key(*path));
     let scope = Scope { view, file, missing, kept };
@@ -118,7 +119,7 @@ impl Scope<'_> {
             self.add_fields(extend, Home::Extend(self.full_name(&extend.name)?), &mut into)?;
         }
         let types = block.messages.iter().chain(&block.enums).map(|inner| &inner.name);
-        let mut taken = types.chain(block.own_fields().map(|field| &field.name)).collect();
+        let mut taken = types.chain(block.own_fields().map(|field| &field.name)).collect_tree();
         for constants in &block.enums {
             into.enum_type.push(self.enumeration(constants, &taken)?);
             taken.extend(constants.fields.iter().map(|constant| &constant.name));
@@ -309,7 +310,7 @@ fn is_map_entry(block: &Block) -> bool {
 fn add_optional_oneofs(message: &mut DescriptorProto) {
     let fields = message.field.iter().filter_map(|field| field.name.clone());
     let mut taken: BTreeSet<String> =
-        fields.chain(message.oneof_decl.iter().filter_map(|it| it.name.clone())).collect();
+        fields.chain(message.oneof_decl.iter().filter_map(|it| it.name.clone())).collect_tree();
     for field in message.field.iter_mut().filter(|field| field.proto3_optional()) {
         let mut name = format!("_{}", field.name().strip_prefix('_').unwrap_or(field.name()));
         while !taken.insert(name.clone()) {

@@ -6,6 +6,7 @@
 use super::names::{Names, PATH, View, scope_of};
 use super::tokens::integer;
 use super::tree::{Block, Constant, Field, File, Imports, Range, Ranges, Setting, path_of};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 pub(super) fn normalize(file: &File, imports: &Imports) -> File {
@@ -17,7 +18,7 @@ pub(super) fn normalize(file: &File, imports: &Imports) -> File {
     }
     let visible = file.visible(imports);
     let names = Names::among(file, imports, &visible);
-    let paths = visible.iter().copied().chain([PATH]).collect();
+    let paths = visible.iter().copied().chain([PATH]).collect_tree();
     Scope(View { names: &names, paths: &paths, scope: scope_of(&file.package) }).block(&mut normal.body);
     normal
 }

@@ -6,8 +6,8 @@ use crate::Schema;
 use crate::client::{ClientError, Definition, Registered, RegistryClient, SchemaId};
 use ottla_client::data::{DataFault, Part};
 use ottla_client::{DataError, Encoded, Place};
-use ottla_host::Host;
 use ottla_host::real::Runtime;
+use ottla_host::{CollectTree, Host};
 use parking_lot::RwLock;
 use std::any::{Any, TypeId, type_name};
 use std::collections::BTreeMap;
@@ -48,7 +48,7 @@ pub struct SetupError(String);
 /// A setting is wrong, or the process has a registry already.
 pub fn use_registry(url: &str, settings: &[(&str, &str)]) -> Result<(), SetupError> {
     let given = settings.iter().copied().chain([("schema.registry.url", url)]);
-    let given = given.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let given = given.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree();
     let client = RegistryClient::new(&given).map_err(|fault| SetupError(fault.0))?;
     let runtime = Runtime::start(1).map_err(|error| SetupError(format!("cannot start a thread: {error}")))?;
     SHARED.set(Shared { client, runtime, prepared: RwLock::default() }).map_err(|second| {

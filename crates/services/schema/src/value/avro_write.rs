@@ -2,6 +2,7 @@
 
 use super::budget::{Budget, WRITTEN_BYTES_MAX, too_long};
 use crate::avro::{AvroSchema, Field, Kind, Type, TypeId, write_bytes, write_long};
+use ottla_host::CollectTree;
 use serde_json::Value;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -196,7 +197,7 @@ fn names(field: &Field) -> impl Iterator<Item = &String> {
 
 /// Returns a name in `value` that is none of the fields. Where a field is missing too, that name is probably misspelled.
 fn unknown<'v>(fields: &[Field], value: &'v Value) -> Option<&'v String> {
-    let known: BTreeSet<&String> = fields.iter().flat_map(names).collect();
+    let known: BTreeSet<&String> = fields.iter().flat_map(names).collect_tree();
     value.as_object()?.keys().find(|name| !known.contains(name))
 }
 

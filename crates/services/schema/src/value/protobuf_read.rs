@@ -10,6 +10,7 @@ use crate::frame::read_message_path;
 use crate::protobuf::{declared_name, decode_message, decode_within, message_at};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use ottla_host::CollectTree;
 use prost_reflect::prost::Message as _;
 use prost_reflect::{DynamicMessage, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value as Field};
 use serde::ser::{Error, Serialize, SerializeMap, Serializer};
@@ -125,7 +126,7 @@ impl Serialize for Shown<'_> {
                 let kind = &entry.map_entry_value_field().kind();
                 reader.spend(entries.len() * size_of::<(String, Value)>())?;
                 let named = entries.iter().map(|(key, field)| (protobuf_key_text(key), Shown { reader, kind, field }));
-                out.collect_map(named.collect::<BTreeMap<_, _>>())
+                out.collect_map(named.collect_tree::<BTreeMap<_, _>>())
             }
         };
         reader.budget.borrow_mut().leave();

@@ -4,6 +4,7 @@ use super::misfit::{FLOAT_MAX, Misfit, listed, real};
 use crate::value::logical::{Clock, Decimal, is_uuid, uuid_bytes};
 use crate::value::{Tree, json};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use ottla_host::CollectTree;
 use ottla_schema::avro::{AvroSchema, Field, Kind, Type, TypeId};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -51,7 +52,7 @@ impl Encoder<'_> {
     }
 
     fn record(&mut self, fields: &[Field], members: &[(String, Tree)]) -> Result<Value, Misfit> {
-        let types: BTreeMap<&str, TypeId> = fields.iter().map(|field| (field.name.as_str(), field.of)).collect();
+        let types: BTreeMap<&str, TypeId> = fields.iter().map(|field| (field.name.as_str(), field.of)).collect_tree();
         let mut record = Map::new();
         for (name, member) in members {
             let unknown = || Misfit::unknown(name, fields.iter().map(|field| field.name.as_str()));

@@ -8,6 +8,7 @@ use crate::display::{Content, Decoder, RawRecord};
 use crate::value::logical::moment;
 use crate::value::{Number, Tree};
 use ottla_client::data::Part;
+use ottla_host::CollectTree;
 use ottla_wire::batch::Header;
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
@@ -116,7 +117,7 @@ impl Evaluation<'_> {
             let value = self.decoder.header(header.key, header.value);
             (String::from_utf8_lossy(header.key).into_owned(), value.as_deref().map_or(Tree::Null, Tree::from))
         };
-        Tree::Object(self.record.headers().map(header).collect::<BTreeMap<_, _>>().into_iter().collect())
+        Tree::Object(self.record.headers().map(header).collect_tree::<BTreeMap<_, _>>().into_iter().collect())
     }
 
     fn member<'v>(&self, outer: Cow<'v, Tree>, name: &Tree) -> Outcome<'v> {

@@ -20,10 +20,10 @@ pub use settings::{LoginOptions, is_free_setting};
 pub use stored::{ScramUsers, StoredUsers};
 pub use user::{LoginError, User};
 
-use ottla_host::BoxFuture;
 use attempts::Attempts;
 use brokers::{Brokers, Entry};
 use headers::Cache;
+use ottla_host::BoxFuture;
 use ottla_host::Host;
 use ottla_host::setting::Settings;
 use ottla_net::http::Origin;

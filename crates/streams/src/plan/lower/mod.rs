@@ -15,6 +15,7 @@ use super::graph::{Graph, GraphNode, NodeId, Parents, Repartition, Write};
 use super::physical::{Kind, Target, Topic};
 use super::{AutoOffsetReset, Maker, Operation, Shuffle, Step, StepId, TopologyError, Windowing};
 use crate::stores::{StoreKind, StoreSpec};
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 const REPARTITION: &str = "-repartition";
@@ -238,7 +239,7 @@ impl<'a> Lowering<'a> {
 
     /// Notes that the topics of two results need the same number of partitions. Returns the sources of both.
     fn side_by_side(&mut self, one: &BTreeSet<String>, other: &BTreeSet<String>) -> BTreeSet<String> {
-        let all: BTreeSet<String> = one.union(other).cloned().collect();
+        let all: BTreeSet<String> = one.union(other).cloned().collect_tree();
         self.together.push(all.clone());
         all
     }

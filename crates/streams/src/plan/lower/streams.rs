@@ -4,6 +4,7 @@ use super::{Lowered, Lowering, REPARTITION, TableKind, TableState, write};
 use crate::plan::graph::{Brings, GraphNode, Parents, Write};
 use crate::plan::physical::{Kind, Target};
 use crate::plan::{Effect, Maker, Naming, Shuffle, StepId, Windowing};
+use ottla_host::CollectTree;
 
 impl Lowering<'_> {
     /// Adds a node with one operator behind another result.
@@ -69,7 +70,7 @@ impl Lowering<'_> {
         let node =
             self.graph.add(&parents, GraphNode { name: name.clone(), merges: true, writes, ..GraphNode::default() });
         let (left, right) = (&self.done[left], &self.done[right]);
-        let sources = left.sources.union(&right.sources).cloned().collect();
+        let sources = left.sources.union(&right.sources).cloned().collect_tree();
         Lowered { name, node, sources, changed: left.changed || right.changed, ..Lowered::default() }
     }
 

@@ -19,6 +19,7 @@ use crate::task::{Parts, Queues, SourceId, Task};
 use idle::Drained;
 pub(super) use idle::Idling;
 use ottla_client::{Committed, Partitions, TopicPartition};
+use ottla_host::CollectTree;
 use outbox::Sender;
 pub(super) use outbox::{Chosen, Outbox, Produced};
 use progress::Progress;
@@ -264,7 +265,7 @@ impl Engine {
         let topics = self.common.shape.global.iter();
         topics
             .flat_map(|(topic, count)| (0..*count).map(move |partition| TopicPartition::new(topic, partition)))
-            .collect()
+            .collect_tree()
     }
 
     /// Takes in a record of a global table.

@@ -7,6 +7,7 @@ use crate::runtime::writer::Offsets;
 use crate::stores::{Bases, Place, StateError, Store, StoreSpec};
 use crate::task::Task;
 use ottla_client::TopicPartition;
+use ottla_host::CollectTree;
 use std::collections::{BTreeSet, HashMap};
 
 impl Common {
@@ -14,7 +15,7 @@ impl Common {
     pub(in crate::runtime) fn specs(&self, id: TaskId) -> impl Iterator<Item = &StoreSpec> {
         let plan = &*self.topology.0;
         let names: BTreeSet<&String> =
-            plan.groups[id.group].iter().flat_map(|id| &plan.processors[*id].stores).collect();
+            plan.groups[id.group].iter().flat_map(|id| &plan.processors[*id].stores).collect_tree();
         plan.stores.iter().filter(move |spec| names.contains(&spec.name))
     }
 }

@@ -13,7 +13,7 @@ use crate::stores::StateDir;
 use ottla_client::admin::Offsets;
 use ottla_client::group::{Share, Standing, Subscriber, Topics};
 use ottla_client::{Assignor, At, Client, Partitions, RequestError, TopicPartition};
-use ottla_host::{BoxFuture, Host};
+use ottla_host::{BoxFuture, CollectTree, Host};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -82,7 +82,7 @@ impl Assignor for TaskAssignor {
 
     fn user_data(&self, _: &Standing<'_>) -> Option<Vec<u8>> {
         let offsets = reached(&self.common, self.state.upgrade().as_deref(), &self.moves);
-        let tasks = offsets.keys().copied().collect();
+        let tasks = offsets.keys().copied().collect_tree();
         Some(Instance { tasks, offsets, ..self.own.clone() }.encode())
     }
 
@@ -124,13 +124,13 @@ impl TaskAssignor {
             BTreeMap::new()
         });
         let tasks = changelogs.own.into_values().chain(changelogs.inputs.into_values());
-        tasks.map(|task| (task, found.get(&task).copied().unwrap_or(UNKNOWN_END))).collect()
+        tasks.map(|task| (task, found.get(&task).copied().unwrap_or(UNKNOWN_END))).collect_tree()
     }
 
     /// Returns the tasks that a member says it runs.
     fn owned(&self, subscriber: &Subscriber) -> BTreeSet<TaskId> {
         let shape = &self.common.shape;
-        subscriber.owned.iter().filter_map(|place| shape.task_of(&place.topic, place.partition)).collect()
+        subscriber.owned.iter().filter_map(|place| shape.task_of(&place.topic, place.partition)).collect_tree()
     }
 
     /// Returns the members with the tasks that they run. One that was away may name tasks that others have got since.
@@ -140,7 +140,7 @@ impl TaskAssignor {
         let mut taken: BTreeSet<TaskId> = BTreeSet::new();
         let mut members = Members::new();
         for subscriber in newest {
-            let owned = self.owned(subscriber).into_iter().filter(|task| taken.insert(*task)).collect();
+            let owned = self.owned(subscriber).into_iter().filter(|task| taken.insert(*task)).collect_tree();
             let process = said[&subscriber.member].process.clone();
             members.insert(subscriber.member.clone(), Member { process, owned });
         }
@@ -151,7 +151,7 @@ impl TaskAssignor {
         let shape = &self.common.shape;
         let say =
             |member: &Subscriber| (member.member.clone(), Instance::decode(&member.user_data, &self.owned(member)));
-        let said: BTreeMap<String, Instance> = subscribers.iter().map(say).collect();
+        let said: BTreeMap<String, Instance> = subscribers.iter().map(say).collect_tree();
         let members = self.members(subscribers, &said);
         let mut instances: Vec<Instance> = said.into_values().collect();
         let tasks = Tasks { all: shape.tasks().collect(), followed: ends.keys().copied().collect() };
@@ -161,10 +161,10 @@ impl TaskAssignor {
         self.moves.lead(self.worker, plan.is_warming);
         let partitions = |tasks: BTreeSet<TaskId>| -> Partitions {
             let inputs = tasks.into_iter().flat_map(|task| shape.inputs(task));
-            inputs.map(|(topic, partition)| TopicPartition::new(topic, partition)).collect()
+            inputs.map(|(topic, partition)| TopicPartition::new(topic, partition)).collect_tree()
         };
         let user_data = hosts::encode(&instances);
         let share = |tasks| Share { partitions: partitions(tasks), user_data: user_data.clone() };
-        plan.shares.into_iter().map(|(member, tasks)| (member, share(tasks))).collect()
+        plan.shares.into_iter().map(|(member, tasks)| (member, share(tasks))).collect_tree()
     }
 }

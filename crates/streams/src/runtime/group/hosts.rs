@@ -3,6 +3,7 @@
 
 use super::lags::ALL;
 use crate::runtime::topics::TaskId;
+use ottla_host::CollectTree;
 use ottla_wire::DecodeError;
 use ottla_wire::cursor::Cursor;
 use ottla_wire::encoder::Encoder;
@@ -86,7 +87,7 @@ impl Instance {
         let Some(mut instance) = instances.pop() else { return Instance::default() };
         let older = |task| if owned.contains(task) { ALL } else { 1 };
         instance.offsets =
-            instance.tasks.iter().map(|task| (*task, rest.varlong().unwrap_or_else(|_| older(task)))).collect();
+            instance.tasks.iter().map(|task| (*task, rest.varlong().unwrap_or_else(|_| older(task)))).collect_tree();
         instance.is_stopping = read_stop(&mut rest);
         instance
     }
@@ -197,7 +198,7 @@ impl Hosts {
         let known = self.0.read();
         let own = || known.instances().filter(|instance| instance.process == process);
         let runs = |task: &TaskId| own().any(|instance| instance.tasks.contains(task));
-        own().flat_map(|instance| &instance.standbys).filter(|task| !runs(task)).copied().collect()
+        own().flat_map(|instance| &instance.standbys).filter(|task| !runs(task)).copied().collect_tree()
     }
 
     /// Whether an instance has failed, and all have to stop.

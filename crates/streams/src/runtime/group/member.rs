@@ -13,6 +13,7 @@ use crate::runtime::topics::TaskId;
 use crate::stores::StateDir;
 use ottla_client::group::StreamsMember;
 use ottla_client::{Partitions, TopicPartition};
+use ottla_host::CollectTree;
 use ottla_messages::streams_group_heartbeat::{
     EndpointToPartitions, KeyValue, RequestEndpoint, RequestTaskIds, ResponseTaskIds, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse, TaskOffset,
@@ -63,7 +64,7 @@ impl StreamsMember for GroupMember {
             self.introduce(heartbeat);
         }
         if let Some(owned) = owned {
-            known.active = owned.iter().filter_map(|place| self.task_of(&place.topic, place.partition)).collect();
+            known.active = owned.iter().filter_map(|place| self.task_of(&place.topic, place.partition)).collect_tree();
         }
         // Every heartbeat is complete, so that a lost one needs no repetition.
         heartbeat.active_tasks = Some(task_ids(&known.active));
@@ -92,7 +93,7 @@ impl StreamsMember for GroupMember {
         }
         (known.assigned, known.standbys, known.warmups) = (Some(tasks.clone()), standbys, warmups);
         let inputs = tasks.iter().flat_map(|task| self.common.shape.inputs(*task));
-        let partitions = inputs.map(|(topic, partition)| TopicPartition::new(topic, partition)).collect();
+        let partitions = inputs.map(|(topic, partition)| TopicPartition::new(topic, partition)).collect_tree();
         let standbys = &known.standbys | &known.warmups;
         self.hosts.learn_member(self.key, Instance { tasks, standbys, is_stopping: false, ..self.own.clone() });
         Ok(Some(partitions))
@@ -159,7 +160,7 @@ impl GroupMember {
 
     /// Returns the assigned tasks that this process can run.
     fn tasks(&self, assigned: &[ResponseTaskIds<'_>]) -> BTreeSet<TaskId> {
-        let all: BTreeSet<TaskId> = self.common.shape.tasks().collect();
+        let all: BTreeSet<TaskId> = self.common.shape.tasks().collect_tree();
         let mut tasks = BTreeSet::new();
         for ResponseTaskIds { subtopology_id, partitions } in assigned {
             for &partition in partitions {
@@ -179,7 +180,7 @@ impl GroupMember {
         let server = format!("{}:{}", endpoint.user_endpoint.host, endpoint.user_endpoint.port);
         let topics = endpoint.active_partitions.iter();
         let tasks = topics.flat_map(|topic| topic.partitions.iter().filter_map(|at| self.task_of(&topic.topic, *at)));
-        Instance { process: server.clone(), server, tasks: tasks.collect(), ..Instance::default() }
+        Instance { process: server.clone(), server, tasks: tasks.collect_tree(), ..Instance::default() }
     }
 }
 

@@ -9,6 +9,7 @@ use super::lags::Lags;
 use super::share::{Member, Members, Shares, share};
 use super::standbys;
 use crate::runtime::topics::TaskId;
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// How many instances follow tasks.
@@ -66,7 +67,7 @@ pub(super) fn plan(tasks: &Tasks, members: &Members, instances: &mut [Instance],
     }
     for ((id, share), instance) in shares.iter_mut().zip(instances) {
         let is_run = |task: &TaskId| members.iter().any(|(other, member)| other != id && member.owned.contains(task));
-        let moving: BTreeSet<TaskId> = share.iter().filter(|task| is_run(task)).copied().collect();
+        let moving: BTreeSet<TaskId> = share.iter().filter(|task| is_run(task)).copied().collect_tree();
         share.retain(|task| !moving.contains(task));
         instance.tasks.clone_from(share);
         // The next member follows the task until it gets it.

@@ -2,6 +2,7 @@
 
 use super::lags::Lags;
 use crate::runtime::topics::TaskId;
+use ottla_host::CollectTree;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,18 +41,18 @@ impl Room {
 
 /// Shares out tasks evenly, whoever runs them now. A task that its member cannot keep goes where the least of its state is missing.
 pub(super) fn share(tasks: &[TaskId], members: &Members, lags: &Lags) -> Shares {
-    let mut shares: Shares = members.keys().map(|member| (member.clone(), BTreeSet::new())).collect();
+    let mut shares: Shares = members.keys().map(|member| (member.clone(), BTreeSet::new())).collect_tree();
     if members.is_empty() {
         return shares;
     }
     let mut room = Room { least: tasks.len() / members.len(), larger: tasks.len() % members.len() };
-    let all: BTreeSet<TaskId> = tasks.iter().copied().collect();
+    let all: BTreeSet<TaskId> = tasks.iter().copied().collect_tree();
     // Members with the most tasks keep one more than the others if the tasks do not divide evenly.
     let mut by_size: Vec<(&String, &Member)> = members.iter().collect();
     by_size.sort_by_key(|(_, member)| Reverse(member.owned.len()));
     let takers: Vec<&Member> = members.values().filter(|member| room.takes(member.owned.len())).collect();
     for (id, member) in by_size {
-        let owned = member.owned.intersection(&all).copied().collect();
+        let owned = member.owned.intersection(&all).copied().collect_tree();
         let is_ready =
             |task| takers.iter().any(|other| other.process != member.process && lags.is_near(&other.process, task));
         let share = shares.entry(id.clone()).or_default();

@@ -2,6 +2,7 @@
 
 use super::hosts::Instance;
 use crate::runtime::topics::TaskId;
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// Chooses so many standbys for each task: instances whose process has some of its state, then those that follow the fewest tasks.
@@ -13,7 +14,7 @@ pub(super) fn choose(
 ) {
     for task in tasks {
         let owner = instances.iter().find(|instance| instance.tasks.contains(task));
-        let mut taken: BTreeSet<String> = owner.map(|owner| owner.process.clone()).into_iter().collect();
+        let mut taken: BTreeSet<String> = owner.map(|owner| owner.process.clone()).into_iter().collect_tree();
         for _ in 0..replicas {
             let free = instances.iter().enumerate().filter(|(_, instance)| !taken.contains(&instance.process));
             let next = free.min_by_key(|(_, instance)| (!has_state(&instance.process, *task), instance.standbys.len()));

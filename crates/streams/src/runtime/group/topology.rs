@@ -4,6 +4,7 @@ use crate::plan::{Kind, Plan, Target, Topic};
 use crate::runtime::engine::Common;
 use crate::runtime::settings::Options;
 use crate::runtime::topics::{InternalTopic, TaskId};
+use ottla_host::CollectTree;
 use ottla_messages::streams_group_heartbeat::{CopartitionGroup, KeyValue, Subtopology, TopicInfo, Topology};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +32,8 @@ fn subtopology(common: &Common, options: &Options, group: usize) -> Subtopology<
         info(&InternalTopic { name: name.clone(), partitions, store: None }, options)
     };
     let stores = common.specs(TaskId { group, partition: 0 }).filter(|store| store.has_changelog());
-    let changelogs: BTreeMap<String, _> = stores.map(|store| (store.changelog(application), store.clone())).collect();
+    let changelogs: BTreeMap<String, _> =
+        stores.map(|store| (store.changelog(application), store.clone())).collect_tree();
     let changelog = |(name, store)| info(&InternalTopic { name, partitions: 0, store: Some(store) }, options);
     let sinks = processors.iter().filter_map(|id| match &plan.processors[*id].kind {
         Kind::Sink(Target::Topic(topic)) if topic.internal => Some(topic.full_name(application)),
@@ -48,7 +50,7 @@ fn subtopology(common: &Common, options: &Options, group: usize) -> Subtopology<
         source_topics: outer.keys().cloned().map(Cow::Owned).collect(),
         source_topic_regex: Vec::new(),
         state_changelog_topics: changelogs.into_iter().map(changelog).collect(),
-        repartition_sink_topics: sinks.collect::<BTreeSet<_>>().into_iter().map(Cow::Owned).collect(),
+        repartition_sink_topics: sinks.collect_tree::<BTreeSet<_>>().into_iter().map(Cow::Owned).collect(),
         repartition_source_topics: inner.iter().map(repartition).collect(),
         copartition_groups: together.collect(),
     }

@@ -10,6 +10,7 @@ use super::error::StreamsError;
 use super::topics::{TaskId, TopicSettings};
 use ottla_client::config::consumer::MAX_POLL_INTERVAL_MS;
 use ottla_client::config::producer::TRANSACTION_TIMEOUT_MS;
+use ottla_host::CollectTree;
 use ottla_host::properties;
 use ottla_host::setting::{Fault, Kind, Setting, Valid, Value};
 use ottla_host::text::decode_properties;
@@ -235,7 +236,11 @@ impl Given {
             cleanup_delay: millis(&CLEANUP_DELAY_MS)?,
             threads,
             protocol: self.protocol(),
-            tags: self.0.iter().filter_map(|(name, tag)| Some((name.strip_prefix(TAG)?.into(), tag.clone()))).collect(),
+            tags: self
+                .0
+                .iter()
+                .filter_map(|(name, tag)| Some((name.strip_prefix(TAG)?.into(), tag.clone())))
+                .collect_tree(),
             server: self.text(&APPLICATION_SERVER)?,
             state_dir: PathBuf::from(self.text(&STATE_DIR)?),
             uncommitted_max: usize::try_from(self.number(&UNCOMMITTED_MAX_BYTES)? / threads).unwrap_or(usize::MAX),
@@ -288,7 +293,7 @@ impl Given {
     fn topics(&self) -> Result<TopicSettings, StreamsError> {
         let all = self.0.iter().filter_map(|(name, value)| Some((of_topics(name)?.to_owned(), value.clone())));
         let additional_retention_ms = self.number(&ADDITIONAL_RETENTION_MS)?;
-        Ok(TopicSettings { all: all.collect(), additional_retention_ms, by_store: BTreeMap::new() })
+        Ok(TopicSettings { all: all.collect_tree(), additional_retention_ms, by_store: BTreeMap::new() })
     }
 
     /// Returns the settings without effect, each with the reason. No client gets them, so each causes one warning.

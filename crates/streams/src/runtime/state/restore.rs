@@ -11,6 +11,7 @@ use ottla_client::{
     At, Batch, Client, Committed, Consumer, ConsumerBuilder, Event, Held, Partitions, RequestError, Start,
     TopicPartition,
 };
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
@@ -154,7 +155,7 @@ impl<'a> Restorer<'a> {
         stores: Vec<Restoring>,
         committed: &BTreeMap<TopicPartition, Committed>,
     ) -> Result<BTreeMap<TopicPartition, Open>, StreamsError> {
-        let places: Partitions = stores.iter().map(|restoring| restoring.changelog.clone()).collect();
+        let places: Partitions = stores.iter().map(|restoring| restoring.changelog.clone()).collect_tree();
         if places.is_empty() {
             return Ok(BTreeMap::new());
         }

@@ -12,7 +12,7 @@ use crate::runtime::worker::Shared;
 use crate::stores::{Lease, Place, StateError, Store};
 use ottla_client::admin::Offsets;
 use ottla_client::{Committed, ConsumeError, Consumer, Event, Partitions, Start, TopicPartition};
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -173,7 +173,7 @@ impl Follower {
     /// Lets go of the rows of a task. What was not settled is lost, and read again.
     fn close(&mut self, task: TaskId) {
         let closed = self.open.extract_if(.., |_, (known, _)| *known == task);
-        let closed: Partitions = closed.map(|(place, _)| place).collect();
+        let closed: Partitions = closed.map(|(place, _)| place).collect_tree();
         self.reader.unassign(&closed);
         self.shared.queries.copies.remove(task);
         self.shared.moves.note_followed(task, None);

@@ -8,7 +8,7 @@ use super::error::StreamsError;
 use super::settings::Options;
 use crate::plan::Plan;
 use ottla_client::{Client, Route};
-use ottla_host::Host;
+use ottla_host::{CollectTree, Host};
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponseTopic};
 use ottla_wire::ErrorCode;
@@ -73,7 +73,7 @@ async fn find_matching(client: &Client, plan: &Plan, application: &str) -> Resul
     let names = topics
         .filter_map(|topic| Some(topic.name.as_ref()?.to_string()))
         .filter(|name| plan.matches(application, name));
-    plan.find_topics(&names.collect());
+    plan.find_topics(&names.collect_tree());
     Ok(())
 }
 
@@ -94,7 +94,7 @@ async fn partitions<'a>(
         let name = topic.name.as_ref().filter(|_| !topic.partitions.is_empty())?.to_string();
         Some((name, i32::try_from(topic.partitions.len()).ok()?))
     };
-    Ok(reply.body().map_err(StreamsError::Answer)?.topics.iter().filter_map(count).collect())
+    Ok(reply.body().map_err(StreamsError::Answer)?.topics.iter().filter_map(count).collect_tree())
 }
 
 /// Asks the controller to make topics. Only a refusal that will last is an error, unless this is the last try.

@@ -3,6 +3,7 @@
 use super::InternalTopic;
 use crate::plan::Plan;
 use crate::stores::StoreKind;
+use ottla_host::CollectTree;
 use ottla_host::setting::Fault;
 use std::collections::BTreeMap;
 
@@ -56,7 +57,8 @@ impl TopicSettings {
             }
         };
         let defaults = defaults.iter().copied().chain([("message.timestamp.type", "CreateTime")]);
-        let mut settings: BTreeMap<_, _> = defaults.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let mut settings: BTreeMap<_, _> =
+            defaults.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree();
         settings.extend(self.all.clone());
         settings.extend(needed.map(|(name, ms)| (name.to_owned(), ms.to_string())));
         let own = topic.store.as_ref().and_then(|store| self.by_store.get(&store.name));

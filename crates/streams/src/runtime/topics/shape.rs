@@ -2,6 +2,7 @@
 
 use crate::plan::{Kind, Plan, Target, Topic};
 use crate::stores::{StoreSpec, changelog_of};
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::OnceLock;
@@ -102,7 +103,7 @@ impl Shape {
         partitions: &dyn Fn(&str) -> Option<i32>,
     ) -> Result<Shape, ShapeError> {
         let chosen = plan.partitions.iter().map(|(topic, count)| (topic.as_str(), *count));
-        let mut counting = Counting { plan, counts: chosen.collect() };
+        let mut counting = Counting { plan, counts: chosen.collect_tree() };
         counting.outer(partitions)?;
         counting.inner()?;
         counting.together()?;
@@ -111,7 +112,7 @@ impl Shape {
         for group in &plan.groups {
             let topics = group.iter().flat_map(|id| plan.topics(*id));
             let inputs: BTreeMap<String, i32> =
-                topics.map(|topic| (topic.full_name(application), count(topic))).collect();
+                topics.map(|topic| (topic.full_name(application), count(topic))).collect_tree();
             if plan.is_global(group) {
                 shape.global.extend(inputs);
                 shape.groups.push(Group::default());
@@ -123,7 +124,7 @@ impl Shape {
                 shape.groups.push(Group { inputs, tasks });
                 continue;
             }
-            let stores: BTreeSet<&String> = group.iter().flat_map(|id| &plan.processors[*id].stores).collect();
+            let stores: BTreeSet<&String> = group.iter().flat_map(|id| &plan.processors[*id].stores).collect_tree();
             for store in plan.stores.iter().filter(|store| stores.contains(&store.name) && store.logged) {
                 let name = changelog_of(application, &store.name);
                 shape.internal.push(InternalTopic { name, partitions: tasks, store: Some(store.clone()) });

@@ -8,7 +8,7 @@ use crate::runtime::group::{GroupMember, Instance, TaskAssignor};
 use crate::runtime::settings::{Protocol, Role};
 use ottla_client::group::MemberError;
 use ottla_client::{ConsumeError, Consumer, Start};
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -67,7 +67,7 @@ pub(super) async fn join_as(shared: &Shared, worker: usize, said: Instance) -> R
 
 /// Returns the topics that tasks read.
 pub(super) fn topics_of(common: &Common) -> BTreeSet<String> {
-    common.shape.newest().groups.iter().flat_map(|group| group.inputs.keys().cloned()).collect()
+    common.shape.newest().groups.iter().flat_map(|group| group.inputs.keys().cloned()).collect_tree()
 }
 
 fn start(reset: AutoOffsetReset) -> Option<Start> {

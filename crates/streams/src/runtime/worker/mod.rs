@@ -27,7 +27,7 @@ use bytes::Bytes;
 use matching::Matching;
 use ottla_client::admin::Admin;
 use ottla_client::{Batch, Closing, Consumer, Event, Partitions, TopicPartition};
-use ottla_host::{Host, Monotonic};
+use ottla_host::{CollectTree, Host, Monotonic};
 use pace::{Portion, Slice};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -243,7 +243,7 @@ impl Worker {
         }
         self.write().await?;
         let has_room = |place: &&TopicPartition| self.engine.waiting(place) < self.shared.options.buffered;
-        let resumed: Partitions = self.paused.iter().filter(has_room).cloned().collect();
+        let resumed: Partitions = self.paused.iter().filter(has_room).cloned().collect_tree();
         if !resumed.is_empty() {
             self.paused.retain(|place| !resumed.contains(place));
             self.consumer.resume(&resumed);
@@ -307,7 +307,7 @@ impl Worker {
 
     fn tasks(&self, partitions: &Partitions) -> BTreeSet<TaskId> {
         let shape = &self.shared.common.shape;
-        partitions.iter().filter_map(|place| shape.task_of(&place.topic, place.partition)).collect()
+        partitions.iter().filter_map(|place| shape.task_of(&place.topic, place.partition)).collect_tree()
     }
 
     /// Ends the tasks of partitions that are not this member's any more.

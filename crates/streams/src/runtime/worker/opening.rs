@@ -7,6 +7,7 @@ use crate::runtime::state::{Open, Restorer};
 use crate::runtime::topics::TaskId;
 use crate::runtime::writer::Ending;
 use ottla_client::{Committed, ConsumeError, Partitions, Start, TopicPartition};
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Worker {
@@ -20,7 +21,7 @@ impl Worker {
         }
         let mut missing = self.tasks(&self.assigned);
         missing.retain(|task| !self.engine.runs(*task));
-        let restoring: BTreeSet<TaskId> = self.shared.moves.restoring().into_keys().collect();
+        let restoring: BTreeSet<TaskId> = self.shared.moves.restoring().into_keys().collect_tree();
         if missing.is_subset(&restoring) {
             self.open_at = (!missing.is_empty()).then_some(now + PAUSE);
             return Ok(());
@@ -53,7 +54,7 @@ impl Worker {
     /// Returns the partitions of this member that tasks read.
     fn places(&self, tasks: &BTreeSet<TaskId>) -> Partitions {
         let is_read = |place: &&TopicPartition| !self.tasks(&[(*place).clone()].into()).is_disjoint(tasks);
-        self.assigned.iter().filter(is_read).cloned().collect()
+        self.assigned.iter().filter(is_read).cloned().collect_tree()
     }
 
     /// Reads what the stores of tasks lack, if it is little. Other tasks are left to a follower, and are not open any more. Returns
@@ -71,7 +72,7 @@ impl Worker {
         let shared = self.shared.clone();
         let restorer = Restorer::new(&shared);
         let task_of: BTreeMap<TopicPartition, TaskId> =
-            stores.iter().map(|(task, restoring)| (restoring.changelog.clone(), *task)).collect();
+            stores.iter().map(|(task, restoring)| (restoring.changelog.clone(), *task)).collect_tree();
         let stores = stores.into_iter().map(|(_, restoring)| restoring).collect();
         let mut open = restorer.find(stores, &committed).await?;
         // Rows in memory cannot be handed over.
@@ -90,7 +91,7 @@ impl Worker {
     /// Lets go of tasks, of which so many changes are missing.
     fn leave_to_follower(&mut self, tasks: &BTreeMap<TaskId, i64>) {
         // Their records would be read and dropped until the tasks are open.
-        let places = self.places(&tasks.keys().copied().collect());
+        let places = self.places(&tasks.keys().copied().collect_tree());
         self.consumer.pause(&places);
         self.paused.retain(|place| !places.contains(place));
         for (task, lag) in tasks {

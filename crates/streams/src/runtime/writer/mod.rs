@@ -12,6 +12,7 @@ pub(super) use limits::Limits;
 use ottla_client::{
     CommitError, Committed, Consumer, DataError, Delivery, Encode, Encoded, NewRecord, Producer, TopicPartition,
 };
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 pub(super) use support::check;
@@ -60,7 +61,7 @@ impl Ends {
             let offset = delivery.peek()?.ok()?.offset? + 1;
             Some((TopicPartition::new(&*topic, partition), offset))
         };
-        known.into_iter().filter_map(offset).collect()
+        known.into_iter().filter_map(offset).collect_tree()
     }
 }
 
@@ -163,7 +164,7 @@ fn starts(consumer: &Consumer, is_run: impl Fn(&TopicPartition) -> bool) -> Posi
         let offset = consumer.position(&place)?.offset;
         Some((place, Committed { offset, leader_epoch: None, metadata: String::new() }))
     };
-    consumer.assignment().into_iter().filter(is_run).filter_map(start).collect()
+    consumer.assignment().into_iter().filter(is_run).filter_map(start).collect_tree()
 }
 
 /// A key as bytes, of which a first part may choose the partition.

@@ -7,8 +7,8 @@ use super::error::Trouble;
 use super::{Base, Bases, Checkpoint, Commit, Row, StateError};
 use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions};
-use ottla_host::Monotonic;
 use ottla_host::disk::{DirLock, Disk};
+use ottla_host::{CollectTree, Monotonic};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -136,7 +136,7 @@ impl StateDir {
 
     /// Takes the rows of a task. Returns None as long as another worker has them.
     pub(crate) fn lease<'a>(&self, stores: impl Iterator<Item = Place<'a>>) -> Option<Lease> {
-        self.lease_names(stores.map(Place::name).collect())
+        self.lease_names(stores.map(Place::name).collect_tree())
     }
 
     fn lease_names(&self, names: BTreeSet<String>) -> Option<Lease> {

@@ -2,6 +2,7 @@
 
 use crate::kerberos::cipher::{Cipher, Key};
 use crate::kerberos::principal::Principal;
+use ottla_host::CollectTree;
 use ottla_wire::Cursor;
 use std::collections::BTreeSet;
 
@@ -115,7 +116,7 @@ fn counted<'a>(cursor: &mut Cursor<'a>) -> Option<&'a [u8]> {
 }
 
 fn listed(names: impl Iterator<Item = String>) -> String {
-    let mut names: Vec<String> = names.collect::<BTreeSet<_>>().into_iter().collect();
+    let mut names: Vec<String> = names.collect_tree::<BTreeSet<_>>().into_iter().collect();
     if names.len() > LISTED_MAX {
         names.truncate(LISTED_MAX);
         names.push("…".to_owned());

@@ -25,6 +25,7 @@ use crate::group::{Committed, GroupMember, Partitions};
 use crate::partition::TopicPartition;
 use crate::produce::{NewRecord, SendError};
 use crate::transaction::{Outcome, Transaction, Transactional};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -296,7 +297,7 @@ impl Redrive<'_> {
 
     /// Removes the records that a killed run has written since a time. They count as sent.
     async fn drop_written(&mut self, parcels: &mut Vec<Parcel>, since: i64) -> Result<(), RedriveError> {
-        let places: Partitions = parcels.iter().map(|parcel| parcel.letter.origin.0.clone()).collect();
+        let places: Partitions = parcels.iter().map(|parcel| parcel.letter.origin.0.clone()).collect_tree();
         let mut written = Vec::new();
         for place in &places {
             let Some(start) = self.log.offset(place, At::Time(since)).await? else { continue };
@@ -402,7 +403,7 @@ async fn partitions(admin: &Admin, topic: &str) -> Result<Option<i32>, RequestEr
 async fn topics_of(admin: &Admin, group: &str) -> Result<BTreeSet<String>, RequestError> {
     match admin.describe(ShareOffsets::of(group)).await {
         Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(BTreeSet::new()),
-        offsets => Ok(offsets?.into_keys().map(|place| place.topic).collect()),
+        offsets => Ok(offsets?.into_keys().map(|place| place.topic).collect_tree()),
     }
 }
 

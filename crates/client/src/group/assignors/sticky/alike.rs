@@ -6,6 +6,7 @@ use super::claims::Claims;
 use super::{Assignment, Partitions, Shared, Subscriber, Topics};
 use crate::group::assignors::{nothing, subscribed};
 use crate::partition::TopicPartition;
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The assignment of Kafka's `ConstrainedAssignmentBuilder`.
@@ -15,7 +16,7 @@ pub(super) fn assign(members: &[Subscriber], topics: &Topics, claims: &Claims) -
     for (member, owned) in &claims.owned {
         table.keep(member, owned);
     }
-    let kept: Partitions = table.assignment.values().flatten().cloned().collect();
+    let kept: Partitions = table.assignment.values().flatten().cloned().collect_tree();
     let free = all.into_iter().filter(|place| !kept.contains(place));
     table.go_round(free, &claims.disputed);
     Shared { assignment: table.assignment, moving: table.moving }

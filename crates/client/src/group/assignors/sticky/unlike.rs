@@ -4,6 +4,7 @@ use super::claims::Claims;
 use super::{Assignment, Partitions, Shared, Subscriber, Topics};
 use crate::group::assignors::subscribed;
 use crate::partition::TopicPartition;
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An assignment in which no partition could go to a reader of its topic that has at least two fewer than its owner.
@@ -14,7 +15,7 @@ pub(super) fn assign(members: &[Subscriber], topics: &Topics, claims: Claims) ->
         let own = assignment.entry(member.member.clone()).or_default();
         own.retain(|place| member.topics.contains(&place.topic));
     }
-    let had: Partitions = assignment.values().flatten().cloned().collect();
+    let had: Partitions = assignment.values().flatten().cloned().collect_tree();
     let mut all: Vec<TopicPartition> = subscribed(members, topics).collect();
     // Topics with few readers first: they have the least choice.
     all.sort_by_key(|place| readers.get(place.topic.as_str()).map_or(0, BTreeSet::len));
@@ -90,5 +91,5 @@ fn moving(members: &[Subscriber], assignment: &Assignment) -> Partitions {
         revoked.extend(member.owned.iter().filter(|place| !has(place)).cloned());
         added.extend(own.into_iter().flatten().filter(|place| !member.owned.contains(place)).cloned());
     }
-    added.intersection(&revoked).cloned().collect()
+    added.intersection(&revoked).cloned().collect_tree()
 }

@@ -4,6 +4,7 @@ use super::{Seen, Transaction};
 use crate::changes::database::{Change, Row};
 use crate::changes::table::{Table, TableId};
 use ottla_connector::Value;
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::Arc;
@@ -81,7 +82,7 @@ impl Touches {
         if !self.has(&table.id) {
             return rows;
         }
-        let places: BTreeMap<_, _> = rows.iter().enumerate().map(|(at, row)| (key(table, row), at)).collect();
+        let places: BTreeMap<_, _> = rows.iter().enumerate().map(|(at, row)| (key(table, row), at)).collect_tree();
         let mut rows: Vec<_> = rows.into_iter().map(Some).collect();
         for touch in self.list.iter().filter(|touch| touch.table.id == table.id) {
             let (Reach::Row(key) | Reach::Part(key, ..)) = &touch.reach else { return Vec::new() };

@@ -1,5 +1,6 @@
 //! Decodes the text of a binlog, which is in the character set of its column.
 
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -52,7 +53,7 @@ impl CharsetTable {
     /// Takes the bytes of each character with its meaning.
     pub(crate) fn new(characters: impl IntoIterator<Item = (Vec<u8>, char)>) -> CharsetTable {
         let characters: BTreeMap<_, _> =
-            characters.into_iter().map(|(bytes, character)| (code(&bytes), character)).collect();
+            characters.into_iter().map(|(bytes, character)| (code(&bytes), character)).collect_tree();
         let is_ascii = (0..0x80_u8).all(|byte| characters.get(&byte.into()) == Some(&byte.into()));
         CharsetTable { characters, is_ascii }
     }

@@ -5,13 +5,14 @@ use crate::postgres::catalogue;
 use crate::postgres::server::{Server, VERSION_13, literal};
 use crate::postgres::wire::Connection;
 use ottla_connector::Done;
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// Lists the captured tables that `wanted` matches. A partition is left out if its rows go to the topic of its root.
 pub(super) async fn list(connection: &mut Connection, server: &Server, wanted: &Patterns) -> Done<Vec<TableId>> {
     let mut tables = catalogue::captured(connection, server).await?;
     tables.retain(|(table, _)| wanted.matches(&table.to_string()));
-    let oids: BTreeSet<u32> = tables.iter().map(|(_, oid)| *oid).collect();
+    let oids: BTreeSet<u32> = tables.iter().map(|(_, oid)| *oid).collect_tree();
     let mut covered = BTreeSet::<u32>::new();
     for [partition, ancestor] in published_via_root(connection, server).await? {
         if oids.contains(&ancestor.parse()?) {

@@ -2,6 +2,7 @@
 
 use crate::document::{fields, items};
 use mongodb::bson::{RawArrayBuf, RawBson, RawBsonRef, RawDocument, RawDocumentBuf};
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 pub(super) enum Projection {
@@ -25,7 +26,7 @@ pub(super) fn within(value: RawBsonRef<'_>, change: impl Fn(&RawDocument) -> Raw
 impl Projection {
     pub(super) fn allow(list: &str) -> Projection {
         let parents = paths(list).flat_map(|path| path.match_indices('.').map(|(at, _)| &path[..at]));
-        Projection::Allow(paths(list).chain(parents).map(str::to_owned).collect())
+        Projection::Allow(paths(list).chain(parents).map(str::to_owned).collect_tree())
     }
 
     pub(super) fn block(list: &str) -> Projection {

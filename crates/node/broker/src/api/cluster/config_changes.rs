@@ -5,6 +5,7 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::session::ListenerKind;
 use crate::security::authentication::check_changed;
+use ottla_host::CollectTree;
 use ottla_host::setting::Fault;
 use ottla_messages::alter_configs::AlterConfigsRequest;
 use ottla_messages::api::ApiKey;
@@ -146,9 +147,9 @@ pub(super) async fn submit(cx: &RequestContext, changes: Vec<ConfigChange>, vali
     let resources: Vec<_> = changes.iter().map(|change| change.resource.clone()).collect();
     let command = Command::AlterConfigs { changes, validate_only };
     match cx.cluster.control.submit(&command).await {
-        Ok(Answer::Configs(decided)) => decided.into_iter().collect(),
+        Ok(Answer::Configs(decided)) => decided.into_iter().collect_tree(),
         Ok(_) => Outcomes::new(),
-        Err(refusal) => resources.into_iter().map(|resource| (resource, Err(refusal.clone()))).collect(),
+        Err(refusal) => resources.into_iter().map(|resource| (resource, Err(refusal.clone()))).collect_tree(),
     }
 }
 

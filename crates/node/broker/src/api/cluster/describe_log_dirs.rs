@@ -3,6 +3,7 @@
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::storage::report::{DirReport, ReplicaReport};
+use ottla_host::CollectTree;
 use ottla_messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
     DescribeLogDirsTopic,
@@ -22,7 +23,7 @@ pub(crate) async fn handle<'a>(
     }
     let topics = call.request.topics.as_ref();
     let asked: Option<BTreeSet<(&str, i32)>> = topics.map(|topics| {
-        topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (&*topic.topic, *index))).collect()
+        topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (&*topic.topic, *index))).collect_tree()
     });
     let is_asked = |topic: &str, index: i32| asked.as_ref().is_none_or(|asked| asked.contains(&(topic, index)));
     let reports = cx.partitions.storage.report_log_dirs(&cx.cluster.image_cell, is_asked).await;

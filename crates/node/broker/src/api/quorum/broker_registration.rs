@@ -3,6 +3,7 @@
 use super::{endpoint, levels};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
+use ottla_host::CollectTree;
 use ottla_messages::broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Answer, Command, Refusal, Registration};
@@ -41,7 +42,9 @@ async fn register(cx: &RequestContext, call: &Call<'_, BrokerRegistrationRequest
             .iter()
             .map(|one| endpoint(&one.name, &one.host, one.port, one.security_protocol))
             .collect(),
-        features: features.map(|one| levels(&one.name, one.min_supported_version, one.max_supported_version)).collect(),
+        features: features
+            .map(|one| levels(&one.name, one.min_supported_version, one.max_supported_version))
+            .collect_tree(),
         rack: request.rack.as_deref().map(str::to_owned),
         directories: request.log_dirs.clone(),
         previous_epoch: request.previous_broker_epoch,

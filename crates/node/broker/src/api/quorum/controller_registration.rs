@@ -3,6 +3,7 @@
 use super::{endpoint, levels};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
+use ottla_host::CollectTree;
 use ottla_messages::controller_registration::{ControllerRegistrationRequest, ControllerRegistrationResponse};
 use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{Command, ControllerRegistration, Refusal};
@@ -22,7 +23,7 @@ pub(crate) async fn handle<'a>(
             endpoints: listeners.map(|one| endpoint(&one.name, &one.host, one.port, one.security_protocol)).collect(),
             features: features
                 .map(|one| levels(&one.name, one.min_supported_version, one.max_supported_version))
-                .collect(),
+                .collect_tree(),
         };
         cx.cluster.control.commit(&Command::RegisterController(registration)).await.map(drop)
     } else {

@@ -4,6 +4,7 @@ use super::refusal::{Refusal, admit};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::share::Command;
+use ottla_host::CollectTree;
 use ottla_messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponseTopic as Topic,
 };
@@ -40,7 +41,7 @@ async fn delete<'a>(cx: &RequestContext, call: &Deleting<'a>) -> Result<Vec<Topi
             responses.push(result(name, Uuid::ZERO, ErrorCode::TOPIC_AUTHORIZATION_FAILED.into()));
         }
     }
-    let command = Command::DeleteOffsets(allowed.iter().filter_map(|(id, _)| *id).collect());
+    let command = Command::DeleteOffsets(allowed.iter().filter_map(|(id, _)| *id).collect_tree());
     let (planned, failures) = cx.shares.change_state(&(*call.request.group_id).into(), command).await?;
     let mut results = Vec::from_iter(allowed.into_iter().map(|(id, name)| match id {
         None => result(name, Uuid::ZERO, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.into()),

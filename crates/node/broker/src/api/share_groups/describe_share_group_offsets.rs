@@ -6,6 +6,7 @@ use crate::api::context::RequestContext;
 use crate::api::context::groups::share::{Answer, Command};
 use crate::api::context::share_states::{StateError, Summary};
 use crate::coordinators::end_offsets::End;
+use ottla_host::CollectTree;
 use ottla_messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as AskedTopic,
     DescribeShareGroupOffsetsResponse, DescribeShareGroupOffsetsResponseGroup as Group,
@@ -97,7 +98,7 @@ async fn look_up<'a>(cx: &RequestContext, group: &Arc<str>, topics: Vec<Known<'a
     let summaries = cx.shares.summaries(group, &partitions).await;
     let has_lag = |summary: &Summary| summary.start >= 0 && summary.complete_count >= 0;
     let lagging = partitions.iter().zip(&summaries).filter(|(_, summary)| summary.as_ref().is_ok_and(has_lag));
-    let lagging = lagging.map(|(partition, _)| *partition).collect();
+    let lagging = lagging.map(|(partition, _)| *partition).collect_tree();
     let ends =
         cx.coordinators.end_offsets(&lagging, End::HighWatermark, cx.host.clock.monotonic() + LEADER_TIME_MAX).await;
     let mut shown =

@@ -6,6 +6,7 @@ use crate::api::context::RequestContext;
 use crate::api::context::groups::share::{Answer, Beat, Command, Heartbeat};
 use crate::api::context::groups::{Fault, Refused};
 use crate::api::groups::admission::client;
+use ottla_host::CollectTree;
 use ottla_messages::share_group_heartbeat::{
     Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
 };
@@ -61,7 +62,7 @@ async fn beat(cx: &RequestContext, call: &Beating<'_>) -> Result<Box<Beat>, Faul
         member: (*request.member_id).into(),
         epoch: request.member_epoch,
         rack: request.rack_id.as_deref().map(Arc::from),
-        topics: topics.map(|names| names.iter().map(|name| Arc::from(&**name)).collect()),
+        topics: topics.map(|names| names.iter().map(|name| Arc::from(&**name)).collect_tree()),
         client: client(call),
     };
     heartbeat.check(&group)?;

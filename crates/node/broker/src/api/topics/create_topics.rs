@@ -6,6 +6,7 @@ use crate::api::call::Call;
 use crate::api::cluster::config_changes::check_lake_right;
 use crate::api::cluster::describe_configs::source_number;
 use crate::api::context::RequestContext;
+use ottla_host::CollectTree;
 use ottla_messages::create_topics::{
     self, CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
@@ -49,7 +50,7 @@ pub(crate) async fn handle<'a>(
         }
         Ok(_) => Vec::new(),
         Err(refusal) => {
-            let names: BTreeSet<&str> = allowed.iter().map(|topic| topic.name.as_ref()).collect();
+            let names: BTreeSet<&str> = allowed.iter().map(|topic| topic.name.as_ref()).collect_tree();
             names.into_iter().map(|name| failed(name.to_owned(), &refusal)).collect()
         }
     };

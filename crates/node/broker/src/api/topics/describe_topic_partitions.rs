@@ -4,6 +4,7 @@ use crate::api::call::Call;
 use crate::api::cluster::nodes::Serving;
 use crate::api::cluster::rights;
 use crate::api::context::RequestContext;
+use ottla_host::CollectTree;
 use ottla_messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,
     DescribeTopicPartitionsResponseTopic, ResponseCursor,
@@ -28,9 +29,9 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>)
     let cursor = request.cursor.as_ref();
     let from = cursor.map_or("", |cursor| cursor.topic_name.as_ref());
     let names: BTreeSet<&str> = if request.topics.is_empty() {
-        image.topics().map(|topic| &*topic.name).filter(|name| *name >= from).collect()
+        image.topics().map(|topic| &*topic.name).filter(|name| *name >= from).collect_tree()
     } else {
-        request.topics.iter().map(|topic| topic.name.as_ref()).filter(|name| *name >= from).collect()
+        request.topics.iter().map(|topic| topic.name.as_ref()).filter(|name| *name >= from).collect_tree()
     };
     let is_in_list =
         request.topics.is_empty() || cursor.is_none_or(|cursor| names.contains(cursor.topic_name.as_ref()));

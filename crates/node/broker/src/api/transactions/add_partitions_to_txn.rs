@@ -5,6 +5,7 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::transactions::{Add, Answer, Command, Fault, Producer, TopicPartition};
 use crate::api::session::Stage;
+use ottla_host::CollectTree;
 use ottla_messages::add_partitions_to_txn::{
     self, AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
     AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
@@ -43,7 +44,7 @@ pub(crate) async fn handle<'a>(
                 id: ProducerId(transaction.producer_id),
                 epoch: ProducerEpoch(transaction.producer_epoch),
             },
-            partitions: partitions(&transaction.topics).collect(),
+            partitions: partitions(&transaction.topics).collect_tree(),
             client_version: 2,
             connection: 0,
         };
@@ -74,7 +75,7 @@ async fn of_client<'a>(
             id: ProducerId(request.v3_and_below_producer_id),
             epoch: ProducerEpoch(request.v3_and_below_producer_epoch),
         },
-        partitions: partitions(topics).collect(),
+        partitions: partitions(topics).collect_tree(),
         client_version: 0,
         connection: call.peer.connection,
     };
@@ -148,7 +149,7 @@ async fn verify(cx: &RequestContext, add: Add) -> Codes {
     match cx.coordinators.transaction(&id, Command::Verify(add.clone())).await {
         Ok(Answer::Verified(verified)) => {
             let code = |found: Result<(), Fault>| found.map_or_else(|fault| fault.code(), |()| ErrorCode::NONE);
-            verified.into_iter().map(|(partition, found)| (partition, code(found))).collect()
+            verified.into_iter().map(|(partition, found)| (partition, code(found))).collect_tree()
         }
         Ok(_) => all(&add, ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(fault) => all(&add, fault.code()),

@@ -4,6 +4,7 @@
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::transactions::{Answer, Command, Fault, Filter, Refused};
+use ottla_host::CollectTree;
 use ottla_java::re2::TextPattern;
 use ottla_messages::list_transactions::{ListTransactionsRequest, ListTransactionsResponse, TransactionState};
 use ottla_metadata::acl::Resource;
@@ -35,8 +36,8 @@ pub(crate) async fn handle<'a>(
         None => None,
     };
     let filter = Filter {
-        states: request.state_filters.iter().map(ToString::to_string).collect(),
-        producer_ids: request.producer_id_filters.iter().copied().collect(),
+        states: request.state_filters.iter().map(ToString::to_string).collect_tree(),
+        producer_ids: request.producer_id_filters.iter().copied().collect_tree(),
         duration_ms: request.duration_filter,
     };
     let mut transaction_states = Vec::new();

@@ -3,7 +3,7 @@
 use crate::peers::epoch_ends::{VERSION, found, request};
 use crate::peers::outgoing::{Outgoing, Toward};
 use ottla_client::{CallError, Connection, Identity, OpenError};
-use ottla_host::{Host, Monotonic};
+use ottla_host::{CollectTree, Host, Monotonic};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::image::{Broker, NodeEndpoint};
 use ottla_metadata::survey::{Question, Surveys};
@@ -104,7 +104,7 @@ async fn exchange(
 ) -> Result<Option<ErrorCode>, InquiryError> {
     let reply = connection.call(&request(questions), Some(VERSION), deadline).await?;
     let response = reply.body()?;
-    let asked: BTreeMap<_, _> = questions.iter().map(|one| ((one.topic_id, one.index.0), one)).collect();
+    let asked: BTreeMap<_, _> = questions.iter().map(|one| ((one.topic_id, one.index.0), one)).collect_tree();
     let mut refusal = Some(ErrorCode::from_code(response.error_code)).filter(|code| *code != ErrorCode::NONE);
     let mut surveys = surveys.lock();
     for topic in &response.responses {

@@ -10,6 +10,7 @@
 use super::facts::{InDir, in_dir};
 use crate::storage::Storage;
 use crate::storage::threads::on_directory_thread;
+use ottla_host::CollectTree;
 use ottla_log::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, Offsets, RECOVERY_POINT};
 use ottla_log::{LogDir, PartitionName};
 use ottla_replica::Partition;
@@ -65,7 +66,7 @@ pub(super) async fn write(storage: &Arc<Storage>, dir: &Arc<LogDir>, checkpoint:
     let write = move || {
         let Some(InDir { dir, partitions, unopened }) = in_dir(&own, &asked) else { return Ok(()) };
         let kept = unopened.iter().filter_map(|name| Some((name.clone(), (checkpoint.at_start)(&dir, name)?)));
-        let mut offsets: Offsets = kept.collect();
+        let mut offsets: Offsets = kept.collect_tree();
         for partition in &partitions {
             let name = partition.view().name();
             match (checkpoint.now)(partition) {

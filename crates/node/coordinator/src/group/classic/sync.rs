@@ -9,6 +9,7 @@ use super::member::{Member, nothing};
 use crate::group::fault::Fault;
 use crate::group::{ChangeList, DecisionContext};
 use crate::machine::Ticket;
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -68,7 +69,7 @@ impl Draft<'_> {
 
     /// Writes the assignments and sends them to the waiting members.
     fn assign(&mut self, assignments: Vec<(Arc<str>, Arc<[u8]>)>) {
-        let mut assignments: BTreeMap<_, _> = assignments.into_iter().collect();
+        let mut assignments: BTreeMap<_, _> = assignments.into_iter().collect_tree();
         let members = self.sorted_members();
         for member in &members {
             let assignment = assignments.remove(&member.id).unwrap_or_else(nothing);

@@ -1,6 +1,7 @@
 //! Patterns that members subscribe by, in RE2's syntax: matched in linear time, within bounds.
 
 use crate::group::Fault;
+use ottla_host::CollectTree;
 use ottla_java::re2::{Regex, compile};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,11 +29,11 @@ pub fn resolve<'t>(
         let matched = topics.iter_mut().filter(|(topic, _)| regex.is_match(topic.as_bytes()));
         let seen =
             matched.filter_map(|(topic, is_seen)| is_seen.get_or_insert_with(|| may_see(topic)).then_some(*topic));
-        seen.map(Arc::clone).collect::<BTreeSet<_>>()
+        seen.map(Arc::clone).collect_tree::<BTreeSet<_>>()
     };
     let found = patterns.into_iter().map(|pattern| {
         let topics = compile(&pattern).map_or_else(|_| BTreeSet::new(), |regex| matching(&regex));
         (pattern, topics)
     });
-    found.collect()
+    found.collect_tree()
 }

@@ -4,6 +4,7 @@ use super::command::{Answer, Delete, Outcome};
 use super::store::Offsets;
 use crate::group::kind::GroupKind;
 use crate::group::{Change, Fault, Record};
+use ottla_host::CollectTree;
 use ottla_messages::records::group::OffsetCommitKey;
 use ottla_metadata::Image;
 use std::borrow::Cow;
@@ -46,7 +47,7 @@ pub(in crate::group) fn delete(
 pub(in crate::group) fn tombstones(offsets: &Offsets, group: &str) -> Vec<Change> {
     let committed = offsets.of_group(group).map(|(topic, partition, _)| (&**topic, partition));
     let open = offsets.open_of_group(group).map(|(topic, partition)| (&**topic, partition));
-    let places: BTreeSet<(&str, i32)> = committed.chain(open).collect();
+    let places: BTreeSet<(&str, i32)> = committed.chain(open).collect_tree();
     places.into_iter().map(|(topic, partition)| tombstone(group, topic, partition)).collect()
 }
 

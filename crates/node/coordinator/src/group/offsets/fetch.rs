@@ -5,6 +5,7 @@ use super::store::{Committed, Offsets};
 use crate::group::fault::Fault;
 use crate::group::kind::GroupKind;
 use crate::machine::Refused;
+use ottla_host::CollectTree;
 use ottla_metadata::Image;
 use ottla_metadata::mirror::{MirrorTopic, State};
 use ottla_wire::Uuid;
@@ -59,7 +60,7 @@ impl Reader<'_> {
 
     fn all(&self) -> Vec<FetchedTopic> {
         let open: BTreeSet<(&str, i32)> = if self.require_stable {
-            self.offsets.open_of_group(self.group).map(|(topic, partition)| (&**topic, partition)).collect()
+            self.offsets.open_of_group(self.group).map(|(topic, partition)| (&**topic, partition)).collect_tree()
         } else {
             BTreeSet::new()
         };

@@ -4,6 +4,7 @@
 //! keep what they have, as far as the balance allows.
 
 use crate::group::consumer::Partitions;
+use ottla_host::CollectTree;
 use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -18,7 +19,7 @@ pub(super) struct Subscriber {
 
 /// Assigns the `assignable` partitions of the subscribed topics. The result is in the order of `members`.
 pub(super) fn assign(members: &[Subscriber], assignable: &Partitions) -> Vec<Partitions> {
-    let topics: BTreeSet<Uuid> = members.iter().flat_map(|member| member.topics.iter().copied()).collect();
+    let topics: BTreeSet<Uuid> = members.iter().flat_map(|member| member.topics.iter().copied()).collect_tree();
     let is_homogeneous = members.iter().all(|member| member.topics.len() == topics.len());
     // Different subscriptions are balanced topic by topic, as in Kafka.
     let pools: Vec<Vec<Uuid>> = if is_homogeneous {
@@ -60,7 +61,7 @@ fn balance(partitions: &[Partition], previous: &[Vec<Partition>]) -> Vec<BTreeSe
     }
     let sharing = count.div_ceil(partitions.len());
     let (base, mut extra) = (sharing * partitions.len() / count, sharing * partitions.len() % count);
-    let free = partitions.iter().map(|partition| (*partition, sharing)).collect();
+    let free = partitions.iter().map(|partition| (*partition, sharing)).collect_tree();
     let mut table = Table { free, held: vec![BTreeSet::new(); count] };
     for (member, previous) in previous.iter().enumerate() {
         table.keep(member, previous, base);

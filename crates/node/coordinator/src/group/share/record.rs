@@ -4,6 +4,7 @@ use super::state::{Member, ShareGroup, Stateful};
 use crate::group::client::Client;
 use crate::group::consumer::{Partitions, Standing};
 use crate::group::{ChangeList, Record};
+use ottla_host::CollectTree;
 use ottla_messages::records::group as schema;
 use ottla_messages::records::group::share_group_current_member_assignment::TopicPartitions;
 use ottla_messages::records::group::share_group_state_partition_metadata::{TopicInfo, TopicPartitionsInfo};
@@ -161,7 +162,7 @@ impl ShareGroup {
         let member = self.member_mut(id);
         member.rack = value.rack_id.as_deref().map(Arc::from);
         member.client = Client { id: (*value.client_id).into(), host: (*value.client_host).into() };
-        member.topics = Arc::new(value.subscribed_topic_names.iter().map(|name| Arc::from(&**name)).collect());
+        member.topics = Arc::new(value.subscribed_topic_names.iter().map(|name| Arc::from(&**name)).collect_tree());
     }
 
     fn replay_current(&mut self, id: &str, value: &schema::ShareGroupCurrentMemberAssignmentValue) {
@@ -177,6 +178,6 @@ fn stateful(value: &schema::ShareGroupStatePartitionMetadataValue<'_>) -> Statef
     Stateful {
         initializing: value.initializing_topics.iter().map(listed).collect(),
         initialized: value.initialized_topics.iter().map(listed).collect(),
-        deleting: value.deleting_topics.iter().map(|topic| topic.topic_id).collect(),
+        deleting: value.deleting_topics.iter().map(|topic| topic.topic_id).collect_tree(),
     }
 }

@@ -3,7 +3,7 @@
 use super::request::{Description, JOIN_EPOCH, LEAVE_EPOCH};
 use crate::group::client::Client;
 use crate::group::consumer::Partitions;
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_metadata::Image;
 use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,7 +59,7 @@ pub(super) struct Stateful {
 impl Stateful {
     pub(super) fn topics(&self) -> BTreeSet<Uuid> {
         let with_partitions = self.initializing.iter().chain(self.initialized.iter());
-        with_partitions.map(|(topic, _)| *topic).chain(self.deleting.iter().copied()).collect()
+        with_partitions.map(|(topic, _)| *topic).chain(self.deleting.iter().copied()).collect_tree()
     }
 
     /// Moves partitions from `initializing` to `initialized`.
@@ -175,5 +175,5 @@ impl ShareGroup {
 
 /// Returns the topics that any of `members` subscribes to.
 pub(super) fn subscribed<'a>(members: impl Iterator<Item = &'a Member>) -> BTreeSet<&'a Arc<str>> {
-    members.flat_map(|member| member.topics.iter()).collect()
+    members.flat_map(|member| member.topics.iter()).collect_tree()
 }

@@ -4,6 +4,7 @@ use super::assign::{self, Subscriber};
 use super::state::{Member, ShareGroup, subscribed};
 use crate::group::consumer::Partitions;
 use crate::group::{ChangeList, DecisionContext};
+use ottla_host::CollectTree;
 use ottla_wire::Uuid;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 /// Returns whether a subscribed partition has state and is in no member's target.
 pub(super) fn lacks_partitions(context: DecisionContext<'_>, group: &ShareGroup) -> bool {
-    let assigned: BTreeSet<(Uuid, i32)> = group.target.values().flat_map(|target| target.pairs()).collect();
+    let assigned: BTreeSet<(Uuid, i32)> = group.target.values().flat_map(|target| target.pairs()).collect_tree();
     let topics = subscribed(group.members.values().map(Arc::as_ref));
     let mut ids = topics.into_iter().filter_map(|name| context.image.topic(name)).map(|topic| topic.id);
     ids.any(|id| group.stateful.initialized.of(&id).iter().any(|partition| !assigned.contains(&(id, *partition))))
@@ -31,7 +32,7 @@ pub(super) fn follow(
     let mut members: Vec<&Member> = group.others(&member.id).chain([member]).collect();
     members.sort_by(|left, right| left.id.cmp(&right.id));
     let subscriber = |member: &&Member| Subscriber {
-        topics: member.topics.iter().filter_map(|name| context.image.topic(name)).map(|topic| topic.id).collect(),
+        topics: member.topics.iter().filter_map(|name| context.image.topic(name)).map(|topic| topic.id).collect_tree(),
         previous: last(member),
     };
     let targets = assign::assign(&members.iter().map(subscriber).collect::<Vec<_>>(), &group.stateful.initialized);

@@ -8,6 +8,7 @@ use super::tasks::{TaskId, Tasks};
 use super::topology::{Topology, inputs};
 use crate::group::Fault;
 use crate::group::consumer::metadata_hash;
+use ottla_host::CollectTree;
 use ottla_messages::records::group::streams_group_topology::TopicInfo;
 use ottla_messages::records::group::{CopartitionGroup, Subtopology};
 use ottla_metadata::Image;
@@ -124,7 +125,7 @@ impl<'a> Counts<'a> {
             let obstacle = Some(Status { code: StatusCode::MissingInternalTopics, detail });
             return Ok(Layout { obstacle, missing, ..Layout::default() });
         }
-        let internal = self.decided.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
+        let internal = self.decided.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect_tree();
         Ok(Layout { subtopologies, internal, ..Layout::default() })
     }
 
@@ -143,7 +144,7 @@ impl<'a> Counts<'a> {
 
     fn check_sources(&self) -> Result<(), Misfit> {
         let sources = self.subtopologies().flat_map(|one| &one.source_topics).map(|topic| &**topic);
-        let missing: BTreeSet<&str> = sources.filter(|topic| self.existing(topic).is_none()).collect();
+        let missing: BTreeSet<&str> = sources.filter(|topic| self.existing(topic).is_none()).collect_tree();
         if missing.is_empty() {
             return Ok(());
         }
@@ -187,11 +188,11 @@ impl<'a> Counts<'a> {
     fn copartition(&mut self, subtopology: &'a Subtopology<'static>, group: &CopartitionGroup) -> Result<(), Misfit> {
         let counted = |name: &'a str| (name, self.count(name).unwrap_or(0));
         let sources = chosen(&subtopology.source_topics, &group.source_topics);
-        let sources: BTreeMap<_, _> = sources.map(|name| counted(name)).collect();
+        let sources: BTreeMap<_, _> = sources.map(|name| counted(name)).collect_tree();
         let topics = || chosen(&subtopology.repartition_source_topics, &group.repartition_source_topics);
-        let all: BTreeMap<_, _> = topics().map(|topic| counted(&topic.name)).collect();
+        let all: BTreeMap<_, _> = topics().map(|topic| counted(&topic.name)).collect_tree();
         let fixed = topics().filter(|topic| topic.partitions != 0).map(|topic| counted(&topic.name));
-        let fixed: BTreeMap<_, _> = fixed.collect();
+        let fixed: BTreeMap<_, _> = fixed.collect_tree();
         let (leading, shown) = if sources.is_empty() { (&fixed, &all) } else { (&sources, &sources) };
         let Some(&count) = leading.values().next().or_else(|| all.values().max()) else { return Ok(()) };
         if leading.values().any(|other| *other != count) {
@@ -234,7 +235,8 @@ impl<'a> Counts<'a> {
     fn missing(&self) -> Result<Vec<NewTopic>, Misfit> {
         let internal =
             |one: &'a Subtopology<'static>| one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
-        let by_name: BTreeMap<&str, _> = self.subtopologies().flat_map(internal).map(|one| (&*one.name, one)).collect();
+        let by_name: BTreeMap<&str, _> =
+            self.subtopologies().flat_map(internal).map(|one| (&*one.name, one)).collect_tree();
         let mut missing = Vec::new();
         for (name, topic) in by_name {
             let expected = self.decided.get(name).copied().unwrap_or(topic.partitions);

@@ -1,6 +1,7 @@
 //! The topology of an application: its subtopologies, and the topics that connect them.
 
 use crate::group::Fault;
+use ottla_host::CollectTree;
 use ottla_messages::records::group::{StreamsGroupTopologyValue, Subtopology};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +27,7 @@ impl Topology {
     /// Takes over a topology from the log.
     pub(super) fn load(value: TopologyValue) -> Topology {
         let by_id = value.subtopologies.into_iter().map(|one| (Arc::from(&*one.subtopology_id), one));
-        let subtopologies: BTreeMap<Arc<str>, _> = by_id.collect();
+        let subtopologies: BTreeMap<Arc<str>, _> = by_id.collect_tree();
         let mut readers = BTreeMap::new();
         for (id, subtopology) in &subtopologies {
             readers.extend(inputs(subtopology).map(|topic| (topic.to_owned(), Arc::clone(id))));
@@ -71,7 +72,7 @@ impl Topology {
     /// Returns the topics that must exist before tasks are assigned.
     pub(super) fn required_topics(&self) -> BTreeSet<&str> {
         let changelogs = self.subtopologies.values().flat_map(|one| &one.state_changelog_topics);
-        self.readers.keys().map(String::as_str).chain(changelogs.map(|topic| &*topic.name)).collect()
+        self.readers.keys().map(String::as_str).chain(changelogs.map(|topic| &*topic.name)).collect_tree()
     }
 }
 

@@ -10,6 +10,7 @@ use super::layout::Layout;
 use super::settings::Settings;
 use super::state::Member;
 use super::tasks::{Role, TaskId, Tasks};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 /// A task that stays with its owner because its next member has not caught up.
@@ -65,7 +66,7 @@ fn postponed<'a>(participants: &[Participant<'a>], layout: &Layout, settings: &S
         let member = one.member;
         member.assigned.of(Role::Active).iter().map(move |task| (task, member))
     };
-    let owners: BTreeMap<&TaskId, &Member> = participants.iter().flat_map(owned).collect();
+    let owners: BTreeMap<&TaskId, &Member> = participants.iter().flat_map(owned).collect_tree();
     let mut postponed = Vec::new();
     for next in participants {
         for task in next.target.into_iter().flat_map(|target| target.of(Role::Active)) {

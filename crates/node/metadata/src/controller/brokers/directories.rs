@@ -1,5 +1,6 @@
 //! Log directories of brokers: replicas are put into them, and they fail or take no more (KIP-858, KIP-1066).
 
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 use ottla_messages::records::metadata::{BrokerRegistrationChangeRecord, MetadataRecord};
@@ -111,7 +112,7 @@ pub(in crate::controller) fn fail(
 /// A broker takes no new replicas into some of its directories, or takes them again.
 pub(in crate::controller) fn cordon(image: &Image, beat: &Heartbeat) -> Option<MetadataRecord<'static>> {
     let cordoned = beat.cordoned.as_ref().filter(|_| image.metadata_version().has_cordoned_directories())?;
-    let sorted = |ids: &Vec<Uuid>| ids.iter().copied().collect::<BTreeSet<_>>();
+    let sorted = |ids: &Vec<Uuid>| ids.iter().copied().collect_tree::<BTreeSet<_>>();
     let former = image.broker(beat.id)?.cordoned.as_ref().map(sorted);
     (former != Some(sorted(cordoned))).then(|| {
         MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
+use ottla_host::{CollectTree, Monotonic};
 use ottla_messages::records::metadata::MetadataRecord;
 use ottla_wire::ids::BrokerId;
 
@@ -106,7 +106,7 @@ impl Sessions {
             let moved_at = (!broker.fenced && broker.in_controlled_shutdown).then_some(last);
             (broker.id, Session { heard, moved_at, ..Session::new(broker.epoch, last) })
         };
-        Sessions { patience, brokers: image.brokers().map(session).collect() }
+        Sessions { patience, brokers: image.brokers().map(session).collect_tree() }
     }
 
     /// A heartbeat has arrived. Call this before the heartbeat waits for other work, so that a busy controller fences

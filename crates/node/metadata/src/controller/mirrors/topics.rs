@@ -5,6 +5,7 @@
 //! leader epoch         ≥ source's + JUMP, + 1 each      + JUMP      + JUMP, partition by partition
 //! ```
 
+use ottla_host::CollectTree;
 use ottla_messages::records::metadata::{MetadataRecord, PartitionRecord};
 use ottla_wire::Uuid;
 use ottla_wire::error::ErrorCode;
@@ -163,7 +164,7 @@ fn seal(image: &Image, topic: &Topic, present: &MirrorTopic, sealed: &str, after
         let (index, epoch) = text.split_once(':')?;
         Some((PartitionIndex(index.parse().ok()?), LeaderEpoch(epoch.parse().ok()?)))
     };
-    let sealed: std::collections::BTreeSet<_> = sealed.split(',').filter_map(pair).collect();
+    let sealed: std::collections::BTreeSet<_> = sealed.split(',').filter_map(pair).collect_tree();
     let stopping = topic.partitions.iter().filter(|(_, one)| present.state_at(one.leader_epoch) == State::Stopping);
     let (done, left): (Vec<_>, Vec<_>) =
         stopping.partition(|(index, one)| sealed.contains(&(**index, one.leader_epoch)));

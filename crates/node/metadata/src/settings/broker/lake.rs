@@ -3,6 +3,7 @@
 use crate::settings::Conversion::Same;
 use crate::settings::describe::{Configs, Layers};
 use crate::settings::topic::TopicSetting;
+use ottla_host::CollectTree;
 use ottla_host::setting::{Fault, Kind, Setting, Valid};
 
 /// How the names of these settings begin.
@@ -51,7 +52,7 @@ rows! {
 #[must_use]
 pub fn effective(layers: &Layers<'_>) -> Configs {
     let value = |row: &TopicSetting| (row.setting.name.to_owned(), layers.topic_value(row).unwrap_or_default());
-    TOPIC_ROWS.iter().map(value).collect()
+    TOPIC_ROWS.iter().map(value).collect_tree()
 }
 
 /// Returns the rows that DescribeConfigs shows. A topic without a table looks as it does in Kafka.

@@ -3,6 +3,7 @@
 use super::Windows;
 use crate::settings::broker;
 use crate::settings::describe::Configs;
+use ottla_host::CollectTree;
 use std::time::Duration;
 
 /// The topic with the metadata of remote segments (KIP-405). As in Kafka, clients do not see it as internal.
@@ -81,5 +82,5 @@ pub(super) fn plugin_settings(texts: &Configs) -> Configs {
     let prefix = |name| texts.get(name).map(|text| text.trim()).or_else(|| broker::find(name)?.default.text());
     let prefixes = [prefix(STORAGE_PREFIX), prefix(METADATA_PREFIX)];
     let is_of_plugin = |name: &str| prefixes.iter().flatten().any(|prefix| name.starts_with(prefix));
-    texts.iter().filter(|(name, _)| is_of_plugin(name)).map(|(name, text)| (name.clone(), text.clone())).collect()
+    texts.iter().filter(|(name, _)| is_of_plugin(name)).map(|(name, text)| (name.clone(), text.clone())).collect_tree()
 }

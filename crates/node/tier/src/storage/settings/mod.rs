@@ -4,7 +4,7 @@ mod rows;
 
 use crate::layout::cipher::KeyPair;
 use ottla_host::setting::{Fault, Setting, Settings, nearest};
-use ottla_host::{Disk, Host};
+use ottla_host::{CollectTree, Disk, Host};
 use ottla_objects::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames};
 use ottla_objects::{Directory, Key, S3, Store};
 use rows::{
@@ -101,7 +101,7 @@ impl StorageSettings {
         let renamed = |(name, value): (&String, &String)| {
             Some((format!("{USUAL_PREFIX}{}", name.strip_prefix(prefix)?), value.clone()))
         };
-        let given = given.iter().filter_map(renamed).collect();
+        let given = given.iter().filter_map(renamed).collect_tree();
         StorageSettings::read_usual(class_name, given).map_err(|fault| Fault(fault.0.replace(USUAL_PREFIX, prefix)))
     }
 
@@ -312,7 +312,7 @@ fn credentials(rows: &Rows) -> Result<Credentials, Fault> {
         (None, None, class) => {
             let variables =
                 std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-            Ok(Credentials::Chain { providers: providers(class.as_deref())?, environment: variables.collect() })
+            Ok(Credentials::Chain { providers: providers(class.as_deref())?, environment: variables.collect_tree() })
         }
         _ => Err(Fault(format!("set only one of {ACCESS_KEY}, {KEY_FILE} and {PROVIDER}"))),
     }

@@ -4,6 +4,7 @@ use super::Bindings;
 use super::arguments::{Arguments, Naming};
 use super::binding::{Entry, Pattern};
 use crate::failure::Failure;
+use ottla_host::CollectTree;
 use ottla_metadata::acl::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::collections::BTreeSet;
 
@@ -76,7 +77,7 @@ pub(super) fn patterns(arguments: &Arguments) -> BTreeSet<Pattern> {
     let pattern =
         |of: ResourceType, name: &str| Pattern { resource_type: of.code(), name: name.trim().to_owned(), pattern_type };
     let mut patterns: BTreeSet<Pattern> =
-        named.iter().flat_map(|(of, names)| names.iter().map(|name| pattern(*of, name))).collect();
+        named.iter().flat_map(|(of, names)| names.iter().map(|name| pattern(*of, name))).collect_tree();
     // The cluster has one name, so that no other pattern than a literal one is about it.
     if pattern_type == PatternType::Literal.code() && (arguments.cluster || arguments.idempotent) {
         patterns.insert(pattern(ResourceType::Cluster, CLUSTER_NAME));

@@ -7,12 +7,13 @@ use crate::groups::ended::Ended;
 use crate::output;
 use ottla_client::admin::{Group, Members};
 use ottla_client::{Admin, RequestError, Wait};
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// Deletes groups and says what became of each.
 pub(super) fn groups(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     let mut report = Report::default();
-    for group in chosen(admin, arguments)?.into_iter().collect::<BTreeSet<_>>() {
+    for group in chosen(admin, arguments)?.into_iter().collect_tree::<BTreeSet<_>>() {
         report.add(&group, admin.delete(Group::named(&group)).wait().map_err(Trouble::from));
     }
     report.print("consumer", "");

@@ -6,6 +6,7 @@ use crate::groups::ended::Ended;
 use crate::groups::table::{self, Column, WIDE, cell};
 use ottla_client::admin::{GroupDescription, LogOffsets};
 use ottla_client::{Admin, At, Committed, Offsets, RequestError, Topic, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,8 +37,8 @@ fn rows(admin: &Admin, group: &GroupDescription) -> Result<Vec<Row>, Trouble> {
     let committed = admin.describe(Offsets::of(&group.name)).wait()?;
     let mut readers: Vec<_> = group.members.iter().filter(|member| !member.assigned.is_empty()).collect();
     readers.sort_by_key(|member| std::cmp::Reverse(member.assigned.len()));
-    let assigned: BTreeSet<&TopicPartition> = readers.iter().flat_map(|member| &member.assigned).collect();
-    let unread: BTreeSet<&TopicPartition> = committed.keys().filter(|place| !assigned.contains(place)).collect();
+    let assigned: BTreeSet<&TopicPartition> = readers.iter().flat_map(|member| &member.assigned).collect_tree();
+    let unread: BTreeSet<&TopicPartition> = committed.keys().filter(|place| !assigned.contains(place)).collect_tree();
     let ends = ends(admin, assigned.union(&unread).map(|place| (*place).clone()))?;
     let row = |place: &TopicPartition, reader: [String; 3]| {
         let end = ends.get(place).copied();

@@ -6,12 +6,13 @@ use crate::groups::ended::Ended;
 use crate::groups::reset::{self, Plan, commit, committed, of_topics, plan};
 use ottla_client::admin::GroupDescription;
 use ottla_client::{Admin, Offsets, Partitions, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Plans the new offsets of each group, commits them with --execute, and prints them.
 pub(super) fn reset(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
-    let chosen: BTreeSet<String> = chosen(admin, arguments)?.into_iter().collect();
+    let chosen: BTreeSet<String> = chosen(admin, arguments)?.into_iter().collect_tree();
     let mut plans = BTreeMap::new();
     for group in chosen {
         let described = describe_group(admin, &group);

@@ -10,6 +10,7 @@ use super::ended::{Ended, print_error};
 use super::table::{self, Column, WIDE, width};
 use crate::output;
 use ottla_client::{Admin, At, Offsets, Partitions, RequestError, Topic, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 /// The new offsets of a group.
@@ -27,7 +28,7 @@ pub(super) fn is_inactive(group: &str, state: &str) -> bool {
 /// Returns the offsets that a group has committed.
 pub(super) fn committed(admin: &Admin, group: &str) -> Result<Plan, Ended> {
     let offsets = admin.describe(Offsets::of(group)).wait()?;
-    Ok(offsets.into_iter().map(|(place, committed)| (place, committed.offset)).collect())
+    Ok(offsets.into_iter().map(|(place, committed)| (place, committed.offset)).collect_tree())
 }
 
 /// Commits new offsets of a group.

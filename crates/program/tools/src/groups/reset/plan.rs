@@ -7,6 +7,7 @@ use crate::text;
 use crate::when;
 use ottla_client::admin::{Correction, Positions};
 use ottla_client::{Admin, At, Partitions, Topic, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -52,7 +53,7 @@ pub(in crate::groups) fn plan(
 
 /// Refuses partitions that do not exist or have no leader.
 pub(in crate::groups) fn check(admin: &Admin, places: &Partitions) -> Result<(), Ended> {
-    let topics: BTreeSet<&str> = places.iter().map(|place| place.topic.as_str()).collect();
+    let topics: BTreeSet<&str> = places.iter().map(|place| place.topic.as_str()).collect_tree();
     let mut has_leader = BTreeMap::new();
     for name in topics {
         let topic = admin.describe(Topic::named(name)).wait().map_err(Ended::wrapped)?;
@@ -117,7 +118,7 @@ fn from_file(admin: &Admin, group: &str, file: &str, only: Option<&str>) -> Resu
 
 /// The offsets wanted, moved into what the logs hold.
 fn within(admin: &Admin, wanted: Plan) -> Result<Plan, Ended> {
-    check(admin, &wanted.keys().cloned().collect())?;
+    check(admin, &wanted.keys().cloned().collect_tree())?;
     planned(admin, Positions::of(wanted.into_iter().map(|(place, offset)| (place, At::Offset(offset)))))
 }
 

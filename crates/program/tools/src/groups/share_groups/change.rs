@@ -9,6 +9,7 @@ use crate::groups::reset::{self, Plan, plan};
 use crate::groups::table::{self, Column, WIDE};
 use ottla_client::admin::{Group, ShareGroup, ShareOffsets};
 use ottla_client::{Admin, At, Partitions, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use std::collections::BTreeMap;
 
@@ -35,7 +36,7 @@ pub(super) fn delete_offsets(admin: &Admin, arguments: &Arguments) -> Result<(),
     let results = match admin.delete(offsets).wait() {
         Ok(results) => results,
         Err(error) if error.code().is_none() => return Err(error.into()),
-        Err(error) => arguments.topic.iter().map(|topic| (topic.clone(), Err(error.clone()))).collect(),
+        Err(error) => arguments.topic.iter().map(|topic| (topic.clone(), Err(error.clone()))).collect_tree(),
     };
     if let Some(trouble) = results.values().find_map(|result| result.clone().err()).map(Trouble::from) {
         match trouble.code() {
@@ -67,17 +68,18 @@ pub(super) fn reset_offsets(admin: &Admin, arguments: &Arguments) -> Result<(), 
     }
     let offsets = || admin.describe(ShareOffsets::of(group)).wait().map_err(Ended::plain);
     let places: Partitions = match arguments.topic.is_empty() {
-        true => offsets()?.into_keys().collect(),
+        true => offsets()?.into_keys().collect_tree(),
         false => reset::of_topics(admin, &arguments.topic)?,
     };
     plan::check(admin, &places)?;
-    let starts = || Ok(offsets()?.into_iter().filter_map(|(place, offset)| Some((place, offset.start?))).collect());
+    let starts =
+        || Ok(offsets()?.into_iter().filter_map(|(place, offset)| Some((place, offset.start?))).collect_tree());
     let plan = plan::plan(admin, arguments.scenario()?, group, &places, starts)?;
     if arguments.options.execute && !plan.is_empty() {
         let set = |offsets: ShareOffsets, (place, offset)| offsets.partition(place, At::Offset(offset));
         admin.alter(plan.clone().into_iter().fold(ShareOffsets::of(group), set)).wait().map_err(Ended::plain)?;
     }
-    let plans: BTreeMap<String, Plan> = (!plan.is_empty()).then(|| (group.to_owned(), plan)).into_iter().collect();
+    let plans: BTreeMap<String, Plan> = (!plan.is_empty()).then(|| (group.to_owned(), plan)).into_iter().collect_tree();
     arguments.options.print_plans(&plans);
     Ok(())
 }

@@ -15,6 +15,7 @@ use crate::connection::Properties;
 use crate::failure::Failure;
 use ottla_client::admin::Configs;
 use ottla_client::{Admin, RequestError, Wait};
+use ottla_host::CollectTree;
 
 /// The type of the groups.
 const KIND: &str = "Share";
@@ -62,5 +63,7 @@ fn chosen(admin: &Admin, arguments: &Arguments) -> Result<Vec<String>, RequestEr
 /// Returns the settings of a group that have a value.
 fn settings(admin: &Admin, group: &str) -> Result<Properties, RequestError> {
     let settings = admin.describe(Configs::group(group)).wait()?.into_iter();
-    Ok(settings.filter_map(|setting| Some((setting.name, setting.value.filter(|value| !value.is_empty())?))).collect())
+    Ok(settings
+        .filter_map(|setting| Some((setting.name, setting.value.filter(|value| !value.is_empty())?)))
+        .collect_tree())
 }

@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{Group, GroupDescription, Members, StreamsGroup, Topics};
 use ottla_client::{Admin, At, Offsets, Partitions, Topic, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use places::Target;
 use std::collections::BTreeMap;
@@ -58,7 +59,7 @@ fn reset(arguments: &Arguments) -> Result<(), Failure> {
     let admin = arguments.bootstrap.admin_with(&properties)?;
     require_stopped(&admin, arguments)?;
     let topics = admin.list(Topics::all().without_internal()).wait()?;
-    let topics = topics.into_iter().map(|topic| (topic.name, topic.partitions.len())).collect();
+    let topics = topics.into_iter().map(|topic| (topic.name, topic.partitions.len())).collect_tree();
     if arguments.dry_run {
         output::line("----Dry run displays the actions which will be performed when running Streams Reset Tool----");
     }

@@ -5,6 +5,7 @@ use crate::groups::reset::{Plan, sheet};
 use crate::{output, text, when};
 use ottla_client::admin::{Correction, Positions};
 use ottla_client::{Admin, At, Offsets, Partitions, Wait};
+use ottla_host::CollectTree;
 use std::path::Path;
 
 /// At most one of these can be given. Without any, offsets go to the first record.
@@ -74,7 +75,7 @@ fn from_file(admin: &Admin, group: &str, places: &Partitions, file: &str) -> Res
             "{file} has no offset for {place}. Add a line: {},{},OFFSET",
             place.topic, place.partition
         ))),
-        None => within(admin, plan.into_iter().filter(|(place, _)| places.contains(place)).collect()),
+        None => within(admin, plan.into_iter().filter(|(place, _)| places.contains(place)).collect_tree()),
     }
 }
 

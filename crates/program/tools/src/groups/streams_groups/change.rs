@@ -8,6 +8,7 @@ use crate::groups::reset::{self, plan};
 use crate::output;
 use ottla_client::admin::{Group, StreamsGroup, StreamsGroupDescription};
 use ottla_client::{Admin, Offsets, Partitions, Topic, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn delete(admin: &Admin, arguments: &Arguments, groups: &[String]) -> Result<(), Ended> {
     let mut report = Report::default();
     let mut topics = Vec::new();
-    for name in groups.iter().collect::<BTreeSet<_>>() {
+    for name in groups.iter().collect_tree::<BTreeSet<_>>() {
         let result = delete_group(admin, name).map(|group| topics.extend(topics_to_delete(arguments, &group)));
         report.add(name, result.map_err(|(Ended::Failed(why) | Ended::Usage(why))| why));
     }
@@ -92,7 +93,12 @@ pub(super) fn delete_offsets(admin: &Admin, arguments: &Arguments, name: &str) -
 /// Returns the partitions of the user's topics in which the group has offsets.
 fn inputs(admin: &Admin, name: &str) -> Result<Partitions, Ended> {
     let group = admin.describe(StreamsGroup::named(name)).wait()?;
-    Ok(admin.describe(Offsets::of(name)).wait()?.into_keys().filter(|place| group.is_input(&place.topic)).collect())
+    Ok(admin
+        .describe(Offsets::of(name))
+        .wait()?
+        .into_keys()
+        .filter(|place| group.is_input(&place.topic))
+        .collect_tree())
 }
 
 /// Returns the group, unless it does not exist or is of another kind.

@@ -6,6 +6,7 @@ use crate::groups::table::{self, Column, WIDE, cell};
 use crate::output;
 use ottla_client::admin::{Coordinator, LogOffsets, StreamsGroup, StreamsGroupDescription, Tasks};
 use ottla_client::{Admin, At, Offsets, Partitions, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use std::collections::BTreeMap;
 
 /// Least width of the columns with long titles.
@@ -117,7 +118,8 @@ fn lag(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<
         Column::last("OFFSET-LAG"),
     ];
     let committed = admin.describe(Offsets::of(&group.name)).wait()?;
-    let places = if group.members.is_empty() { committed.keys().cloned().collect() } else { read_by_members(group) };
+    let places =
+        if group.members.is_empty() { committed.keys().cloned().collect_tree() } else { read_by_members(group) };
     let (starts, ends) = (log_offsets(admin, &places, At::Earliest)?, log_offsets(admin, &places, At::Latest)?);
     let rows = ends.iter().map(|(place, end)| {
         let known = committed.get(place);
@@ -150,7 +152,7 @@ fn read_by_members(group: &StreamsGroupDescription) -> Partitions {
 /// Returns an offset of each partition that has a leader. A task may have a number that some of its topics lack.
 fn log_offsets(admin: &Admin, places: &Partitions, at: At) -> Result<BTreeMap<TopicPartition, i64>, Ended> {
     let found = admin.describe(LogOffsets::of(places.iter().cloned(), at)).wait()?;
-    Ok(found.into_iter().filter_map(|(place, found)| Some((place, found.ok()??.offset))).collect())
+    Ok(found.into_iter().filter_map(|(place, found)| Some((place, found.ok()??.offset))).collect_tree())
 }
 
 /// Prints what the coordinator knows of the topology, which is its topics.

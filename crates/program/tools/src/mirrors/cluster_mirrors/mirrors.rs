@@ -5,6 +5,7 @@ use crate::failure::Failure;
 use crate::mirrors::target::{Target, replacing, selection, setting};
 use crate::mirrors::{file, stopping, words};
 use crate::output;
+use ottla_host::CollectTree;
 use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, SOURCE_CLUSTER_ID, State, is_valid_name};
 
 /// Reads the file of `--mirror-config`.
@@ -64,5 +65,5 @@ pub(super) fn delete(target: &mut Target, name: &str) -> Result<(), Failure> {
 
 fn remove(target: &Target, name: &str) -> Result<(), Failure> {
     let keys = target.mirror(name)?.settings.into_keys().chain([SOURCE_CLUSTER_ID.to_owned()]);
-    target.change(name, &keys.map(|key| (key, None)).collect())
+    target.change(name, &keys.map(|key| (key, None)).collect_tree())
 }

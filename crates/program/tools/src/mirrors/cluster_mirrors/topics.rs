@@ -4,6 +4,7 @@ use crate::failure::Failure;
 use crate::mirrors::target::{Changes, Target, extended, including, rules};
 use crate::mirrors::{stopping, words};
 use crate::output;
+use ottla_host::CollectTree;
 use ottla_metadata::mirror::State;
 use ottla_mirror::overview::{Lag, MirrorView, PartitionView, TopicView};
 use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, ENDS, Patterns, TOPICS_EXCLUDE};
@@ -82,7 +83,7 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
     } else {
         // The ends of an earlier or unfinished switch say nothing about this stop.
         let ends = view.topics.iter().filter(|topic| topic.settings.state.is_copy());
-        let ends: Changes = ends.map(|topic| (format!("{ENDS}{}", topic.name), None)).collect();
+        let ends: Changes = ends.map(|topic| (format!("{ENDS}{}", topic.name), None)).collect_tree();
         target.change(name, &ends)?;
         stopping::stop(target, &view, selected)?;
         output::line(format_args!("Stopped {}. Producers can write now.", words::topics(&view.topics)));

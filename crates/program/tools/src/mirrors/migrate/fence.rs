@@ -4,6 +4,7 @@ use super::job::of_source;
 use crate::failure::Failure;
 use ottla_client::admin::{Brokers, ConfigKind};
 use ottla_client::{Admin, RequestError, Route, Wait};
+use ottla_host::CollectTree;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_messages::{alter_configs as whole, incremental_alter_configs as single};
 use ottla_mirror::plan::switch::{FENCE_BYTES, FENCE_SETTING};
@@ -40,7 +41,7 @@ pub(super) fn read(source: &Admin, topics: &[&str]) -> Result<Values, Failure> {
 
 /// Returns the values that close these topics.
 pub(super) fn closed(topics: &[&str]) -> Values {
-    topics.iter().map(|&name| (name.to_owned(), Some(FENCE_BYTES.to_owned()))).collect()
+    topics.iter().map(|&name| (name.to_owned(), Some(FENCE_BYTES.to_owned()))).collect_tree()
 }
 
 /// Checks that the source would let this login close the topics. It changes nothing.

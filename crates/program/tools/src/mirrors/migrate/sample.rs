@@ -2,6 +2,7 @@
 
 use ottla_client::admin::{self, At, GroupDescription, LogOffsets, MemberDescription, ShareGroup, StreamsGroup};
 use ottla_client::{Admin, CallError, RequestError, Route, Topic, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use ottla_messages::offset_fetch::{self, OffsetFetchRequest};
 use ottla_mirror::plan::switch::{End, Reader, Sample};
 use ottla_mirror::query::{self, Group};
@@ -44,7 +45,7 @@ fn readers(source: &Admin, topics: &Names, filter: &Filter) -> Result<BTreeMap<S
     for group in &groups {
         let offsets = group.offsets.clone()?.into_iter().filter(|(place, _)| topics.contains(&place.topic));
         let mut reader =
-            Reader { offsets: offsets.map(|(place, it)| (place, it.offset)).collect(), ..Reader::default() };
+            Reader { offsets: offsets.map(|(place, it)| (place, it.offset)).collect_tree(), ..Reader::default() };
         let description = if is_consumer(&group) { described.next() } else { None };
         reader.members = match members(source, group, description, topics, &reader) {
             Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Vec::new(),

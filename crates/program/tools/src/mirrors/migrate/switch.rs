@@ -9,6 +9,7 @@ use crate::failure::Failure;
 use crate::mirrors::target::{Changes, rules};
 use crate::mirrors::{stopping, words};
 use ottla_client::{TopicPartition, by_topic};
+use ottla_host::CollectTree;
 use ottla_metadata::mirror::{Mirror, State};
 use ottla_mirror::overview::{MirrorView, TopicView};
 use ottla_mirror::plan::switch::{End, FENCE_BYTES, Watch};
@@ -71,7 +72,7 @@ fn existing(job: &mut Job) -> Result<MirrorView, Failure> {
 }
 
 fn names(view: &MirrorView) -> Names {
-    view.topics.iter().map(|topic| topic.name.clone()).collect()
+    view.topics.iter().map(|topic| topic.name.clone()).collect_tree()
 }
 
 /// Returns what a switch has stored as the value before its fence.
@@ -146,7 +147,7 @@ impl Switch {
         let record = |(topic, value): (&String, &Option<String>)| {
             (format!("{FENCE}{topic}"), Some(value.as_deref().unwrap_or(DEFAULT).to_owned()))
         };
-        job.target.change(&job.name, &former.iter().map(record).collect())?;
+        job.target.change(&job.name, &former.iter().map(record).collect_tree())?;
         let closed = fence::closed(&self.topics.iter().map(String::as_str).collect::<Vec<_>>());
         fence::write(&job.source, &closed)?;
         waits::until_spread(job, &closed)
@@ -172,7 +173,7 @@ fn ends_record(ends: &BTreeMap<TopicPartition, End>) -> Changes {
         let ends: Vec<String> = ends.iter().map(|(_, end)| end.high_watermark.to_string()).collect();
         (format!("{ENDS}{topic}"), Some(ends.join(",")))
     };
-    by_topic(ends).into_iter().map(record).collect()
+    by_topic(ends).into_iter().map(record).collect_tree()
 }
 
 /// The last step, after which there is no abort.
@@ -224,7 +225,7 @@ pub(super) fn abort(job: &mut Job) -> Result<(), Failure> {
     let mut values = fence::read(&job.source, &names)?;
     values.retain(|_, value| value.as_deref() == Some(FENCE_BYTES));
     let former: Values =
-        values.into_keys().filter_map(|topic| Some((topic.clone(), recorded(&view.mirror, &topic)?))).collect();
+        values.into_keys().filter_map(|topic| Some((topic.clone(), recorded(&view.mirror, &topic)?))).collect_tree();
     if !former.is_empty() {
         fence::write(&job.source, &former)?;
         waits::until_spread(job, &former)?;
@@ -233,7 +234,7 @@ pub(super) fn abort(job: &mut Job) -> Result<(), Failure> {
     job.target.set_state(&draining, State::Mirroring)?;
     let keys =
         in_state(State::is_copy).flat_map(|topic| [FENCE, ENDS].map(|key| (format!("{key}{}", topic.name), None)));
-    job.target.request(&job.name, keys.collect())?;
+    job.target.request(&job.name, keys.collect_tree())?;
     if !switched.is_empty() {
         job.say(format_args!("Switched before, and still writable here: {}.", words::topics(switched)));
     }

@@ -8,6 +8,7 @@ use crate::failure::Failure;
 use crate::mirrors::words;
 use ottla_client::admin::{At, LogOffsets};
 use ottla_client::{RequestError, Wait};
+use ottla_host::CollectTree;
 use ottla_metadata::mirror::State;
 use ottla_mirror::overview::PartitionView;
 use ottla_mirror::plan::switch::{Activity, Watch};
@@ -111,7 +112,8 @@ impl Watched<'_> {
             let now = self.observe(job, watch)?;
             let places = watch.last().ends.keys().cloned();
             let ours = query::offsets(&job.target.admin, LogOffsets::of(places, At::Latest)).wait().unwrap_or_default();
-            let ours: BTreeMap<_, _> = ours.into_iter().filter_map(|(place, end)| Some((place, end.ok()?))).collect();
+            let ours: BTreeMap<_, _> =
+                ours.into_iter().filter_map(|(place, end)| Some((place, end.ok()?))).collect_tree();
             let mut view = job.view()?;
             view.topics.retain(|topic| self.topics.contains(&topic.name));
             job.refuse(&copy::lasting(&view))?;

@@ -9,6 +9,7 @@ pub(super) use formatter::Formatter;
 use crate::connection::{self, Bootstrap, Properties};
 use crate::failure::{Failure, While};
 use crate::{output, properties};
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Write};
 use std::time::Duration;
@@ -88,7 +89,7 @@ impl Printing {
         let mut pairs = properties::pairs(&self.consumer_property)?;
         pairs.extend(properties::pairs(&self.command_property)?);
         let groups: BTreeSet<&String> =
-            [group, settings.get("group.id"), pairs.get("group.id")].into_iter().flatten().collect();
+            [group, settings.get("group.id"), pairs.get("group.id")].into_iter().flatten().collect_tree();
         if groups.len() > 1 {
             let groups: Vec<String> = groups.iter().map(|group| format!("'{group}'")).collect();
             return Err(Failure::new(format!(

@@ -9,6 +9,7 @@ use crate::output;
 use ottla_balance::{Moving, Ways};
 use ottla_client::admin::{Brokers, Reassignments, Replicas};
 use ottla_client::{Admin, RequestError, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -26,7 +27,7 @@ pub(super) fn run(admin: &Admin, plan: &Plan, arguments: &Arguments) -> Result<(
                 .to_owned(),
         ));
     }
-    let present: BTreeSet<i32> = admin.list(Brokers::all()).wait()?.iter().map(|node| node.id.0).collect();
+    let present: BTreeSet<i32> = admin.list(Brokers::all()).wait()?.iter().map(|node| node.id.0).collect_tree();
     if let Some(unknown) = proposed.values().flatten().find(|broker| !present.contains(broker)) {
         return Err(Failure::new(format!("Unknown broker id {unknown}")).into());
     }
@@ -57,7 +58,7 @@ pub(super) fn run(admin: &Admin, plan: &Plan, arguments: &Arguments) -> Result<(
 
 /// The replicas of the partitions that are to move; an error if one of the partitions does not exist.
 fn current(admin: &Admin, proposed: &Assignment) -> Result<Assignment, Trouble> {
-    let topics: BTreeSet<&str> = proposed.keys().map(|place| place.topic.as_str()).collect();
+    let topics: BTreeSet<&str> = proposed.keys().map(|place| place.topic.as_str()).collect_tree();
     let mut current = replicas(admin, &topics)?;
     let unknown = |text: String| Trouble::refused(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, Some(&text));
     if let Some(topic) = topics.iter().find(|topic| !current.keys().any(|place| place.topic == **topic)) {
@@ -86,7 +87,7 @@ fn limit(admin: &Admin, plan: &Plan, arguments: &Arguments, ways: &Ways) -> Resu
         throttle::limit_brokers(admin, ways, between_brokers)?;
     }
     if between_directories >= 0 {
-        let brokers = plan.directories.keys().map(|replica| replica.broker).collect();
+        let brokers = plan.directories.keys().map(|replica| replica.broker).collect_tree();
         throttle::limit_directories(admin, &brokers, between_directories)?;
     }
     Ok(())
@@ -125,7 +126,7 @@ pub(super) fn cancel(admin: &Admin, plan: &Plan, arguments: &Arguments) -> Resul
     }
     let located = moves::locate(admin, plan.directories.keys())?.into_iter();
     let back = located.filter(|(_, location)| location.future.is_some());
-    let back = back.filter_map(|(replica, location)| Some((replica, location.current?))).collect::<Directories>();
+    let back = back.filter_map(|(replica, location)| Some((replica, location.current?))).collect_tree::<Directories>();
     if back.is_empty() {
         // Kafka's tool ends this line nowhere, so that the next begins on it.
         output::text("None of the specified partition moves are active.");

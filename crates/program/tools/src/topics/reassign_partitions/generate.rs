@@ -8,8 +8,8 @@ use crate::output;
 use crate::topics::partition_file;
 use ottla_client::admin::Brokers;
 use ottla_client::{Admin, TopicPartition, Wait};
-use ottla_host::Chance;
 use ottla_host::real::Runtime;
+use ottla_host::{Chance, CollectTree};
 use ottla_metadata::controller::{Candidate, Placer};
 use ottla_wire::error::ErrorCode;
 use std::collections::BTreeSet;
@@ -42,7 +42,7 @@ pub(super) fn brokers(text: &str) -> Result<Vec<i32>, Failure> {
 
 /// Prints where the replicas are and where they could go.
 pub(super) fn run(admin: &Admin, topics: &[String], brokers: &[i32], by_rack: bool) -> Result<(), Ended> {
-    let names: BTreeSet<&str> = topics.iter().map(String::as_str).collect();
+    let names: BTreeSet<&str> = topics.iter().map(String::as_str).collect_tree();
     let current = state::replicas(admin, &names)?;
     if let Some(topic) = names.iter().find(|topic| !current.keys().any(|place| place.topic == **topic)) {
         let text = format!("Topic {topic} not found.");
@@ -78,7 +78,7 @@ fn candidates(admin: &Admin, brokers: &[i32], by_rack: bool) -> Result<Vec<Candi
 /// As many replicas as each topic's first partition has, spread as those of a new topic.
 fn propose(current: &Assignment, candidates: &[Candidate], chance: &dyn Chance) -> Result<Assignment, Failure> {
     let mut proposed = Assignment::new();
-    let topics: BTreeSet<&str> = current.keys().map(|place| place.topic.as_str()).collect();
+    let topics: BTreeSet<&str> = current.keys().map(|place| place.topic.as_str()).collect_tree();
     for topic in topics {
         let partitions = current.iter().filter(|(place, _)| place.topic == topic);
         let replicas = partitions.clone().next().map_or(0, |(_, replicas)| replicas.len()) as i16;

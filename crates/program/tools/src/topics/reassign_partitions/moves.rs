@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{self, LogDirs};
 use ottla_client::{Admin, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,8 +28,8 @@ pub(super) fn locate<'a>(
     admin: &Admin,
     replicas: impl Iterator<Item = &'a Replica>,
 ) -> Result<BTreeMap<Replica, Location>, Trouble> {
-    let mut found: BTreeMap<Replica, Location> = replicas.map(|it| (it.clone(), Location::default())).collect();
-    let brokers: BTreeSet<BrokerId> = found.keys().map(|replica| BrokerId(replica.broker)).collect();
+    let mut found: BTreeMap<Replica, Location> = replicas.map(|it| (it.clone(), Location::default())).collect_tree();
+    let brokers: BTreeSet<BrokerId> = found.keys().map(|replica| BrokerId(replica.broker)).collect_tree();
     for (broker, directories) in admin.describe(LogDirs::of(brokers)).wait()? {
         for directory in directories? {
             for replica in directory.replicas {
@@ -51,7 +52,7 @@ pub(super) fn current(admin: &Admin, assignment: &Assignment) -> Result<Director
     let replicas = assignment.iter().flat_map(|(place, brokers)| brokers.iter().filter_map(|id| replica(place, id)));
     let replicas: Vec<Replica> = replicas.collect();
     let located = locate(admin, replicas.iter())?;
-    Ok(located.into_iter().filter_map(|(replica, location)| Some((replica, location.current?))).collect())
+    Ok(located.into_iter().filter_map(|(replica, location)| Some((replica, location.current?))).collect_tree())
 }
 
 /// Begins to move replicas, and tries again until each has begun or `timeout` is over.

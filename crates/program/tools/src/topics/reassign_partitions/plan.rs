@@ -4,6 +4,7 @@ use crate::failure::Failure;
 use crate::topics::partition_file;
 pub(super) use ottla_balance::Assignment;
 use ottla_client::TopicPartition;
+use ottla_host::CollectTree;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -101,7 +102,7 @@ impl Plan {
 
     /// The replicas of each partition; of those listed twice the last ones.
     pub(super) fn assignment(&self) -> Assignment {
-        self.listed.iter().cloned().collect()
+        self.listed.iter().cloned().collect_tree()
     }
 }
 

@@ -6,6 +6,7 @@ use crate::output;
 use ottla_balance::{FOLLOWER_RATE, FOLLOWER_REPLICAS, LEADER_RATE, LEADER_REPLICAS, Ways};
 use ottla_client::admin::{Brokers, Configs};
 use ottla_client::{Admin, RequestError, Wait};
+use ottla_host::CollectTree;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeSet;
 
@@ -31,12 +32,12 @@ pub(super) fn limit_directories(admin: &Admin, brokers: &BTreeSet<i32>, rate: i6
 
 /// Removes every throttle of these partitions and of all brokers: nobody knows which had sent.
 pub(super) fn clear(admin: &Admin, partitions: &Assignment) -> Result<(), Ended> {
-    let mut brokers: BTreeSet<i32> = admin.list(Brokers::all()).wait()?.iter().map(|node| node.id.0).collect();
+    let mut brokers: BTreeSet<i32> = admin.list(Brokers::all()).wait()?.iter().map(|node| node.id.0).collect_tree();
     brokers.extend(partitions.values().flatten());
     let plural = |count: usize| if count == 1 { "" } else { "s" };
     output::line(format_args!("Clearing broker-level throttles on broker{} {}", plural(brokers.len()), list(&brokers)));
     change_brokers(admin, &brokers, |broker| broker.unset(LEADER_RATE).unset(FOLLOWER_RATE).unset(DIRECTORY_RATE))?;
-    let topics: BTreeSet<&str> = partitions.keys().map(|place| place.topic.as_str()).collect();
+    let topics: BTreeSet<&str> = partitions.keys().map(|place| place.topic.as_str()).collect_tree();
     let names = topics.iter().copied().collect::<Vec<_>>().join(",");
     output::line(format_args!("Clearing topic-level throttles on topic{} {names}", plural(topics.len())));
     for topic in topics {

@@ -8,13 +8,14 @@ use super::throttle;
 use crate::output;
 use ottla_client::admin::Reassignments;
 use ottla_client::{Admin, TopicPartition, Wait};
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 /// Prints the state of each partition and replica of the plan. Once nothing moves any more, the throttles are removed.
 pub(super) fn run(admin: &Admin, plan: &Plan, preserve_throttles: bool) -> Result<(), Ended> {
     let wanted = plan.assignment();
     let moving = admin.list(Reassignments::all()).wait()?;
-    let topics: BTreeSet<&str> = wanted.keys().map(|place| place.topic.as_str()).collect();
+    let topics: BTreeSet<&str> = wanted.keys().map(|place| place.topic.as_str()).collect_tree();
     let present = replicas(admin, &topics)?;
     output::line("Status of partition reassignment:");
     for (place, wanted) in &wanted {

@@ -5,7 +5,7 @@ use ottla_balance::tiering::{Log, Standing, seconds_until_full};
 use ottla_balance::words;
 use ottla_client::TopicPartition;
 use ottla_client::admin::{LogDir, ReplicaSize};
-use ottla_host::WallClock;
+use ottla_host::{CollectTree, WallClock};
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -115,7 +115,7 @@ pub(super) fn lag(lagging: &[&Partition]) -> String {
 pub(super) fn forecast(broker: BrokerId, before: &[LogDir], dir: &LogDir, time: Duration) -> String {
     let disk = format!("{} on broker {broker}", dir.path);
     let earlier = before.iter().filter(|earlier| earlier.path == dir.path).flat_map(|earlier| &earlier.replicas);
-    let earlier: BTreeMap<_, _> = earlier.map(|replica| (&replica.place, replica.bytes)).collect();
+    let earlier: BTreeMap<_, _> = earlier.map(|replica| (&replica.place, replica.bytes)).collect_tree();
     let growth =
         |replica: &ReplicaSize| Some(replica.bytes.saturating_sub(*earlier.get(&replica.place)?).max(0) as f64);
     let rate = dir.replicas.iter().filter_map(growth).sum::<f64>() / time.as_secs_f64();

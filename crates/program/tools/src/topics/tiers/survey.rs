@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use ottla_balance::tiering::{Ledger, Log, METADATA_TOPIC, Rules, Standing};
 use ottla_client::admin::{At, Brokers, Configs, LogDir, LogDirs, LogOffsets, Setting, TopicDescription, Topics};
 use ottla_client::{Admin, Client, RequestError, TopicPartition, Wait};
-use ottla_host::WallClock;
+use ottla_host::{CollectTree, WallClock};
 use ottla_wire::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -137,7 +137,7 @@ impl Survey {
         self.gaps.extend(failure.map(|error| format!("Some offsets are unknown: {error}")));
         self.gaps.dedup();
         let known = described.into_iter().flatten();
-        known.filter_map(|(place, found)| Some((place, found.ok()?.map(|found| found.offset)))).collect()
+        known.filter_map(|(place, found)| Some((place, found.ok()?.map(|found| found.offset)))).collect_tree()
     }
 
     fn sizes(&mut self, admin: &Admin) -> Result<BTreeMap<(BrokerId, TopicPartition), i64>, Failure> {

@@ -9,6 +9,7 @@ use crate::parts::text::visible;
 use crate::services::connect::Connector;
 use crate::visit::{Outcome, Page, PageContext};
 use maud::html;
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 const SORT: &str = "state";
@@ -54,7 +55,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let rows = html! {
         @for connector in &cut.rows {
             @let failed = connector.tasks().filter(|task| task.has_failed()).count();
-            @let workers: BTreeSet<&str> = connector.jobs.iter().map(|job| job.worker.as_str()).collect();
+            @let workers: BTreeSet<&str> = connector.jobs.iter().map(|job| job.worker.as_str()).collect_tree();
             tr {
                 td.name { a href=(link(place, &connector.name)) { (visible(&connector.name)) } }
                 td { (state(&connector.state())) }

@@ -13,6 +13,7 @@ use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::html;
 use ottla_client::admin::{Group, Operation, ShareOffsets};
 use ottla_client::{At, Offsets};
+use ottla_host::CollectTree;
 use std::collections::BTreeSet;
 
 pub(super) struct Data {
@@ -28,13 +29,13 @@ pub(super) async fn ask(cx: &PageContext) -> Outcome {
     let (name, admin) = (cx.name(), cx.admin().await?);
     let head = GroupHead::load(cx, name).await?;
     let topics: BTreeSet<String> =
-        current(&admin, name, head.kind).await?.into_keys().map(|place| place.topic).collect();
+        current(&admin, name, head.kind).await?.into_keys().map(|place| place.topic).collect_tree();
     let members = member_count(&admin, name, head.kind).await?;
     let read = match head.kind {
         _ if members == 0 => BTreeSet::new(),
         GroupKind::Classic | GroupKind::Consumer => {
             let members = admin.describe(Group::named(name)).await?.members.into_iter();
-            members.flat_map(|member| member.assigned).map(|place| place.topic).collect()
+            members.flat_map(|member| member.assigned).map(|place| place.topic).collect_tree()
         }
         // These coordinators delete offsets only in an empty group.
         GroupKind::Share | GroupKind::Streams => topics.clone(),

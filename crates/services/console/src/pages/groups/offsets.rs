@@ -16,6 +16,7 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use ottla_client::admin::{Correction, Operation, PlannedOffset, Positions, ShareOffsets, StreamsGroup};
 use ottla_client::{Admin, At, Offsets, Topic, TopicPartition};
+use ottla_host::CollectTree;
 use ottla_net::http::Query;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
@@ -152,11 +153,11 @@ pub(super) async fn current(
     Ok(match kind {
         GroupKind::Share => {
             let starts = admin.describe(ShareOffsets::of(name)).await?.into_iter();
-            starts.filter_map(|(place, offset)| Some((place, offset.start?))).collect()
+            starts.filter_map(|(place, offset)| Some((place, offset.start?))).collect_tree()
         }
         GroupKind::Classic | GroupKind::Consumer | GroupKind::Streams => {
             let offsets = admin.describe(Offsets::of(name)).await?.into_iter();
-            offsets.map(|(place, committed)| (place, committed.offset)).collect()
+            offsets.map(|(place, committed)| (place, committed.offset)).collect_tree()
         }
     })
 }

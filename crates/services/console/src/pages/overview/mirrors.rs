@@ -8,6 +8,7 @@ use crate::parts::table::{self, Column};
 use crate::parts::text::visible;
 use maud::{Markup, html};
 use ottla_health::jobs::MIRROR_BEHIND_MS;
+use ottla_host::CollectTree;
 use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, State};
 use ottla_mirror::overview::{Lag, MirrorView, PartitionView, TopicView};
 use std::cmp::Reverse;
@@ -62,7 +63,7 @@ fn furthest_behind(view: &MirrorView) -> Vec<&TopicView> {
 }
 
 fn figures(partitions: &[&PartitionView]) -> Markup {
-    let states: BTreeSet<&str> = partitions.iter().map(|partition| partition.state_name()).collect();
+    let states: BTreeSet<&str> = partitions.iter().map(|partition| partition.state_name()).collect_tree();
     let lag = Lag::of(partitions.iter().copied());
     let records = Total::Exactly(lag.records).partial_if(lag.unknown > 0 || lag.is_outdated);
     let ms = Total::Exactly(i64::try_from(lag.ms).unwrap_or(i64::MAX)).partial_if(lag.untimed > 0);

@@ -15,6 +15,7 @@ use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Resource};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::{NewRecord, Receipt};
+use ottla_host::CollectTree;
 use ottla_net::http::{escape, unescape};
 use ottla_search::display::{Hit, LINE_BYTES};
 use ottla_search::{Correction, Cursor, Limits, Marks, ORIGINALS_MAX, Original, Searches, Start};
@@ -77,7 +78,7 @@ pub(super) fn render(place: &PageAddress, head: &TopicHead, Chosen { hits, rest,
 }
 
 fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup {
-    let origins: BTreeSet<Option<&str>> = hits.iter().map(letters::origin).collect();
+    let origins: BTreeSet<Option<&str>> = hits.iter().map(letters::origin).collect_tree();
     let named: Vec<&str> = origins.iter().flatten().take(NAMES_MAX).map(|name| content::start(name, 249)).collect();
     let (to, hint) = match named[..] {
         [] => (topic, String::new()),
@@ -92,7 +93,7 @@ fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup
             ),
         ),
     };
-    let names: BTreeSet<&str> = hits.iter().flat_map(|hit| &hit.headers).map(|(name, _)| name.as_str()).collect();
+    let names: BTreeSet<&str> = hits.iter().flat_map(|hit| &hit.headers).map(|(name, _)| name.as_str()).collect_tree();
     let offsets = Cursor::of_offsets(hits.iter().map(|hit| (hit.partition, hit.offset)).collect());
     let fields = html! {
         (hidden("records", &offsets.to_string()))

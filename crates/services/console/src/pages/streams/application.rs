@@ -6,6 +6,7 @@ use crate::cluster::facts::GroupKind;
 use crate::visit::{PageContext, Problem};
 use ottla_client::admin::{Group, StreamsGroup, StreamsGroupDescription, Tasks};
 use ottla_client::{Committed, Offsets, TopicPartition};
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Application {
@@ -84,7 +85,7 @@ impl Application {
             steps: Vec::new(),
             members: Vec::new(),
             restores: Vec::new(),
-            lag: admin.describe(Offsets::of(name)).await?.into_iter().map(lag).collect(),
+            lag: admin.describe(Offsets::of(name)).await?.into_iter().map(lag).collect_tree(),
             uncommitted: group.uncommitted.iter().map(|(topic, _)| topic.to_string()).collect(),
             internal: named.map(|(topic, _)| topic.name.to_string()).collect(),
             orphans: Vec::new(),
@@ -107,13 +108,13 @@ impl Application {
         }
         let topics = application.internal.iter().chain(&application.orphans);
         application.bytes =
-            topics.filter_map(|topic| Some((topic.clone(), view.topic(topic)?.bytes().exact()?))).collect();
+            topics.filter_map(|topic| Some((topic.clone(), view.topic(topic)?.bytes().exact()?))).collect_tree();
         Ok(application)
     }
 
     /// Returns the user's topics that it has offsets of.
     pub(super) fn inputs(&self) -> Vec<&str> {
-        let read: BTreeSet<&String> = self.lag.keys().map(|place| &place.topic).collect();
+        let read: BTreeSet<&String> = self.lag.keys().map(|place| &place.topic).collect_tree();
         let is_input = |topic: &&String| {
             !self.internal.contains(topic) && self.steps.iter().any(|step| step.reads.contains(topic))
         };
@@ -128,7 +129,7 @@ impl Application {
     }
 
     fn whole(&self) -> Step {
-        let reads: BTreeSet<String> = self.lag.keys().map(|place| place.topic.clone()).collect();
+        let reads: BTreeSet<String> = self.lag.keys().map(|place| place.topic.clone()).collect_tree();
         let changelogs = self.internal.iter().filter(|topic| topic.ends_with("-changelog")).cloned().collect();
         Step { reads: reads.into_iter().collect(), changelogs, ..Step::default() }
     }

@@ -13,6 +13,7 @@ mod validator;
 use super::budget::WRITTEN_BYTES_MAX;
 use super::json_text;
 use crate::json::{JsonSchema, address, pointer_to};
+use ottla_host::CollectTree;
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -44,7 +45,7 @@ fn write_within(steps: usize, schema: &JsonSchema, value: &Value, out: &mut Vec<
     schema.patterns.trim();
     checked.map_err(|stop| explain(stop, value))?;
     // The first default for a property counts.
-    let defaults = validator.defaults.into_iter().rev().map(|one| ((one.object, one.name), one.value)).collect();
+    let defaults = validator.defaults.into_iter().rev().map(|one| ((one.object, one.name), one.value)).collect_tree();
     json_text::append(&Completed { value, defaults: &defaults }, WRITTEN_BYTES_MAX, out)
 }
 

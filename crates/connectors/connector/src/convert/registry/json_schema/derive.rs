@@ -4,6 +4,7 @@ use super::payload::read;
 use super::settings::{ANY_JSON, ENUM, JsonSchema, ONE_OF};
 use crate::convert::registry::mapping::{Budget, Mapped, annotate};
 use crate::data::{Field, Schema, Type};
+use ottla_host::CollectTree;
 use ottla_java::hash::{DEFAULT_CAPACITY, sort_as_map};
 use ottla_schema::json::Subschema;
 use serde_json::Value as Json;
@@ -66,7 +67,7 @@ fn types(json: &Json) -> Vec<&str> {
         _ => {
             let values = json["enum"].as_array().into_iter().flatten().chain(json.get("const")).map(of_value);
             let implied = json.get("properties").map(|_| "object").or(json.get("items").map(|_| "array"));
-            values.chain(implied).collect::<BTreeSet<_>>().into_iter().collect()
+            values.chain(implied).collect_tree::<BTreeSet<_>>().into_iter().collect()
         }
     }
 }
@@ -123,7 +124,7 @@ fn symbols(json: &Json) -> Option<Vec<(String, String)>> {
 }
 
 fn fields(settings: &JsonSchema, at: Subschema<'_>, budget: &mut Budget) -> Mapped<Vec<Field>> {
-    let required: BTreeSet<&str> = list(at, "required").iter().filter_map(Json::as_str).collect();
+    let required: BTreeSet<&str> = list(at, "required").iter().filter_map(Json::as_str).collect_tree();
     let mut properties: Vec<_> = at.json["properties"].as_object().into_iter().flatten().collect();
     sort_as_map(&mut properties, DEFAULT_CAPACITY, |(name, _)| name);
     properties.sort_by_key(|(_, json)| json["connect.index"].as_u64().unwrap_or(u64::MAX));

@@ -4,6 +4,7 @@ use super::known::message_for;
 use super::settings::{ENUM, Protobuf, TAG, TYPE, union_name};
 use crate::convert::registry::mapping::{Mapped, PRECISION, bad, parameter, scrubbed};
 use crate::data::{Field, Schema, Type};
+use ottla_host::CollectTree;
 use ottla_schema::Format;
 use ottla_schema::client::Definition;
 use prost_reflect::DescriptorPool;
@@ -77,7 +78,7 @@ impl Definer<'_> {
     fn body(&mut self, name: &str, fields: &[Field]) -> Mapped<String> {
         let tag = |field: &Field| parameter(&field.schema, TAG)?.parse::<u32>().ok();
         let flat: Vec<Field> = fields.iter().flat_map(branches).cloned().collect();
-        let taken: BTreeSet<u32> = flat.iter().filter_map(tag).collect();
+        let taken: BTreeSet<u32> = flat.iter().filter_map(tag).collect_tree();
         let mut free = (1..).filter(|number| !taken.contains(number));
         self.open.push(Message { name: name.to_owned(), fields: flat, nested: Vec::new() });
         let mut text = "{\n".to_owned();

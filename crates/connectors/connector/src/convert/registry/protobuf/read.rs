@@ -6,6 +6,7 @@ use crate::convert::registry::exact::{MICRO_INSTANT, MICRO_TIME};
 use crate::convert::registry::mapping::{Mapped, bad, integer};
 use crate::data::json::in_field;
 use crate::data::{Decimal, Field, Schema, Type, Value};
+use ottla_host::CollectTree;
 use ottla_schema::protobuf::{declared_name, field_named};
 use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value as Decoded};
 use std::collections::BTreeMap;
@@ -81,7 +82,7 @@ fn value(schema: &Schema, kind: &Kind, decoded: &Decoded, values_left: &mut usiz
         (Decoded::Map(all), keys) => {
             let values = kind.as_message().and_then(|entry| entry.get_field(2));
             let (keys, values) = keys.zip(values).ok_or_else(|| bad("the entries of the map have no key and value"))?;
-            let sorted = all.iter().collect::<BTreeMap<_, _>>().into_iter();
+            let sorted = all.iter().collect_tree::<BTreeMap<_, _>>().into_iter();
             let entries = sorted.map(|(key, item)| {
                 Ok((
                     value(keys, kind, &key.clone().into(), values_left)?,

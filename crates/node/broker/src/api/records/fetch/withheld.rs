@@ -4,6 +4,7 @@ use super::follower;
 use super::look::{Follower, Looked, Withheld};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
+use ottla_host::CollectTree;
 use ottla_messages::fetch::FetchRequest;
 use ottla_metadata::image::Broker;
 use ottla_wire::ids::{BrokerId, Offset};
@@ -44,7 +45,7 @@ async fn find_nearest(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, lo
     let is_near = |broker: &&Arc<Broker>| {
         broker.rack.as_deref() == rack && !broker.fenced && broker.endpoint(&call.peer.listener).is_some()
     };
-    let near: BTreeSet<BrokerId> = cx.cluster.image().brokers().filter(is_near).map(|broker| broker.id).collect();
+    let near: BTreeSet<BrokerId> = cx.cluster.image().brokers().filter(is_near).map(|broker| broker.id).collect_tree();
     if near.is_empty() {
         return;
     }

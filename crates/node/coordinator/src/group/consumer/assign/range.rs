@@ -2,6 +2,7 @@
 
 use super::{Spec, Subscriber};
 use crate::group::consumer::state::Partitions;
+use ottla_host::CollectTree;
 use ottla_wire::Uuid;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -38,7 +39,7 @@ pub(super) fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
             let partitions = spec.partitions.get(&topic).copied().unwrap_or(0);
             (topic, Cut { partitions, quota: partitions / members, extra: partitions % members, next: 0 })
         })
-        .collect();
+        .collect_tree();
     let mut sorted: Vec<usize> = (0..spec.members.len()).collect();
     sorted.sort_by(|one, other| order(&spec.members[*one], &spec.members[*other]));
     let mut targets = vec![Arc::default(); spec.members.len()];

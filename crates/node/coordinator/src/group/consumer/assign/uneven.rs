@@ -3,6 +3,7 @@
 
 use super::Spec;
 use crate::group::consumer::state::Partitions;
+use ottla_host::CollectTree;
 use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +43,7 @@ impl Board {
     fn of(spec: &Spec) -> Board {
         let mut board = Board {
             subscribers: BTreeMap::new(),
-            owners: spec.partitions.iter().map(|(topic, count)| (*topic, vec![None; *count])).collect(),
+            owners: spec.partitions.iter().map(|(topic, count)| (*topic, vec![None; *count])).collect_tree(),
             loads: vec![0; spec.members.len()],
         };
         for (at, member) in spec.members.iter().enumerate() {
@@ -76,7 +77,7 @@ impl Board {
 
     /// The subscribers of a topic by load.
     fn ranking(&self, topic: &Uuid) -> BTreeSet<(usize, usize)> {
-        self.subscribers.get(topic).into_iter().flatten().map(|member| (self.loads[*member], *member)).collect()
+        self.subscribers.get(topic).into_iter().flatten().map(|member| (self.loads[*member], *member)).collect_tree()
     }
 
     /// Gives each unassigned partition to the least loaded subscriber.
@@ -107,7 +108,8 @@ impl Board {
                 stock.entry(*owner).or_default().push(partition);
             }
         }
-        let mut donors: BTreeSet<(usize, usize)> = stock.keys().map(|member| (self.loads[*member], *member)).collect();
+        let mut donors: BTreeSet<(usize, usize)> =
+            stock.keys().map(|member| (self.loads[*member], *member)).collect_tree();
         let mut has_moved = false;
         while let (Some((most, donor)), Some(&(least, taker))) = (donors.pop_last(), ranking.first()) {
             if most <= least + 1 {

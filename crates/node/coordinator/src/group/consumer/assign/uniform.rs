@@ -3,6 +3,7 @@
 
 use super::Spec;
 use crate::group::consumer::state::Partitions;
+use ottla_host::CollectTree;
 use ottla_wire::Uuid;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -40,7 +41,7 @@ pub(super) fn assign(spec: &Spec) -> Vec<Arc<Partitions>> {
 /// Returns the partitions that are in no member's target assignment.
 fn unassigned(spec: &Spec) -> VecDeque<(Uuid, i32)> {
     let mut is_taken: BTreeMap<Uuid, Vec<bool>> =
-        spec.partitions.iter().map(|(topic, count)| (*topic, vec![false; *count])).collect();
+        spec.partitions.iter().map(|(topic, count)| (*topic, vec![false; *count])).collect_tree();
     for (topic, partitions) in spec.members.iter().flat_map(|member| member.target.iter()) {
         let Some(taken) = is_taken.get_mut(topic) else { continue };
         for partition in partitions {

@@ -2,6 +2,7 @@
 //! KIP-881).
 
 use crate::group::consumer::state::{Owned, Partitions};
+use ottla_host::CollectTree;
 use ottla_messages::records::consumer_protocol::consumer_protocol_assignment::TopicPartition;
 use ottla_messages::records::consumer_protocol::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use ottla_metadata::Image;
@@ -30,7 +31,7 @@ pub(super) fn subscription(bytes: &[u8], image: &Image) -> Option<Subscription> 
     let said = ConsumerProtocolSubscription::decode(&mut cursor, version).ok()?;
     let known = |name: &str, list: &[i32]| Some((image.topic(name)?.id, list.to_vec()));
     Some(Subscription {
-        names: Arc::new(said.topics.iter().map(|name| Arc::from(&**name)).collect()),
+        names: Arc::new(said.topics.iter().map(|name| Arc::from(&**name)).collect_tree()),
         rack: said.rack_id.as_deref().filter(|rack| !rack.is_empty()).map(Arc::from),
         owned: said.owned_partitions.iter().filter_map(|one| known(&one.topic, &one.partitions)).collect(),
     })

@@ -10,6 +10,7 @@ use crate::group::consumer::state::{
     ConsumerGroup, JOIN_EPOCH, LEAVE_EPOCH, Member, MemberState, STATIC_LEAVE_EPOCH, metadata_hash,
 };
 use crate::group::{Change, ChangeList, DecisionContext, Fault, Found};
+use ottla_host::CollectTree;
 use std::sync::Arc;
 
 type Decided = Result<(Vec<Change>, Answer), Fault>;
@@ -182,7 +183,7 @@ fn news(before: &Arc<Member>, beat: &Heartbeat) -> Arc<Member> {
     after.rebalance_ms = beat.rebalance_ms.unwrap_or(after.rebalance_ms);
     after.assignor = beat.assignor.clone().or(after.assignor);
     if let Some(names) = &beat.names {
-        after.names = Arc::new(names.iter().cloned().collect());
+        after.names = Arc::new(names.iter().cloned().collect_tree());
     }
     after.pattern = beat.pattern.clone().unwrap_or(after.pattern);
     after.client = beat.client.clone();

@@ -6,6 +6,7 @@ use crate::group::consumer::settings;
 use crate::group::consumer::state::{ConsumerGroup, Member, Partitions, count_down, count_up};
 use crate::group::consumer::state::{Subscribers, change_subscribers};
 use crate::group::{ChangeList, DecisionContext};
+use ottla_host::CollectTree;
 use ottla_metadata::Image;
 use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,7 @@ pub(in crate::group::consumer) fn subscribed_ids(
 ) -> BTreeSet<Uuid> {
     let matched = member.pattern().and_then(|pattern| group.resolved.get(pattern));
     let matched = matched.into_iter().flat_map(|resolved| &resolved.topics);
-    member.names.iter().chain(matched).filter_map(|name| image.topic(name)).map(|topic| topic.id).collect()
+    member.names.iter().chain(matched).filter_map(|name| image.topic(name)).map(|topic| topic.id).collect_tree()
 }
 
 /// Computes the target of `epoch`, unless there is one or it is too soon for another.
@@ -150,8 +151,8 @@ impl Turn<'_> {
                 },
             })
             .collect();
-        let ids: BTreeSet<Uuid> = members.iter().flat_map(|member| member.topics.iter().copied()).collect();
+        let ids: BTreeSet<Uuid> = members.iter().flat_map(|member| member.topics.iter().copied()).collect_tree();
         let count = |id: Uuid| Some((id, self.context.image.topic_by_id(&id)?.partitions.len()));
-        Spec { partitions: ids.into_iter().filter_map(count).collect(), members, is_homogeneous }
+        Spec { partitions: ids.into_iter().filter_map(count).collect_tree(), members, is_homogeneous }
     }
 }

@@ -1,5 +1,6 @@
 //! Sets of partitions by topic, with or without the epoch of each assignment.
 
+use ottla_host::CollectTree;
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 
@@ -131,7 +132,7 @@ impl Owned {
     #[must_use]
     pub fn since(&self, epoch: i32) -> Owned {
         let reset = |list: &[Since]| list.iter().map(|(partition, _)| (*partition, epoch)).collect();
-        Owned(self.iter().map(|(topic, list)| (*topic, reset(list))).collect())
+        Owned(self.iter().map(|(topic, list)| (*topic, reset(list))).collect_tree())
     }
 
     /// The partitions alone.
@@ -146,6 +147,6 @@ impl Partitions {
     #[must_use]
     pub fn since(&self, epoch: i32) -> Owned {
         let dated = |list: &[i32]| list.iter().map(|partition| (*partition, epoch)).collect();
-        Owned(self.iter().map(|(topic, list)| (*topic, dated(list))).collect())
+        Owned(self.iter().map(|(topic, list)| (*topic, dated(list))).collect_tree())
     }
 }

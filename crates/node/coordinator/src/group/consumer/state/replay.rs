@@ -4,6 +4,7 @@ use super::member::{ClassicMember, LEAVE_EPOCH};
 use super::{ConsumerGroup, Member, MemberState, Owned, Partitions, Resolved};
 use crate::group::Record;
 use crate::group::command::Client;
+use ottla_host::CollectTree;
 use ottla_messages::records::group as schema;
 use ottla_messages::records::group::consumer_group_current_member_assignment::TopicPartitions;
 use std::borrow::Cow;
@@ -58,7 +59,7 @@ impl ConsumerGroup {
             Record::MemberCurrent(key, None) => self.replay_nothing(&key.member_id),
             Record::Pattern(key, value) => {
                 let resolved = value.as_ref().map(|value| Resolved {
-                    topics: value.topics.iter().map(|topic| Arc::from(&**topic)).collect(),
+                    topics: value.topics.iter().map(|topic| Arc::from(&**topic)).collect_tree(),
                     version: value.version,
                     timestamp: value.timestamp,
                 });
@@ -93,7 +94,7 @@ impl ConsumerGroup {
             rack: shared(&value.rack_id),
             rebalance_ms: value.rebalance_timeout_ms,
             client: Client { id: Arc::from(&*value.client_id), host: Arc::from(&*value.client_host) },
-            names: Arc::new(value.subscribed_topic_names.iter().map(|name| Arc::from(&**name)).collect()),
+            names: Arc::new(value.subscribed_topic_names.iter().map(|name| Arc::from(&**name)).collect_tree()),
             pattern: shared(&value.subscribed_topic_regex).unwrap_or_else(|| "".into()),
             assignor: shared(&value.server_assignor),
             classic,

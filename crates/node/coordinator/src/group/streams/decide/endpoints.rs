@@ -4,6 +4,7 @@ use crate::group::streams::request::Hosted;
 use crate::group::streams::state::Member;
 use crate::group::streams::tasks::{Role, TaskId, by_subtopology};
 use crate::group::streams::topology::{Topology, inputs};
+use ottla_host::CollectTree;
 use ottla_metadata::Image;
 use std::collections::BTreeSet;
 
@@ -25,7 +26,7 @@ fn partitions<'a>(
 ) -> Vec<(String, Vec<i32>)> {
     let mut all = Vec::new();
     for (id, indexes) in by_subtopology(tasks) {
-        let names: BTreeSet<&str> = topology.subtopologies.get(id).into_iter().flat_map(inputs).collect();
+        let names: BTreeSet<&str> = topology.subtopologies.get(id).into_iter().flat_map(inputs).collect_tree();
         for topic in names.into_iter().filter_map(|name| image.topic(name)) {
             let exists = |index: &i32| usize::try_from(*index).is_ok_and(|index| index < topic.partitions.len());
             all.push((topic.name.to_string(), indexes.iter().copied().filter(exists).collect::<Vec<_>>()));

@@ -5,6 +5,7 @@ use crate::group::streams::request::{Beat, Heartbeat, VolatileChange};
 use crate::group::streams::state::{Member, STATIC_LEAVE_EPOCH, StreamsGroup};
 use crate::group::streams::tasks::{Role, Tasks};
 use crate::group::{ChangeList, Fault};
+use ottla_host::CollectTree;
 use std::sync::Arc;
 
 pub(super) fn decide(
@@ -18,7 +19,7 @@ pub(super) fn decide(
     }
     if beat.epoch == STATIC_LEAVE_EPOCH {
         // The member returns with epoch 0, and may commit for its tasks from then on.
-        let since = member.assigned.of(Role::Active).iter().map(|task| (task.clone(), 0)).collect();
+        let since = member.assigned.of(Role::Active).iter().map(|task| (task.clone(), 0)).collect_tree();
         out.current(&Member { epoch: STATIC_LEAVE_EPOCH, revoking: Tasks::default(), since, ..Member::clone(member) });
     } else {
         remove(group, member, out);

@@ -5,6 +5,7 @@ use crate::group::Record;
 use crate::group::client::Client;
 use crate::group::streams::tasks::{Role, TaskId, Tasks};
 use crate::group::streams::topology::Topology;
+use ottla_host::CollectTree;
 use ottla_messages::records::group as schema;
 use ottla_messages::records::group::streams_group_current_member_assignment::TaskIds;
 use std::collections::BTreeMap;
@@ -71,7 +72,7 @@ impl StreamsGroup {
             topology_epoch: value.topology_epoch,
             process: Arc::from(&*value.process_id),
             endpoint: value.user_endpoint.as_ref().map(|one| Endpoint { host: Arc::from(&*one.host), port: one.port }),
-            tags: value.client_tags.iter().map(|tag| (Arc::from(&*tag.key), Arc::from(&*tag.value))).collect(),
+            tags: value.client_tags.iter().map(|tag| (Arc::from(&*tag.key), Arc::from(&*tag.value))).collect_tree(),
             ..self.member_or_new(id)
         });
     }
@@ -96,7 +97,7 @@ impl StreamsGroup {
                 &value.standby_tasks_pending_revocation,
                 &value.warmup_tasks_pending_revocation,
             ]),
-            since: active.flat_map(|list| since(list, value.member_epoch)).collect(),
+            since: active.flat_map(|list| since(list, value.member_epoch)).collect_tree(),
             ..self.member_or_new(id)
         });
     }
@@ -126,5 +127,5 @@ fn since(list: &TaskIds<'_>, member_epoch: i32) -> BTreeMap<TaskId, i32> {
         let epoch = epochs.and_then(|epochs| epochs.get(at)).copied().unwrap_or(member_epoch.max(0));
         (TaskId { subtopology: Arc::clone(&subtopology), partition: *partition }, epoch)
     };
-    list.partitions.iter().enumerate().map(dated).collect()
+    list.partitions.iter().enumerate().map(dated).collect_tree()
 }

@@ -11,6 +11,7 @@ use crate::changes::view::Held;
 use keyed::Keyed;
 use keyless::Keyless;
 use ottla_connector::Value;
+use ottla_host::CollectTree;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The memory of an entry in a map, beside its values.
@@ -47,7 +48,7 @@ type Image = Vec<Option<Value>>;
 
 impl Rewind {
     pub(crate) fn new(tables: Vec<Held>, cut: Option<Seen>, seen: Option<Seen>) -> Rewind {
-        let indexes = tables.iter().enumerate().map(|(at, held)| (held.table.id.clone(), at)).collect();
+        let indexes = tables.iter().enumerate().map(|(at, held)| (held.table.id.clone(), at)).collect_tree();
         let undo = |held: Held| {
             let is_keyless = held.table.key.is_empty();
             let changes = if is_keyless {
