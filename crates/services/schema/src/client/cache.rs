@@ -175,11 +175,18 @@ impl Kept {
     /// Counts the memory of a new entry. A full cache starts anew.
     fn make_room(&mut self, memory: usize) {
         let entries = self.readers.values().filter(|schema| schema.is_ok()).count().max(self.writers.len());
-        if entries >= ENTRIES_MAX || memory > 0 && self.memory + memory > CACHE_BYTES_MAX {
+        if is_cache_full(entries, self.memory, memory) {
             *self = Kept { outage: self.outage.take(), expires: self.expires, ..Kept::default() };
         }
         self.memory += memory;
     }
+}
+
+/// Returns whether a cache of `entries` schemas that take `bytes` must start anew before it takes `more_bytes`.
+#[doc(hidden)]
+#[must_use]
+pub fn is_cache_full(entries: usize, bytes: usize, more_bytes: usize) -> bool {
+    entries >= ENTRIES_MAX || more_bytes > 0 && bytes + more_bytes > CACHE_BYTES_MAX
 }
 
 #[cfg(test)]

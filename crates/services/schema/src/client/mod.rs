@@ -12,7 +12,7 @@ pub mod stored;
 
 pub use crate::frame::{FrameError, SchemaId, read_message_path, write_id, write_message_path};
 #[doc(hidden)]
-pub use cache::{CACHE_BYTES_MAX, CacheError, KnownSchemas, SchemaCache, SubjectVersion};
+pub use cache::{CACHE_BYTES_MAX, CacheError, KnownSchemas, SchemaCache, SubjectVersion, is_cache_full};
 pub use connection::ClientError;
 #[doc(hidden)]
 pub use naming::Naming;

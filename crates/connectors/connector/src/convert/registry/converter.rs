@@ -6,11 +6,11 @@ use crate::data::{Data, Schema};
 use crate::{Properties, host};
 use ottla_client::data::Part;
 use ottla_host::BoxFuture;
-use ottla_schema::client::{CACHE_BYTES_MAX, ClientError, RegistryClient, SchemaId, write_id};
+use ottla_schema::client::{ClientError, RegistryClient, SchemaId, is_cache_full, write_id};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The most schemas that a task keeps for reading, and for writing to each topic.
+/// The most schemas that a task keeps for writing to each topic.
 const SCHEMAS_MAX: usize = 1000;
 
 struct RegistryConverter<M: Mapping> {
@@ -19,6 +19,7 @@ struct RegistryConverter<M: Mapping> {
     part: Part,
     /// By topic. The newest schema comes first.
     writers: BTreeMap<String, Vec<Known<M::Writer>>>,
+    /// A reader changes while it decodes, so each task has its own, outside of a shared `SchemaCache`.
     readers: BTreeMap<SchemaId, M::Reader>,
     /// The estimated bytes of `readers`.
     memory: usize,
@@ -109,7 +110,7 @@ impl<M: Mapping> RegistryConverter<M> {
         let fetched = self.client.fetch(&host(), id).await?;
         let reader = self.mapping.reader(fetched.schema).map_err(LookupError::Bad)?;
         let memory = fetched.memory + M::memory(&reader);
-        if self.readers.len() >= SCHEMAS_MAX || self.memory + memory > CACHE_BYTES_MAX {
+        if is_cache_full(self.readers.len(), self.memory, memory) {
             self.readers.clear();
             self.memory = 0;
         }
