@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod broker;
+#[cfg(all(debug_assertions, target_os = "linux"))]
+mod deadline;
 mod features;
 mod sources;
 mod tools;
