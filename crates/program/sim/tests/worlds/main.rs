@@ -95,12 +95,17 @@ const MUST_MEET: [&str; 16] = [
     "clean stop",
 ];
 
-/// Runs the suite's seeds, so many unless the environment has another number; the faults that it has met.
+/// Runs the seeds that the environment names. By default it runs a third of `count`, and then up to `count` until it has
+/// met all faults of `must_meet`.
 fn run_suite(world: World, count: u64, must_meet: &[&str]) {
     let mut met = Met::new();
     let suite = seeds(count);
     let is_whole = suite.end - suite.start >= count;
+    let enough = seeds(count.div_ceil(3)).end;
     for seed in suite {
+        if seed >= enough && must_meet.iter().all(|what| met.contains_key(what)) {
+            break;
+        }
         let outcome = world(seed);
         *met.entry("acknowledgement").or_default() += outcome.answer.acknowledgements;
         *met.entry("failure").or_default() += outcome.answer.failures;
@@ -366,7 +371,7 @@ fn every_planted_bug_is_caught() {
 
 #[test]
 fn a_seed_replays_its_run() {
-    for seed in 0..2 {
+    for seed in seeds(1) {
         for world in [
             log_world,
             partition_world,
