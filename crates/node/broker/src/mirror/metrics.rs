@@ -7,13 +7,13 @@ use ottla_host::metric::{Metric, Scrape, Unit};
 const LAG_RECORDS: Metric = Metric::gauge(
     "ottla_mirror_lag_records",
     Unit::Records,
-    "The source's high watermark minus the one here; absent until the source has responded, and while paused or failed",
+    "The source's high watermark minus the target's; absent until the source has responded, and while paused or failed",
 )
 .with_labels(&["mirror", "topic", "partition"]);
 const LAG_SECONDS: Metric = Metric::gauge(
     "ottla_mirror_lag_seconds",
     Unit::Seconds,
-    "Age of the source's newest response whose records are all committed here; absent until there is one",
+    "Age of the source's newest response whose records the target has all committed; absent until there is one",
 )
 .with_labels(&["mirror", "topic", "partition"]);
 const FAILED: Metric = Metric::gauge(

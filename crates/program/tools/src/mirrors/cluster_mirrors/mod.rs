@@ -29,7 +29,7 @@ pub struct Arguments {
     /// Make topics writable. It needs no source, and aborts open transactions.
     #[arg(long, group = "action", requires_all = ["mirror", "topics"])]
     stop: bool,
-    /// Let topics rest. They stay read-only.
+    /// Pause the copy of topics. They stay read-only.
     #[arg(long, group = "action", requires_all = ["mirror", "topics"])]
     pause: bool,
     /// Go on to copy paused topics.

@@ -35,7 +35,7 @@ pub struct Arguments {
     /// Name of the mirror; that which copies this source already, or `source`.
     #[arg(long)]
     mirror: Option<String>,
-    /// Wait until the source is quiet, close its topics, and make them writable here.
+    /// Wait until the source is quiet, close its topics, and make them writable in the target cluster.
     #[arg(long)]
     switch: bool,
     /// Undo a switch that has not ended: open the source's topics again, and go on to copy.
