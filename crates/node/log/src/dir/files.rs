@@ -7,9 +7,6 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-/// Default number of files kept open per log directory.
-pub const OPEN_FILES_MAX: usize = 512;
-
 /// Where one file is kept while it is open.
 #[derive(Debug, Default)]
 pub(crate) struct Slot {
