@@ -41,6 +41,8 @@ pub struct Stat {
     pub is_dir: bool,
     /// Last change, milliseconds since the epoch.
     pub modified_ms: i64,
+    /// Last change of the inode (ctime), milliseconds since the epoch. No tool that copies files can preserve it.
+    pub changed_ms: i64,
 }
 
 /// Room of the file system that holds a path, in bytes.

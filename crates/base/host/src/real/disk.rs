@@ -8,6 +8,7 @@ use crate::disk::{DirLock, Disk, Entry, File, Open, Space, Stat};
 use crate::tasks::BoxFuture;
 use std::fs::{self, OpenOptions};
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
@@ -65,7 +66,8 @@ impl Disk for RealDisk {
         };
         let modified = found.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
         let modified_ms = i64::try_from(modified.as_millis()).unwrap_or(i64::MAX);
-        Ok(Some(Stat { len: found.len(), is_dir: found.is_dir(), modified_ms }))
+        let changed_ms = found.ctime().saturating_mul(1_000).saturating_add(found.ctime_nsec() / 1_000_000);
+        Ok(Some(Stat { len: found.len(), is_dir: found.is_dir(), modified_ms, changed_ms }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

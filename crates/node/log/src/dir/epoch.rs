@@ -29,6 +29,13 @@ impl LogDir {
         if self.last_end != LastEnd::Killed {
             return None;
         }
+        if !self.is_seal_intact().unwrap_or(false) {
+            tracing::warn!(
+                dir = %self.path.display(),
+                "files have changed since this broker was killed, as by a restored backup, so it starts as after a power loss"
+            );
+            return None;
+        }
         let text = String::from_utf8(self.disk().read(&self.path.join(EPOCH), SMALL_FILE_MAX).ok()??).ok()?;
         text.strip_prefix(&head(directories))?.strip_suffix('\n')?.parse().ok()
     }
@@ -36,7 +43,8 @@ impl LogDir {
     /// Records the broker epoch that the next process may present if this one is killed.
     pub fn note_broker_epoch(&self, epoch: i64, directories: &[Uuid]) {
         let text = format!("{}{epoch}\n", head(directories));
-        let written = self.disk().replace(&self.path.join(EPOCH), text.as_bytes(), false);
+        let written =
+            self.begin_sealing().and_then(|()| self.disk().replace(&self.path.join(EPOCH), text.as_bytes(), false));
         if let Err(error) = &written {
             tracing::warn!(dir = %self.path.display(), %error, "the broker epoch is not recorded, so a kill counts as a power loss");
         }

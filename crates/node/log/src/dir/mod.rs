@@ -13,6 +13,7 @@ pub mod meta;
 pub mod names;
 mod removal;
 mod room;
+mod seal;
 mod stopped;
 mod sync;
 pub(crate) mod writeback;
@@ -90,6 +91,13 @@ pub struct Found {
     pub dir_name: String,
 }
 
+/// What the former process has left in a log directory.
+struct LastUse {
+    last_end: LastEnd,
+    was_ours: bool,
+    broker_epoch: Option<i64>,
+}
+
 /// A log directory that this process has locked.
 pub struct LogDir {
     host: Host,
@@ -136,49 +144,17 @@ impl LogDir {
         let spares = Arc::new(Spares::new(host.disk.clone(), path, files_max));
         let host = Host { disk: spares.clone(), ..host.clone() };
         let disk = &*host.disk;
-        let io_at = |path: &Path| {
-            let path = path.to_owned();
-            move |error| DirError::Io { path, error }
-        };
         create_durably(disk, path).map_err(io_at(path))?;
         let lock = disk.lock_dir(path).map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => DirError::Locked(path.to_owned()),
             _ => DirError::Io { path: path.join(".lock"), error },
         })?;
-        let text = |name: &str| -> Result<Option<String>, DirError> {
-            let path = path.join(name);
-            let bytes = disk.read(&path, SMALL_FILE_MAX).map_err(io_at(&path))?;
-            Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
-        };
-        let meta = match text(META_PROPERTIES)? {
-            Some(text) => Some(
-                MetaProperties::parse(&text)
-                    .map_err(|error| DirError::Meta { path: path.join(META_PROPERTIES), error })?,
-            ),
-            None => None,
-        };
-        let marker = text(CLEAN_SHUTDOWN)?;
-        let found = text(BOOT)?.as_deref().and_then(Boot::parse);
-        let boot = Boot::now(disk, path, false);
-        let last_end = LastEnd::of(marker.is_some(), found.as_ref(), &boot);
-        // Write `.ottla-boot` before removing the marker: if the process dies between the two steps, the marker still
-        // shows that everything is synced. After a power loss, `recovered` writes the file instead: if this process
-        // dies before it has checked everything, the next one must check everything again.
-        if matches!(last_end, LastEnd::Clean | LastEnd::Killed) {
-            let boot_path = path.join(BOOT);
-            disk.replace(&boot_path, boot.write().as_bytes(), false).map_err(io_at(&boot_path))?;
-        }
-        if marker.is_some() {
-            // Sync the removal. If a power loss restored the marker, the next start would not check the records written
-            // from now on.
-            disk.remove_file(&path.join(CLEAN_SHUTDOWN)).map_err(io_at(path))?;
-            disk.sync_dir(path).map_err(io_at(path))?;
-        }
+        let meta = read_text(disk, &path.join(META_PROPERTIES))?.map(|text| MetaProperties::parse(&text)).transpose();
+        let meta = meta.map_err(|error| DirError::Meta { path: path.join(META_PROPERTIES), error })?;
+        let LastUse { last_end, was_ours, broker_epoch } = begin_use(disk, path)?;
         let (journal_found, replayed) =
             spares.retry(Claim::Quorum, || journal::settle_at_start(disk, path, last_end)).map_err(io_at(path))?;
         let offsets = |name| read_offsets(disk, path, name).map_err(io_at(&path.join(name)));
-        let broker_epoch = marker.as_deref().and_then(marker::parse);
-        let at_stop = stopped::take(disk, path, broker_epoch).map_err(io_at(path))?;
         let lane = format!("log-dir {}", path.display());
         Ok(Arc::new(LogDir {
             journal: OnceLock::new(),
@@ -188,11 +164,11 @@ impl LogDir {
             lane,
             meta,
             last_end,
-            was_ours: found.is_some(),
+            was_ours,
             broker_epoch,
             recovery_points: offsets(RECOVERY_POINT)?,
             log_starts: offsets(LOG_START)?,
-            high_watermarks: at_stop.map_or_else(|| offsets(HIGH_WATERMARK), Ok)?,
+            high_watermarks: offsets(HIGH_WATERMARK)?,
             cleaned: offsets(CLEANER)?,
             spares,
             offline: AtomicBool::new(false),
@@ -326,7 +302,7 @@ impl LogDir {
             }
         }
         let text = checkpoint::write_offsets(all.into_iter());
-        self.disk().replace(&self.path.join(file), text.as_bytes(), true)
+        self.replace_checkpoint(file, &text)
     }
 
     /// Lowers the offset of a partition in a checkpoint after its log was truncated, unless it is lower. Call it on the log
@@ -378,7 +354,7 @@ impl LogDir {
             return Ok(());
         }
         let text = checkpoint::write_offsets(offsets.iter().map(|(name, offset)| (name, *offset)));
-        self.disk().replace(&self.path.join(file), text.as_bytes(), true)
+        self.replace_checkpoint(file, &text)
     }
 
     /// Returns whether a partition's directory has replaced one of the same name in another log directory, which a crash
@@ -509,6 +485,43 @@ impl LogDir {
     pub(crate) fn disk(&self) -> &dyn Disk {
         &*self.host.disk
     }
+}
+
+/// Reads how the last use of a directory ended, and marks it as in use.
+fn begin_use(disk: &dyn Disk, path: &Path) -> Result<LastUse, DirError> {
+    let marker = read_text(disk, &path.join(CLEAN_SHUTDOWN))?;
+    let found = read_text(disk, &path.join(BOOT))?.as_deref().and_then(Boot::parse);
+    let boot = Boot::now(disk, path, false);
+    let last_end = LastEnd::of(marker.is_some(), found.as_ref(), &boot);
+    // Write `.ottla-boot` before removing the marker: if the process dies between the two steps, the marker still
+    // shows that everything is synced. After a power loss, `recovered` writes the file instead: if this process
+    // dies before it has checked everything, the next one must check everything again.
+    if last_end == LastEnd::Clean
+        && let Err(error) = disk.replace(&path.join(BOOT), boot.write().as_bytes(), false)
+    {
+        if Shortage::of(&error).is_none() {
+            return Err(DirError::Io { path: path.join(BOOT), error });
+        }
+        tracing::warn!(dir = %path.display(), %error, "{BOOT} is not updated, so a kill may count as a power loss");
+    }
+    let broker_epoch = marker.as_deref().and_then(marker::parse);
+    stopped::restore(disk, path, broker_epoch).map_err(io_at(path))?;
+    if marker.is_some() {
+        // Sync the removal. If a power loss restored the marker, the next start would not check the records written
+        // from now on.
+        disk.remove_file(&path.join(CLEAN_SHUTDOWN)).map_err(io_at(path))?;
+        disk.sync_dir(path).map_err(io_at(path))?;
+    }
+    Ok(LastUse { last_end, was_ours: found.is_some(), broker_epoch })
+}
+
+fn read_text(disk: &dyn Disk, path: &Path) -> Result<Option<String>, DirError> {
+    let bytes = disk.read(path, SMALL_FILE_MAX).map_err(io_at(path))?;
+    Ok(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+}
+
+fn io_at(path: &Path) -> impl FnOnce(io::Error) -> DirError {
+    move |error| DirError::Io { path: path.to_owned(), error }
 }
 
 /// Creates a directory and its parents and syncs their directory entries. Otherwise a power loss could remove the whole

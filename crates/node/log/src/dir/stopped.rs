@@ -3,7 +3,7 @@
 //! A backup of a running broker has no clean-shutdown marker. If it is copied over the directory, a later marker stays and
 //! vouches for the older logs and checkpoints. This file exists only as long as the marker, so it stays too, and shows the loss.
 
-use super::{CHECKPOINT_BYTES_MAX, HIGH_WATERMARK, LogDir, Offsets, checkpoint};
+use super::{CHECKPOINT_BYTES_MAX, HIGH_WATERMARK, LogDir, checkpoint};
 use ottla_host::Disk;
 use std::io;
 use std::path::Path;
@@ -23,12 +23,18 @@ impl LogDir {
     }
 }
 
-/// Removes the file, and returns its watermarks if it is whole and belongs to the marker with `broker_epoch`.
-pub(super) fn take(disk: &dyn Disk, dir: &Path, broker_epoch: Option<i64>) -> io::Result<Option<Offsets>> {
+/// Puts the checkpoint of the stop in `broker_epoch` back if another one has replaced it, and removes the file. The loss then
+/// stays visible if this process ends before it has registered.
+pub(super) fn restore(disk: &dyn Disk, dir: &Path, broker_epoch: Option<i64>) -> io::Result<()> {
     let path = dir.join(STOPPED);
-    let Some(bytes) = disk.read(&path, CHECKPOINT_BYTES_MAX)? else { return Ok(None) };
-    disk.remove_file(&path)?;
+    let Some(bytes) = disk.read(&path, CHECKPOINT_BYTES_MAX)? else { return Ok(()) };
     let text = String::from_utf8_lossy(&bytes);
-    let copy = broker_epoch.and_then(|epoch| text.strip_prefix(&format!("{epoch}\n")));
-    Ok(copy.filter(|copy| copy.ends_with('\n')).and_then(|copy| checkpoint::read_offsets(copy).ok()))
+    let watermarks = dir.join(HIGH_WATERMARK);
+    if let Some(copy) = broker_epoch.and_then(|epoch| text.strip_prefix(&format!("{epoch}\n")))
+        && checkpoint::read_offsets(copy).is_ok_and(|offsets| !offsets.is_empty())
+        && disk.read(&watermarks, CHECKPOINT_BYTES_MAX)?.as_deref() != Some(copy.as_bytes())
+    {
+        disk.replace(&watermarks, copy.as_bytes(), true)?;
+    }
+    disk.remove_file(&path)
 }

@@ -124,17 +124,11 @@ struct Found {
     snapshots: Vec<i64>,
 }
 
-fn open_stored(
-    home: Home,
-    Found { mut stored, mut snapshots }: Found,
-    opening: Opening,
-    config: Arc<LogConfig>,
-    now: WallClock,
-) -> io::Result<Log> {
+/// Returns a log that has no segments yet.
+fn unloaded(home: Home, found: &Found, start: i64, config: Arc<LogConfig>, now: WallClock) -> io::Result<Log> {
     let epochs = read_epochs(&home)?;
     let topic_id = read_topic_id(&home)?;
-    let start = opening.log_start.0.max(0);
-    let first = stored.first().map_or(start, |first| first.base);
+    let first = found.stored.first().map_or(start, |first| first.base);
     let view = View::new(home, Vec::new(), epochs, start.max(first), start.max(first));
     if config.tiering.is_some() {
         // The checkpoint may be too low, but never too high. The leader raises the log start to the first remote record.
@@ -142,7 +136,7 @@ fn open_stored(
         view.set_start(start);
         view.set_tiered_end(if first > start { first } else { 0 });
     }
-    let mut log = Log {
+    Ok(Log {
         view: Arc::new(view),
         config,
         topic_id,
@@ -150,7 +144,7 @@ fn open_stored(
         producers: Producers::default(),
         last_guard: 0,
         snapshot: 0,
-        has_snapshot: !snapshots.is_empty(),
+        has_snapshot: !found.snapshots.is_empty(),
         outdated: Vec::new(),
         recovery_point: 0,
         cleaned: None,
@@ -162,7 +156,13 @@ fn open_stored(
         is_removed: false,
         is_closed: false,
         has_rolled: false,
-    };
+    })
+}
+
+fn open_stored(home: Home, found: Found, opening: Opening, config: Arc<LogConfig>, now: WallClock) -> io::Result<Log> {
+    let start = opening.log_start.0.max(0);
+    let mut log = unloaded(home, &found, start, config, now)?;
+    let Found { mut stored, mut snapshots } = found;
     if matches!(opening.last_end, LastEnd::Lost | LastEnd::SyncFailed) {
         log.drop_passed(&mut stored, now)?;
     }

@@ -241,9 +241,9 @@ impl Disk for SimDisk {
         world.check_up()?;
         let found = world.names.find(path).map(|id| match world.names.node(id) {
             Node::File { content, modified_ms } => {
-                Stat { len: content.len() as u64, is_dir: false, modified_ms: *modified_ms }
+                Stat { len: content.len() as u64, is_dir: false, modified_ms: *modified_ms, changed_ms: *modified_ms }
             }
-            Node::Dir { .. } => Stat { len: 0, is_dir: true, modified_ms: 0 },
+            Node::Dir { .. } => Stat { len: 0, is_dir: true, modified_ms: 0, changed_ms: 0 },
         });
         Ok(found)
     }

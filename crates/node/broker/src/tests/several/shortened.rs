@@ -4,8 +4,10 @@ use super::elected::{RECORDS, assert_nothing_is_lost, elect_unclean, kill, leade
 use super::replicated::log_of;
 use super::separate::Cluster;
 use super::{DIR, SECOND};
+use crate::cluster::Previous;
 use ottla_host::disk::Open;
 use ottla_host::planted::{self, Bug};
+use ottla_log::LogDir;
 use ottla_sim::{Sim, seeds};
 
 #[derive(Clone, Copy, Debug)]
@@ -101,6 +103,35 @@ fn without_eligible_replicas_a_shortened_log_waits_for_the_operator() {
         start(&cluster, &[1, 3, 2]).await;
         assert_eq!(leader(&cluster, 1).await, 0);
         elect_unclean(&cluster).await;
+        assert_nothing_is_lost(&cluster).await;
+    });
+}
+
+#[test]
+fn backup_over_a_killed_leader_does_not_lead_over_intact_logs() {
+    for min_insync in ["1", "2"] {
+        Sim::run(1, async move |sim: Sim| {
+            let cluster = written(sim, min_insync).await;
+            for id in [3, 2, 1] {
+                kill(&cluster, id).await;
+            }
+            lose(&cluster, Loss::Backup);
+            start(&cluster, &[1, 3, 2]).await;
+            assert_nothing_is_lost(&cluster).await;
+        });
+    }
+}
+
+#[test]
+fn backup_is_still_noticed_after_a_start_that_did_not_register() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = written(sim, "2").await;
+        stop_and_lose(&cluster, Loss::Backup).await;
+        let dir = LogDir::open(&cluster.broker(1).host(), DIR.as_ref(), 8).unwrap();
+        let ids = [dir.meta().unwrap().directory_id.unwrap()];
+        assert!(matches!(Previous::examine(&[dir], &ids, 1), Previous::Stopped(_)));
+        kill(&cluster, 1).await;
+        start(&cluster, &[1, 3, 2]).await;
         assert_nothing_is_lost(&cluster).await;
     });
 }
