@@ -28,7 +28,7 @@ const VERDICTS_MAX: usize = 1_000;
 /// Which partitions without a leader are surveyed.
 #[derive(Clone, Debug)]
 enum Scope {
-    /// Those whose topic allows unclean elections, and those whose last leader is back.
+    /// Those whose topic allows unclean elections, and those of which no replica is known to be complete.
     Automatic,
     /// All, on an operator's request.
     All,
@@ -140,9 +140,12 @@ impl Scope {
             Scope::All => Some(Cause::Requested),
             Scope::Chosen(chosen) => chosen.get(&*topic.name)?.contains(&index.0).then_some(Cause::Requested),
             Scope::Automatic if controller.allows_unclean(image, topic) => Some(Cause::Allowed),
-            Scope::Automatic => {
-                last_leader(partition).filter(|id| can_lead(image, partition, *id)).map(Cause::LastLeader)
-            }
+            Scope::Automatic => match last_leader(partition) {
+                Some(id) => can_lead(image, partition, id).then_some(Cause::LastLeader(id)),
+                None => {
+                    (partition.isr.as_slice().is_empty() && partition.elr().is_empty()).then_some(Cause::NoneComplete)
+                }
+            },
         }
     }
 }

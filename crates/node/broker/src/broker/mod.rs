@@ -311,7 +311,7 @@ impl Broker {
             () = late => return Err(MetadataError::Unregistered(timeout)),
         };
         self.note_epoch(epoch, home).await;
-        let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch >= epoch);
+        let is_shown = |image: &Image| image.broker(config.node_id).is_some_and(|own| own.epoch == epoch);
         cx.cluster.control.membership.until_shown(|| is_shown(&cx.cluster.image())).await;
         let disqualified = host.within(Duration::from_millis(timeout), disqualify(&cx.cluster, epoch, &shortened));
         Box::pin(disqualified).await.ok_or(MetadataError::Unregistered(timeout))?;

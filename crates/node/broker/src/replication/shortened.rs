@@ -21,8 +21,8 @@ pub(crate) async fn disqualify(cluster: &Cluster, broker_epoch: i64, shortened: 
     for name in shortened.iter().filter(|name| electable(cluster, name).is_some()) {
         tracing::error!(
             partition = %name,
-            "the last in-sync replica has lost records, so the partition stays without a leader. Start all its replicas, \
-             then elect the longest log with `ottla leader-election --election-type unclean`"
+            "the last in-sync replica has lost records, so the partition has no leader until all its replicas \
+             run. Start them, or accept a loss with `ottla leader-election --election-type unclean`"
         );
     }
     loop {

@@ -16,6 +16,7 @@ mod near;
 mod planned;
 mod ports;
 mod raised;
+mod recovered;
 mod remote;
 mod removed;
 mod renewed;

@@ -41,6 +41,9 @@ pub(super) enum Cause {
     /// Every replica that had all records may have lost some, and the last leader is back. Kafka elects it (KIP-966). It
     /// gives way only to a log that continues its own, so the result is never worse than Kafka's.
     LastLeader(BrokerId),
+    /// No replica is known to have all records: the last leader has lost its disk, or the quorum was recovered from metadata that
+    /// may be stale. The wait for the candidates has no limit, so no operator could elect a better log.
+    NoneComplete,
 }
 
 /// The survey of one partition.
@@ -52,11 +55,13 @@ pub(super) struct Survey {
     leader_epoch: LeaderEpoch,
     partition_epoch: i32,
     cause: Cause,
-    ends_at: Monotonic,
+    ends_at: Option<Monotonic>,
     /// The high watermark that the last leader has reported.
     committed: Offset,
     /// The replicas of registered brokers, in order of preference.
     replicas: Vec<Replica>,
+    /// The replicas that a recovery of the quorum expects back, the most trusted first. Without a recovery, all replicas.
+    candidates: Vec<i32>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -77,8 +82,9 @@ impl Survey {
         now: Monotonic,
     ) -> Survey {
         let wait = match cause {
-            Cause::Requested | Cause::Allowed => WAIT_MAX,
-            Cause::LastLeader(_) => LAST_LEADER_WAIT_MAX,
+            Cause::Requested | Cause::Allowed => Some(WAIT_MAX),
+            Cause::LastLeader(_) => Some(LAST_LEADER_WAIT_MAX),
+            Cause::NoneComplete => None,
         };
         Survey {
             topic: topic.name.clone(),
@@ -87,9 +93,10 @@ impl Survey {
             leader_epoch: partition.leader_epoch,
             partition_epoch: partition.partition_epoch,
             cause,
-            ends_at: now + wait,
+            ends_at: wait.map(|wait| now + wait),
             committed: Offset(0),
             replicas: Vec::new(),
+            candidates: Vec::new(),
         }
     }
 
@@ -107,20 +114,26 @@ impl Survey {
             Some(known.unwrap_or(Replica { id: *id, broker_epoch, search, contains: None }))
         };
         self.replicas = partition.replicas.as_slice().iter().filter_map(replica).collect();
+        self.candidates = match partition.last_known_elr() {
+            [] | [_] => partition.replicas.numbers(),
+            several => several.to_vec(),
+        };
+        let place = |replica: &Replica| self.candidates.iter().position(|id| *id == replica.id.0).unwrap_or(usize::MAX);
+        self.replicas.sort_by_key(place);
         self.partition_epoch = partition.partition_epoch;
     }
 
     pub(super) fn awaited(&self) -> impl Iterator<Item = BrokerId> {
         let is_awaited = |replica: &&Replica| match self.finding(replica) {
             Finding::Silent => true,
-            Finding::Absent => self.cause != Cause::Requested,
+            Finding::Absent => self.cause != Cause::Requested && self.candidates.contains(&replica.id.0),
             Finding::Diverged(_) | Finding::Empty | Finding::Holds(_) => false,
         };
         self.replicas.iter().filter(is_awaited).map(|replica| replica.id)
     }
 
     pub(super) fn is_complete(&self, now: Monotonic) -> bool {
-        (now >= self.ends_at && !self.lacks_committed()) || self.awaited().next().is_none()
+        (self.ends_at.is_some_and(|end| now >= end) && !self.lacks_committed()) || self.awaited().next().is_none()
     }
 
     /// Returns whether the last leader has committed records that no surveyed log has. An absent replica may have them, and

@@ -49,6 +49,9 @@ impl Task {
             Outcome::Answered(reply) => reply,
             Outcome::Nothing { refused } => return self.handle(Event::NoResponse { call, refused }).await,
         };
+        if !self.check_history(&answer).await? {
+            return self.handle(Event::NoResponse { call, refused: false }).await;
+        }
         if let Body::FetchSnapshot { length, .. } = &mut answer.body {
             *length = bytes.len() as u64;
         }

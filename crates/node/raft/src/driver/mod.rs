@@ -5,6 +5,7 @@ mod config;
 mod describe;
 mod feed;
 mod follow;
+mod history;
 mod incoming;
 mod open;
 mod peers;

@@ -15,7 +15,7 @@ use crate::state::ids::{History, KraftVersion};
 use crate::state::role::Role;
 use bytes::Bytes;
 use ottla_host::{BoxFuture, Host, Monotonic};
-use ottla_wire::ids::{BrokerId, Offset};
+use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use std::collections::VecDeque;
 use std::future::pending;
 use std::path::PathBuf;
@@ -89,6 +89,8 @@ pub(super) struct Task {
     ended: mpsc::Receiver<(CallId, Outcome)>,
     /// Bytes of the reply that the state is dealing with.
     pub(super) brought: Bytes,
+    /// The last epoch whose leader was found to continue this log.
+    pub(super) checked_epoch: Option<LeaderEpoch>,
     /// Appends to be written with the next flush.
     pub(super) queue: VecDeque<Queued>,
     /// When the first of them may wait no longer for company.
@@ -162,6 +164,7 @@ impl Task {
             outcomes,
             ended,
             brought: Bytes::new(),
+            checked_epoch: None,
             queue: VecDeque::new(),
             linger_until: None,
             waiting: VecDeque::new(),
@@ -355,7 +358,7 @@ impl Task {
         match effect {
             Effect::Persist(election) => self.persist(election).await,
             Effect::AppendEpochStart { epoch, voters, granting } => {
-                self.append_epoch_start(epoch, (voters, granting), events)
+                self.append_epoch_start(epoch, (voters, granting), events).await
             }
             Effect::Commit { end } => {
                 self.publisher.commit(end);

@@ -217,7 +217,7 @@ impl Task {
 
     /// Writes the batch that opens an epoch. With dynamic voters it also carries them, unless the log already has them as
     /// they are: what a bootstrap snapshot says has to get into the log.
-    pub(super) fn append_epoch_start(
+    pub(super) async fn append_epoch_start(
         &mut self,
         epoch: LeaderEpoch,
         (voters, granting): (Vec<BrokerId>, Vec<BrokerId>),
@@ -233,15 +233,17 @@ impl Task {
         }
         let now = self.host.clock.wall();
         let batch = control_batch(base, epoch, now.0, &records).map_err(|error| format!("leader change: {error}"))?;
-        let end = match self.log.append(epoch, now, std::slice::from_ref(&batch)) {
-            Ok(end) => end,
-            Err(LogError::DiskFull) if self.state.voters().last().len() > 1 => {
-                // The log stays as it is, without a mark of this epoch: a vote compares epochs of records.
-                tracing::warn!("this controller was elected and has no room for metadata; another one shall lead");
-                events.push_back(Event::Resign);
-                return Ok(());
+        let end = loop {
+            match self.log.append(epoch, now, std::slice::from_ref(&batch)) {
+                Ok(end) => break end,
+                Err(LogError::DiskFull) if self.state.voters().last().len() > 1 => {
+                    // The log stays as it is, without a mark of this epoch: a vote compares epochs of records.
+                    tracing::warn!("this controller was elected and has no room for metadata; another one shall lead");
+                    events.push_back(Event::Resign);
+                    return Ok(());
+                }
+                Err(error) => self.pause_after("append to the metadata log", error).await?,
             }
-            Err(error) => return Err(format!("append to the metadata log: {error}").into()),
         };
         self.log.begin_epoch(epoch);
         if voters.is_some() {

@@ -17,13 +17,14 @@ pub(super) fn records(image: &Image, survivor: i32, lost: &[i32]) -> Vec<Metadat
         if let MetadataRecord::RegisterBroker(broker) = record {
             broker.fenced = true;
         } else if let MetadataRecord::Partition(partition) = record {
-            // A survivor that has missed metadata has missed records too, and its own log cannot show that. So it
-            // leaves the lead to another in-sync broker, which would otherwise truncate what the survivor lacks.
-            if partition.isr.iter().any(|id| *id != survivor && !lost.contains(id)) {
-                partition.isr.retain(|id| *id != survivor);
-            }
-            // A broker that starts leaves each ISR that has another member. Without this step, only lost brokers would remain.
-            if has_eligible {
+            let candidates = candidates(partition, survivor, lost);
+            if candidates.len() > 1 {
+                // The ISR may be stale, so the controller compares the logs before any replica leads.
+                partition.isr.clear();
+                partition.eligible_leader_replicas = None;
+                partition.last_known_elr = has_eligible.then_some(candidates);
+            } else if has_eligible {
+                // A broker that starts leaves each ISR that has another member, so only lost brokers would remain.
                 make_isr_eligible(partition);
             } else if partition.isr.iter().any(|id| !lost.contains(id)) {
                 partition.isr.retain(|id| !lost.contains(id));
@@ -40,6 +41,16 @@ pub(super) fn records(image: &Image, survivor: i32, lost: &[i32]) -> Vec<Metadat
         next_producer_id: given.next.saturating_add(PRODUCER_ID_LEAP),
     }));
     records
+}
+
+/// Returns the remaining replicas, the most trusted first; none if all complete ones are lost, which the operator has to accept.
+/// The order counts if the logs cannot be read. A survivor that has missed metadata has missed records too.
+fn candidates(partition: &PartitionRecord, survivor: i32, lost: &[i32]) -> Vec<i32> {
+    let eligible = partition.eligible_leader_replicas.as_deref().unwrap_or_default();
+    let was_complete = |id: &i32| partition.isr.contains(id) || eligible.contains(id);
+    let mut remaining: Vec<i32> = partition.replicas.iter().copied().filter(|id| !lost.contains(id)).collect();
+    remaining.sort_by_key(|id| (!was_complete(id), *id == survivor));
+    if remaining.iter().any(was_complete) { remaining } else { Vec::new() }
 }
 
 /// Each in-sync replica has all committed records, so the first one that returns with an intact log may lead (KIP-966).

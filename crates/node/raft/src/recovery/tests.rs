@@ -58,9 +58,11 @@ fn survivor_votes_alone_and_no_number_is_used_again() {
 }
 
 #[test]
-fn survivor_leaves_the_lead_to_a_broker_that_may_be_ahead() {
+fn none_of_several_remaining_replicas_is_taken_for_complete() {
     let after = recovered(&log_with(&ELIGIBLE, &[]), &THREE[..2]).unwrap();
-    assert_eq!(after.image.partition("t", PartitionIndex(0)).unwrap().elr(), [2, 3]);
+    let partition = after.image.partition("t", PartitionIndex(0)).unwrap();
+    assert!(partition.isr.as_slice().is_empty() && partition.elr().is_empty());
+    assert_eq!(partition.last_known_elr(), [3, 1]);
 }
 
 #[test]

@@ -279,6 +279,8 @@ pub struct Leadership {
 pub enum Breach {
     /// A peer knows this node as the leader of an epoch that the node has not reached.
     OlderCopy(LeaderEpoch),
+    /// The log of this leader does not continue the committed records of this node.
+    OtherHistory(BrokerId),
     /// Two leaders claim one epoch.
     TwoLeaders {
         /// The epoch.
@@ -313,13 +315,22 @@ pub enum Breach {
     Invariant(&'static str),
 }
 
+/// The advice when two logs of one cluster contradict each other.
+const LOST_MAJORITY: &str = "If most controllers were formatted again or restored from backups, stop all nodes, and run `ottla \
+                             storage recover-quorum` with the log of a node that was not";
+
 impl fmt::Display for Breach {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Breach::TwoLeaders { epoch, known, claimed } => write!(
                 f,
-                "node {claimed} claims to lead epoch {epoch}, in which node {} leads",
+                "node {claimed} claims to lead epoch {epoch}, in which node {} leads. {LOST_MAJORITY}",
                 known.map_or_else(|| "none other".to_owned(), |id| id.to_string())
+            ),
+            Breach::OtherHistory(leader) => write!(
+                f,
+                "controller {leader} leads with other metadata than this node has, so this node stops and keeps its \
+                 files. {LOST_MAJORITY}"
             ),
             Breach::OlderCopy(epoch) => write!(
                 f,
@@ -327,7 +338,10 @@ impl fmt::Display for Breach {
                  after the other controllers have elected a leader"
             ),
             Breach::TruncationBelowCommitted { to, committed } => {
-                write!(f, "the leader wants the log cut to {to}, but records up to {committed} are committed")
+                write!(
+                    f,
+                    "the leader wants the log cut to {to}, but records up to {committed} are committed. {LOST_MAJORITY}"
+                )
             }
             Breach::Recovered => f.write_str(
                 "the quorum was recovered from one controller while this node ran; start this node again, and it takes \

@@ -44,8 +44,8 @@ impl Campaign {
             let brokers: Vec<i32> = awaited.iter().map(|id| id.0).collect();
             tracing::warn!(
                 ?brokers,
-                "unclean elections wait for brokers that may have more records: at most 30 s, unless committed records are \
-                 known to be missing. Start these brokers, or accept the loss with `ottla leader-election --election-type unclean`"
+                "unclean elections wait for brokers that may have more records. Start these brokers and check that \
+                 the controllers can log in to them, or accept the loss with `ottla leader-election --election-type unclean`"
             );
         }
         self.awaited = awaited;

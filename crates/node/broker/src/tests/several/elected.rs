@@ -36,7 +36,7 @@ pub(super) async fn set_elr_level(cluster: &Cluster, max_version_level: i16) {
     assert_eq!(cluster.call(1, 2, &request).await.body().expect("a whole response").error_code, 0);
 }
 
-async fn write(cluster: &Cluster, count: usize) {
+pub(super) async fn write(cluster: &Cluster, count: usize) {
     let leader = cluster.connect(1).await;
     let producer = loop {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
@@ -98,7 +98,7 @@ async fn without_leader(cluster: &Cluster) {
     start(cluster, &[2, 3]).await;
 }
 
-pub(super) async fn elect_unclean(cluster: &Cluster) {
+async fn elect_unclean(cluster: &Cluster) {
     let request = ElectLeadersRequest { election_type: 1, topic_partitions: None, ..Default::default() };
     let reply = cluster.call(2, 2, &request).await;
     assert_eq!(reply.body().expect("a whole response").replica_election_results[0].partition_result[0].error_code, 0);

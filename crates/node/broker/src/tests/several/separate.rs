@@ -34,12 +34,7 @@ impl Cluster {
     pub(super) async fn start(sim: Sim, mut settings: Settings) -> Cluster {
         let controller = sim.node("d");
         format_disk(&controller, 4);
-        let listeners = ["listeners", "advertised.listeners"].map(|name| (name, "CONTROLLER://d:9093"));
-        start_with(
-            &controller,
-            1,
-            [&[("process.roles", "controller"), ("node.id", "4"), VOTERS, PROTOCOLS], &listeners[..]].concat(),
-        );
+        start_controller(&controller);
         settings.extend([
             ("process.roles", "broker"),
             ("listeners", "PLAINTEXT://:9092,BROKERS://:9094"),
@@ -135,4 +130,13 @@ impl Cluster {
         let log = self.broker(id).host().disk.read(path.as_ref(), 1 << 20).expect("a disk that works");
         Batches::new(&log.unwrap_or_default()).count()
     }
+}
+
+pub(super) fn start_controller(node: &Node) {
+    let listeners = ["listeners", "advertised.listeners"].map(|name| (name, "CONTROLLER://d:9093"));
+    start_with(
+        node,
+        1,
+        [&[("process.roles", "controller"), ("node.id", "4"), VOTERS, PROTOCOLS], &listeners[..]].concat(),
+    );
 }

@@ -1,9 +1,9 @@
 //! The log of the last leader comes back shorter, while the other replicas are intact.
 
-use super::elected::{RECORDS, assert_nothing_is_lost, elect_unclean, kill, leader, set_elr_level, start, written};
+use super::elected::{RECORDS, assert_nothing_is_lost, kill, leader, set_elr_level, start, written};
 use super::replicated::log_of;
 use super::separate::Cluster;
-use super::{DIR, SECOND};
+use super::{DIR, SECOND, format_disk};
 use crate::cluster::Previous;
 use ottla_host::disk::Open;
 use ottla_host::planted::{self, Bug};
@@ -95,14 +95,14 @@ fn killed_and_emptied_leader_waits_for_an_intact_replica_across_a_restart() {
 }
 
 #[test]
-fn without_eligible_replicas_a_shortened_log_waits_for_the_operator() {
+fn without_eligible_replicas_a_shortened_log_waits_for_all_replicas() {
     Sim::run(1, async |sim: Sim| {
         let cluster = written(sim, "2").await;
         set_elr_level(&cluster, 0).await;
         stop_and_lose(&cluster, Loss::Tail(45)).await;
-        start(&cluster, &[1, 3, 2]).await;
+        start(&cluster, &[1, 3]).await;
         assert_eq!(leader(&cluster, 1).await, 0);
-        elect_unclean(&cluster).await;
+        start(&cluster, &[2]).await;
         assert_nothing_is_lost(&cluster).await;
     });
 }
@@ -132,6 +132,21 @@ fn backup_is_still_noticed_after_a_start_that_did_not_register() {
         assert!(matches!(Previous::examine(&[dir], &ids, 1), Previous::Stopped(_)));
         kill(&cluster, 1).await;
         start(&cluster, &[1, 3, 2]).await;
+        assert_nothing_is_lost(&cluster).await;
+    });
+}
+
+#[test]
+fn last_leader_with_a_new_disk_gets_the_longest_log_once_all_replicas_are_back() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = written(sim, "1").await;
+        stop_and_lose(&cluster, Loss::Directory).await;
+        cluster.broker(1).host().disk.remove_dir_all(DIR.as_ref()).unwrap();
+        format_disk(cluster.broker(1), 1);
+        start(&cluster, &[1, 3]).await;
+        cluster.sim.sleep(40 * SECOND).await;
+        assert_eq!(leader(&cluster, 1).await, 0);
+        start(&cluster, &[2]).await;
         assert_nothing_is_lost(&cluster).await;
     });
 }

@@ -1,3 +1,4 @@
 mod cluster;
+mod restored;
 mod script;
 mod timers;

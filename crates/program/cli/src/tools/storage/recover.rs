@@ -165,7 +165,7 @@ fn print_plan(remains: &Remains, recovery: &Recovery, me: BrokerId, others: &Oth
         "\nWhat may be lost:\n\
          - Every change after that offset. Later topics are unknown, and deleted topics, users and ACLs return.\n\
          - Later settings. If a shorter retention returns, it deletes records without a copy.\n\
-         - Acknowledged records, if a replica fell out of sync after that offset and becomes the leader.",
+         - Acknowledged records, if no remaining replica has them. A partition gets its leader once all of those run.",
     );
     print_endangered(&remains.image, others);
     let brokers = remains.image.brokers().map(|broker| broker.id);
