@@ -37,6 +37,8 @@ pub struct Moment {
     pub now: Monotonic,
     /// The brokers as the newest metadata has them.
     pub eligible: Arc<Eligible>,
+    /// Whether the disk of this replica takes the records of producers.
+    pub has_room: bool,
 }
 
 /// What the controller has decided about a partition.
@@ -52,6 +54,8 @@ pub struct Assignment {
     pub replicas: Vec<BrokerId>,
     /// Replicas in sync.
     pub isr: BTreeSet<BrokerId>,
+    /// Replicas that have reported a full disk.
+    pub full: Vec<BrokerId>,
     /// `min.insync.replicas` of the topic.
     pub min_insync: usize,
     /// Whose batches the leader appends. It changes only with the leader epoch.

@@ -4,8 +4,8 @@ use super::Around;
 use super::request::{self, EARLIEST, LATEST};
 use bytes::Bytes;
 use ottla_client::Connection;
+use ottla_log::Refusal;
 use ottla_log::log::FollowError;
-use ottla_log::{Claim, Refusal};
 use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
 use ottla_replica::{CopyError, FetchedRecords, Partition, Unavailable};
 use ottla_wire::ErrorCode;
@@ -15,8 +15,6 @@ use std::time::Duration;
 
 /// Pause before each fetch of a replica that stays behind on a nearly full disk.
 const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
-/// Pause before the first fetch into such a disk. It is too short for the leader to believe that it is cut off.
-const REJOIN_PAUSE: Duration = Duration::from_secs(2);
 /// Pause before a sync that has lacked space or descriptors is repeated.
 const SHORTAGE_PAUSE: Duration = Duration::from_secs(1);
 
@@ -53,10 +51,6 @@ async fn promised(partition: &Arc<Partition>) -> Result<Position, Unavailable> {
 
 /// Reads the log position of a partition that becomes a follower.
 pub(super) async fn follow(partition: Arc<Partition>, epoch: LeaderEpoch) -> Done {
-    if partition.view().log_dir().lacks_room() && Claim::of_topic(partition.topic()) == Claim::Records {
-        // A leader that has just handed over would rejoin the ISR before the first write, and then hold that write up.
-        partition.view().log_dir().host().sleep(REJOIN_PAUSE).await;
-    }
     let id = id_of(&partition);
     let event = match promised(&partition).await {
         Ok(at) => Event::Follow { epoch, at, watermark: partition.watermark() },

@@ -5,6 +5,7 @@ use super::directories::Place;
 use super::lanes::{ByDir, Lanes};
 use super::open::{Pending, unique};
 use super::phase::Abandoned;
+use super::room::full_replicas;
 use crate::partitions::{PartitionSlot, Rules, Throttled, TopicReplicas, log_config};
 use ottla_log::{LogConfig, LogDir, PartitionName};
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
@@ -114,7 +115,7 @@ impl Storage {
         }
         let Some(hosted) = hosted else { return true };
         for (partition, fact) in changed {
-            self.assign(&partition, fact, &assignment(fact, hosted.min_insync, hosted.mirror.as_deref())).await;
+            self.assign(&partition, fact, &assignment(topic, fact, hosted.min_insync, hosted.mirror.as_deref())).await;
         }
         true
     }
@@ -149,7 +150,7 @@ impl Storage {
             if let Some(partition) = former.as_ref().and_then(|former| former.partition(index.0)) {
                 if concern.names(*index) {
                     partition.set_config(&config).await;
-                    self.assign(partition, fact, &assignment(fact, min_insync, mirror.as_ref())).await;
+                    self.assign(partition, fact, &assignment(topic, fact, min_insync, mirror.as_ref())).await;
                 }
                 *slot = PartitionSlot::Open(partition.clone()).into();
                 continue;
@@ -167,7 +168,7 @@ impl Storage {
         }
         let hosted = Arc::new(hosted(&settings, topic, mirror, former.as_deref(), slots));
         for (index, Place { at, dir_name }, fact) in places {
-            let assignment = assignment(fact, min_insync, hosted.mirror.as_deref());
+            let assignment = assignment(topic, fact, min_insync, hosted.mirror.as_deref());
             let (config, node) = (config.clone(), self.config.node_id);
             let told = fact.directory_of(node);
             let can_refetch = self.can_refetch(&PartitionName::new(&topic.name, index), fact);
@@ -296,7 +297,7 @@ fn hosted(
     }
 }
 
-fn assignment(partition: &Fact, min_insync: usize, mirror: Option<&MirrorTopic>) -> Assignment {
+fn assignment(topic: &Topic, partition: &Fact, min_insync: usize, mirror: Option<&MirrorTopic>) -> Assignment {
     let intake = match mirror.map(|mirror| mirror.state_at(partition.leader_epoch)) {
         None | Some(State::Stopped) => Intake::Open,
         Some(State::Mirroring | State::Paused) => Intake::Mirroring,
@@ -311,5 +312,6 @@ fn assignment(partition: &Fact, min_insync: usize, mirror: Option<&MirrorTopic>)
         isr: partition.isr.as_slice().iter().copied().collect(),
         min_insync,
         intake,
+        full: full_replicas(&topic.name, partition),
     }
 }

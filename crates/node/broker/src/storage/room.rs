@@ -1,4 +1,4 @@
-//! Handles a full log directory: other brokers take over its leaderships until space is free again.
+//! Handles a full log directory: other brokers take over its leaderships, and it leaves the ISRs until space is free.
 //!
 //! The broker reports the replica's directory as `DirectoryId.LOST`, in the request used for moved replicas
 //! (AssignReplicasToDirs, KIP-858). Controllers of Apache Kafka then elect another leader, too. The replica keeps its
@@ -6,6 +6,8 @@
 
 use super::Storage;
 use super::directories::id_of;
+use crate::partitions::TopicReplicas;
+use ottla_log::Claim;
 use ottla_metadata::Image;
 use ottla_metadata::image::partition::DIRECTORY_LOST;
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
@@ -34,7 +36,9 @@ impl Storage {
             let is_given_up = told == DIRECTORY_LOST;
             any |= is_given_up || dir.lacks_room();
             let news = match (dir.lacks_room(), is_given_up) {
-                (true, false) if can_be_spared(image, fact, me) => Some(DIRECTORY_LOST),
+                (true, false) if can_be_spared(image, fact, me) || is_spare_follower(hosted, fact, me) => {
+                    Some(DIRECTORY_LOST)
+                }
                 (false, true) => id_of(dir),
                 // All other replicas have since gone offline. A leader that rejects writes is better than none.
                 (true, true) if fact.leader == NO_LEADER => id_of(dir),
@@ -53,4 +57,19 @@ fn can_be_spared(image: &Image, fact: &Fact, me: BrokerId) -> bool {
     let is_alive = |id: &BrokerId| *id != me && image.broker(*id).is_some_and(|broker| broker.is_active());
     fact.leader == me
         && fact.isr.as_slice().iter().any(|id| is_alive(id) && fact.directory_of(*id) != Some(DIRECTORY_LOST))
+}
+
+/// Returns whether this broker follows, and writes can go on without it.
+fn is_spare_follower(topic: &TopicReplicas, fact: &Fact, me: BrokerId) -> bool {
+    let others = fact.isr.as_slice().iter().filter(|id| **id != me).count();
+    ![me, NO_LEADER].contains(&fact.leader)
+        && others >= topic.min_insync
+        && Claim::of_topic(&topic.name) == Claim::Records
+}
+
+/// Returns the replicas that take no records. The topics of coordinators are still copied, into the reserve.
+pub(super) fn full_replicas(topic: &str, fact: &Fact) -> Vec<BrokerId> {
+    let is_full =
+        |id: &BrokerId| fact.directory_of(*id) == Some(DIRECTORY_LOST) && Claim::of_topic(topic) == Claim::Records;
+    fact.replicas.as_slice().iter().copied().filter(is_full).collect()
 }

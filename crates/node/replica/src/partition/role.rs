@@ -268,7 +268,11 @@ impl Partition {
     }
 
     pub(super) fn moment(&self) -> Moment {
-        Moment { now: self.clock.monotonic(), eligible: self.context.eligible() }
+        Moment {
+            now: self.clock.monotonic(),
+            eligible: self.context.eligible(),
+            has_room: !self.view.log_dir().lacks_room(),
+        }
     }
 
     pub(super) fn do_effects(&self, writer: &mut Writer) {

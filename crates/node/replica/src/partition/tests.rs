@@ -47,6 +47,7 @@ fn term(epoch: i32, leader: BrokerId) -> Assignment {
         isr: [ME].into(),
         min_insync: 1,
         intake: Default::default(),
+        full: Vec::new(),
     }
 }
 

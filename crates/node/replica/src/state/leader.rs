@@ -82,6 +82,8 @@ pub struct Leader {
     followers: BTreeMap<BrokerId, Progress>,
     /// The ISR of the partition epoch that is known.
     isr: BTreeSet<BrokerId>,
+    /// Replicas that have reported a full disk.
+    full: Vec<BrokerId>,
     /// Least size of the ISR, at most the number of replicas.
     min_insync: usize,
     /// Who was proposed for this partition epoch, and may be in the ISR already.
@@ -111,6 +113,7 @@ impl Leader {
             end: ends.counted,
             followers: BTreeMap::new(),
             isr: BTreeSet::new(),
+            full: Vec::new(),
             min_insync: 1,
             proposed: BTreeSet::new(),
             pending: None,
@@ -232,12 +235,19 @@ impl Leader {
         }
         let mut committed = self.end;
         for (id, progress) in &self.followers {
-            let is_joining = || self.is_caught_up(progress, moment.now) && is_eligible(*id, progress, moment);
+            let is_joining = || self.is_caught_up(progress, moment.now) && self.may_join(*id, progress, moment);
             if progress.end < committed && (self.is_member(*id) || is_joining()) {
                 committed = progress.end;
             }
         }
         Some(committed)
+    }
+
+    /// Returns whether a follower may join the ISR. One with a full disk would hold up the next write. It joins only if no write
+    /// can succeed anyway, so that the records so far are committed and can be read from a successor.
+    fn may_join(&self, id: BrokerId, progress: &Progress, moment: &Moment) -> bool {
+        let would_stall = self.full.contains(&id) && moment.has_room && self.isr.len() >= self.min_insync;
+        !would_stall && is_eligible(id, progress, moment)
     }
 
     fn is_caught_up(&self, progress: &Progress, now: Monotonic) -> bool {
@@ -278,6 +288,7 @@ impl Leader {
     /// The same epoch with another set of replicas, ISR or settings. `is_newer`: the partition's epoch has risen, so that no
     /// proposal for the former one can be applied any more.
     pub(super) fn adopt(&mut self, assignment: &Assignment, is_newer: bool) {
+        self.full.clone_from(&assignment.full);
         self.isr.clone_from(&assignment.isr);
         self.isr.insert(self.me);
         self.is_refused = false;
@@ -316,7 +327,7 @@ impl Leader {
         self.is_refused = false;
     }
 
-    /// Proposes an ISR without the followers that lag.
+    /// Proposes an ISR without the followers that lag, and without those on full disks that it can spare.
     pub(super) fn tick(&mut self, moment: &Moment, partition_epoch: i32) -> Option<Proposal> {
         self.is_refused = false;
         // Metadata should have come long ago. Whoever was proposed goes on counting.
@@ -329,6 +340,11 @@ impl Leader {
             let fetches =
                 self.followers.get(id).is_some_and(|progress| self.is_recent(progress.fetched_at, moment.now));
             self.followers.entry(*id).and_modify(|progress| progress.is_stuck = fetches);
+        }
+        for id in self.full.iter().filter(|id| moment.has_room && **id != self.me) {
+            if narrower.len() > self.min_insync {
+                narrower.remove(id);
+            }
         }
         let may_ask = self.pending.is_none() && narrower != self.isr;
         may_ask.then(|| self.ask(narrower, moment, partition_epoch))
@@ -345,7 +361,7 @@ impl Leader {
         let joins = |(id, progress): &(&BrokerId, &Progress)| {
             let is_fetching =
                 progress.end >= self.end || (self.is_recent(progress.fetched_at, moment.now) && !progress.is_stuck);
-            progress.end >= least && progress.is_trimmed && is_fetching && is_eligible(**id, progress, moment)
+            progress.end >= least && progress.is_trimmed && is_fetching && self.may_join(**id, progress, moment)
         };
         let mut wider = self.isr.clone();
         wider.extend(self.followers.iter().filter(joins).map(|(id, _)| *id));
@@ -403,7 +419,7 @@ impl Leader {
     }
 }
 
-/// Whether a follower may join the ISR: its broker is neither fenced nor shutting down, and is the one that has fetched.
+/// Returns whether the broker of a follower is neither fenced nor shutting down, and is the one that has fetched.
 fn is_eligible(id: BrokerId, progress: &Progress, moment: &Moment) -> bool {
     let Some(registered) = moment.eligible.get(&id) else { return false };
     progress.broker_epoch.is_some_and(|epoch| epoch == -1 || epoch == *registered)

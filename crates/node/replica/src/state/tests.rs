@@ -43,6 +43,7 @@ impl Scene {
             isr: words.list("isr").map(broker).collect(),
             min_insync: words.number("min").unwrap_or(1),
             intake: Default::default(),
+            full: Vec::new(),
         }
     }
 
@@ -90,7 +91,7 @@ impl Scene {
 
     fn run(&mut self, words: &Words<'_>) -> Vec<String> {
         let mut out = Vec::new();
-        let moment = Moment { now: self.now, eligible: self.eligible.clone() };
+        let moment = Moment { now: self.now, eligible: self.eligible.clone(), has_room: true };
         match (words.verb, self.event(words)) {
             (_, Some(event)) => self.replica.step(&moment, event, &mut out),
             ("grow", None) => {

@@ -323,6 +323,7 @@ impl World {
             isr: fact.isr.as_slice().iter().copied().collect(),
             min_insync,
             intake: Default::default(),
+            full: Vec::new(),
         };
         let ends = self.ends(id);
         self.step(id, Event::Assigned { assignment, ends });
@@ -384,7 +385,7 @@ impl World {
         let eligible = broker.eligible.clone();
         let Some(replica) = &mut broker.replica else { return };
         let mut out = Vec::new();
-        replica.counted(end, || Moment { now, eligible }, &mut out);
+        replica.counted(end, || Moment { now, has_room: true, eligible }, &mut out);
         self.carry_out(id, out);
     }
 
@@ -395,7 +396,7 @@ impl World {
     fn step(&mut self, id: BrokerId, event: Event) {
         let now = self.now;
         let broker = self.broker(id);
-        let moment = Moment { now, eligible: broker.eligible.clone() };
+        let moment = Moment { now, has_room: true, eligible: broker.eligible.clone() };
         let mut out = Vec::new();
         let what = self.is_told.then(|| format!("{event:?}"));
         let Some(replica) = &mut self.broker(id).replica else { return };
@@ -430,7 +431,7 @@ impl World {
     fn answer_deletions(&mut self, id: BrokerId) {
         let now = self.now;
         let broker = self.broker(id);
-        let moment = Moment { now, eligible: broker.eligible.clone() };
+        let moment = Moment { now, has_room: true, eligible: broker.eligible.clone() };
         let leader = broker.replica.as_ref().and_then(Replica::leader);
         let low = leader.map(|leader| leader.followers_start(&moment).min(broker.log.start()));
         let deletions = std::mem::take(&mut broker.deletions);

@@ -43,6 +43,7 @@ pub(super) fn assignment(leader: BrokerId, epoch: i32, isr: &[BrokerId]) -> Assi
         isr: isr.iter().copied().collect(),
         min_insync: 1,
         intake: Default::default(),
+        full: Vec::new(),
     }
 }
 

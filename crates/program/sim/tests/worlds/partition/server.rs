@@ -58,6 +58,7 @@ pub(super) fn term(epoch: i32, leads: bool) -> Assignment {
         isr: [ME].into(),
         min_insync: 1,
         intake: Default::default(),
+        full: Vec::new(),
     }
 }
 

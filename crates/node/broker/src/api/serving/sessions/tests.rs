@@ -49,6 +49,7 @@ async fn partitions(node: &Node, count: i32) -> Vec<Arc<Partition>> {
             isr: [me].into(),
             min_insync: 1,
             intake: Default::default(),
+            full: Vec::new(),
         };
         partition.assign(&assignment).await;
         made.push(partition);

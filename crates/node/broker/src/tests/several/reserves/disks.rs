@@ -1,7 +1,7 @@
 //! On full disks, nodes start, vote, serve reads and take the commands that free space.
 
 use super::{Scene, holds, holds_unless, new_topic};
-use crate::tests::several::replicated::until_whole;
+use crate::tests::several::replicated::{partitions, until_whole};
 use crate::tests::several::{DIR, SECOND};
 use ottla_host::Disk;
 use ottla_host::disk::{Open, write_all_at};
@@ -154,6 +154,22 @@ fn follower_that_fetches_but_cannot_append_leaves_the_isr_until_it_has_room() {
         fill(follower, 0);
         scene.until_written("t").await;
         follower.remove_file(Path::new(OTHER)).unwrap();
+        until_whole(&scene.sim, &scene.client).await;
+    });
+}
+
+#[test]
+fn idle_replicas_on_a_full_disk_stay_out_of_the_isr_and_delay_no_write() {
+    holds(async |sim| {
+        let scene = Scene::with_small_disks(sim).await;
+        fill(scene.nodes[2].disk(), 0);
+        for wait in [8, 40] {
+            scene.sim.sleep(wait * SECOND).await;
+            let shown = partitions(&scene.sim, &scene.connect(0).await).await.unwrap();
+            assert!(shown.iter().all(|(leader, in_sync)| *leader != 3 && *in_sync == 2), "{shown:?}");
+        }
+        assert_eq!(scene.write(10).await, Some(0));
+        scene.nodes[2].disk().remove_file(Path::new(OTHER)).unwrap();
         until_whole(&scene.sim, &scene.client).await;
     });
 }
