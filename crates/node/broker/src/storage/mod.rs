@@ -365,7 +365,7 @@ impl Storage {
     /// Takes the deletions that are due. A full disk does not wait for `file.delete.delay.ms`.
     pub(crate) fn take_due(&self) -> Vec<(Arc<LogDir>, PendingDeletion)> {
         let now = self.host.clock.wall();
-        self.doomed.lock().extract_if(.., |(dir, doomed)| doomed.due <= now || dir.lacks_room()).collect()
+        self.doomed.lock().extract_if(.., |(dir, doomed)| doomed.due <= now || dir.needs_room()).collect()
     }
 }
 

@@ -304,7 +304,9 @@ impl Compaction {
             let index_size = size_of(base, FileKind::OffsetIndex)?.max(size_of(base, FileKind::TimeIndex)?);
             extents.push(Extent { base, size, index_size });
         }
-        self.groups = group(&extents, end, &self.config).into();
+        // On a full disk, each segment frees the space for the copy of the next one.
+        let groups = if home.log_dir().needs_room() { vec![1; count] } else { group(&extents, end, &self.config) };
+        self.groups = groups.into();
         self.stats.keys_percent = self.newest.used_percent();
         self.transactions = Transactions::default();
         self.source = None;

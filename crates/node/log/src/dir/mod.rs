@@ -470,7 +470,7 @@ impl LogDir {
     pub fn fail_unless_full(&self, what: &str, error: &io::Error) {
         if Shortage::of(error).is_some() {
             tracing::warn!(dir = %self.path.display(), %error, what, "work is put off until there are space and descriptors");
-            self.room.has_put_off_work.store(true, Ordering::Relaxed);
+            self.note_shortage();
         } else {
             self.fail(what, error);
         }

@@ -17,6 +17,7 @@ use ottla_host::reserves::Shortage;
 use ottla_host::striped::Padded;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 /// The part of the usable space that one measurement grants. Indexes and other directories take from the same space.
 const ALLOWANCE_PART: u64 = 4;
@@ -26,11 +27,19 @@ const PLENTY: u64 = 2 << 30;
 const HEADROOM_BYTES: u64 = 16 << 10;
 const HEADROOM_DESCRIPTORS: usize = 6;
 
+/// How long after a shortage space is freed in a hurry. The first freed bytes end the shortage, but not the danger.
+const URGENCY: Duration = Duration::from_secs(60);
+/// A smaller segment is not worth closing early.
+const SMALL_SEGMENT_BYTES: u64 = 1 << 20;
+
 /// The result of the last measurement.
 #[derive(Debug, Default)]
 pub(super) struct Room {
     is_scarce: AtomicBool,
-    pub(super) has_put_off_work: AtomicBool,
+    /// The monotonic time until which space is freed in a hurry, in nanoseconds.
+    urgent_until: AtomicU64,
+    /// See [`LogDir::copy_may_not_fit`]; 0 if the space is unknown.
+    copy_bytes_max: AtomicU64,
     allowance: Padded<AtomicU64>,
 }
 
@@ -61,9 +70,19 @@ impl LogDir {
         self.room.is_scarce.load(Ordering::Relaxed)
     }
 
-    /// Returns whether a shortage has put off periodic work since the last call.
-    pub fn take_put_off_work(&self) -> bool {
-        self.room.has_put_off_work.swap(false, Ordering::Relaxed)
+    /// Returns whether the disk is full, or has just been, so that deletions and compactions should not wait.
+    #[must_use]
+    pub fn needs_room(&self) -> bool {
+        self.lacks_room() || self.host.clock.monotonic().0 < self.room.urgent_until.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn note_shortage(&self) {
+        self.room.urgent_until.store((self.host.clock.monotonic() + URGENCY).0, Ordering::Relaxed);
+    }
+
+    /// Returns whether a segment is larger than the space that was usable at the last measurement.
+    pub(crate) fn copy_may_not_fit(&self, segment_bytes: u64) -> bool {
+        (1..segment_bytes).contains(&self.room.copy_bytes_max.load(Ordering::Relaxed))
     }
 
     /// Measures the free space. This may wait for the disk.
@@ -71,12 +90,13 @@ impl LogDir {
         self.measure_for(0)
     }
 
-    /// Measures the free space, and replaces the ballast and the descriptors that were given up. Call it every few seconds.
+    /// Measures the free space, and replaces the spares that were given up. Call it every few seconds.
     pub fn keep_reserves(&self) -> io::Result<()> {
         let Space { free, total } = self.measure_space()?.file_system;
         let budget = self.host.reserves.disk(total);
         let grown = self.spares.grow_ballast(budget.ballast, free.saturating_sub(budget.reserve / 2));
-        self.spares.hold_descriptors().and(grown)
+        let inodes = if self.lacks_room() { Ok(()) } else { self.spares.hold_inodes() };
+        self.spares.hold_descriptors().and(grown).and(inodes)
     }
 
     /// Checks that `bytes` may be written under `claim`, and counts them.
@@ -111,6 +131,12 @@ impl LogDir {
         let allowance = if has_figures { usable.saturating_sub(bytes) / ALLOWANCE_PART } else { PLENTY };
         self.room.allowance.store(allowance, Ordering::Relaxed);
         let is_scarce = has_figures && usable == 0;
+        if has_figures {
+            self.room.copy_bytes_max.store(usable.max(SMALL_SEGMENT_BYTES), Ordering::Relaxed);
+        }
+        if is_scarce {
+            self.note_shortage();
+        }
         let dir = self.path.display();
         match (self.room.is_scarce.swap(is_scarce, Ordering::Relaxed), is_scarce) {
             (false, true) if shown > 0 => tracing::warn!(

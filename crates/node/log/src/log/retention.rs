@@ -87,9 +87,10 @@ impl Log {
         if self.local_retention().is_some() || self.is_removed {
             return Ok(false);
         }
-        if self.home().log_dir().lacks_room() && self.view.start() == self.view.end() && self.view.segment_count() == 1
-        {
-            // DeleteRecords has passed all records, and no append will come to close their segment.
+        let is_passed = self.view.start() == self.view.end() && self.view.segment_count() == 1;
+        let active_bytes = self.active.as_ref().map_or(0, |active| active.segment.size());
+        if self.home().log_dir().lacks_room() && (is_passed || self.outgrows_room(active_bytes)) {
+            // No append will come to close the segment for its deletion or compaction.
             self.roll(now)?;
         }
         let segments = self.segment_facts()?;

@@ -46,6 +46,13 @@ impl Log {
             || tail.offset_count() >= bytes / 8
             || tail.time_count() >= (bytes / 12).saturating_sub(1)
             || too_far
+            || self.outgrows_room(next.position)
+    }
+
+    /// Returns whether the active segment of a compacted log is closed early. Compaction takes only closed segments, and needs
+    /// room for a copy. So segments get smaller as the disk fills, and the superseded ones can be freed when it is full.
+    pub(super) fn outgrows_room(&self, segment_bytes: u64) -> bool {
+        self.config.compact && self.home().log_dir().copy_may_not_fit(segment_bytes)
     }
 
     /// A share of `segment.jitter.ms` that stays the same for a segment and differs between partitions. As in Kafka it is

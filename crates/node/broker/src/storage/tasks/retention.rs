@@ -27,7 +27,7 @@ pub(super) async fn delete_uncompacted(storage: &Arc<Storage>) {
 /// Applies retention ahead of its interval while a disk is full, so that a lowered limit frees space within seconds.
 /// Deletions that have lacked space are repeated too, although the others may have made room.
 pub(super) async fn make_room(storage: &Arc<Storage>) {
-    if storage.dirs().iter().any(|dir| dir.take_put_off_work() || dir.lacks_room()) {
+    if storage.dirs().iter().any(|dir| dir.needs_room()) {
         delete_uncompacted(storage).await;
     }
 }

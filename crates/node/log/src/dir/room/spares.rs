@@ -1,4 +1,4 @@
-//! What a log directory gives up when a write lacks space or a descriptor: its ballast, and files that it keeps open.
+//! What a log directory gives up when a write lacks space or a descriptor: its ballast, empty files and open files.
 //!
 //! The ballast shrinks in small steps, each just before the write that needs it. A program that goes on filling the disk
 //! would take all of a ballast that is deleted at once.
@@ -22,7 +22,9 @@ const FIRST_RELEASE: u64 = 16 << 10;
 const FIRST_GROWTH: u64 = 1 << 20;
 /// Descriptors that are held only to be closed.
 const SPARE_DESCRIPTORS: usize = 4;
-/// Enough to give up all descriptors and the whole ballast.
+/// Empty files that are held only for their inodes. Apache Kafka ignores them.
+const SPARE_INODES: usize = 8;
+/// Enough to give up all descriptors, all inodes and the whole ballast.
 const RETRIES_MAX: u32 = 24;
 /// The files of a probe: as many as a new segment needs. Apache Kafka ignores those that a crash leaves.
 const PROBES: [&str; 4] = [".ottla-probe-0", ".ottla-probe-1", ".ottla-probe-2", ".ottla-probe-3"];
@@ -104,8 +106,28 @@ impl Spares {
             Some(Shortage::Space) => {
                 self.note_refusal();
                 self.shrink_ballast(claim, FIRST_RELEASE << retries).unwrap_or(false)
+                    || (claim == Claim::Quorum && self.release_inode())
             }
         }
+    }
+
+    fn spare_inodes(&self) -> impl Iterator<Item = PathBuf> {
+        (0..SPARE_INODES).map(|number| self.dir.join(format!(".ottla-inode-{number}")))
+    }
+
+    fn exists(&self, path: &Path) -> bool {
+        matches!(self.disk.stat(path), Ok(Some(_)))
+    }
+
+    fn release_inode(&self) -> bool {
+        self.spare_inodes().any(|path| self.exists(&path) && self.disk.remove_file(&path).is_ok())
+    }
+
+    /// Creates the spare files that are missing.
+    pub(super) fn hold_inodes(&self) -> io::Result<()> {
+        self.spare_inodes()
+            .filter(|path| !self.exists(path))
+            .try_for_each(|path| self.disk.open(&path, Open::Create).map(drop))
     }
 
     fn shrink_ballast(&self, claim: Claim, bytes: u64) -> io::Result<bool> {

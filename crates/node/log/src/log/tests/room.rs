@@ -1,7 +1,7 @@
 //! A log on a disk that fills, and in a process without descriptors.
 
 use super::world::{NOW, World, append_all, assert_filled, batch, fill, mark, of, small, transactional};
-use crate::{Appended, Claim, Log, LogConfig, Refusal};
+use crate::{Appended, Claim, Log, LogConfig, LogDir, Refusal};
 use ottla_host::Disk;
 use ottla_host::disk::Open;
 use ottla_sim::disk::Fault;
@@ -117,4 +117,40 @@ fn disk_that_shows_free_space_is_full_for_as_long_as_it_refuses_files() {
     assert_eq!([is_usable(), is_usable(), is_usable()], [false, false, true]);
     assert!(takes(&mut log, 1));
     assert!(world.disk.list(Path::new("/d")).unwrap().iter().all(|entry| !entry.name.contains("probe")));
+}
+
+#[test]
+fn vote_gets_a_spare_inode_and_a_checkpoint_does_not() {
+    let world = World::new(small());
+    let log = log_with_reserves(&world);
+    let disk = log.view().log_dir().disk();
+    disk.remove_file(Path::new("/d/.ottla-ballast")).unwrap();
+    disk.create_dir_all(Path::new("/d/__cluster_metadata-0")).unwrap();
+    let written = ["/d/checkpoint", "/d/__cluster_metadata-0/quorum-state"].map(|path| {
+        world.disk.fail_next(Fault::NoSpace, ".tmp", 1);
+        disk.replace(Path::new(path), b"1", true).is_ok()
+    });
+    assert_eq!(written, [false, true]);
+    assert_eq!(disk.stat(Path::new("/d/.ottla-inode-0")).unwrap(), None);
+}
+
+#[test]
+fn directory_opens_without_a_free_byte_or_a_ballast() {
+    let world = World::new(small());
+    world.disk.set_capacity(CAPACITY);
+    let log = world.create();
+    let dir = log.view().log_dir();
+    dir.mark_clean(7).unwrap();
+    dir.release();
+    leave(&world, &log, 0);
+    assert_eq!(LogDir::open(dir.host(), dir.path(), 8).unwrap().previous_broker_epoch(), Some(7));
+}
+
+#[test]
+fn deletions_stay_urgent_after_the_first_bytes_are_free() {
+    let world = World::new(small());
+    let log = log_with_reserves(&world);
+    assert!(!log.view().log_dir().needs_room());
+    leave(&world, &log, 0);
+    assert!(leave(&world, &log, 5 * RESERVE) > 0 && log.view().log_dir().needs_room());
 }

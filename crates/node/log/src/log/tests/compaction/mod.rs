@@ -335,3 +335,21 @@ fn batch_is_decompressed_only_if_the_memory_allows_it() {
     world.disk.limits().set_memory_bytes(2 << 20);
     assert_eq!(compact(&mut log, limits(10), NOW).unwrap().unwrap().records_left, 1);
 }
+
+#[test]
+fn log_that_has_filled_the_disk_is_compacted_with_default_settings() {
+    let world = World::new(LogConfig { compact: true, delete: false, ..LogConfig::default() });
+    world.disk.set_capacity(6 << 20);
+    let mut log = world.create();
+    let value = vec![0; 50_000];
+    for key in (0..20).cycle().take(130) {
+        let mut builder = BatchBuilder::new(Offset(0));
+        builder.append(&NewRecord { timestamp: 0, key: Some(&[key]), value: Some(&value), headers: &[] }).unwrap();
+        append_all(&mut log, &[builder.finish()]);
+    }
+    assert!(log.view().log_dir().lacks_room());
+    log.pass_expired(log.view().end(), NOW).unwrap();
+    flush(&mut log).unwrap();
+    assert_eq!(compact(&mut log, limits(100), NOW).unwrap().unwrap().records_left, 20);
+    assert!(log.view().log_dir().measure_space().unwrap().usable > 3 << 20);
+}
