@@ -2,14 +2,20 @@
 
 use super::error::BatchError;
 use super::walk::{Parts, RecordRules, Tally, What, record_parts, skip, varint, varlong};
-use crate::codec::{Codec, Inflater};
+use crate::codec::{Codec, CodecError, Inflater};
 
 /// Most bytes that one number of a record takes.
 const NUMBER_MAX: usize = 10;
 
 /// Walks all records of the compressed `data` and returns their largest timestamp. A record of more than `record_max`
-/// decompressed bytes is an error; memory stays within what the codec needs, however many bytes there are.
-pub(super) fn walk(codec: Codec, data: &[u8], rules: RecordRules, record_max: usize) -> Result<i64, BatchError> {
+/// decompressed bytes is an error, as are more than `batch_max` in all. Memory stays within what the codec needs.
+pub(super) fn walk(
+    codec: Codec,
+    data: &[u8],
+    rules: RecordRules,
+    record_max: usize,
+    batch_max: usize,
+) -> Result<i64, BatchError> {
     let mut stream = Stream::new(codec, data, record_max);
     let mut tally = Tally::new(rules);
     let mut index = 0;
@@ -27,6 +33,7 @@ pub(super) fn walk(codec: Codec, data: &[u8], rules: RecordRules, record_max: us
         }
         let walked = piece.len() - rest.len();
         stream.source.consume(walked);
+        stream.position += walked;
         if index < rules.count {
             let parts = stream.record().map_err(|what| stream.error(index, what))?;
             if parts.offset_delta != index {
@@ -38,6 +45,9 @@ pub(super) fn walk(codec: Codec, data: &[u8], rules: RecordRules, record_max: us
     }
     if !stream.source.peek()?.is_empty() {
         return Err(stream.error(rules.count, "bytes follow the last record"));
+    }
+    if stream.position > batch_max {
+        return Err(CodecError::TooLarge { codec, limit: batch_max }.into());
     }
     tally.finish()
 }
@@ -71,7 +81,7 @@ struct Stream<'d> {
     source: Inflater<&'d [u8]>,
     /// Bytes that a record may have.
     record_max: usize,
-    /// Bytes read of the current record, after its length.
+    /// Bytes read so far.
     position: usize,
     /// Why the walk ended, when a record is not malformed.
     fault: Option<BatchError>,
@@ -130,7 +140,7 @@ impl<'d> Stream<'d> {
             self.fault = Some(BatchError::RecordTooLarge { size: length, limit: self.record_max });
             return Err("");
         }
-        self.position = 0;
+        let start = self.position;
         self.number(|rest| skip(rest, 1).map_err(|_| "it is empty"))?;
         let timestamp_delta = self.number(varlong)?;
         let offset_delta = self.number(varint)?;
@@ -139,7 +149,7 @@ impl<'d> Stream<'d> {
         let value_length = self.number(varint)?;
         self.skip(value_length)?;
         self.headers()?;
-        if self.position != length {
+        if self.position - start != length {
             return Err("its parts do not add up to its length");
         }
         Ok(Parts { timestamp_delta, offset_delta, key_length })

@@ -311,6 +311,20 @@ fn the_limit_on_decompressed_bytes_is_one_of_each_record() {
     }
 }
 
+#[test]
+fn compacted_topic_takes_exactly_the_batches_that_can_be_decompressed() {
+    let record = |_| Owned { timestamp: NOW, key: Some(vec![1]), value: Some(vec![0; 30_000]), ..Owned::default() };
+    let records: Vec<Owned> = (0..8).map(record).collect();
+    let size = built(Codec::None, &records).len() - HEADER_SIZE;
+    for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
+        let bytes = built(codec, &records);
+        let rules = |inflated_bytes_max| DoorRules { key_required: true, inflated_bytes_max, ..DoorRules::default() };
+        let batch = ValidBatch::check(&bytes, &rules(size), NOW).unwrap();
+        assert_eq!(batch.records(&mut Vec::new(), size).unwrap().count(), 8);
+        assert_eq!(ValidBatch::check(&bytes, &rules(size - 1), NOW).unwrap_err().code(), ErrorCode::MESSAGE_TOO_LARGE);
+    }
+}
+
 /// Returns `batch` with its records in xerial's framing, in two blocks that meet at byte `at` of the records.
 fn in_two_blocks(batch: &[u8], at: usize) -> Vec<u8> {
     let mut out = batch[..HEADER_SIZE].to_vec();
@@ -490,7 +504,7 @@ proptest! {
     ) {
         let rules = walk::RecordRules { count, base_timestamp: 0, timestamps: None, key_required };
         let flat = walk::walk(&body, rules);
-        let streamed = inflate::walk(Codec::None, &body, rules, LIMIT);
+        let streamed = inflate::walk(Codec::None, &body, rules, LIMIT, usize::MAX);
         prop_assert_eq!(flat.is_ok(), streamed.is_ok());
         if let Ok(max) = flat {
             prop_assert_eq!(streamed, Ok(max));

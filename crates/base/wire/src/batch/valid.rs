@@ -35,7 +35,7 @@ pub struct DoorRules {
     pub zstd_allowed: bool,
     /// Decompressed bytes that one record may have, Kafka's `max.decompressed.message.bytes`.
     pub record_bytes_max: usize,
-    /// Decompressed bytes that a batch may hold if it is compressed anew.
+    /// Decompressed bytes that a batch may hold if it is compressed anew, or compacted (`key_required`).
     pub inflated_bytes_max: usize,
     /// Whether compressed records are walked. Without it a client's word is taken for count, offsets, keys and timestamps.
     pub walk_compressed: bool,
@@ -103,9 +103,10 @@ impl<'a> ValidBatch<'a> {
             key_required: rules.key_required,
         };
         let body = &records[HEADER_SIZE..];
+        let batch_max = if rules.key_required { rules.inflated_bytes_max } else { usize::MAX };
         let walked = match codec {
             Codec::None => walk::walk(body, record_rules)?,
-            _ if rules.walk_compressed => inflate::walk(codec, body, record_rules, rules.record_bytes_max)?,
+            _ if rules.walk_compressed => inflate::walk(codec, body, record_rules, rules.record_bytes_max, batch_max)?,
             _ => header.max_timestamp(),
         };
         let max_timestamp = if by_producer { walked } else { one_timestamp(header, range)? };

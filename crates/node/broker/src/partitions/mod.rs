@@ -7,6 +7,8 @@ pub(crate) mod markers;
 
 use arc_swap::ArcSwap;
 use ottla_host::Host;
+use ottla_host::reserves::Reserves;
+use ottla_log::compact::inflated_bytes_max;
 use ottla_log::{LogConfig, Slice, Tiering};
 use ottla_messages::produce;
 use ottla_metadata::mirror::MirrorTopic;
@@ -35,9 +37,9 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    pub(crate) fn of(config: &TopicConfig) -> Rules {
+    pub(crate) fn of(config: &TopicConfig, reserves: &Reserves) -> Rules {
         let size = |bytes: i32| usize::try_from(bytes).unwrap_or(0);
-        let door = DoorRules {
+        let mut door = DoorRules {
             message_bytes_max: size(config.max_message_bytes),
             key_required: config.compact,
             timestamp_type: match config.timestamp_type {
@@ -49,6 +51,9 @@ impl Rules {
             record_bytes_max: size(config.max_decompressed_message_bytes),
             ..DoorRules::default()
         };
+        if config.compact {
+            door.inflated_bytes_max = inflated_bytes_max(reserves);
+        }
         Rules { door, compression: config.compression }
     }
 

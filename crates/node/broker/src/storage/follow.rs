@@ -166,7 +166,8 @@ impl Storage {
         if slots.iter().all(|slot| matches!(slot.get(), Some(PartitionSlot::Elsewhere))) {
             return None;
         }
-        let hosted = Arc::new(hosted(&settings, topic, mirror, former.as_deref(), slots));
+        let rules = Rules::of(&settings, &self.host.reserves);
+        let hosted = Arc::new(hosted(&settings, rules, topic, mirror, former.as_deref(), slots));
         for (index, Place { at, dir_name }, fact) in places {
             let assignment = assignment(topic, fact, min_insync, hosted.mirror.as_deref());
             let (config, node) = (config.clone(), self.config.node_id);
@@ -274,6 +275,7 @@ fn min_insync(settings: &TopicConfig) -> usize {
 
 fn hosted(
     settings: &TopicConfig,
+    rules: Rules,
     topic: &Topic,
     mirror: Option<MirrorTopic>,
     former: Option<&TopicReplicas>,
@@ -283,7 +285,7 @@ fn hosted(
         name: topic.name.clone(),
         id: topic.id,
         is_internal: is_internal_topic(&topic.name),
-        rules: Rules::of(settings),
+        rules,
         deletes: (settings.delete || !settings.compact) && mirror.is_none(),
         mirror: mirror.map(Box::new),
         min_insync: min_insync(settings),

@@ -20,7 +20,7 @@ pub(crate) use filter::LastOfProducer;
 pub(crate) use output::{CleanedSegment, aside};
 pub use plan::{LogSpan, Plan, SegmentSpan, plan};
 pub(crate) use work::Subject;
-pub use work::{Compaction, Group, Limits, Progress, Stats};
+pub use work::{Compaction, Group, Limits, Progress, Stats, inflated_bytes_max};
 
 use ottla_wire::ids::Offset;
 use std::io;

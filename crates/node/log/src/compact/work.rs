@@ -15,7 +15,7 @@ use crate::segment::lookup::Found;
 use crate::view::{ReadError, View};
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
-use ottla_host::reserves::MemoryUse;
+use ottla_host::reserves::{MemoryUse, Reserves};
 use ottla_wire::batch::{BatchError, INFLATED_BYTES_MAX, StoredBatches, ValidBatch};
 use ottla_wire::codec::CodecError;
 use ottla_wire::ids::Offset;
@@ -136,6 +136,12 @@ pub struct Compaction {
     stats: Stats,
 }
 
+/// Returns the most bytes of a decompressed batch that compaction takes. A batch is in memory twice while it is rebuilt.
+#[must_use]
+pub fn inflated_bytes_max(reserves: &Reserves) -> usize {
+    INFLATED_BYTES_MAX.min(reserves.memory_for(MemoryUse::Compaction) / 2)
+}
+
 fn of_read(error: ReadError) -> CompactError {
     match error {
         ReadError::Io(error) => CompactError::Io(error),
@@ -162,9 +168,7 @@ impl Compaction {
             watermark: watermark.0,
             now: now.0,
             delete_retention_ms: config.delete_retention_ms,
-            // A batch is in memory twice while it is rebuilt.
-            inflated_bytes_max: INFLATED_BYTES_MAX
-                .min(view.log_dir().host().reserves.memory_for(MemoryUse::Compaction) / 2),
+            inflated_bytes_max: inflated_bytes_max(&view.log_dir().host().reserves),
         };
         let below = segments.iter().filter(|segment| segment.base() < plan.first_uncleanable.0);
         let segments: VecDeque<_> = below.cloned().collect();
