@@ -132,7 +132,7 @@ impl LogDir {
         self.room.allowance.store(allowance, Ordering::Relaxed);
         let is_scarce = has_figures && usable == 0;
         if has_figures {
-            self.room.copy_bytes_max.store(usable.max(SMALL_SEGMENT_BYTES), Ordering::Relaxed);
+            self.room.copy_bytes_max.store(shown.max(SMALL_SEGMENT_BYTES), Ordering::Relaxed);
         }
         if is_scarce {
             self.note_shortage();

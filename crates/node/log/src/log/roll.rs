@@ -52,7 +52,7 @@ impl Log {
     /// Returns whether the active segment of a compacted log is closed early. Compaction takes only closed segments, and needs
     /// room for a copy. So segments get smaller as the disk fills, and the superseded ones can be freed when it is full.
     pub(super) fn outgrows_room(&self, segment_bytes: u64) -> bool {
-        self.config.compact && self.home().log_dir().copy_may_not_fit(segment_bytes)
+        self.config.compact && !self.config.preallocate && self.home().log_dir().copy_may_not_fit(segment_bytes)
     }
 
     /// A share of `segment.jitter.ms` that stays the same for a segment and differs between partitions. As in Kafka it is
