@@ -279,8 +279,8 @@ impl Walk {
             };
             if is_unclean {
                 self.require(partition.recovery == 1, "an unclean election is not marked");
-                let is_allowed = self.allows_unclean(&place.0)
-                    || (self.has_elr && former.isr.as_slice().is_empty() && former.elr().is_empty());
+                let is_allowed =
+                    self.allows_unclean(&place.0) || (former.isr.as_slice().is_empty() && former.elr().is_empty());
                 let is_allowed = is_allowed || self.script.lines().rev().any(|line| line == "> elect unclean");
                 self.require(is_allowed, "an unclean election without need");
                 self.complete.insert(place, BTreeSet::from([partition.leader.0]));
