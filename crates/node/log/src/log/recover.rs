@@ -21,6 +21,7 @@ use crate::segment::{Segment, entry};
 use crate::view::View;
 use load::Check;
 use ottla_host::WallClock;
+use ottla_host::reserves::Shortage;
 use ottla_wire::Uuid;
 use ottla_wire::batch::MESSAGE_SIZE_MIN;
 use ottla_wire::ids::Offset;
@@ -378,7 +379,12 @@ impl Log {
         self.update_epochs(|epochs| epochs.truncate_start(start));
         // Remove stale entries from the file now, because a new leader epoch may start below them. Missing entries can
         // wait: if the process dies, the next start finds them in the batches again.
-        self.write_epochs()?;
+        if let Err(error) = self.write_epochs()
+            && (Shortage::of(&error).is_none()
+                || self.home().disk().stat(&self.home().path().join(LEADER_EPOCHS))?.is_some())
+        {
+            return Err(error);
+        }
         if self.active.is_none() {
             self.forget_producers();
             return Ok(());

@@ -2,6 +2,7 @@
 
 use super::Previous;
 use ottla_log::LogDir;
+use ottla_log::dir::checkpoint::{HIGH_WATERMARK, read_offsets};
 use ottla_sim::{Crash, Node, Sim};
 use ottla_wire::Uuid;
 use std::io;
@@ -97,10 +98,10 @@ fn unusable_unlisted_or_emptied_directory_ends_the_epoch() {
 
 #[test]
 fn removed_partition_ends_the_epoch_but_a_deleted_topic_does_not() {
-    registered(|node, _| {
+    registered(|node, dirs| {
         let deleted = format!("/a/t-0.{}-delete", "0".repeat(32));
         let disk = node.host().disk;
-        disk.replace(Path::new("/a/replication-offset-checkpoint"), b"0\n1\nt 0 5\n", false).unwrap();
+        dirs[0].write_checkpoint(HIGH_WATERMARK, &read_offsets("0\n1\nt 0 5\n").unwrap()).unwrap();
         disk.create_dir_all(deleted.as_ref()).unwrap();
         assert_eq!(after(node, Crash::Process), Previous::Killed(7));
         node.host().disk.remove_dir_all(deleted.as_ref()).unwrap();

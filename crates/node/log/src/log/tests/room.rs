@@ -154,3 +154,14 @@ fn deletions_stay_urgent_after_the_first_bytes_are_free() {
     leave(&world, &log, 0);
     assert!(leave(&world, &log, 5 * RESERVE) > 0 && log.view().log_dir().needs_room());
 }
+
+#[test]
+fn killed_log_opens_without_an_inode_for_its_first_file_of_epochs() {
+    let world = World::new(LogConfig::default());
+    fill(&mut world.create(), 1);
+    world.disk.crash(ottla_sim::Crash::Process);
+    world.disk.restart();
+    world.disk.fail_next(Fault::NoSpace, "leader-epoch", 1);
+    assert_filled(&world.open(), 0, 10);
+    assert_eq!(world.disk.met().get("no space"), Some(&1));
+}
