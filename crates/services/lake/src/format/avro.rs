@@ -8,6 +8,12 @@ const MAGIC: &[u8] = b"Obj\x01";
 const SYNC: &[u8; 16] = b"ottla-lake-sync.";
 /// The most bytes of a block after decompression.
 const BLOCK_BYTES_MAX: u64 = 64 << 20;
+/// The most bytes that decompression adds to a file.
+const GROWTH_BYTES_MAX: usize = 256 << 20;
+/// The most values of a record, and for each byte of a block. Nulls and records take no bytes, so that a small schema can
+/// describe billions of them.
+const RECORD_VALUES_MAX: usize = 1 << 20;
+const VALUES_PER_BYTE: usize = 8;
 /// No manifest nests deeper.
 const DEPTH_MAX: usize = 12;
 
@@ -112,10 +118,8 @@ impl Codec {
             }
             Codec::Zstandard => out = zstd::bulk::compress(block, zstd::DEFAULT_COMPRESSION_LEVEL)?,
             Codec::Snappy => {
-                let mut checksum = flate2::Crc::new();
-                checksum.update(block);
                 out = snap::raw::Encoder::new().compress_vec(block)?;
-                out.extend(checksum.sum().to_be_bytes());
+                out.extend(crc(block));
             }
         }
         Ok(out.into())
@@ -153,17 +157,26 @@ pub(super) fn read<T>(file: &[u8], convert: impl Fn(&Datum<'_>) -> Option<T>) ->
     let schema = property(b"avro.schema").and_then(|text| AvroSchema::parse(str::from_utf8(text).ok()?, &[]).ok());
     let schema = schema.ok_or(Malformed("its schema"))?;
     let mut all = Vec::new();
-    while cursor.fixed(SYNC.len()).is_some() && cursor.remaining() > 0 {
+    let sync = cursor.fixed(SYNC.len()).ok_or(Malformed("its header"))?;
+    let mut bytes_left = file.len() + GROWTH_BYTES_MAX;
+    while cursor.remaining() > 0 {
         let count = cursor.count().ok_or(Malformed("a block"))?;
         let block = cursor.bytes().and_then(|block| decompress(property(b"avro.codec").unwrap_or(b"null"), block));
-        let block = block.filter(|block| count <= block.len()).ok_or(Malformed("a block"))?;
+        let block = block.ok_or(Malformed("a block"))?;
+        bytes_left = bytes_left.checked_sub(block.len()).ok_or(Malformed("its size"))?;
         let mut records = Cursor::new(&block);
+        let mut decoder = Decoder { schema: &schema, values: 0, values_max: 0 };
         for _ in 0..count {
-            let record = decode(&schema, schema.root(), &mut records, 0);
+            decoder.values_max = (decoder.values + RECORD_VALUES_MAX).min(block.len() * VALUES_PER_BYTE);
+            let record = decoder.decode(schema.root(), &mut records, 0);
             all.push(record.as_ref().and_then(&convert).ok_or(Malformed("a record"))?);
         }
+        // A count that is too low would hide files of the table.
+        if records.remaining() > 0 || cursor.fixed(SYNC.len()) != Some(sync) {
+            return Err(Malformed("the end of a block"));
+        }
     }
-    if cursor.remaining() == 0 { Ok(all) } else { Err(Malformed("its end")) }
+    Ok(all)
 }
 
 fn read_properties<'a>(cursor: &mut Cursor<'a>) -> Option<Vec<[&'a [u8]; 2]>> {
@@ -185,6 +198,12 @@ fn read_blocks<'a>(cursor: &mut Cursor<'a>, mut item: impl FnMut(&mut Cursor<'a>
     }
 }
 
+fn crc(block: &[u8]) -> [u8; 4] {
+    let mut checksum = flate2::Crc::new();
+    checksum.update(block);
+    checksum.sum().to_be_bytes()
+}
+
 fn decompress<'a>(codec: &[u8], block: &'a [u8]) -> Option<Cow<'a, [u8]>> {
     let mut out = Vec::new();
     match codec {
@@ -192,39 +211,75 @@ fn decompress<'a>(codec: &[u8], block: &'a [u8]) -> Option<Cow<'a, [u8]>> {
         b"deflate" => flate2::read::DeflateDecoder::new(block).take(BLOCK_BYTES_MAX).read_to_end(&mut out).ok()?,
         b"zstandard" => zstd::Decoder::new(block).ok()?.take(BLOCK_BYTES_MAX).read_to_end(&mut out).ok()?,
         b"snappy" => {
-            let (block, _checksum) = block.split_last_chunk::<4>()?;
+            let (block, checksum) = block.split_last_chunk::<4>()?;
             out.resize(snap::raw::decompress_len(block).ok().filter(|length| *length as u64 <= BLOCK_BYTES_MAX)?, 0);
-            snap::raw::Decoder::new().decompress(block, &mut out).ok()?
+            snap::raw::Decoder::new().decompress(block, &mut out).ok().filter(|_| crc(&out) == *checksum)?
         }
         _ => return None,
     };
     Some(out.into())
 }
 
-fn decode<'a>(schema: &'a AvroSchema, id: TypeId, cursor: &mut Cursor<'a>, depth: usize) -> Option<Datum<'a>> {
-    let inner = (depth < DEPTH_MAX).then_some(depth + 1)?;
-    Some(match &schema[id].kind {
-        Kind::Null => Datum::Null,
-        Kind::Boolean => Datum::Flag(cursor.boolean()?),
-        Kind::Int | Kind::Long | Kind::Enum { .. } => Datum::Whole(cursor.long()?),
-        Kind::Float => Datum::Bytes(cursor.fixed(4)?),
-        Kind::Double => Datum::Bytes(cursor.fixed(8)?),
-        Kind::Fixed(size) => Datum::Bytes(cursor.fixed(*size)?),
-        Kind::Bytes | Kind::String => Datum::Bytes(cursor.bytes()?),
-        Kind::Union(branches) => decode(schema, *branches.get(cursor.count()?)?, cursor, inner)?,
-        Kind::Record { fields, .. } => {
-            let fields =
-                fields.iter().map(|field| Some((field.name.as_str(), decode(schema, field.of, cursor, inner)?)));
-            Datum::Record(fields.collect::<Option<_>>()?)
+/// Decodes the values of one block, and counts them.
+struct Decoder<'a> {
+    schema: &'a AvroSchema,
+    values: usize,
+    values_max: usize,
+}
+
+impl<'a> Decoder<'a> {
+    fn decode(&mut self, id: TypeId, cursor: &mut Cursor<'a>, depth: usize) -> Option<Datum<'a>> {
+        self.values += 1;
+        let inner = (depth < DEPTH_MAX && self.values <= self.values_max).then_some(depth + 1)?;
+        let schema = self.schema;
+        Some(match &schema[id].kind {
+            Kind::Null => Datum::Null,
+            Kind::Boolean => Datum::Flag(cursor.boolean()?),
+            Kind::Int | Kind::Long | Kind::Enum { .. } => Datum::Whole(cursor.long()?),
+            Kind::Float => Datum::Bytes(cursor.fixed(4)?),
+            Kind::Double => Datum::Bytes(cursor.fixed(8)?),
+            Kind::Fixed(size) => Datum::Bytes(cursor.fixed(*size)?),
+            Kind::Bytes | Kind::String => Datum::Bytes(cursor.bytes()?),
+            Kind::Union(branches) => self.decode(*branches.get(cursor.count()?)?, cursor, inner)?,
+            Kind::Record { fields, .. } => {
+                let fields =
+                    fields.iter().map(|field| Some((field.name.as_str(), self.decode(field.of, cursor, inner)?)));
+                Datum::Record(fields.collect::<Option<_>>()?)
+            }
+            Kind::Array(of) => {
+                let mut items = Vec::new();
+                read_blocks(cursor, |cursor| self.decode(*of, cursor, inner).map(|item| items.push(item)))?;
+                Datum::List(items)
+            }
+            Kind::Map(of) => {
+                read_blocks(cursor, |cursor| cursor.bytes().and_then(|_| self.decode(*of, cursor, inner)).map(drop))?;
+                Datum::Null
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Malformed, SYNC, container, read};
+
+    #[test]
+    fn file_that_would_hide_records_is_malformed() {
+        let numbers = |file: &[u8]| read(file, |datum| datum.whole());
+        let file = |count| container(r#""int""#, &[], count, &[2, 4]);
+        assert_eq!(numbers(&file(2)), Ok(vec![1, 2]));
+        assert_eq!(numbers(&file(1)), Err(Malformed("the end of a block")));
+        assert_eq!(numbers(file(0).strip_suffix(SYNC).unwrap()), Err(Malformed("its header")));
+    }
+
+    #[test]
+    fn values_without_bytes_are_bounded() {
+        let mut schema = r#"{"type":"record","name":"r0","fields":[]}"#.to_owned();
+        for level in 1..7 {
+            let more = (0..10).map(|at| format!(r#",{{"name":"f{at}","type":"r{}"}}"#, level - 1)).collect::<String>();
+            schema =
+                format!(r#"{{"type":"record","name":"r{level}","fields":[{{"name":"f","type":{schema}}}{more}]}}"#);
         }
-        Kind::Array(of) => {
-            let mut items = Vec::new();
-            read_blocks(cursor, |cursor| decode(schema, *of, cursor, inner).map(|item| items.push(item)))?;
-            Datum::List(items)
-        }
-        Kind::Map(of) => {
-            read_blocks(cursor, |cursor| cursor.bytes().and_then(|_| decode(schema, *of, cursor, inner)).map(drop))?;
-            Datum::Null
-        }
-    })
+        assert_eq!(read(&container(&schema, &[], 1, &[0]), |_| Some(())), Err(Malformed("a record")));
+    }
 }
