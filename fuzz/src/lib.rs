@@ -1,10 +1,14 @@
 //! What foreign bytes go through, as functions that must not panic, hang or take memory without bound on any input.
 #![forbid(unsafe_code)]
 
+mod certificates;
+mod json;
 mod kerberos;
 mod mutate;
 mod sasl;
+mod schemas;
 mod tier;
+mod tls;
 
 #[allow(dead_code, unused_qualifications, reason = "the list that the tests of the messages share")]
 #[path = "../../crates/base/messages/tests/messages/entry.rs"]
@@ -13,15 +17,20 @@ mod entry;
 #[rustfmt::skip]
 mod list;
 
+pub use certificates::{certificate_path, key_store};
+pub use json::json_scanners;
 pub use kerberos::{kerberos_token, keytab, krb5_conf, ticket_cache};
 pub use mutate::Mutator;
 pub use sasl::{jaas, sasl};
+pub use schemas::{case_seeds, schema_avro, schema_json, schema_protobuf};
 pub use tier::{tier_manifest, tier_segment};
+pub use tls::tls_records;
 
 use ottla_messages::records::metadata::MetadataRecord;
 use ottla_wire::batch::{DoorRules, StoredBatches, StoredHeader, ValidBatch};
 use ottla_wire::codec::{Codec, decompress};
 use ottla_wire::{ApiVersion, Cursor, Encoder, frame};
+use std::cell::Cell;
 
 /// A wall clock that stands still, in ms since 1970.
 const NOW: i64 = 1_800_000_000_000;
@@ -51,7 +60,25 @@ pub const TARGETS: &[Target] = &[
     ("krb5_conf", krb5_conf),
     ("tier_manifest", tier_manifest),
     ("tier_segment", tier_segment),
+    ("tls_records", tls_records),
+    ("key_store", key_store),
+    ("certificate_path", certificate_path),
+    ("schema_avro", schema_avro),
+    ("schema_json", schema_json),
+    ("schema_protobuf", schema_protobuf),
+    ("iceberg_manifest", iceberg_manifest),
+    ("json_scanners", json_scanners),
 ];
+
+thread_local! {
+    /// Set by a target whose parser has accepted the input. Such an input is worth further mutations.
+    pub static IS_ACCEPTED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// A manifest or a manifest list of an Iceberg table.
+pub fn iceberg_manifest(data: &[u8]) {
+    IS_ACCEPTED.set(ottla_lake::readers::is_manifest(data));
+}
 
 /// Puts the CRC of a batch right, so that an input reaches what lies behind the check of it.
 fn sealed(data: &[u8]) -> Vec<u8> {

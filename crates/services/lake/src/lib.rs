@@ -13,6 +13,8 @@ mod files;
 mod format;
 mod node;
 mod plan;
+#[doc(hidden)]
+pub mod readers;
 mod records;
 mod settings;
 mod sink;

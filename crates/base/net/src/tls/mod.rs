@@ -18,6 +18,8 @@ pub use authority::{Authority, Certified, certified_hosts};
 pub use endpoint::{ClientTls, ServerTls};
 pub use error::{TlsError, explained, is_untrusted, refusal};
 pub use mutual::BETWEEN_NODES;
+#[doc(hidden)]
+pub use policy::judge_chain;
 pub use policy::{Untrusted, check_database_host};
 pub use renewed::Renewed;
 pub use settings::{Lookup, TlsSettings};

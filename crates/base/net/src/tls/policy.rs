@@ -76,3 +76,17 @@ impl Trusted {
         path::find(self, peer, &issuers, now_s)
     }
 }
+
+/// Returns a client's verdict on the chain of `host`, for the fuzz target.
+pub fn judge_chain(
+    chain: &[CertificateDer<'_>],
+    trusted: CertificateDer<'static>,
+    algorithms: WebPkiSupportedAlgorithms,
+    host: &str,
+    now_s: i64,
+) -> Result<(), Untrusted> {
+    let (own, issuers) = chain.split_first().ok_or_else(|| Untrusted::new("", Reason::Malformed("encoding")))?;
+    let peer = Certificate::parse(own)?;
+    Trusted::new(vec![trusted], algorithms).check(&peer, issuers, Role::Server, now_s)?;
+    check_host(&peer, host)
+}

@@ -27,7 +27,7 @@ const COUNTS: [&str; 6] = [
     "deleted_rows_count",
 ];
 
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Default, Debug)]
 pub(crate) struct ManifestFile {
     pub(crate) path: String,
     pub(crate) bytes: i64,
