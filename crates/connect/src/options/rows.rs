@@ -10,6 +10,7 @@ use std::time::Duration;
 const ALGORITHMS: &[&str] = &["HmacSHA1", "HmacSHA256", "HmacSHA384", "HmacSHA512"];
 const BASIC_AUTH: &str = "org.apache.kafka.connect.rest.basic.auth.extension.BasicAuthSecurityRestExtension";
 const COUNT: Valid = Valid::BetweenOrMinusOne(1, i32::MAX as i64);
+const NO_JAVA: &str = "Java classes cannot run in the REST interface; remove the setting";
 const SCRAPED: &str = "metrics are read from `/metrics`";
 const NEVER_BEHIND: &str = "a worker reads the config topic before it acts on an assignment";
 pub(crate) const SESSION_TIMEOUT: Setting = Setting::new("session.timeout.ms", Kind::Int, "10000")
@@ -53,6 +54,7 @@ settings! {
         version("header.converter.plugin.version"),
         Setting::new("plugin.discovery", Kind::String, "hybrid_warn")
             .doc("How Java plug-ins are found, as in Kafka. `service_load` is fastest, but misses plug-ins without a manifest."),
+        Setting::new("rest.servlet.initializor.classes", Kind::List, "").refused(NO_JAVA),
         Setting::new("metric.reporters", Kind::List, "").without_effect(SCRAPED),
         Setting::new("metrics.num.samples", Kind::Int, "2").without_effect(SCRAPED),
         Setting::new("metrics.recording.level", Kind::String, "INFO").without_effect(SCRAPED),

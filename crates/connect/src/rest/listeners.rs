@@ -27,6 +27,9 @@ impl Listeners {
         let admin = options.worker.admin_listeners.as_deref().unwrap_or_default();
         for (setting, urls) in [("listeners", &options.worker.listeners[..]), ("admin.listeners", admin)] {
             let tls = options.tls(&format!("{setting}.https."));
+            let name = format!("{setting}.https.ssl.client.auth");
+            let origins: Vec<Origin> = urls.iter().filter_map(|url| Origin::parse(url)).collect();
+            ottla_web::check_client_auth(&name, options.values.get(&name), &origins).failed_to("listen")?;
             for url in urls {
                 let verb = format!("listen on {url} ({setting})");
                 let origin =

@@ -3,7 +3,7 @@
 use super::{RegistryConfig, RegistryError};
 use ottla_host::Host;
 use ottla_net::http::{EndpointError, HttpEndpoint, Origin};
-use ottla_web::confluent::{Listener, tls_setting};
+use ottla_web::confluent::{Listener, check_client_certificates, tls_setting};
 use ottla_web::{Limits, Port};
 
 /// Each producer and consumer of a cluster may keep a connection.
@@ -17,12 +17,15 @@ pub(super) async fn open(host: &Host, config: &RegistryConfig) -> Result<Vec<(St
     let body_bytes = if node.limits_bodies { node.body_bytes_max } else { BODY_BYTES_MAX };
     let limits = Limits { connections: CONNECTIONS_MAX, body_bytes };
     let mut ports = Vec::new();
+    let mut listeners = Vec::new();
     for url in if node.listeners.is_empty() { &default } else { &node.listeners } {
         let unusable = |error| RegistryError::Setting(format!("the schema registry cannot listen on {url}: {error}"));
         let Listener { name, origin } = Listener::parse(url, &node.protocols).map_err(unusable)?;
         let port = Port::open(host, &origin, limits, |setting| tls_setting(&config.given, &name, setting)).await;
+        listeners.push(Listener { name: name.clone(), origin });
         ports.push((name, port.map_err(|error| unusable(error.to_string()))?));
     }
+    check_client_certificates(&config.given, &listeners).map_err(RegistryError::setting)?;
     Ok(ports)
 }
 

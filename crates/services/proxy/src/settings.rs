@@ -5,7 +5,7 @@ use ottla_client::config::{self, consumer, producer};
 use ottla_host::CollectTree;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
 use ottla_web::ALLOWED_HOSTS;
-use ottla_web::confluent::{Listener, MISSING_PROTECTIONS, check_protections};
+use ottla_web::confluent::{Listener, MISSING_PROTECTIONS, check_client_certificates, check_protections};
 use ottla_web::login::{LoginOptions, is_free_setting};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -53,6 +53,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     Setting::new("schema.registry.url", Kind::List, "http://localhost:8081").doc("Nodes of the schema registry. If empty, the formats with a schema are refused."),
     Setting::new("authentication.method", Kind::String, "NONE").refused("Basic and Bearer logins are checked as Kafka users; remove the setting"),
     Setting::new("kafka.rest.resource.extension.class", Kind::List, "").refused(NO_JAVA),
+    Setting::new("resource.extension.class", Kind::List, "").refused(NO_JAVA),
     Setting::new("resource.extension.classes", Kind::List, "").refused(NO_JAVA),
     Setting::new("rest.servlet.initializor.classes", Kind::List, "").refused(NO_JAVA),
     Setting::new("api.endpoints.allowlist", Kind::List, "").refused(NO_ROUTE_LISTS),
@@ -101,6 +102,7 @@ impl RestConfig {
             given: given.clone(),
             options,
         };
+        check_client_certificates(given, &config.listeners).map_err(|fault| fault.0)?;
         if config.producer.get("acks").or(config.client.get("acks")).is_some_and(|acks| acks.trim() == "0") {
             return Err("acks=0 would report records as written that no broker has confirmed; use 1 or all".to_owned());
         }
@@ -217,6 +219,8 @@ mod tests {
             "listener.name.a.sni.check.enabled=true",
             "listener.name.a.authentication.method=BASIC",
             "kafka.rest.resource.extension.class=com.example.Security",
+            "resource.extension.class=com.example.Security",
+            "ssl.client.authentication=REQUIRED",
             "producer.acks=0",
             "producer.linger.ms=soon",
             "client.request.timeout.ms=soon",

@@ -1,5 +1,6 @@
 //! Listeners and protections as the files of Confluent's registry and REST Proxy name them.
 
+use crate::ports::check_client_auth;
 use ottla_host::setting::{Fault, Kind, Setting};
 use ottla_net::http::Origin;
 use std::collections::BTreeMap;
@@ -66,6 +67,21 @@ pub fn check_protections(given: &BTreeMap<String, String>) -> Result<(), Fault> 
         }
     }
     Ok(())
+}
+
+/// Checks that a demand for the certificates of clients is in force at some listener.
+///
+/// # Errors
+/// All listeners have http.
+pub fn check_client_certificates(given: &BTreeMap<String, String>, listeners: &[Listener]) -> Result<(), Fault> {
+    listeners.iter().try_for_each(|listener| {
+        let demand = tls_setting(given, &listener.name, "ssl.client.auth");
+        check_client_auth(
+            "ssl.client.authentication or ssl.client.auth",
+            demand.as_ref(),
+            listeners.iter().map(|one| &one.origin),
+        )
+    })
 }
 
 /// Returns a TLS setting of a listener, `listener.name.NAME.ssl.*` or else `ssl.*`, by Kafka's name and with Kafka's values.

@@ -2,6 +2,7 @@
 
 use crate::offers;
 use ottla_host::net::Listener;
+use ottla_host::setting::Fault;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{Host, Tasks};
 use ottla_net::http::{Handler, Origin, Server};
@@ -40,6 +41,24 @@ pub enum ListenError {
 /// The ports that a server serves. Dropping this closes them.
 #[derive(Default)]
 pub struct Ports(Vec<(String, Arc<dyn TaskHandle>)>);
+
+/// Checks the `demand` that the setting `name` makes for the certificates of clients.
+///
+/// # Errors
+/// It is `required`, and none of the server's listeners could ask for a certificate.
+pub fn check_client_auth<'a>(
+    name: &str,
+    demand: Option<&String>,
+    origins: impl IntoIterator<Item = &'a Origin>,
+) -> Result<(), Fault> {
+    let is_plain = origins.into_iter().map(|origin| origin.is_encrypted).max() == Some(false);
+    if is_plain && demand.is_some_and(|demand| demand.trim().eq_ignore_ascii_case("required")) {
+        return Err(Fault(format!(
+            "{name} demands certificates of clients, which http cannot check; listen on https, or remove the setting"
+        )));
+    }
+    Ok(())
+}
 
 impl Port {
     /// Opens a port. `tls` knows the `ssl.*` settings for `https`. A quick start that holds the port unasked gives it up.

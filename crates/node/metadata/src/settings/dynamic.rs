@@ -9,9 +9,22 @@ use super::config::{BrokerConfig, protections, rebuild};
 use super::describe::Configs;
 
 /// Settings by which Kafka opens further listeners while it runs. This program does not: `advertised.listeners` is read-only,
-/// so clients could not use them.
-pub const FIXED: [&str; 4] =
-    ["listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.mechanism.inter.broker.protocol"];
+/// so clients could not use them. Logins are set up from the file, before the stored settings can be read.
+pub const FIXED: [&str; 10] = [
+    "listeners",
+    "listener.security.protocol.map",
+    "sasl.enabled.mechanisms",
+    "sasl.mechanism.inter.broker.protocol",
+    "sasl.jaas.config",
+    "sasl.kerberos.min.time.before.relogin",
+    "sasl.kerberos.principal.to.local.rules",
+    "sasl.kerberos.service.name",
+    "sasl.kerberos.ticket.renew.jitter",
+    "sasl.kerberos.ticket.renew.window.factor",
+];
+
+/// Prefixes of the settings of the servers inside a broker, which read only its file.
+const OF_SERVERS: [&str; 4] = ["ottla.console.", "ottla.connect.", "ottla.rest.", "schema.registry."];
 
 /// Settings that exist only as dynamic ones, not in a broker's file.
 #[rustfmt::skip]
@@ -75,7 +88,7 @@ fn is_fixed(name: &str) -> bool {
         return broker::find(base).or_else(of_mechanism).is_some_and(|setting| setting.effect == Effect::Honoured);
     }
     FIXED.contains(&name)
-        || name.starts_with("ottla.console.")
+        || OF_SERVERS.iter().any(|prefix| name.starts_with(prefix))
         || broker::find(name).is_some_and(|setting| setting.reach == Reach::ReadOnly)
 }
 
@@ -92,6 +105,12 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
     refuse("These security configs can be dynamically updated only per-listener using the listener prefix", &|name| {
         OF_LISTENERS.contains(&name)
     })?;
+    refuse(
+        "These configs would have no effect, because a prefix has the name of its listener in lower case",
+        &|name| {
+            behind_listener(name).is_some_and(|base| OF_LISTENERS.contains(&base)) && name.contains(char::is_uppercase)
+        },
+    )?;
     for (name, text) in changed {
         let base = behind_listener(name).unwrap_or(name);
         protections::check(base, name, text).map_err(|fault| Fault(fault.to_string()))?;
@@ -150,8 +169,12 @@ impl BrokerConfig {
     pub fn running(&self, cluster: Option<&Configs>, own: Option<&Configs>) -> Result<BrokerConfig, Fault> {
         let mut given = self.given.clone();
         let of_cluster = cluster.into_iter().flatten().filter(|(name, _)| !is_of_one_broker(name, true));
+        let mut warnings = Vec::new();
         let stored = of_cluster.chain(own.into_iter().flatten());
         for (name, text) in stored.filter(|(name, _)| !OF_LISTENERS.contains(&name.as_str())) {
+            if is_fixed(name) && self.given.get(name) != Some(text) {
+                warnings.push(format!("the dynamic setting {name} has no effect; move it to the file of this node"));
+            }
             let Some(setting) = broker::find(behind_listener(name).unwrap_or(name)) else { continue };
             if is_fixed(name) || setting.effect != Effect::Honoured || setting.check(text).is_err() {
                 continue;
@@ -162,7 +185,7 @@ impl BrokerConfig {
             }
             given.insert(name.clone(), text.clone());
         }
-        Ok(BrokerConfig { provided: self.provided.clone(), warnings: Vec::new(), ..rebuild(self, &given)? })
+        Ok(BrokerConfig { provided: self.provided.clone(), warnings, ..rebuild(self, &given)? })
     }
 }
 

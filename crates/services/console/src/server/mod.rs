@@ -53,6 +53,9 @@ impl Console {
         config: &ConsoleConfig,
     ) -> Result<Console, ConsoleError> {
         check_names(config)?;
+        let demand = "ottla.console.ssl.client.auth";
+        ottla_web::check_client_auth(demand, config.given.get(demand), &config.listeners)
+            .map_err(|fault| ConsoleError(fault.0))?;
         let access = Arc::new(Access::open(&host, config).map_err(ConsoleError)?);
         let clusters = config.clusters.iter().map(|config| Arc::new(Cluster::new(&host, config.clone()))).collect();
         let routes = Routes::new(pages::routes());

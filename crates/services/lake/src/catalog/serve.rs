@@ -67,6 +67,8 @@ impl CatalogServer {
     /// The port or the store cannot be used.
     pub async fn open(waiting: &dyn Tasks, host: &Host, config: &LakeConfig) -> Result<Option<CatalogServer>, Fault> {
         let Some((origin, location)) = config.listener.as_ref().zip(config.location()) else { return Ok(None) };
+        let demand = "ottla.lake.ssl.client.auth";
+        ottla_web::check_client_auth(demand, config.given.get(demand), [origin])?;
         let catalog = PathCatalog { host: host.clone(), lake: Folder::open(host, location, &config.s3)? };
         let port =
             Port::open(host, origin, LIMITS, |name| config.given.get(&format!("ottla.lake.{name}")).cloned()).await;

@@ -79,6 +79,7 @@ fn the_broker_s_own_value_wins_over_the_cluster_s_and_the_file_s() {
     assert_eq!([limit(None, None), limit(Some(&cluster), None), limit(Some(&cluster), Some(&own))], [100, 50, 20]);
     assert_eq!(limit(None, Some(&configs(&[("max.connections", "many")]))), 100);
     assert_eq!(started.running(Some(&cluster), None).unwrap().node_id.0, 1);
+    assert!(started.running(Some(&cluster), None).unwrap().warnings[0].contains("node.id has no effect"));
     let store = "ssl.keystore.location";
     let running = started.running(None, Some(&configs(&[("listener.name.plaintext.ssl.keystore.location", "/x")])));
     assert_eq!(running.unwrap().for_listener("PLAINTEXT", store).as_deref(), Some("/x"));
@@ -113,7 +114,15 @@ fn dynamic_settings_of_kafka_are_accepted_at_their_level() {
 
 #[test]
 fn protection_that_would_not_be_in_force_is_refused() {
-    for name in ["listener.name.ssl.principal.builder.class", "security.providers", "ottla.console.editors"] {
+    for name in [
+        "listener.name.ssl.principal.builder.class",
+        "security.providers",
+        "ottla.console.editors",
+        "sasl.jaas.config",
+        "sasl.kerberos.principal.to.local.rules",
+        "schema.registry.authentication.method",
+        "listener.name.SSL.ssl.truststore.location",
+    ] {
         assert!(refusal(name, "a.B", false).contains(name), "{name}");
     }
 }
