@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_host::clock::{Clock, Monotonic, WallClock};
 use ottla_host::{Host, Runtime};
-use ottla_net::tls::{Authority, BETWEEN_NODES, ClientTls, Renewed, ServerTls, TlsError, TlsSettings};
+use ottla_net::tls::{Authority, BETWEEN_NODES, ClientTls, NodeChecks, Renewed, ServerTls, TlsError, TlsSettings};
 use std::future::poll_fn;
 use std::path::Path;
 use std::sync::Arc;
@@ -119,6 +119,7 @@ fn changed_certificate_is_read_and_a_damaged_one_is_not_taken() {
     std::fs::write(&file, "-----BEGIN").unwrap();
     later();
     assert_eq!(days(), 1);
+    assert!(server.refused_renewal(&host).is_some());
     sign(300);
     assert_eq!(days(), 1, "the file is not looked at for each connection");
     later();
@@ -133,15 +134,39 @@ fn renewal_that_other_nodes_would_refuse_is_not_taken() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("node.pem");
     let keystore = ("ssl.keystore.location", file.to_str().unwrap());
-    let given = [keystore, ("ssl.truststore.certificates", own.certificate.as_str()), (BETWEEN_NODES, "")];
-    let server = Renewed::server(settings(&given).unwrap());
-    for (authority, days, served_days) in [(&own, 1, 1), (&foreign, 2, 1), (&own, 3, 3)] {
-        let node = authority.sign("node", &[], clock.wall(), days).unwrap();
+    let checks = NodeChecks { is_client: true, keeps_subject: true, host: Some("one".to_owned()) }.text();
+    let given =
+        settings(&[keystore, ("ssl.truststore.certificates", &own.certificate), (BETWEEN_NODES, &checks)]).unwrap();
+    let server = Renewed::server(given.clone());
+    let client = Renewed::client(given.clone());
+    let renewals = [
+        (&foreign, "node", "one", ""),
+        (&foreign, "node", "two", "not valid for name"),
+        (&foreign, "node", "one", ""),
+        (&own, "node", "one", ""),
+        (&foreign, "node", "one", "not trusted"),
+        (&own, "Node", "one", "subject has changed"),
+        (&own, "node", "one", ""),
+    ];
+    for (days, (authority, subject, name, reason)) in (1..).zip(renewals) {
+        let node = authority.sign(subject, &[name.to_owned()], clock.wall(), days).unwrap();
         // Each version has another length, because their times of change can be equal.
         std::fs::write(&file, node.certificate + &node.key + &"\n".repeat(100 * days as usize)).unwrap();
-        clock.0.fetch_add(Duration::from_secs(10).as_nanos() as u64, Ordering::Relaxed);
-        assert_eq!((server.get(&host).unwrap().expires().unwrap().0 - clock.wall().0) / 86_400_000, served_days);
+        let previewed = server.preview(&host, given.clone()).err();
+        for refusal in [previewed, server.refused_renewal(&host), client.refused_renewal(&host)] {
+            let text = refusal.map(|error| error.to_string()).unwrap_or_default();
+            assert!(text.contains(reason) && text.is_empty() == reason.is_empty(), "{days}: {text}");
+        }
+        let served_days = (server.get(&host).unwrap().expires().unwrap().0 - clock.wall().0) / 86_400_000;
+        assert_eq!(served_days == days, reason.is_empty());
     }
+}
+
+#[test]
+fn chain_expires_with_its_intermediate() {
+    let runtime = Runtime::start(1).unwrap();
+    let expiry = |edge| open(&runtime.host(), Path::new(&data(edge)), &[]).unwrap().0;
+    assert!(expiry("edges/by-middle") - expiry("edges/by-middle-expired") > 36_000 * 86_400_000);
 }
 
 #[test]

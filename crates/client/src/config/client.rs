@@ -147,6 +147,7 @@ pub const ROWS: &[Setting] = &[
         .doc("Whether the certificate of a broker has to name its host; empty for no check."),
     Setting::new("ssl.enabled.protocols", Kind::List, "TLSv1.2,TLSv1.3").doc("Versions of TLS."),
     Setting::new("ssl.cipher.suites", Kind::List, "").low().doc("Allowed cipher suites. If empty, all supported suites are allowed."),
+    Setting::new(ottla_net::tls::BETWEEN_NODES, Kind::String, "").null().low().internal().doc("Set by a node for the clients in its process, which then take only those new certificates that the node takes."),
     Setting::new("ssl.certificate.location", Kind::String, "").null().doc("PEM file with the client's certificate, as in librdkafka."),
     Setting::new("ssl.key.location", Kind::String, "").null().doc("PEM file with the client's key, as in librdkafka."),
     Setting::new("enable.ssl.certificate.verification", Kind::Boolean, "true")

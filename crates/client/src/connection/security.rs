@@ -174,6 +174,11 @@ impl Security {
         Ok(())
     }
 
+    /// Returns why changed files of certificates are not in use. Blocks.
+    pub fn refused_renewal(&self, host: &Host) -> Option<TlsError> {
+        self.tls.as_ref()?.refused_renewal(host)
+    }
+
     /// Reads the certificates and the keytab that the settings name. Blocks.
     ///
     /// # Errors

@@ -1,5 +1,6 @@
 //! How a command ends when it cannot do what it was asked.
 
+use ottla_client::RequestError;
 use std::fmt;
 
 /// A failed command: the text for the user and the exit code. Kafka's tools exit with 1 whatever went wrong.
@@ -7,17 +8,24 @@ use std::fmt;
 pub struct Failure {
     text: String,
     code: u8,
+    /// The request that has failed, for a tool that judges it.
+    pub(crate) cause: Option<Box<RequestError>>,
 }
 
 impl Failure {
     /// A failure with its text: what happened, to which thing, and what to do.
     pub fn new(text: impl Into<String>) -> Failure {
-        Failure { text: text.into(), code: 1 }
+        Failure { text: text.into(), code: 1, cause: None }
     }
 
     /// A failure with the text of an error.
     pub fn of(error: impl fmt::Display) -> Failure {
         Failure::new(error.to_string())
+    }
+
+    /// A failure that keeps the error of a request.
+    pub(crate) fn of_request(error: RequestError) -> Failure {
+        Failure { text: error.to_string(), code: 1, cause: Some(Box::new(error)) }
     }
 
     /// A failure that has been told already.

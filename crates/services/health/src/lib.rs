@@ -7,8 +7,8 @@
 pub mod facts;
 pub mod findings;
 pub mod jobs;
-#[doc(hidden)]
-pub mod sample;
+#[cfg(test)]
+mod sample;
 pub mod stop;
 pub mod survey;
 pub mod words;

@@ -1,10 +1,9 @@
-//! Facts from text, for the scripts of rules and for the gallery.
+//! Facts from text, for tests. The console's tests include this file too.
 //!
 //! A line is a noun, its names, and `key=value` pairs or flags. A `disk`, `timings`, `condition` or `certificate` belongs to the
 //! broker above it, a `partition` to the topic, an `at` to the group, and a `copy` to the mirror. `timings` has a broker's text, with `;` between lines.
-#![expect(clippy::unwrap_used, reason = "only tests call it, and a wrong script fails them")]
 
-use crate::facts::{
+use super::facts::{
     BrokerFacts, Condition, ConnectorFacts, DiskFacts, EligibleLeaders, Facts, Gap, GroupFacts, GroupKind, LogFacts,
     PartitionFacts, Position, QuorumFacts, Server, TopicFacts, TopicSettings, UNKNOWN,
 };
@@ -58,7 +57,7 @@ impl Line<'_> {
     }
 }
 
-pub fn facts(text: &str) -> Facts {
+pub(crate) fn facts(text: &str) -> Facts {
     let mut facts = Facts { at: NOW, has_rates: true, ..Facts::default() };
     for line in text.lines().map(|line| Line(line.split_whitespace().collect())).filter(|line| !line.0.is_empty()) {
         match line.0[0] {
@@ -116,6 +115,7 @@ fn broker(line: &Line<'_>) -> BrokerFacts {
         id,
         address,
         rack,
+        is_condition_unread: line.has("unread"),
         is_down: line.has("down"),
         response_ms,
         earlier_response_ms,

@@ -17,13 +17,24 @@ pub struct Objection {
     pub text: String,
     /// Whether it ends when the other nodes have caught up.
     pub may_pass: bool,
-    /// False if the harm could only not be ruled out.
-    pub is_certain: bool,
+    /// What would suffer.
+    pub harm: Harm,
+}
+
+/// What suffers by a stop.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Harm {
+    /// A partition, while the node is away.
+    Partition,
+    /// The node, which may not come back.
+    Restart,
+    /// A harm could only not be ruled out.
+    Unknown,
 }
 
 impl Objection {
     fn refused(what: &str, why: &str) -> Objection {
-        Objection { text: format!("{what} cannot be checked: {why}"), may_pass: false, is_certain: false }
+        Objection { text: format!("{what} cannot be checked: {why}"), may_pass: false, harm: Harm::Unknown }
     }
 
     fn unread(what: &str, why: &str) -> Objection {
@@ -43,7 +54,19 @@ pub fn is_stranger(facts: &Facts, node: BrokerId) -> bool {
 /// Returns what would suffer without a node, and what could not be checked.
 pub fn objections(facts: &Facts, node: BrokerId) -> Vec<Objection> {
     let of_topics = facts.topics.iter().flat_map(|topic| of_topic(facts, topic, node));
-    of_topics.chain(of_unlisted(facts, node)).chain(of_quorum(facts, node)).collect()
+    of_topics.chain(of_unlisted(facts, node)).chain(of_quorum(facts, node)).chain(of_restart(facts, node)).collect()
+}
+
+fn of_restart(facts: &Facts, node: BrokerId) -> Option<Objection> {
+    let broker = facts.broker(node.0)?;
+    if broker.is_condition_unread {
+        return Some(Objection::unread("the broker's certificate files", NO_RESPONSE));
+    }
+    let text = format!(
+        "a restart would load files that the broker has refused: {}",
+        broker.condition.refused_renewal.as_ref()?
+    );
+    Some(Objection { text, may_pass: false, harm: Harm::Restart })
 }
 
 fn of_topic(facts: &Facts, topic: &TopicFacts, node: BrokerId) -> Vec<Objection> {
@@ -63,7 +86,7 @@ fn of_topic(facts: &Facts, topic: &TopicFacts, node: BrokerId) -> Vec<Objection>
         found.extend(harm(topic, partition, others().count(), left).map(|harm| Objection {
             text: format!("{}-{number} {harm}", topic.name),
             may_pass: others().count() + 1 < partition.replicas.len(),
-            is_certain: true,
+            harm: Harm::Partition,
         }));
     }
     found
@@ -105,7 +128,7 @@ fn of_unlisted(facts: &Facts, node: BrokerId) -> Option<Objection> {
 
 /// A complete quorum of one or two voters may be stopped, because no wait would help it.
 fn of_quorum(facts: &Facts, node: BrokerId) -> Option<Objection> {
-    let certain = |text| Objection { text, may_pass: true, is_certain: true };
+    let certain = |text| Objection { text, may_pass: true, harm: Harm::Partition };
     if let Some(fault) = &facts.quorum_fault {
         return Some(certain(format!("__cluster_metadata-0 has no leader that responds: {fault}")));
     }

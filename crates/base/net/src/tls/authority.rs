@@ -73,6 +73,9 @@ impl Authority {
     /// # Errors
     /// A name cannot be part of a certificate.
     pub fn sign(&self, name: &str, hosts: &[String], now: WallClock, days: i64) -> Result<Certified, TlsError> {
+        if let Some(host) = hosts.iter().find(|host| host.contains('_')) {
+            return Err(failed(&format_args!("clients refuse the host {host} for its underscore; use another name")));
+        }
         let mut params = params(name, hosts, now, days)?;
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];

@@ -2,9 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-
-/// Tag of a DER sequence.
-pub(super) const SEQUENCE: u8 = 0x30;
+use x509_parser::asn1_rs::{Any, FromDer};
 
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
@@ -40,50 +38,25 @@ pub(super) fn sections(mut text: &str) -> Result<Vec<Section<'_>>, String> {
     Ok(found)
 }
 
-/// Returns tag and content of the DER element at the front, and what follows it.
-pub(super) fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (&[tag, short], rest) = der.split_first_chunk::<2>()?;
-    let (length, rest) = if short < 0x80 {
-        (usize::from(short), rest)
-    } else {
-        let (digits, rest) =
-            rest.split_at_checked(usize::from(short & 0x7f)).filter(|(digits, _)| digits.len() <= 4)?;
-        (digits.iter().fold(0, |length, digit| (length << 8) | usize::from(*digit)), rest)
-    };
-    let (content, rest) = rest.split_at_checked(length)?;
-    Some((tag, content, rest))
+/// Returns the DER elements that fill `content`.
+pub(super) fn elements(mut content: &[u8]) -> Option<Vec<Any<'_>>> {
+    let mut found = Vec::new();
+    while !content.is_empty() {
+        let (rest, element) = Any::from_der(content).ok()?;
+        found.push(element);
+        content = rest;
+    }
+    Some(found)
 }
 
-/// Returns a DER element.
-pub(super) fn wrapped(tag: u8, content: &[u8]) -> Vec<u8> {
-    let length = content.len().to_be_bytes();
-    let digits = &length[length.iter().take_while(|digit| **digit == 0).count()..];
-    let mut element = vec![tag];
-    match digits {
-        [] => element.push(0),
-        [short @ 0..0x80] => element.push(*short),
-        _ => {
-            element.push(0x80 | digits.len() as u8);
-            element.extend(digits);
-        }
-    }
-    element.extend(content);
-    element
+/// Returns the fields of a sequence.
+pub(super) fn fields(der: &[u8]) -> Option<Vec<Any<'_>>> {
+    elements(Any::from_der(der).ok()?.1.data)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Section, element, sections, wrapped};
-
-    #[test]
-    fn element_is_read_as_it_is_written() {
-        for length in [0, 1, 127, 128, 255, 256, 70_000] {
-            let content = vec![7; length];
-            let der = [wrapped(4, &content), vec![1, 2]].concat();
-            assert_eq!(element(&der), Some((4, &content[..], &[1, 2][..])));
-            assert_eq!(element(&der[..length]), None);
-        }
-    }
+    use super::{Section, sections};
 
     #[test]
     fn sections_are_found_in_lines_and_in_one_line() {

@@ -1,6 +1,6 @@
 //! Makes encrypted streams of plain ones, for servers and clients.
 
-use super::keyring::Keyring;
+use super::mutual::OpenStores;
 use super::policy::{Certificate, Trusted};
 use super::settings::{ClientAuth, TlsSettings};
 use super::stream::{Side, TlsStream};
@@ -22,11 +22,14 @@ use std::sync::Arc;
 /// The server's end of encrypted connections, with the certificate and the trust that it had when it was made.
 pub struct ServerTls {
     config: Arc<ServerConfig>,
-    keys: Arc<Keyring>,
+    pub(super) stores: OpenStores,
 }
 
 /// The client's end of encrypted connections.
-pub struct ClientTls(Arc<ClientConfig>);
+pub struct ClientTls {
+    config: Arc<ClientConfig>,
+    pub(super) stores: OpenStores,
+}
 
 impl ServerTls {
     /// Opens the stores that the settings name. Blocks.
@@ -42,24 +45,27 @@ impl ServerTls {
         if keys.0.is_empty() {
             return Err(own.error("it has no key".to_owned()));
         }
-        let builder = versions(ServerConfig::builder_with_provider(provider.clone()), settings)?;
+        let needs_trust = settings.client_auth != ClientAuth::None || settings.between_nodes.is_some();
+        let trusted = if needs_trust { settings.trusted(disk)? } else { Vec::new() };
+        let trusted = Arc::new(Trusted::new(trusted, provider.signature_verification_algorithms));
+        let builder = versions(ServerConfig::builder_with_provider(provider), settings)?;
         let builder = match settings.client_auth {
             ClientAuth::None => builder.with_no_client_auth(),
             ClientAuth::Requested | ClientAuth::Required => {
-                builder.with_client_cert_verifier(Arc::new(clients(disk, settings, &provider)?))
+                builder.with_client_cert_verifier(Arc::new(clients(settings, trusted.clone())?))
             }
         };
         let mut config = builder.with_cert_resolver(keys.clone());
         // Each connection shows its certificate anew, so that a changed trust holds for all.
         config.send_tls13_tickets = 0;
         config.enable_secret_extraction = true;
-        Ok(ServerTls { config: Arc::new(config), keys })
+        Ok(ServerTls { config: Arc::new(config), stores: OpenStores { keys, trusted } })
     }
 
     /// Returns when the first of its certificates expires, intermediates included.
     #[must_use]
     pub fn expires(&self) -> Option<WallClock> {
-        let chains = self.keys.0.iter().flat_map(|key| &key.cert).filter_map(|der| Certificate::parse(der).ok());
+        let chains = self.stores.keys.0.iter().flat_map(|key| &key.cert).filter_map(|der| Certificate::parse(der).ok());
         let ends = chains.map(|own| own.x509.validity().not_after.timestamp());
         ends.min().map(|seconds| WallClock(seconds.saturating_mul(1000)))
     }
@@ -67,15 +73,15 @@ impl ServerTls {
     /// Returns whether this end has the subject of each certificate of `former`.
     #[must_use]
     pub fn keeps_subjects_of(&self, former: &ServerTls) -> bool {
-        former.keys.certificates().all(|old| self.keys.certificates().any(|new| new.subject == old.subject))
+        self.stores.keys.keeps_subjects_of(&former.stores.keys)
     }
 
     /// Returns whether this end has all subject alternative names of each certificate of `former`.
     #[must_use]
     pub fn keeps_hosts_of(&self, former: &ServerTls) -> bool {
-        former.keys.certificates().all(|old| {
+        former.stores.keys.certificates().all(|old| {
             let names = old.alternative_names();
-            self.keys.certificates().any(|new| names.iter().all(|name| new.alternative_names().contains(name)))
+            self.stores.keys.certificates().any(|new| names.iter().all(|name| new.alternative_names().contains(name)))
         })
     }
 
@@ -96,20 +102,21 @@ impl ClientTls {
     /// A store that cannot be used.
     pub fn open(disk: &dyn Disk, settings: &TlsSettings) -> Result<ClientTls, TlsError> {
         let provider = provider(settings)?;
-        let trusted = Trusted::new(settings.trusted(disk)?, provider.signature_verification_algorithms);
-        let servers = Servers { trusted, checks_host: settings.checks_host };
+        let trusted = Arc::new(Trusted::new(settings.trusted(disk)?, provider.signature_verification_algorithms));
+        let servers = Servers { trusted: trusted.clone(), checks_host: settings.checks_host };
         let own = settings.keystore.as_ref().map(|store| store.keys(disk, &provider)).transpose()?;
+        let keys = Arc::new(own.unwrap_or_default());
         let builder = versions(ClientConfig::builder_with_provider(provider), settings)?;
         let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(servers));
-        let mut config = builder.with_client_cert_resolver(Arc::new(own.unwrap_or_default()));
+        let mut config = builder.with_client_cert_resolver(keys.clone());
         config.enable_secret_extraction = true;
-        Ok(ClientTls(Arc::new(config)))
+        Ok(ClientTls { config: Arc::new(config), stores: OpenStores { keys, trusted } })
     }
 
     /// Returns the configuration for a library that has streams of its own.
     #[must_use]
     pub fn config(&self) -> ClientConfig {
-        ClientConfig::clone(&self.0)
+        ClientConfig::clone(&self.config)
     }
 
     /// Encrypts a connection to `host`, whose certificate has to name it.
@@ -118,7 +125,7 @@ impl ClientTls {
     /// The other end does not speak TLS, or cannot be trusted.
     pub async fn connect(&self, stream: Box<dyn Stream>, host: &str) -> io::Result<TlsStream> {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let connection = UnbufferedClientConnection::new(self.0.clone(), name).map_err(io::Error::other)?;
+        let connection = UnbufferedClientConnection::new(self.config.clone(), name).map_err(io::Error::other)?;
         TlsStream::open(stream, Side::Client(connection)).await
     }
 }
@@ -132,13 +139,12 @@ impl TlsStream {
 }
 
 /// Makes the check of clients.
-fn clients(disk: &dyn Disk, settings: &TlsSettings, provider: &CryptoProvider) -> Result<Clients, TlsError> {
+fn clients(settings: &TlsSettings, trusted: Arc<Trusted>) -> Result<Clients, TlsError> {
     let missing = TlsError::Missing {
         name: "ssl.truststore.location",
         reason: "ssl.client.auth needs the authorities that clients are trusted by",
     };
     let store = settings.truststore.as_ref().ok_or(missing)?;
-    let trusted = Trusted::new(store.trusted(disk)?, provider.signature_verification_algorithms);
     let hints: Vec<DistinguishedName> = trusted.subjects().map(DistinguishedName::from).collect();
     if hints.is_empty() {
         return Err(store.error("it has no usable certificate".to_owned()));

@@ -77,6 +77,13 @@ pub fn is_untrusted(error: &io::Error) -> bool {
     cause.is::<PeerRefused>() || matches!(cause.downcast_ref(), Some(rustls::Error::InvalidCertificate(_)))
 }
 
+/// Returns whether a handshake has failed because a certificate of the other end has expired.
+#[must_use]
+pub fn is_expired(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
+    matches!(cause, Some(PeerRefused::Certificate(untrusted)) if untrusted.is_expired())
+}
+
 /// Returns the name of the alert by which the other end has refused an encrypted connection; None for other errors.
 #[must_use]
 pub fn refusal(error: &io::Error) -> Option<&'static str> {

@@ -1,6 +1,6 @@
 //! The keys of a keystore, and the choice among them for each connection.
 
-use super::name::Canonical;
+use super::name::{Canonical, printed};
 use super::policy::Certificate;
 use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
@@ -16,6 +16,12 @@ impl Keyring {
     /// Returns the certificate of each key.
     pub(super) fn certificates(&self) -> impl Iterator<Item = Certificate<'_>> {
         self.0.iter().filter_map(|key| Certificate::parse(key.cert.first()?).ok())
+    }
+
+    /// Returns whether it has the subject of each certificate of `former`. Principals differ also by their letter case.
+    pub(super) fn keeps_subjects_of(&self, former: &Keyring) -> bool {
+        let subject = |own: Certificate<'_>| printed(own.x509.subject());
+        former.certificates().map(subject).all(|old| self.certificates().any(|new| subject(new) == old))
     }
 
     fn signing_by(&self, schemes: &[SignatureScheme]) -> impl Iterator<Item = &Arc<CertifiedKey>> {

@@ -16,12 +16,11 @@ mod verify;
 
 pub use authority::{Authority, Certified, certified_hosts};
 pub use endpoint::{ClientTls, ServerTls};
-pub use error::{TlsError, explained, is_untrusted, refusal};
-pub use mutual::BETWEEN_NODES;
+pub use error::{TlsError, explained, is_expired, is_untrusted, refusal};
 #[doc(hidden)]
 pub use policy::judge_chain;
 pub use policy::{Untrusted, check_database_host};
 pub use renewed::Renewed;
-pub use settings::{Lookup, TlsSettings};
+pub use settings::{BETWEEN_NODES, Lookup, NodeChecks, TlsSettings};
 pub use stores::Credentials;
 pub use stream::TlsStream;

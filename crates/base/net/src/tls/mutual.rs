@@ -1,38 +1,45 @@
 //! Whether nodes with the same stores accept each other. Open connections hide a wrong certificate until a node restarts.
 
-use super::policy::{Certificate, Role, Trusted, Untrusted};
-use super::settings::ClientAuth;
-use super::{TlsError, TlsSettings};
-use ottla_host::Host;
-use rustls::crypto::aws_lc_rs;
-use rustls::sign::CertifiedKey;
+use super::keyring::Keyring;
+use super::policy::{Certificate, Role, Trusted, Untrusted, check_host};
+use super::settings::NodeChecks;
+use rustls::pki_types::CertificateDer;
+use std::sync::Arc;
 
-/// A lookup has a value for this name if nodes connect to each other with its settings. Users do not set it.
-pub const BETWEEN_NODES: &str = "between nodes";
+/// The content of the stores of one end.
+pub(super) struct OpenStores {
+    pub(super) keys: Arc<Keyring>,
+    pub(super) trusted: Arc<Trusted>,
+}
 
-impl TlsSettings {
-    /// Checks a key of the keystore against the truststore, if these settings are used between nodes. Blocks.
-    ///
-    /// # Errors
-    /// A store cannot be read, or a node with this truststore would refuse every key.
-    pub fn check_between_nodes(&self, host: &Host) -> Result<(), TlsError> {
-        let Some(store) = self.keystore.as_ref().filter(|_| self.is_between_nodes) else { return Ok(()) };
-        let provider = aws_lc_rs::default_provider();
-        let trusted = Trusted::new(self.trusted(&*host.disk)?, provider.signature_verification_algorithms);
-        let keys = store.keys(&*host.disk, &provider)?;
-        let now_s = host.clock.wall().0 / 1000;
-        let as_client = (self.client_auth != ClientAuth::None).then_some(Role::Client);
-        for role in [Role::Server].into_iter().chain(as_client) {
-            let verdicts = keys.0.iter().map(|key| check_key(&trusted, key, role, now_s));
-            if let Some(Err(refusal)) = verdicts.reduce(Result::or) {
-                return Err(store.error(format!("nodes with this truststore refuse its certificate: {refusal}")));
-            }
-        }
-        Ok(())
+/// Why a node with the same truststore refuses an end: as a server, as a client, and for its host.
+#[derive(Default)]
+pub(super) struct Refusals([Option<Untrusted>; 3]);
+
+impl OpenStores {
+    pub(super) fn refusals(&self, checks: &NodeChecks, now_s: i64) -> Refusals {
+        let in_role = |role| self.refusal(|own, issuers| self.trusted.check(own, issuers, role, now_s));
+        Refusals([
+            in_role(Role::Server),
+            checks.is_client.then_some(Role::Client).and_then(in_role),
+            checks.host.as_ref().and_then(|host| self.refusal(|own, _| check_host(own, host))),
+        ])
+    }
+
+    /// Returns None if any key passes.
+    fn refusal(
+        &self,
+        check: impl Fn(&Certificate<'_>, &[CertificateDer<'_>]) -> Result<(), Untrusted>,
+    ) -> Option<Untrusted> {
+        let chains = self.keys.0.iter().filter_map(|key| key.cert.split_first());
+        chains.map(|(own, issuers)| check(&Certificate::parse(own)?, issuers)).reduce(Result::or)?.err()
     }
 }
 
-fn check_key(trusted: &Trusted, key: &CertifiedKey, role: Role, now_s: i64) -> Result<(), Untrusted> {
-    let (own, issuers) = key.cert.split_first().expect("a key without a certificate is not loaded");
-    trusted.check(&Certificate::parse(own)?, issuers, role, now_s)
+impl Refusals {
+    /// Returns a refusal by a check that `former` has passed. The other checks prove nothing, because a single node needs no
+    /// trust in itself, and the truststores of nodes may differ.
+    pub(super) fn beyond(&self, former: &Refusals) -> Option<&Untrusted> {
+        self.0.iter().zip(&former.0).find_map(|(own, former)| own.as_ref().filter(|_| former.is_none()))
+    }
 }

@@ -1,8 +1,8 @@
 //! Distinguished names: how Java compares them, and how it prints them (RFC 2253) for ACLs and mapping rules.
 
-use super::encoding::wrapped;
+use super::encoding::{elements, fields};
 use data_encoding::HEXLOWER;
-use x509_parser::asn1_rs::Tag;
+use x509_parser::asn1_rs::{Class, Tag, ToDer};
 use x509_parser::prelude::{FromDer, X509Certificate, X509Name};
 use x509_parser::x509::AttributeTypeAndValue;
 
@@ -39,6 +39,14 @@ impl Canonical {
     }
 }
 
+/// Returns whether the parser has read all of a name. It stops without an error at a part that it cannot read, and the
+/// parts before that could be another principal.
+pub(super) fn is_whole(name: &X509Name<'_>) -> bool {
+    let Some(parts) = fields(name.as_raw()) else { return false };
+    let encoded = parts.iter().map(|part| Some(elements(part.data)?.len()));
+    encoded.eq(name.iter().map(|part| Some(part.iter().count())))
+}
+
 /// Returns the printed subject of a certificate.
 pub(super) fn subject(certificate: &[u8]) -> Option<String> {
     Some(printed(X509Certificate::from_der(certificate).ok()?.1.subject()))
@@ -55,7 +63,9 @@ pub(super) fn printed(name: &X509Name<'_>) -> String {
 /// Returns None for a value that is no text. No character is replaced, because two subjects would then be one principal.
 pub(super) fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     let bytes = attribute.as_slice();
-    match attribute.attr_value().tag() {
+    let header = &attribute.attr_value().header;
+    match header.tag() {
+        _ if header.class() != Class::Universal || header.is_constructed() => None,
         Tag::Utf8String => String::from_utf8(bytes.to_vec()).ok(),
         Tag::PrintableString | Tag::T61String | Tag::Ia5String | Tag::GeneralString => {
             Some(bytes.iter().copied().map(char::from).collect())
@@ -82,8 +92,7 @@ fn assignment(attribute: &AttributeTypeAndValue<'_>, text: Option<String>) -> St
     if let Some((name, text)) = name.zip(text) {
         return format!("{name}={}", escaped(&text));
     }
-    let value = attribute.attr_value();
-    let bytes = wrapped(u8::try_from(value.tag().0).unwrap_or_default(), value.as_bytes());
+    let bytes = attribute.attr_value().to_der_vec().unwrap_or_default();
     format!("{}=#{}", name.unwrap_or(&number), HEXLOWER.encode(&bytes))
 }
 

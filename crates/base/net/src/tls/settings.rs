@@ -1,6 +1,9 @@
 //! The `ssl.*` settings of one listener or client.
 
+mod nodes;
 mod unsupported;
+
+pub use nodes::{BETWEEN_NODES, NodeChecks};
 
 use super::TlsError;
 use ottla_host::java::SystemProperties;
@@ -37,8 +40,8 @@ pub struct TlsSettings {
     pub(super) ciphers: Vec<String>,
     /// `ssl.endpoint.identification.algorithm`: clients check that the certificate names the host.
     pub(super) checks_host: bool,
-    /// Whether nodes connect to each other with these stores.
-    pub(super) is_between_nodes: bool,
+    /// Set if nodes connect to each other with these stores.
+    pub(super) between_nodes: Option<NodeChecks>,
 }
 
 /// Where certificates and keys are.
@@ -107,7 +110,7 @@ impl TlsSettings {
             client_auth: client_auth(given("ssl.client.auth").as_deref())?,
             keystore: store(&given, &KEYSTORE)?,
             truststore: store(&given, &TRUSTSTORE)?.or_else(default_truststore),
-            is_between_nodes: find(super::BETWEEN_NODES).is_some(),
+            between_nodes: given(BETWEEN_NODES).as_deref().map(NodeChecks::parse),
             has_tls12,
             has_tls13,
             ciphers: given("ssl.cipher.suites").iter().flat_map(|text| listed(text)).map(str::to_owned).collect(),

@@ -4,7 +4,7 @@ mod jks;
 mod key;
 
 use super::TlsError;
-use super::encoding::{SEQUENCE, Section, sections};
+use super::encoding::{Section, sections};
 use super::keyring::Keyring;
 use super::policy::Certificate;
 use super::settings::{Place, Store, TlsSettings};
@@ -17,6 +17,11 @@ use std::sync::Arc;
 
 /// Largest store that is read.
 const BYTES_MAX: u64 = 16 << 20;
+/// The first byte of a PKCS12 store.
+const SEQUENCE: u8 = 0x30;
+
+/// A private key in DER, or the reason why it cannot be decrypted.
+type Key = Result<Vec<u8>, String>;
 
 /// The certificates and the key of a client, in DER, for a library that sets up TLS by itself.
 pub struct Credentials {
@@ -30,7 +35,7 @@ pub struct Credentials {
 #[derive(Default)]
 struct Content {
     /// The keys, each with its certificate chain.
-    own: Vec<(Vec<CertificateDer<'static>>, jks::Key)>,
+    own: Vec<(Vec<CertificateDer<'static>>, Key)>,
     /// Certificates that are trusted.
     trusted: Vec<CertificateDer<'static>>,
 }
@@ -128,7 +133,7 @@ impl Store {
 
 fn read_file(bytes: &[u8], password: Option<&str>, key_password: Option<&str>) -> Result<Content, String> {
     if bytes.starts_with(&jks::MAGIC) {
-        return jks::read(bytes, password, key_password).map(of_jks);
+        return jks::read(bytes, password, key_password);
     }
     match bytes.first() {
         Some(&SEQUENCE) => read_pkcs12(bytes, password),
@@ -155,17 +160,6 @@ fn read_pem(text: &str, key_password: Option<&str>) -> Result<Content, String> {
     }
     let trusted = chain.clone();
     Ok(Content { own: Vec::from_iter(key.map(|key| (chain, key))), trusted })
-}
-
-fn of_jks(content: jks::Content) -> Content {
-    let mut trusted: Vec<CertificateDer<'static>> = content.trusted.into_iter().map(CertificateDer::from).collect();
-    let mut own = Vec::new();
-    for (chain, key) in content.keys {
-        let chain: Vec<CertificateDer<'static>> = chain.into_iter().map(CertificateDer::from).collect();
-        trusted.extend(chain.first().cloned());
-        own.push((chain, key));
-    }
-    Content { own, trusted }
 }
 
 fn read_pkcs12(bytes: &[u8], password: Option<&str>) -> Result<Content, String> {

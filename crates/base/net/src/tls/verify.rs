@@ -6,6 +6,7 @@ use rustls::crypto::verify_tls13_signature_with_raw_key;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use std::sync::Arc;
 
 impl Trusted {
     fn verify_tls12(
@@ -34,7 +35,7 @@ impl Trusted {
 /// Checks servers.
 #[derive(Debug)]
 pub(super) struct Servers {
-    pub(super) trusted: Trusted,
+    pub(super) trusted: Arc<Trusted>,
     /// `ssl.endpoint.identification.algorithm`.
     pub(super) checks_host: bool,
 }
@@ -82,7 +83,7 @@ impl ServerCertVerifier for Servers {
 /// Checks clients.
 #[derive(Debug)]
 pub(super) struct Clients {
-    pub(super) trusted: Trusted,
+    pub(super) trusted: Arc<Trusted>,
     /// The subjects of the truststore.
     pub(super) hints: Vec<DistinguishedName>,
     /// Whether a client without a certificate is refused.

@@ -14,7 +14,7 @@ impl Broker {
             let failed = |error| BindError { name: name.to_string(), address: address.to_string(), error };
             let socket = socket.listen(self.server.cx.config.network.backlog).map_err(failed)?;
             if let Some(tls) = &demand.tls {
-                self.follow_certificates(&name, tls);
+                self.follow_certificates(tls);
             }
             if let Some(provider) = demand.provider() {
                 let following = provider.clone().follow(self.server.host.clone());
@@ -28,13 +28,10 @@ impl Broker {
     }
 
     /// Reloads a listener's certificates when the settings change, and makes their expiry time known.
-    fn follow_certificates(&self, name: &Arc<str>, tls: &Arc<Encryption>) {
-        let (host, name, shown) = (self.server.host.clone(), name.clone(), tls.clone());
-        let listener = self.server.cx.config.listeners.iter().find(|listener| *listener.name == *name).cloned();
-        let (seams, followed) = (host.clone(), tls.clone());
-        self.storage.follow_settings(Box::new(move |config| {
-            listener.iter().for_each(|listener| followed.change(&seams, config, listener));
-        }));
-        self.server.cx.timings.add_certificate(name, Box::new(move || shown.expires(&host)));
+    fn follow_certificates(&self, tls: &Arc<Encryption>) {
+        let host = self.server.host.clone();
+        let followed = tls.clone();
+        self.storage.follow_settings(Box::new(move |config| followed.change(&host, config)));
+        self.server.cx.access.add_tls_listener(tls.clone());
     }
 }

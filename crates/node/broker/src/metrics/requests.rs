@@ -107,7 +107,7 @@ fn collect_timings(timings: &Timings, scrape: &mut Scrape<'_>) {
     let copies = timings.copies();
     scrape.put(&COPIES, &[], copies.count as f64);
     scrape.put(&COPY_TIME, &[], copies.micros as f64 / 1e6);
-    for (listener, expires) in timings.certificates() {
+    for (listener, expires) in cx.access.certificates() {
         scrape.put(&EXPIRES, &[&listener], (expires.0 / 1000) as f64);
     }
     if let Some(traces) = timings.traces() {

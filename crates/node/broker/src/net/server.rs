@@ -38,6 +38,8 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn new(host: Host, cx: Arc<RequestContext>, limits: Limits) -> Server {
+        let budgets = [limits.client_memory.clone(), limits.cluster_memory.clone()];
+        cx.timings.count_memory_waits_by(Box::new(move || budgets.iter().map(|budget| budget.waiting()).sum()));
         Server {
             host,
             cx,

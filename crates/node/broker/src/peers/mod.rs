@@ -3,3 +3,4 @@
 pub(crate) mod brokers;
 pub(crate) mod epoch_ends;
 pub(crate) mod outgoing;
+pub(crate) mod tls_settings;

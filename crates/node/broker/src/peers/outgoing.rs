@@ -1,9 +1,11 @@
 //! How this node secures the connections that it opens to other nodes.
 
+use super::tls_settings::ListenerTls;
 use ottla_client::{Identity, Security, SecurityError};
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::SecurityProtocol;
+use ottla_net::tls::TlsError;
 
 /// The certificates and logins of all connections that a node opens. Clones share them.
 #[derive(Clone)]
@@ -108,18 +110,11 @@ pub(crate) fn setting(config: &BrokerConfig, toward: Toward, name: &str) -> Opti
     let (listener, protocol, mechanism) = toward.listener(config);
     match name {
         "security.protocol" => Some(protocol.name().to_owned()),
-        ottla_net::tls::BETWEEN_NODES => Some(String::new()),
-        "ssl.client.auth" if protocol.has_sasl() => config.own_of_listener(listener, name).map(str::to_owned),
         "sasl.mechanism" => config.for_listener(listener, mechanism),
         // Each mechanism of a listener has a login of its own, which its brokers use too.
         "sasl.jaas.config" => {
             let mechanism = config.for_listener(listener, mechanism)?.to_lowercase();
             config.for_listener(listener, &format!("{mechanism}.{name}"))
-        }
-        // An empty value disables host name verification; it does not select the default.
-        "ssl.endpoint.identification.algorithm" => {
-            let given = config.own_of_listener(listener, name).map(str::to_owned);
-            given.or_else(|| config.given.get(name).cloned())
         }
         // Settings of OAUTHBEARER and Kerberos may also be prefixed with the mechanism's name.
         _ if name.starts_with("sasl.oauthbearer.") => config
@@ -128,7 +123,7 @@ pub(crate) fn setting(config: &BrokerConfig, toward: Toward, name: &str) -> Opti
         _ if name.starts_with("sasl.kerberos.") => {
             config.for_listener(listener, &format!("gssapi.{name}")).or_else(|| config.for_listener(listener, name))
         }
-        _ => config.for_listener(listener, name),
+        _ => ListenerTls { config, listener, protocol }.find(name),
     }
 }
 
@@ -151,6 +146,11 @@ impl Outgoing {
                 tracing::error!(?toward, %error, "changed ssl.* settings are not applied to this node's own connections");
             }
         }
+    }
+
+    /// Returns why changed files of certificates are not in use.
+    pub(crate) fn refused_renewal(&self, host: &Host) -> Option<TlsError> {
+        self.brokers.refused_renewal(host).or_else(|| self.controllers.refused_renewal(host))
     }
 
     fn security(&self, toward: Toward) -> &Security {

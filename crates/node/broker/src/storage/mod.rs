@@ -9,6 +9,7 @@ mod follow;
 mod lanes;
 pub(crate) mod moves;
 mod open;
+mod other_files;
 mod phase;
 mod postponed;
 pub(crate) mod report;
@@ -22,7 +23,7 @@ pub(crate) mod throttles;
 
 use crate::partitions::copies::Copies;
 use crate::partitions::{Registry, log_config};
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use cleaner::Cleaner;
 use directories::Misplaced;
 pub(crate) use directories::Placement;
@@ -106,6 +107,7 @@ pub(crate) struct Storage {
     given_up: GivenUp,
     postponed: Postponed,
     moves: Moves,
+    other_files: ArcSwapOption<other_files::OtherFiles>,
     throttles: Arc<Throttles>,
     /// The mirror partitions that this broker leads.
     pub(crate) copies: Arc<Copies>,
@@ -219,6 +221,7 @@ impl Storage {
             given_up: GivenUp::default(),
             postponed: Postponed::default(),
             moves,
+            other_files: ArcSwapOption::empty(),
             copies: Arc::default(),
             running: ArcSwap::new(config.clone()),
             followers: Mutex::default(),
@@ -328,6 +331,9 @@ impl Storage {
         self.follow_throttles(image);
         match self.settings_with(cluster.map(|configs| &**configs), own.map(|configs| &**configs)) {
             Ok(running) => {
+                if running.warnings != self.settings().warnings {
+                    running.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+                }
                 self.running.store(Arc::new(running));
                 self.followers.lock().iter().for_each(|follower| follower(&self.settings()));
             }

@@ -5,6 +5,7 @@ use super::Storage;
 use super::throttles::given;
 use ottla_host::Monotonic;
 use ottla_log::dir::names::DirKind;
+use ottla_log::log::MoveError;
 use ottla_log::{LogDir, PartitionName, PendingDeletion};
 use ottla_metadata::Image;
 use ottla_replica::Partition;
@@ -32,6 +33,8 @@ pub(crate) struct Wanted {
     pub(crate) copy: Option<Copied>,
     /// Earliest time of the next attempt.
     due: Monotonic,
+    /// Why an attempt has failed.
+    failure: Option<String>,
 }
 
 /// Progress of a replica's copy.
@@ -61,7 +64,7 @@ impl Moves {
     pub(super) fn want(&self, name: PartitionName, to: &Arc<LogDir>) {
         let mut wanted = self.wanted.lock();
         if wanted.get(&name).is_none_or(|wanted| !Arc::ptr_eq(&wanted.to, to)) {
-            wanted.insert(name, Wanted { to: to.clone(), copy: None, due: Monotonic::default() });
+            wanted.insert(name, Wanted { to: to.clone(), copy: None, due: Monotonic::default(), failure: None });
             self.more.notify_one();
         }
     }
@@ -92,6 +95,18 @@ impl Moves {
         if let Some(wanted) = self.wanted.lock().get_mut(name).filter(|wanted| Arc::ptr_eq(&wanted.to, to)) {
             (wanted.copy, wanted.due) = (None, due);
         }
+    }
+
+    /// Notes why an attempt has failed, until the move is made or cancelled.
+    pub(crate) fn note_failure(&self, name: &PartitionName, to: &Arc<LogDir>, error: &MoveError) {
+        if let Some(wanted) = self.wanted.lock().get_mut(name).filter(|wanted| Arc::ptr_eq(&wanted.to, to)) {
+            wanted.failure = Some(format!("{name} to {}, it could not {error}", to.path().display()));
+        }
+    }
+
+    /// Returns the partition, the target and the error of a move that has failed.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.wanted.lock().values().find_map(|wanted| wanted.failure.clone())
     }
 
     /// Returns all moves with their earliest start times.

@@ -28,9 +28,6 @@ const DESCRIBED: [&str; 2] = ["Produce", FETCH_CONSUMER];
 /// Classes of durations: four for each doubling from 16 µs to a minute.
 const CLASSES: usize = 88;
 
-/// Returns when a listener's certificate expires.
-pub(crate) type Expiry = Box<dyn Fn() -> Option<WallClock> + Send + Sync>;
-
 /// The timings of one broker since its start. Lock order: each lock is a leaf.
 pub(crate) struct Timings {
     started: WallClock,
@@ -41,7 +38,7 @@ pub(crate) struct Timings {
     waits: Mutex<BTreeMap<BrokerId, TimeSum>>,
     copies: SharedCounter,
     copy_micros: SharedCounter,
-    certificates: Mutex<Vec<(Arc<str>, Arc<Expiry>)>>,
+    memory_waits: OnceLock<Box<dyn Fn() -> usize + Send + Sync>>,
     /// Unset unless requests are traced.
     traces: OnceLock<Arc<Traces>>,
 }
@@ -71,7 +68,7 @@ impl Timings {
             waits: Mutex::default(),
             copies: SharedCounter::new(),
             copy_micros: SharedCounter::new(),
-            certificates: Mutex::default(),
+            memory_waits: OnceLock::new(),
             traces: OnceLock::new(),
         }
     }
@@ -122,15 +119,14 @@ impl Timings {
         TimeSum { count: self.copies.get(), micros: self.copy_micros.get() }
     }
 
-    /// Adds a TLS listener.
-    pub(crate) fn add_certificate(&self, listener: Arc<str>, expiry: Expiry) {
-        self.certificates.lock().push((listener, Arc::new(expiry)));
+    /// Takes the function that counts the requests which wait for memory.
+    pub(crate) fn count_memory_waits_by(&self, count: Box<dyn Fn() -> usize + Send + Sync>) {
+        self.memory_waits.get_or_init(|| count);
     }
 
-    /// Returns when the certificate of each TLS listener expires. A changed certificate file is reloaded first.
-    pub(crate) fn certificates(&self) -> Vec<(String, WallClock)> {
-        let listeners = self.certificates.lock().clone();
-        listeners.iter().filter_map(|(listener, expiry)| Some((listener.to_string(), expiry()?))).collect()
+    /// Returns the number of requests that wait for memory.
+    pub(crate) fn memory_waits(&self) -> usize {
+        self.memory_waits.get().map_or(0, |count| count())
     }
 
     /// Offers each timed request to `traces` from now on. Call it only once.
@@ -157,7 +153,6 @@ impl Timings {
         }
         description.waits = self.waits();
         description.copies = self.copies();
-        description.certificates = self.certificates();
         description
     }
 }

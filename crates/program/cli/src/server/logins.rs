@@ -4,6 +4,7 @@ use ottla_broker::Broker;
 use ottla_client::config::client;
 use ottla_metadata::Image;
 use ottla_metadata::settings::{BrokerConfig, Listener};
+use ottla_net::tls::BETWEEN_NODES;
 use ottla_web::login::{ScramUsers, StoredUsers};
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
 use std::collections::BTreeMap;
@@ -62,6 +63,11 @@ fn add_defaults(settings: &mut BTreeMap<String, String>, config: &BrokerConfig, 
     };
     default(format!("{CLIENT}bootstrap.servers"), address(listener, bound));
     default(format!("{CLIENT}security.protocol"), listener.protocol.name().to_owned());
+    if listener.name == config.inter_broker_listener
+        && let Some(checks) = ottla_broker::client_settings(config).and_then(|mut own| own.remove(BETWEEN_NODES))
+    {
+        default(format!("{CLIENT}{BETWEEN_NODES}"), checks);
+    }
     for name in tls().filter(|_| listener.protocol.has_tls()) {
         // With the broker's certificate, a user without SASL would be the broker.
         let value = of_listener(name).filter(|_| !is_key(name) || demands_certificate(config, listener));

@@ -3,7 +3,8 @@
 use crate::connection::Bootstrap;
 use crate::failure::Failure;
 use crate::{configuration, connection, output};
-use ottla_health::stop::{self, Objection};
+use ottla_health::facts::Gap;
+use ottla_health::stop::{self, Harm, Objection};
 use ottla_health::survey::REQUEST_TIMEOUT_MS;
 use ottla_tools::survey::Surveyor;
 use ottla_tools::units;
@@ -57,10 +58,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         found = objections(&surveyor, broker)?;
     }
     found.iter().for_each(|objection| output::line(&objection.text));
-    let certain = found.iter().filter(|objection| objection.is_certain).count();
+    let certain = found.iter().filter(|objection| objection.harm == Harm::Partition).count();
     if certain > 0 {
         let partitions = output::counted(certain as i64, "partition");
         return Err(Failure::new(format!("broker {broker} must not be stopped now: {partitions} would suffer")));
+    } else if found.iter().any(|objection| objection.harm == Harm::Restart) {
+        return Err(Failure::new(format!(
+            "broker {broker} must not be stopped now: correct its certificate files first"
+        )));
     } else if !found.is_empty() {
         return Err(Failure::new(format!("it is unknown whether broker {broker} may be stopped")));
     }
@@ -94,5 +99,9 @@ fn objections(surveyor: &Surveyor, node: BrokerId) -> Result<Vec<Objection>, Fai
     for silent in facts.brokers.iter().filter(|broker| broker.is_outdated() && broker.id != node.0) {
         output::note(format_args!("broker {} does not respond, so its replicas do not count", silent.id));
     }
-    Ok(stop::objections(&facts, node))
+    let found = stop::objections(&facts, node);
+    if found.is_empty() && facts.gaps.contains(&Gap::Timings) {
+        output::note(format_args!("certificate files are not checked without DescribeConfigs on the cluster"));
+    }
+    Ok(found)
 }

@@ -102,7 +102,7 @@ fn mirror_page_has_the_declared_settings() {
 
 #[test]
 fn client_page_has_the_declared_settings() {
-    keep_settings("client", "all clients", client::ROWS);
+    keep_settings("client", "all clients", client::ROWS.iter().filter(|setting| !setting.internal));
     keep_settings("client", "producers", producer::ROWS);
     keep_settings("client", "consumers", consumer::ROWS);
     keep_settings("client", "admin", admin::ROWS);

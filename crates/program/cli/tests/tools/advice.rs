@@ -3,6 +3,7 @@
 use super::nodes::{ottla, printed};
 use super::process::Server;
 use super::{said, tool, until};
+use ottla_messages::api::ApiKey;
 
 const OPEN: [&str; 2] = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -86,6 +87,39 @@ fn until_health(server: &Server, code: &str, name: &str) {
 #[test]
 fn health_does_not_take_a_hidden_topic_for_a_healthy_one() {
     until_health(&server_with("Create"), "2", "not-checked");
+}
+
+#[test]
+fn stray_log_is_a_finding_until_it_is_removed() {
+    let mut data = std::path::PathBuf::new();
+    let server = Server::start_with(&[]).restart_after(|dir| {
+        std::fs::create_dir(dir.join("forgotten-0")).unwrap();
+        data = dir.to_owned();
+    });
+    until_health(&server, "1", "stray-logs");
+    let mut paths = std::fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
+    std::fs::remove_dir_all(paths.find(|path| path.to_string_lossy().ends_with("-stray")).unwrap()).unwrap();
+    until_health(&server, "0", "");
+}
+
+/// Returns what `ottla health` prints while the broker holds each request of one kind.
+async fn health_without(api: ApiKey) -> String {
+    let broker = ottla_testing::Broker::start().await;
+    let held = broker.stall(api);
+    held.always();
+    String::from_utf8(ottla(&["health", "--bootstrap-server", broker.address()]).output().unwrap().stdout).unwrap()
+}
+
+#[tokio::test]
+async fn held_request_for_the_quorum_holds_up_no_other_fact() {
+    let text = health_without(ApiKey::DescribeQuorum).await;
+    assert!(text.contains("no-active-controller") && !text.contains("unknown"), "{text}");
+}
+
+#[tokio::test]
+async fn broker_that_does_not_report_on_itself_is_not_taken_for_healthy() {
+    let text = health_without(ApiKey::DescribeConfigs).await;
+    assert!(text.contains("what some brokers report of themselves"), "{text}");
 }
 
 #[test]

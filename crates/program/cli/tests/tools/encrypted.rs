@@ -2,6 +2,7 @@
 
 use super::PATIENCE;
 use super::process::Server;
+use ottla_host::WallClock;
 use ottla_host::real::host_of_caller;
 use ottla_net::tls::Authority;
 use std::io::{Read, Write};
@@ -73,4 +74,60 @@ fn tools_trust_the_store_that_javas_property_names() {
     let mut list = super::tool(&server, "topics", &["--list", "--command-config", settings.to_str().unwrap()]);
     let done = list.env("KAFKA_OPTS", format!("-Djavax.net.ssl.trustStore={}", store.display())).output().unwrap();
     assert!(done.status.success(), "{done:?}");
+}
+
+/// A node with TLS on the listener between brokers, and its files.
+struct Secured {
+    server: Server,
+    dir: tempfile::TempDir,
+}
+
+fn node_pem(authority: &Authority, host: &str, from: WallClock) -> String {
+    let node = authority.sign("node", &[host.to_owned()], from, 30).unwrap();
+    node.certificate + &node.key
+}
+
+impl Secured {
+    fn start(authority: &Authority, node: &str) -> Secured {
+        let dir = tempfile::tempdir().unwrap();
+        let [keys, trust] =
+            ["key", "trust"].map(|kind| format!("ssl.{kind}store.location={}/{kind}", dir.path().display()));
+        std::fs::write(dir.path().join("key"), node).unwrap();
+        std::fs::write(dir.path().join("trust"), &authority.certificate).unwrap();
+        std::fs::write(dir.path().join("client"), format!("security.protocol=SSL\n{trust}")).unwrap();
+        let protocols = "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT";
+        let advertised = "advertised.listeners=PLAINTEXT://127.0.0.1:0";
+        Secured { server: Server::start_with(&[protocols, advertised, &keys, &trust]), dir }
+    }
+
+    fn until_says(&self, line: &str, code: i32, words: &str) {
+        let line: Vec<&str> = line.split(' ').collect();
+        super::until(|| {
+            let mut tool = super::tool(&self.server, line[0], &line[1..]);
+            let done = tool.arg("--command-config").arg(self.dir.path().join("client")).output().unwrap();
+            Some(format!("{done:?}")).filter(|text| done.status.code() != Some(code) || !text.contains(words))
+        });
+    }
+}
+
+#[test]
+fn refused_renewal_is_a_finding_and_a_reason_not_to_stop() {
+    let now = ottla_host::Runtime::start(1).unwrap().host().clock.wall();
+    let authority = Authority::new("ca", now).unwrap();
+    let node = Secured::start(&authority, &node_pem(&authority, "127.0.0.1", now));
+    std::fs::write(node.dir.path().join("key"), node_pem(&authority, "other.invalid", now)).unwrap();
+    node.until_says("health", 1, "certificate-refused");
+    node.until_says("safe-to-stop 1", 1, "not valid for name");
+    let alter = "configs --alter --broker 1 --add-config";
+    node.until_says(&format!("{alter} ssl.enabled.protocols=TLSv1.3"), 1, "not valid for name");
+    std::fs::write(node.dir.path().join("key"), node_pem(&authority, "127.0.0.1", now)).unwrap();
+    node.until_says("safe-to-stop 1", 0, "may be stopped");
+    node.until_says(&format!("{alter} ssl.trustmanager.algorithm=Spiffe"), 1, "it takes PKIX");
+}
+
+#[test]
+fn expired_listener_is_critical() {
+    let long_ago = WallClock(1_600_000_000_000);
+    let authority = Authority::new("ca", long_ago).unwrap();
+    Secured::start(&authority, &node_pem(&authority, "127.0.0.1", long_ago)).until_says("health", 1, "has expired on");
 }

@@ -38,7 +38,10 @@ fn kind(name: &str) -> Result<Kind, &'static str> {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let facts = read(arguments).unwrap_or_else(|why| Facts { fault: Some(why.to_string()), ..Facts::default() });
+    let facts = read(arguments).unwrap_or_else(|why| match &why.cause {
+        Some(error) => Facts::default().failed_by(error),
+        None => Facts { fault: Some(why.to_string()), ..Facts::default() },
+    });
     let mut findings = findings::find(&facts);
     let ignored = findings.extract_if(.., |finding| arguments.ignore.contains(&finding.kind)).count();
     let worst = findings.iter().map(|finding| finding.severity).min();
@@ -70,7 +73,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 fn read(arguments: &Arguments) -> Result<Facts, Failure> {
     let named = &arguments.connect_status_topic;
     let status_topics = if named.is_empty() { StatusTopics::Usual } else { StatusTopics::Named(named.clone()) };
-    Surveyor::connect(arguments.bootstrap.settings()?)?.all(status_topics).map_err(Failure::of)
+    Surveyor::connect(arguments.bootstrap.settings()?)?.all(status_topics).map_err(Failure::of_request)
 }
 
 fn headline(facts: &Facts, findings: &[Finding]) -> String {

@@ -36,5 +36,8 @@ pub fn client(properties: &Properties, timeout: Duration) -> Result<Client, Fail
         }
         connected => connected,
     };
-    connected.map_err(Failure::of)
+    connected.map_err(|error| match error {
+        ConnectError::Cluster(error) => Failure::of_request(error),
+        other => Failure::of(other),
+    })
 }

@@ -3,6 +3,9 @@
 pub(crate) mod history;
 #[cfg(test)]
 pub(crate) mod sample;
+#[cfg(test)]
+#[path = "../../../health/src/sample.rs"]
+mod sample_facts;
 mod survey;
 mod view;
 

@@ -3,7 +3,7 @@
 use super::View;
 use super::facts::{Change, Facts, Subject};
 use super::history::{self, History};
-pub(crate) use ottla_health::sample::facts;
+pub(crate) use super::sample_facts::facts;
 use ottla_host::WallClock;
 
 /// Returns the view of facts without a history.

@@ -186,6 +186,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         changes: facts.changes.iter().filter(is_seen).cloned().collect(),
         has_rates: facts.has_rates,
         fault: facts.fault.clone(),
+        is_fault_expiry: facts.is_fault_expiry,
     };
     note_gaps(&mut reduced, facts, names);
     reduce_tables(&mut reduced, names);

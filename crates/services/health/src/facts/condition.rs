@@ -13,6 +13,25 @@ pub struct Condition {
     pub uncleanable: usize,
     /// Its latest removal of committed records.
     pub removal: Option<Removal>,
+    /// Why it does not use changed files of certificates, which a restart would load.
+    pub refused_renewal: Option<String>,
+    /// The number of requests that wait for memory.
+    pub memory_waits: usize,
+    /// The logs that it has set aside.
+    pub strays: Option<Strays>,
+    /// The partition, the target and the error of a move between its log directories.
+    pub failed_move: Option<String>,
+    /// The size of the journal in each of its log directories.
+    pub journal_bytes: i64,
+}
+
+/// Logs that the cluster does not assign to their broker.
+#[derive(Clone, Debug)]
+pub struct Strays {
+    /// Their number.
+    pub count: usize,
+    /// The path of one of them.
+    pub example: String,
 }
 
 /// A truncation of committed records.
@@ -26,13 +45,18 @@ pub struct Removal {
 
 impl Condition {
     /// Reads a broker's text, and skips the lines that it does not know.
-    pub(crate) fn parse(text: &str) -> Condition {
+    pub fn parse(text: &str) -> Condition {
         let after = |start: &str| text.lines().find_map(|line| line.strip_prefix(start));
         Condition {
             reached_connections: after("connections ").and_then(reached_limit),
             is_controller: after("role controller").is_some(),
             uncleanable: after("uncleanable ").and_then(|count| count.parse().ok()).unwrap_or(0),
             removal: after("removed ").and_then(removal),
+            refused_renewal: after("refused-renewal ").map(str::to_owned),
+            memory_waits: after("memory-waits ").and_then(|count| count.parse().ok()).unwrap_or(0),
+            strays: after("strays ").and_then(strays),
+            failed_move: after("failed-move ").map(str::to_owned),
+            journal_bytes: after("journal ").and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
         }
     }
 }
@@ -41,6 +65,11 @@ fn reached_limit(words: &str) -> Option<i64> {
     let mut numbers = words.split(' ').map_while(|word| word.parse::<i64>().ok());
     let open = numbers.next()?;
     numbers.next().filter(|limit| open >= *limit)
+}
+
+fn strays(words: &str) -> Option<Strays> {
+    let (count, path) = words.split_once(' ')?;
+    Some(Strays { count: count.parse().ok()?, example: path.to_owned() })
 }
 
 fn removal(words: &str) -> Option<Removal> {

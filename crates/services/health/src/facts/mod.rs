@@ -6,7 +6,7 @@ mod services;
 mod topics;
 mod total;
 
-pub use condition::{Condition, Removal};
+pub use condition::{Condition, Removal, Strays};
 pub use groups::{GroupFacts, GroupKind, Position, Progress, UNKNOWN};
 pub use services::{ConnectFacts, ConnectorFacts, Server};
 pub use topics::{Extent, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
@@ -14,6 +14,7 @@ pub use total::{Amount, Total};
 
 use ottla_balance::tables::TableState;
 use ottla_balance::timings::Window;
+use ottla_client::{OpenError, RequestError};
 use ottla_host::WallClock;
 use ottla_mirror::overview::MirrorView;
 use ottla_wire::ids::BrokerId;
@@ -62,6 +63,8 @@ pub struct Facts {
     pub has_rates: bool,
     /// Why the latest round has failed. The facts are then those of an earlier one.
     pub fault: Option<String>,
+    /// Whether that fault is an expired certificate of a broker.
+    pub is_fault_expiry: bool,
 }
 
 /// A part of a cluster that a login may not see, or whose request has failed.
@@ -114,7 +117,9 @@ pub struct BrokerFacts {
     pub is_down: bool,
     /// Time that it took for a small request, None if it did not respond.
     pub response_ms: Option<f64>,
-    /// The same in the round before.
+    /// Why it did not respond, if a retry cannot help, as with an expired certificate.
+    pub refusal: Option<String>,
+    /// Its time to respond in the round before.
     pub earlier_response_ms: Option<f64>,
     /// When it has last responded again after a round without a response.
     pub back_at: Option<WallClock>,
@@ -126,6 +131,8 @@ pub struct BrokerFacts {
     pub certificates: Vec<(String, WallClock)>,
     /// It comes with the timings too.
     pub condition: Condition,
+    /// Whether that request has failed. The certificates and the condition are then those of an earlier round.
+    pub is_condition_unread: bool,
 }
 
 /// Topics that a broker holds, and that the metadata does not list.
@@ -201,6 +208,15 @@ pub struct Change {
 }
 
 impl Facts {
+    /// Returns these facts after a round that has failed.
+    #[must_use]
+    pub fn failed_by(self, error: &RequestError) -> Facts {
+        let is_expiry =
+            |open: &OpenError| matches!(open, OpenError::Encrypt { error, .. } if ottla_net::tls::is_expired(error));
+        let is_fault_expiry = matches!(error, RequestError::Unreachable(open) if is_expiry(open));
+        Facts { fault: Some(error.to_string()), is_fault_expiry, ..self }
+    }
+
     /// Returns whether no controller can change the metadata. Leaders and in-sync replicas then stay as they were.
     pub fn lacks_controller(&self) -> bool {
         self.quorum_fault.is_some() || self.quorum.as_ref().is_some_and(|quorum| quorum.running() < quorum.majority())

@@ -15,6 +15,17 @@ pub(super) fn held_by(facts: &Facts, id: i32) -> Vec<Affected> {
 
 pub(super) fn unreachable(facts: &Facts) -> Option<Finding> {
     let fault = facts.fault.as_ref()?;
+    if facts.is_fault_expiry {
+        let sentence = "A certificate of a broker has expired";
+        let evidence = format!("Clients refuse its listener, so nothing else could be read: {fault}");
+        return Some(Finding::new(
+            Kind::ClusterUnreachable,
+            Severity::Critical,
+            sentence,
+            &evidence,
+            "ottla secure --help",
+        ));
+    }
     let evidence = if facts.brokers.is_empty() {
         format!("Either no broker runs, or the address, the login or a setting is wrong: {fault}")
     } else {
@@ -32,9 +43,12 @@ pub(super) fn down(facts: &Facts, findings: &mut Vec<Finding>) {
         let sentence = format!("Broker {id} {}", if broker.is_down { "is down" } else { "does not respond" });
         let finding = if !broker.is_down {
             let address = &broker.address;
-            let evidence = format!(
-                "It is not fenced, but no response comes from {address}. Check its process and the network to it."
-            );
+            let evidence = match &broker.refusal {
+                Some(refusal) => format!("It is not fenced, but cannot be used: {refusal}"),
+                None => format!(
+                    "It is not fenced, but no response comes from {address}. Check its process and the network to it."
+                ),
+            };
             Finding::new(Kind::BrokerSilent, Severity::Critical, &sentence, &evidence, ENDPOINTS)
         } else if held.is_empty() {
             let evidence = "It has no replicas that you can see. Start it again, or drain and unregister it if it is \

@@ -54,3 +54,52 @@ pub(super) fn compactions(facts: &Facts, findings: &mut Vec<Finding>) {
         findings.push(finding.about(Subject::Broker(broker.id)));
     }
 }
+
+pub(super) fn renewals(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(reason) = &broker.condition.refused_renewal else { continue };
+        let sentence = format!("Broker {} has refused its changed certificate files", broker.id);
+        let evidence =
+            format!("It uses the former ones until it restarts, so correct the files before that. {reason}.");
+        let command = "grep 'changed certificates' BROKER-LOG";
+        let finding = Finding::new(Kind::CertificateRefused, Severity::Critical, &sentence, &evidence, command);
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}
+
+pub(super) fn memory(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in facts.brokers.iter().filter(|broker| broker.condition.memory_waits > 0) {
+        let sentence =
+            format!("Broker {} lacks memory for {}", broker.id, counted(broker.condition.memory_waits, "request"));
+        let evidence = "Large writes wait, and slow clients are disconnected. If it lasts, look for a slow disk or slow \
+                        clients, or raise queued.max.request.bytes and the memory of the process.";
+        let finding = Finding::new(Kind::MemoryFull, Severity::Warning, &sentence, evidence, "ottla why-slow");
+        findings.push(finding.about(Subject::Broker(broker.id)).affecting(held_by(facts, broker.id)));
+    }
+}
+
+pub(super) fn moves(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(failure) = &broker.condition.failed_move else { continue };
+        let sentence = format!("Broker {} has failed to move a replica between its disks", broker.id);
+        let evidence = format!(
+            "While moving {failure}. The replica stays intact, and the move is retried. Make room, or reassign the \
+             replica to its present directory."
+        );
+        let command = format!("ottla log-dirs --describe --broker-list {}", broker.id);
+        let finding = Finding::new(Kind::DiskMoveFailed, Severity::Warning, &sentence, &evidence, &command);
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}
+
+pub(super) fn strays(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(strays) = &broker.condition.strays else { continue };
+        let sentence = format!("Broker {} has set {} aside", broker.id, counted(strays.count, "log"));
+        let evidence = "The partitions were deleted or moved while it was down, or the cluster has lost its record of them. \
+                        Their directories end in -stray and are never deleted. Save what you need, and remove them.";
+        let command = format!("ls -l {}", quoted(&strays.example));
+        let finding = Finding::new(Kind::StrayLogs, Severity::Warning, &sentence, evidence, &command);
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}

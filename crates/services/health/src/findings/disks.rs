@@ -53,7 +53,10 @@ fn trouble(facts: &Facts, id: BrokerId, disk: &DiskFacts) -> Option<Finding> {
 }
 
 fn full(facts: &Facts, id: BrokerId, disk: &DiskFacts, space: &str) -> Finding {
-    let evidence = format!("{space}. {} {}", consequence(facts, id), remedy(facts, id, disk));
+    let journal_bytes = facts.broker(id.0).map_or(0, |broker| broker.condition.journal_bytes);
+    let journal =
+        if journal_bytes > 0 { format!(", and its journal takes {}", bytes(journal_bytes)) } else { String::new() };
+    let evidence = format!("{space}{journal}. {} {}", consequence(facts, id), remedy(facts, id, disk, journal_bytes));
     about(id, Kind::DiskFull, Severity::Critical, "is full", &evidence)
         .affecting(Affected::among(facts, &|_, it| it.full.contains(&id)))
 }
@@ -77,11 +80,11 @@ fn consequence(facts: &Facts, id: BrokerId) -> String {
     format!("{first} Writes with acks=all stop in the {}, where too few replicas have room.", topics(&short))
 }
 
-fn remedy(facts: &Facts, id: BrokerId, disk: &DiskFacts) -> String {
+fn remedy(facts: &Facts, id: BrokerId, disk: &DiskFacts, journal_bytes: i64) -> String {
     if facts.lacks_controller() {
         return "Topics cannot change without a controller, so remove other files or enlarge the disk.".to_owned();
     }
-    if disk.total_bytes.is_some_and(|total| disk.used_bytes < total / 2) {
+    if disk.total_bytes.is_some_and(|total| disk.used_bytes.saturating_add(journal_bytes) < total / 2) {
         let used = bytes(disk.used_bytes);
         return format!("Replicas take only {used}, so look for other files, a quota, or a lack of inodes (df -i).");
     }

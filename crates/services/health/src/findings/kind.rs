@@ -55,6 +55,8 @@ kinds! {
     BrokerSlow = "broker-slow",
     /// A broker refuses new clients.
     ConnectionsFull = "connections-full",
+    /// Requests wait for the memory of a broker.
+    MemoryFull = "memory-full",
     /// A broker has truncated committed records.
     RecordsRemoved = "records-removed",
     /// A broker has given up compacting a log.
@@ -65,6 +67,12 @@ kinds! {
     DiskFull = "disk-full",
     /// A log directory will soon refuse records.
     DiskFilling = "disk-filling",
+    /// A replica could not be copied to another log directory.
+    DiskMoveFailed = "disk-move-failed",
+    /// A broker has logs that the cluster does not assign to it.
+    StrayLogs = "stray-logs",
+    /// A broker does not use its changed certificate files.
+    CertificateRefused = "certificate-refused",
     /// A listener's certificate ends soon, or has ended.
     CertificateExpiring = "certificate-expiring",
     /// An open transaction holds up consumers.

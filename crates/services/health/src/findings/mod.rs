@@ -29,6 +29,9 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     condition::connections,
     condition::removals,
     condition::compactions,
+    condition::renewals,
+    condition::memory,
+    condition::moves,
     quorum::incomplete,
     quorum::without_vote,
     timings::certificates,
@@ -44,6 +47,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     groups::idle_members,
     quorum::eligible_leaders,
     topics::one_replica,
+    condition::strays,
     unchecked::gaps,
 ];
 
@@ -88,6 +92,15 @@ mod tests {
             wrong.extend((found.trim() != expected.trim()).then(|| format!("# {title}\n{found}")));
         }
         assert!(wrong.is_empty(), "these scripts have other findings:\n{}", wrong.join("\n"));
+    }
+
+    #[test]
+    fn full_disk_names_a_topic_only_above_a_quarter_of_its_replicas() {
+        let names = |size| {
+            let text = format!("broker 1\ndisk /a total=9GB free=0 used=8GB\ntopic a\npartition full=1 bytes={size}");
+            find(&facts(&text))[0].evidence.contains("The topic a takes")
+        };
+        assert_eq!(["2000MB", "2001MB"].map(names), [false, true]);
     }
 
     #[test]

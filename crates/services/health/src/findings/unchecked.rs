@@ -20,9 +20,16 @@ pub(super) fn gaps(facts: &Facts, findings: &mut Vec<Finding>) {
     if !rights.is_empty() {
         sentences.push(format!("With ACLs, the login needs {}.", rights.join("; ")));
     }
-    let command = if rights.is_empty() { "ottla health" } else { "ottla acls --help" };
+    let command = match silent.first() {
+        _ if !rights.is_empty() => "ottla acls --help".to_owned(),
+        Some(first) => format!("ottla get-offsets --topic {}", first.topic),
+        None if facts.gaps.contains(&Gap::Groups) || facts.groups.iter().any(|group| group.is_unknown) => {
+            "ottla consumer-groups --describe --all-groups".to_owned()
+        }
+        None => "ottla why-slow".to_owned(),
+    };
     let sentence = "Not everything could be checked";
-    findings.push(Finding::new(Kind::NotChecked, Severity::Unknown, sentence, &sentences.join(" "), command));
+    findings.push(Finding::new(Kind::NotChecked, Severity::Unknown, sentence, &sentences.join(" "), &command));
 }
 
 /// Returns the rights whose lack would explain what is missing.
@@ -53,6 +60,7 @@ fn unchecked(facts: &Facts) -> Vec<&'static str> {
         ("the offsets of some partitions", lacks_offsets),
         ("the offsets of some groups", facts.groups.iter().any(|group| group.is_unknown)),
         ("the age of some unread records", facts.groups.iter().any(|group| lacks_age(group))),
+        ("what some brokers report of themselves", facts.brokers.iter().any(|broker| broker.is_condition_unread)),
         ("the free space of some disks", disks.any(|disk| !disk.has_failed && disk.free_bytes.is_none())),
     ];
     let of_parts = of_parts.into_iter().filter_map(|(name, is_missing)| is_missing.then_some(name));

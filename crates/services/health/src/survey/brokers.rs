@@ -24,12 +24,13 @@ pub(super) async fn list(host: &Host, admin: &Admin) -> Result<Vec<BrokerFacts>,
     listed.sort_by_key(|broker| broker.id);
     let responses: Vec<_> = listed.iter().map(|found| response_ms(host, admin, found)).collect();
     let responses = join_all(responses).await;
-    let brokers = listed.into_iter().zip(responses).map(|(found, response_ms)| BrokerFacts {
+    let brokers = listed.into_iter().zip(responses).map(|(found, response)| BrokerFacts {
         id: found.id.0,
         address: format!("{}:{}", found.host, found.port),
         rack: found.rack,
         is_down: found.is_fenced,
-        response_ms,
+        response_ms: response.clone().and_then(Result::ok),
+        refusal: response.and_then(Result::err).filter(|error| !error.may_pass()).map(|error| error.to_string()),
         ..BrokerFacts::default()
     });
     Ok(brokers.collect())
@@ -45,23 +46,23 @@ pub async fn has_predecessors(host: &Host, admin: &Admin, id: BrokerId, count: u
         if missing == 0 || missing > lower.len() - at {
             break;
         }
-        missing -= usize::from(response_ms(host, admin, broker).await.is_some());
+        missing -= usize::from(response_ms(host, admin, broker).await.is_some_and(|response| response.is_ok()));
     }
     missing == 0
 }
 
 /// Measures the second of two requests, because the first may have to connect and to log in.
-async fn response_ms(host: &Host, admin: &Admin, broker: &Broker) -> Option<f64> {
+async fn response_ms(host: &Host, admin: &Admin, broker: &Broker) -> Option<Result<f64, RequestError>> {
     if broker.is_fenced {
         return None;
     }
     let measure = async {
-        admin.describe(Versions::of(broker.id)).await.ok()?;
+        admin.describe(Versions::of(broker.id)).await?;
         let since = host.clock.monotonic();
-        admin.describe(Versions::of(broker.id)).await.ok()?;
-        Some((host.clock.monotonic() - since).as_secs_f64() * 1000.0)
+        admin.describe(Versions::of(broker.id)).await?;
+        Ok((host.clock.monotonic() - since).as_secs_f64() * 1000.0)
     };
-    host.within(RESPONSE_MAX, measure).await.flatten()
+    host.within(RESPONSE_MAX, measure).await
 }
 
 /// Fills in the disks, adds the sizes of replicas to `topics`, and adds the brokers that only a list of replicas names.

@@ -60,7 +60,7 @@ pub struct Rounds {
 /// The result of a round. It is boxed, because a future is compiled in every crate that awaits it.
 pub type Round<'a> = BoxFuture<'a, Result<Facts, RequestError>>;
 
-/// Reads only the brokers, their replicas, the settings of topics, and the quorum.
+/// Reads only the brokers with their condition and their replicas, the settings of topics, and the quorum.
 pub fn read_replicas<'a>(host: &'a Host, client: &'a Client) -> Round<'a> {
     Box::pin(async move {
         let mut facts = Facts::default();
@@ -87,7 +87,6 @@ impl Rounds {
         let admin = client.admin();
         let mut facts = Facts { cluster_id: admin.describe(ClusterId).await?, ..Facts::default() };
         let mut topics = self.replicas(host, client, before, &mut facts).await?;
-        Box::pin(self.readings.fill(host, &admin, &mut facts.brokers, before)).await;
         // The ends are read after the groups, so that no group is ahead of an end.
         Box::pin(groups::fill(host, client, &topics, before, &mut facts)).await;
         facts.at = host.clock.wall();
@@ -116,6 +115,7 @@ impl Rounds {
         // These requests may wait for a node that hangs, so they come before the in-sync replicas, which age.
         facts.brokers = Box::pin(brokers::list(host, &admin)).await?;
         Box::pin(controllers::fill(host, client, facts)).await;
+        Box::pin(self.readings.fill(host, &admin, &mut facts.brokers, before)).await;
         let mut topics = Box::pin(topics::list(&admin, before)).await?;
         Box::pin(brokers::fill(&admin, &mut topics, before, facts)).await;
         Box::pin(topics::settings(client, &mut topics, before, &mut self.settings_from)).await;

@@ -1,5 +1,6 @@
 //! Reads the timings of the brokers in each round, and subtracts an earlier reading.
 
+use super::RESPONSE_MAX;
 use crate::facts::{BrokerFacts, Condition, Facts};
 use ottla_balance::timings::Window;
 use ottla_client::admin::{ConfigKind, Timings, TimingsDescription};
@@ -12,8 +13,6 @@ use std::time::Duration;
 
 /// A window covers one to two times this span, or the time since the round before.
 const SPAN: Duration = Duration::from_secs(15);
-/// Longest wait for one broker.
-const READING_MAX: Duration = Duration::from_secs(2);
 /// Pause after a broker has refused, or has had no timings. Each refusal is a line in the broker's log.
 const RETRY: Duration = Duration::from_secs(600);
 
@@ -39,16 +38,21 @@ impl Readings {
             if matches!(self.0.get(&broker.id), Some(Known::Lacking(due)) if now < *due) {
                 continue;
             }
-            match host.within(READING_MAX, text_of(admin, BrokerId(broker.id))).await {
+            match host.within(RESPONSE_MAX, text_of(admin, BrokerId(broker.id))).await {
                 Some(Ok(Some(text))) => {
                     let reading = TimingsDescription::parse(&text);
                     broker.condition = Condition::parse(&text);
                     broker.certificates.clone_from(&reading.certificates);
                     broker.timings = Some(self.window(broker.id, reading, now));
                 }
-                Some(Err(error)) if error.code().is_none() => {}
-                Some(Ok(None) | Err(_)) => drop(self.0.insert(broker.id, Known::Lacking(now + RETRY))),
-                None => {}
+                Some(Ok(None)) => drop(self.0.insert(broker.id, Known::Lacking(now + RETRY))),
+                Some(Err(_)) | None => {
+                    broker.is_condition_unread = true;
+                    if let Some(known) = before.broker(broker.id) {
+                        broker.condition.clone_from(&known.condition);
+                        broker.certificates.clone_from(&known.certificates);
+                    }
+                }
             }
         }
     }

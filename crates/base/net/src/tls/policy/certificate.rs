@@ -1,7 +1,7 @@
 //! The rules for one certificate: its form, its time, its key, and what that key may be used for.
 
 use super::refusal::{Reason, Untrusted, shortened};
-use crate::tls::encoding::element;
+use crate::tls::encoding::{elements, fields};
 use crate::tls::name::{self, Canonical};
 use rustls::pki_types::SignatureVerificationAlgorithm;
 use std::collections::BTreeSet;
@@ -66,6 +66,7 @@ impl<'a> Certificate<'a> {
         let mut seen = BTreeSet::new();
         let are_clear = x509.extensions().iter().all(|one| seen.insert(one.oid.as_bytes()) && !is_unreadable(one));
         self.require(are_clear, Reason::Malformed("extensions"))?;
+        self.require(name::is_whole(x509.subject()) && name::is_whole(x509.issuer()), Reason::Malformed("names"))?;
         let has_other_name = matches!(x509.subject_alternative_name(), Ok(Some(names)) if names.critical);
         self.require(!self.subject.is_empty() || has_other_name, Reason::Malformed("subject, which is empty"))?;
         self.require(!self.issuer.is_empty(), Reason::Malformed("issuer, which is empty"))
@@ -163,7 +164,7 @@ impl<'a> Certificate<'a> {
 
     pub(super) fn check_signed_by(&self, issuer: &Certificate<'_>, known: Algorithms<'_>) -> Result<(), Untrusted> {
         issuer.check_key()?;
-        let named = self.encoded_algorithm();
+        let named = fields(self.der).and_then(|fields| Some(fields.get(1)?.data));
         let fitting: Vec<_> =
             known.iter().copied().filter(|one| Some(one.signature_alg_id().as_ref()) == named).collect();
         if fitting.is_empty() {
@@ -183,17 +184,10 @@ impl<'a> Certificate<'a> {
         signature: &[u8],
     ) -> Result<(), Untrusted> {
         let public = self.x509.public_key();
-        let kind = element(public.raw).and_then(|(_, fields, _)| element(fields)).map(|(_, kind, _)| kind);
+        let kind = fields(public.raw).and_then(|fields| Some(fields.first()?.data));
         let mut fitting = algorithms.iter().filter(|one| Some(one.public_key_alg_id().as_ref()) == kind);
         let key = &public.subject_public_key.data;
         self.require(fitting.any(|one| one.verify_signature(key, message, signature).is_ok()), Reason::Proof)
-    }
-
-    /// Returns the algorithm of the issuer's signature with its parameters.
-    fn encoded_algorithm(&self) -> Option<&[u8]> {
-        let (_, fields, _) = element(self.der)?;
-        let (_, _signed, rest) = element(fields)?;
-        Some(element(rest)?.1)
     }
 }
 
@@ -203,8 +197,26 @@ fn is_unreadable(extension: &X509Extension<'_>) -> bool {
         ParsedExtension::SubjectAlternativeName(names) => {
             names.general_names.iter().any(|name| matches!(name, GeneralName::Invalid(..)))
         }
+        ParsedExtension::NameConstraints(read) => {
+            let trees = read.permitted_subtrees.iter().chain(&read.excluded_subtrees).flatten();
+            let readable = trees.filter(|tree| !matches!(tree.base, GeneralName::Invalid(..)));
+            count_subtrees(extension.value) != Some(readable.count())
+        }
         _ => false,
     }
+}
+
+/// Counts encoded name constraints, because the parser drops a list that it cannot read, and with it the restriction. Returns
+/// None if one has a least or greatest distance, which Java refuses and the parser skips.
+fn count_subtrees(constraints: &[u8]) -> Option<usize> {
+    let mut count = 0;
+    for list in fields(constraints)? {
+        for tree in elements(list.data)? {
+            let is_plain = elements(tree.data)?.iter().skip(1).all(|bound| bound.tag().0 == 0 && bound.data == [0]);
+            count += is_plain.then_some(1)?;
+        }
+    }
+    Some(count)
 }
 
 fn is_understood(critical: &ParsedExtension<'_>) -> bool {

@@ -74,12 +74,19 @@ fn is_wildcard_for(name: &GeneralName<'_>, base: &GeneralName<'_>) -> bool {
 fn is_within(name: &GeneralName<'_>, base: &GeneralName<'_>) -> Option<bool> {
     use GeneralName::{DNSName, DirectoryName, IPAddress, RFC822Name, URI};
     Some(match (name, base) {
+        (_, DNSName("") | RFC822Name("") | URI("")) => return None,
         (DNSName(name), DNSName(base)) => is_at(name, base) || is_at(name, &format!(".{base}")),
         (DirectoryName(name), DirectoryName(base)) => Canonical::of(name).starts_with(&Canonical::of(base)),
         (IPAddress(address), IPAddress(base)) => {
             let (network, mask) = base.split_at(base.len() / 2);
             let mut bytes = address.iter().zip(network).zip(mask);
-            address.len() == network.len() && bytes.all(|((own, network), mask)| (own ^ network) & mask == 0)
+            let is_inside =
+                address.len() == network.len() && bytes.all(|((own, network), mask)| (own ^ network) & mask == 0);
+            // To Java, a network with bits outside of its mask has no addresses.
+            if is_inside && network.iter().zip(mask).any(|(network, mask)| network & !mask != 0) {
+                return None;
+            }
+            is_inside
         }
         (RFC822Name(name), RFC822Name(base)) if base.contains('@') => name.eq_ignore_ascii_case(base),
         (RFC822Name(name), RFC822Name(base)) => is_at(name.rsplit_once('@')?.1, base),
@@ -88,9 +95,9 @@ fn is_within(name: &GeneralName<'_>, base: &GeneralName<'_>) -> Option<bool> {
     })
 }
 
-/// Returns whether `host` is `base`, or lies below a `base` that begins with a dot. An empty one stands for all hosts.
+/// Returns whether `host` is `base`, or lies below a `base` that begins with a dot.
 fn is_at(host: &str, base: &str) -> bool {
-    if base.is_empty() || base.starts_with('.') {
+    if base.starts_with('.') {
         return host.to_ascii_lowercase().ends_with(&base.to_ascii_lowercase());
     }
     host.eq_ignore_ascii_case(base)

@@ -5,8 +5,14 @@ use super::refusal::{Reason, Untrusted, shortened};
 use std::net::IpAddr;
 use x509_parser::prelude::GeneralName;
 
-/// Checks a host. An address must be an alternative name. The common name counts only without any DNS name.
+/// Checks a host as Java's TLS does.
 pub(in crate::tls) fn check_host(certificate: &Certificate<'_>, host: &str) -> Result<(), Untrusted> {
+    certificate.require(!host.contains('_'), Reason::Underscore(host.to_owned()))?;
+    check_named(certificate, host)
+}
+
+/// An address must be an alternative name. The common name counts only without any DNS name.
+fn check_named(certificate: &Certificate<'_>, host: &str) -> Result<(), Untrusted> {
     let addresses = addresses(certificate);
     let mut names = dns_names(certificate);
     if names.is_empty() {
@@ -22,7 +28,7 @@ pub(in crate::tls) fn check_host(certificate: &Certificate<'_>, host: &str) -> R
 }
 
 /// Checks that the certificate of a database names `host`. The clients of databases also take an address that is written as a
-/// DNS name or, in a certificate without addresses, as the common name.
+/// DNS name or, in a certificate without addresses, as the common name, and a host with an underscore.
 ///
 /// # Errors
 /// The certificate is malformed, or names other hosts.
@@ -33,7 +39,7 @@ pub fn check_database_host(der: &[u8], host: &str) -> Result<(), Untrusted> {
     if host.parse::<IpAddr>().is_ok_and(|address| names.iter().any(|name| name.parse() == Ok(address))) {
         return Ok(());
     }
-    check_host(&certificate, host)
+    check_named(&certificate, host)
 }
 
 fn dns_names(certificate: &Certificate<'_>) -> Vec<String> {

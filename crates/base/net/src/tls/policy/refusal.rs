@@ -52,11 +52,17 @@ pub(super) enum Reason {
          alternative names"
     )]
     Host { host: String, names: String },
+    #[error("cannot name {0:?}, because a host name has no underscore; connect by another name or by an address")]
+    Underscore(String),
     #[error("was sent without a valid proof that the peer has its key")]
     Proof,
 }
 
 impl Untrusted {
+    pub(in crate::tls) fn is_expired(&self) -> bool {
+        matches!(self.reason, Reason::Expired(_))
+    }
+
     pub(super) fn new(subject: &str, reason: Reason) -> Untrusted {
         Untrusted { subject: shortened(subject), reason }
     }

@@ -115,3 +115,24 @@ fn constraints_of_a_truststore_entry_do_not_take_a_user_for_a_host() {
     assert!(as_client(&trusted(), &chain, NOW_S).is_err());
     assert!(as_client(&Trusted::new(chain[1..].to_vec(), trusted().algorithms), &chain[..1], NOW_S).is_ok());
 }
+
+#[test]
+fn only_a_database_may_have_an_underscore_in_its_host() {
+    for name in ["db_1.example", "*.example"] {
+        let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap().cert;
+        let refusal = check_host(&Certificate::parse(made.der()).unwrap(), "db_1.example").unwrap_err();
+        assert!(refusal.to_string().contains("underscore"));
+        assert_eq!(check_database_host(made.der(), "db_1.example"), Ok(()));
+    }
+}
+
+#[test]
+fn subject_with_an_unreadable_part_is_not_taken_for_its_other_parts() {
+    let whole = certificates("subject-two-values.pem").remove(0);
+    // The identifiers of CN and UID, which share the last part.
+    for id in [[6, 3, 0x55, 4, 3], [6, 10, 9, 0x92, 0x26]] {
+        let mut der = whole.to_vec();
+        der[whole.windows(id.len()).rposition(|bytes| bytes == id).unwrap() - 2] = 4;
+        assert!(Certificate::parse(&der).is_err_and(|why| why.to_string().contains("malformed in its names")));
+    }
+}

@@ -1,6 +1,8 @@
 //! Java's own key store format (JKS): keys under a password, chains, and trusted certificates.
 
-use crate::tls::encoding::element;
+use super::Content;
+use crate::tls::encoding::fields;
+use rustls::pki_types::CertificateDer;
 use sha1::{Digest, Sha1};
 
 /// Begins a store.
@@ -10,18 +12,6 @@ const SALT_OF_DIGEST: &[u8] = b"Mighty Aphrodite";
 const DIGEST_BYTES: usize = 20;
 const KEY_ENTRY: u32 = 1;
 const TRUSTED_ENTRY: u32 = 2;
-
-/// A private key in DER, or the reason why it cannot be decrypted.
-pub(super) type Key = Result<Vec<u8>, String>;
-
-/// What a store holds.
-#[derive(Default)]
-pub(super) struct Content {
-    /// Certificate chains with their keys in PKCS8, in the order of the file.
-    pub(super) keys: Vec<(Vec<Vec<u8>>, Key)>,
-    /// Trusted certificates.
-    pub(super) trusted: Vec<Vec<u8>>,
-}
 
 /// Reads a store. Without a password its digest is not checked, as in Java, and keys cannot be read.
 pub(super) fn read(bytes: &[u8], password: Option<&str>, key_password: Option<&str>) -> Result<Content, String> {
@@ -46,11 +36,11 @@ pub(super) fn read(bytes: &[u8], password: Option<&str>, key_password: Option<&s
                 let length = cursor.u32().ok_or_else(damaged)?;
                 let protected = cursor.take(length as usize).ok_or_else(damaged)?;
                 let chain = cursor.u32().ok_or_else(damaged)?;
-                let chain = (0..chain).map(|_| cursor.certificate(layout)).collect::<Option<Vec<_>>>();
+                let chain =
+                    (0..chain).map(|_| cursor.certificate(layout)).collect::<Option<Vec<_>>>().ok_or_else(damaged)?;
                 let password = key_password.or(password).ok_or_else(|| "ssl.keystore.password is missing".to_owned());
-                found
-                    .keys
-                    .push((chain.ok_or_else(damaged)?, password.and_then(|password| unprotected(protected, password))));
+                found.trusted.extend(chain.first().cloned());
+                found.own.push((chain, password.and_then(|password| unprotected(protected, password))));
             }
             TRUSTED_ENTRY => found.trusted.push(cursor.certificate(layout).ok_or_else(damaged)?),
             _ => return Err(format!("the JKS store has an entry of the unknown type {kind}")),
@@ -61,7 +51,8 @@ pub(super) fn read(bytes: &[u8], password: Option<&str>, key_password: Option<&s
 
 /// Decrypts a key: 20 bytes of salt, the key mixed with a chain of hashes, and a digest of the key.
 fn unprotected(protected: &[u8], password: &str) -> Result<Vec<u8>, String> {
-    let data = encrypted_data(protected).ok_or("a key of the JKS store is damaged")?;
+    let data =
+        fields(protected).and_then(|fields| Some(fields.get(1)?.data)).ok_or("a key of the JKS store is damaged")?;
     let (salt, rest) = data.split_first_chunk::<DIGEST_BYTES>().ok_or("a key of the JKS store is damaged")?;
     let (mixed, digest) = rest.split_last_chunk::<DIGEST_BYTES>().ok_or("a key of the JKS store is damaged")?;
     let password = utf16(password);
@@ -75,14 +66,6 @@ fn unprotected(protected: &[u8], password: &str) -> Result<Vec<u8>, String> {
         return Err("the password of the key is wrong: give it in ssl.key.password".to_owned());
     }
     Ok(key)
-}
-
-/// The second part of `SEQUENCE { algorithm, OCTET STRING }`.
-fn encrypted_data(der: &[u8]) -> Option<&[u8]> {
-    let (_, inner, _) = element(der)?;
-    let (_, _, rest) = element(inner)?;
-    let (tag, data, _) = element(rest)?;
-    (tag == 4).then_some(data)
 }
 
 fn utf16(password: &str) -> Vec<u8> {
@@ -111,11 +94,11 @@ impl<'a> Cursor<'a> {
     }
 
     /// From the second layout on, the type of a certificate stands before it.
-    fn certificate(&mut self, layout: u32) -> Option<Vec<u8>> {
+    fn certificate(&mut self, layout: u32) -> Option<CertificateDer<'static>> {
         if layout > 1 {
             self.text()?;
         }
         let length = self.u32()?;
-        self.take(length as usize).map(<[u8]>::to_vec)
+        self.take(length as usize).map(|der| der.to_vec().into())
     }
 }

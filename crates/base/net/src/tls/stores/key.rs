@@ -1,17 +1,15 @@
 //! Private keys: decrypts them, and pairs them with their certificates.
 
-use crate::tls::encoding::{SEQUENCE, wrapped};
 use crate::tls::policy::{Certificate, SUPPORTED_KEYS};
 use p12_keystore::Pkcs12Archive;
 use p12_keystore::error::Error;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
+use x509_parser::asn1_rs::{Any, Class, Header, Length, Tag, ToDer};
 
-/// Tags of DER elements.
-const INTEGER: u8 = 2;
-const OCTET_STRING: u8 = 4;
-const EXPLICIT: u8 = 0xa0;
+/// The encoded version of PKCS12.
+const VERSION: [u8; 3] = [2, 1, 3];
 /// The content type `data` of PKCS7.
 const DATA: [u8; 11] = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 7, 1];
 /// The bag type `pkcs8ShroudedKeyBag` of PKCS12.
@@ -44,9 +42,10 @@ pub(super) fn certified(
 pub(super) fn decrypted(der: &[u8], password: Option<&str>) -> Result<Vec<u8>, String> {
     const CONVERT: &str = "convert it by openssl pkcs8 -topk8 -v2 aes-256-cbc";
     let password = password.ok_or("its key is encrypted, and ssl.key.password is missing")?;
-    let typed = |kind: &[u8], content: &[u8]| wrapped(SEQUENCE, &[kind, &wrapped(EXPLICIT, content)].concat());
-    let listed = |item: &[u8]| typed(&DATA, &wrapped(OCTET_STRING, &wrapped(SEQUENCE, item)));
-    let store = wrapped(SEQUENCE, &[wrapped(INTEGER, &[3]), listed(&listed(&typed(&SHROUDED_KEY, der)))].concat());
+    let sequence = |parts: &[&[u8]]| wrapped(Class::Universal, Tag::Sequence, &parts.concat());
+    let typed = |kind: &[u8], content: &[u8]| sequence(&[kind, &wrapped(Class::ContextSpecific, Tag(0), content)]);
+    let listed = |item: &[u8]| typed(&DATA, &wrapped(Class::Universal, Tag::OctetString, &sequence(&[item])));
+    let store = sequence(&[&VERSION, &listed(&listed(&typed(&SHROUDED_KEY, der)))]);
     match Pkcs12Archive::from_pkcs12(&store, password).map(|mut store| store.keys.pop()) {
         Ok(Some(bag)) => Ok(bag.key.as_der().to_vec()),
         Err(Error::UnsupportedEncryptionScheme) => Err(format!("its key has an unsupported encryption: {CONVERT}")),
@@ -54,4 +53,9 @@ pub(super) fn decrypted(der: &[u8], password: Option<&str>) -> Result<Vec<u8>, S
             Err(format!("its key cannot be decrypted by ssl.key.password; if that password is right, {CONVERT}"))
         }
     }
+}
+
+fn wrapped(class: Class, tag: Tag, content: &[u8]) -> Vec<u8> {
+    let header = Header::new(class, tag != Tag::OctetString, tag, Length::Definite(content.len()));
+    Any::new(header, content).to_der_vec().expect("a vector takes all bytes")
 }

@@ -4,7 +4,6 @@
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::session::ListenerKind;
-use crate::security::authentication::check_changed;
 use ottla_host::CollectTree;
 use ottla_host::setting::Fault;
 use ottla_messages::alter_configs::AlterConfigsRequest;
@@ -110,7 +109,8 @@ pub(super) fn check_own(cx: &RequestContext, kind: ListenerKind, change: &Config
     let Ok(present) = running(&before) else { return Ok(()) };
     let wanted = running(&after).map_err(wrong)?;
     dynamic::check_step(&present, &wanted).map_err(wrong)?;
-    check_changed(&cx.host, &present, &wanted).map_err(|error| wrong(Fault(error.to_string())))
+    let checked = cx.access.tls_listeners().iter().try_for_each(|tls| tls.check_change(&cx.host, &present, &wanted));
+    checked.map_err(|error| wrong(Fault(error.to_string())))
 }
 
 /// Returns whether a request changes log levels, or settings of brokers. This broker serves it before the controller does.

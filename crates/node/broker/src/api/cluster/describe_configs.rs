@@ -134,10 +134,13 @@ fn logger((name, level): (String, LogLevel)) -> Described {
 
 /// Returns this broker's timings as a read-only value. It is no setting, so lists of settings do not have it.
 fn timings(cx: &RequestContext) -> Described {
+    let condition = condition(cx);
+    let mut description = cx.timings.describe();
+    description.certificates = cx.access.certificates();
     Described {
         name: Timings::KEY.into(),
         kind: Some(Kind::String),
-        value: Some(cx.timings.describe().to_string() + &condition(cx)),
+        value: Some(description.to_string() + &condition),
         source: Source::Default,
         synonyms: Vec::new(),
         read_only: true,
@@ -154,7 +157,23 @@ fn condition(cx: &RequestContext) -> String {
     lines.push(format!("uncleanable {}\n", cx.partitions.storage.cleaner().uncleanable()));
     let loss = cx.partitions.storage.latest_loss();
     lines.extend(loss.map(|loss| format!("removed {} {}\n", loss.at.0, loss.copy.unwrap_or_default().display())));
+    lines.push(format!("memory-waits {}\n", cx.timings.memory_waits()));
+    if let Some(others) = cx.partitions.storage.other_files() {
+        lines.push(format!("journal {}\n", others.journal_bytes));
+        lines.extend(
+            others.strays.first().map(|path| line("strays", &format!("{} {}", others.strays.len(), path.display()))),
+        );
+    }
+    lines.extend(cx.partitions.storage.moves().failure().map(|text| line("failed-move", &text)));
+    let renewal = cx.access.tls_listeners().iter().find_map(|tls| tls.refused_renewal(&cx.host));
+    let renewal = renewal.or_else(|| cx.cluster.control.outgoing().refused_renewal(&cx.host));
+    lines.extend(renewal.map(|error| line("refused-renewal", &error.to_string())));
     lines.concat()
+}
+
+/// Returns one line, which is short enough for a string of the protocol.
+fn line(name: &str, text: &str) -> String {
+    format!("{name} {:.1000}\n", text.replace(char::is_control, " "))
 }
 
 fn describe_client_metrics(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Refused> {

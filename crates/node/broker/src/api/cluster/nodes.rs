@@ -6,7 +6,7 @@ use ottla_metadata::Image;
 use ottla_metadata::controller::is_online;
 use ottla_metadata::image::{Broker, Partition};
 use ottla_wire::ids::BrokerId;
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// A broker's address for one client.
 pub(crate) struct Address {
@@ -32,13 +32,17 @@ pub(crate) fn own_address(cx: &RequestContext, peer: &ClientSession) -> Address 
             Address { host: named.host.clone(), port: if named.port == 0 { peer.local.port() } else { named.port } }
         }
         None => {
-            let reached = peer.local.ip().to_canonical();
-            let is_localhost = reached == Ipv4Addr::LOCALHOST || reached == Ipv6Addr::LOCALHOST;
-            let needs_name = own.is_some_and(|listener| listener.protocol.has_tls()) && !is_localhost;
-            let name = Some(&cx.config.machine_name).filter(|name| needs_name && *name != "localhost");
-            Address { host: name.map_or_else(|| reached.to_string(), String::clone), port: peer.local.port() }
+            let is_encrypted = own.is_some_and(|listener| listener.protocol.has_tls());
+            let certified = is_encrypted.then_some(cx.config.machine_name.as_str());
+            Address { host: announced_host(peer.local.ip(), certified), port: peer.local.port() }
         }
     }
+}
+
+fn announced_host(reached: IpAddr, certified: Option<&str>) -> String {
+    let reached = reached.to_canonical();
+    let is_localhost = reached == Ipv4Addr::LOCALHOST || reached == Ipv6Addr::LOCALHOST;
+    certified.filter(|name| !is_localhost && *name != "localhost").map_or_else(|| reached.to_string(), str::to_owned)
 }
 
 /// The brokers available on one listener, for describing partitions.
@@ -70,5 +74,18 @@ impl<'a> Serving<'a> {
         };
         let replicas = partition.replicas.as_slice().iter();
         replicas.filter(|id| lost(**id) || !self.has(**id)).map(|id| id.0).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::announced_host;
+
+    #[test]
+    fn tls_listener_without_a_host_announces_the_machine_except_on_localhost() {
+        let host = |reached: &str, certified| announced_host(reached.parse().unwrap(), certified);
+        assert_eq!(host("192.0.2.1", Some("one")), "one");
+        assert_eq!([None, Some("localhost")].map(|name| host("192.0.2.1", name)), ["192.0.2.1"; 2]);
+        assert_eq!(["::ffff:127.0.0.1", "::1"].map(|at| host(at, Some("one"))), ["127.0.0.1", "::1"]);
     }
 }

@@ -4,7 +4,9 @@ mod denials;
 pub(crate) mod quotas;
 
 use crate::cluster::Cluster;
+use crate::security::authentication::Encryption;
 use denials::Denials;
+use ottla_host::WallClock;
 use ottla_metadata::acl::{Acl, Asker, Authorizer, Operation, Principal, Resource, ResourceType, Verdict};
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
@@ -50,6 +52,8 @@ pub(crate) struct Access {
     is_loaded: AtomicBool,
     /// Lock order: a leaf.
     denials: Mutex<Denials>,
+    /// Lock order: a leaf.
+    tls_listeners: Mutex<Vec<Arc<Encryption>>>,
 }
 
 impl Access {
@@ -60,7 +64,22 @@ impl Access {
             connections: AtomicU64::new(0),
             is_loaded: AtomicBool::new(false),
             denials: Mutex::default(),
+            tls_listeners: Mutex::default(),
         }
+    }
+
+    pub(crate) fn add_tls_listener(&self, tls: Arc<Encryption>) {
+        self.tls_listeners.lock().push(tls);
+    }
+
+    pub(crate) fn tls_listeners(&self) -> Vec<Arc<Encryption>> {
+        self.tls_listeners.lock().clone()
+    }
+
+    /// Returns when the certificate of each TLS listener expires. A changed certificate file is reloaded first.
+    pub(crate) fn certificates(&self) -> Vec<(String, WallClock)> {
+        let expiry = |tls: &Arc<Encryption>| Some((tls.listener.name.clone(), tls.expires(&self.cluster.host)?));
+        self.tls_listeners().iter().filter_map(expiry).collect()
     }
 
     /// Returns the number of a connection that is accepted now: higher than that of any before, and never 0.

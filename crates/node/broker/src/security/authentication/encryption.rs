@@ -3,99 +3,84 @@
 use super::Identity;
 use super::error::SecurityError;
 use super::names::NameRules;
+use crate::peers::tls_settings::{DN_CHANGES, ListenerTls};
 use ottla_host::clock::WallClock;
-use ottla_host::disk::Disk;
 use ottla_host::net::Stream;
 use ottla_host::{BoxFuture, Host};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::Listener;
-use ottla_net::tls::{BETWEEN_NODES, Renewed, ServerTls, TlsError, TlsSettings, TlsStream};
+use ottla_net::tls::{Renewed, ServerTls, TlsError, TlsSettings, TlsStream};
 use std::io;
 
 /// TLS configuration of a listener (`ssl.*`).
 #[derive(Debug)]
 pub(crate) struct Encryption {
+    pub(crate) listener: Listener,
     server: Renewed<ServerTls>,
     names: NameRules,
 }
 
+fn texts<'a>(config: &'a BrokerConfig, listener: &'a Listener) -> ListenerTls<'a> {
+    ListenerTls { config, listener: &listener.name, protocol: listener.protocol }
+}
+
 /// Reads the settings of a listener about certificates.
 fn settings(config: &BrokerConfig, listener: &Listener) -> Result<TlsSettings, SecurityError> {
-    let find = |name: &str| match name {
-        // As in Kafka, a SASL listener requires client certificates only through its listener-specific setting.
-        "ssl.client.auth" if listener.protocol.has_sasl() => {
-            config.own_of_listener(&listener.name, name).map(str::to_owned)
-        }
-        BETWEEN_NODES => {
-            [&config.inter_broker_listener, &config.quorum.listener].contains(&&listener.name).then(String::new)
-        }
-        _ => config.for_listener(&listener.name, name),
-    };
-    TlsSettings::read(&find).map_err(|error| failed(listener, error))
+    TlsSettings::read(&|name| texts(config, listener).find(name)).map_err(|error| failed(listener, error))
 }
 
 fn failed(listener: &Listener, error: TlsError) -> SecurityError {
     SecurityError::Tls { listener: listener.name.clone(), error }
 }
 
-/// Checks that TLS listeners would still work if the settings changed from `before` to `after`. Blocks while it reads
-/// certificates.
-///
-/// # Errors
-/// The first listener that would fail, and why.
-pub(crate) fn check_changed(host: &Host, before: &BrokerConfig, after: &BrokerConfig) -> Result<(), SecurityError> {
-    let disk = &*host.disk;
-    for listener in after.listeners.iter().filter(|listener| listener.protocol.has_tls()) {
-        let changed = settings(after, listener)?;
-        if settings(before, listener).as_ref() != Ok(&changed) {
-            let new = ServerTls::open(disk, &changed).map_err(|error| failed(listener, error))?;
-            check_names_kept(disk, before, listener, &new)?;
-            if settings(before, listener).is_ok_and(|former| former.check_between_nodes(host).is_ok()) {
-                changed.check_between_nodes(host).map_err(|error| failed(listener, error))?;
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Applies `ssl.allow.dn.changes=false` and `ssl.allow.san.changes=false`, where the user has written them.
-fn check_names_kept(
-    disk: &dyn Disk,
-    before: &BrokerConfig,
-    listener: &Listener,
-    new: &ServerTls,
-) -> Result<(), SecurityError> {
-    let check = |name: &str, keeps: fn(&ServerTls, &ServerTls) -> bool| {
-        let given = before.own_of_listener(&listener.name, name).or(before.given.get(name).map(String::as_str));
-        if !given.is_some_and(|text| text.trim().eq_ignore_ascii_case("false")) {
-            return Ok(());
-        }
-        let former = ServerTls::open(disk, &settings(before, listener)?).map_err(|error| failed(listener, error))?;
-        let reason = format!("the new certificate lacks a name of the present one, which {name}=false forbids");
-        if keeps(new, &former) { Ok(()) } else { Err(failed(listener, TlsError::Setup(reason))) }
-    };
-    check("ssl.allow.dn.changes", ServerTls::keeps_subjects_of)?;
-    check("ssl.allow.san.changes", ServerTls::keeps_hosts_of)
-}
-
 impl Encryption {
     /// Reads the settings of a listener and its certificate.
     pub(super) fn read(host: &Host, config: &BrokerConfig, listener: &Listener) -> Result<Encryption, SecurityError> {
-        let settings = settings(config, listener)?;
-        let server = Renewed::server(settings.clone());
+        let server = Renewed::server(settings(config, listener)?);
         server.get(host).map_err(|error| failed(listener, error))?;
-        // A single node needs no trust in itself, and the truststores of nodes may differ.
-        if let Err(error) = settings.check_between_nodes(host) {
+        if let Some(error) = server.refusal_by_nodes() {
             tracing::warn!(listener = listener.name, %error, "other nodes may be unable to connect to this one");
         }
         let rules = config.for_listener(&listener.name, "ssl.principal.mapping.rules").unwrap_or_default();
         let names = NameRules::parse(&rules)
             .map_err(|reason| SecurityError::Names { listener: listener.name.clone(), reason })?;
-        Ok(Encryption { server, names })
+        Ok(Encryption { listener: listener.clone(), server, names })
+    }
+
+    /// Checks that the listener would still work if the settings changed from `before` to `after`. Blocks while it reads
+    /// certificates.
+    pub(crate) fn check_change(
+        &self,
+        host: &Host,
+        before: &BrokerConfig,
+        after: &BrokerConfig,
+    ) -> Result<(), SecurityError> {
+        let listener = &self.listener;
+        let changed = settings(after, listener)?;
+        if settings(before, listener).as_ref() == Ok(&changed) {
+            return Ok(());
+        }
+        let former = self.server.get(host).map_err(|error| failed(listener, error))?;
+        let new = self.server.preview(host, changed).map_err(|error| failed(listener, error))?;
+        for (name, is_kept) in
+            [(DN_CHANGES, new.keeps_subjects_of(&former)), ("ssl.allow.san.changes", new.keeps_hosts_of(&former))]
+        {
+            if !is_kept && texts(before, listener).is_written(name, "false") {
+                let reason = format!("the new certificate lacks a name of the present one, which {name}=false forbids");
+                return Err(failed(listener, TlsError::Setup(reason)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns why changed files of certificates are not in use.
+    pub(crate) fn refused_renewal(&self, host: &Host) -> Option<TlsError> {
+        self.server.refused_renewal(host)
     }
 
     /// Applies changed settings to new connections. If they are unusable, the previous settings stay.
-    pub(crate) fn change(&self, host: &Host, config: &BrokerConfig, listener: &Listener) {
+    pub(crate) fn change(&self, host: &Host, config: &BrokerConfig) {
+        let listener = &self.listener;
         let change = |settings| self.server.change(host, settings).map_err(|error| failed(listener, error));
         match settings(config, listener).and_then(change) {
             Ok(false) => {}

@@ -10,7 +10,7 @@ mod login;
 mod names;
 mod settings;
 
-pub(crate) use encryption::{Encryption, check_changed};
+pub(crate) use encryption::Encryption;
 pub use error::SecurityError;
 pub(crate) use java::add_system_properties;
 pub(crate) use login::{Answer, Login};

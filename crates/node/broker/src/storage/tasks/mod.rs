@@ -66,6 +66,11 @@ static TABLE: &[Row] = &[
         run: |storage| Box::pin(async move { storage.registry().each(|_, partition| partition.release_if_idle()) }),
     },
     Row {
+        name: "stray logs",
+        interval: |_| millis(3_000),
+        run: |storage| Box::pin(async move { storage.review_other_files().await }),
+    },
+    Row {
         name: "codec memory",
         interval: |_| millis(10_000),
         run: |_| Box::pin(async { ottla_wire::codec::release_memory() }),

@@ -98,6 +98,7 @@ impl Mover {
             }
             Ok(false) => SOON,
             Err(error) => {
+                self.storage.moves().note_failure(name, to, &error);
                 match &error {
                     MoveError::From(error) => from.fail_unless_full("copy a log", error),
                     MoveError::To(error) => to.fail_unless_full("copy a log", error),

@@ -23,7 +23,13 @@ impl Step {
             Kind::ClusterUnreachable | Kind::NoActiveController | Kind::EligibleLeadersOff => {
                 to("See the brokers", "/brokers")
             }
-            Kind::ConnectionsFull | Kind::RecordsRemoved | Kind::CompactionStopped => own("See the broker"),
+            Kind::ConnectionsFull
+            | Kind::RecordsRemoved
+            | Kind::CompactionStopped
+            | Kind::CertificateRefused
+            | Kind::MemoryFull
+            | Kind::StrayLogs
+            | Kind::DiskMoveFailed => own("See the broker"),
             Kind::QuorumIncomplete | Kind::ControllerWithoutVote => to("See the quorum", "/brokers"),
             Kind::BrokerSlow | Kind::CertificateExpiring => to("Compare brokers", "/brokers"),
             Kind::BrokerDown if finding.affected.is_empty() => own("See the broker"),

@@ -1,0 +1,50 @@
+//! What takes space in the log directories beside the replicas, for the findings of health.
+
+use super::Storage;
+use crate::storage::threads::on_directory_thread;
+use ottla_log::LogDir;
+use ottla_log::dir::names::DirKind;
+use ottla_log::journal::JOURNAL;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+#[derive(Default)]
+pub(crate) struct OtherFiles {
+    /// The logs that were set aside, because the cluster does not assign them here.
+    pub(crate) strays: Vec<PathBuf>,
+    /// The size of the journal of one directory.
+    pub(crate) journal_bytes: u64,
+}
+
+impl Storage {
+    /// Returns None until the logs are open and the directories are listed.
+    pub(crate) fn other_files(&self) -> Option<Arc<OtherFiles>> {
+        self.other_files.load_full()
+    }
+
+    /// Lists the directories once, and again as long as they have strays. Only a start sets logs aside.
+    pub(super) async fn review_other_files(&self) {
+        if !self.is_open() || self.other_files().is_some_and(|known| known.strays.is_empty()) {
+            return;
+        }
+        let mut all = OtherFiles::default();
+        for dir in self.dirs().into_iter().filter(|dir| !dir.is_offline()) {
+            let own = dir.clone();
+            // The next review tries again, and the directory's writers report a disk that fails.
+            let Ok(found) = on_directory_thread(&self.host, &dir, move || list(&own)).await else { return };
+            all.strays.extend(found.strays);
+            all.journal_bytes = all.journal_bytes.max(found.journal_bytes);
+        }
+        self.other_files.store(Some(Arc::new(all)));
+    }
+}
+
+fn list(dir: &LogDir) -> io::Result<OtherFiles> {
+    let (logs, _) = dir.partitions()?;
+    let path = std::path::absolute(dir.path())?;
+    Ok(OtherFiles {
+        strays: logs.iter().filter(|log| log.kind == DirKind::Stray).map(|log| path.join(&log.dir_name)).collect(),
+        journal_bytes: dir.host().disk.stat(&dir.path().join(JOURNAL))?.map_or(0, |stat| stat.len),
+    })
+}
