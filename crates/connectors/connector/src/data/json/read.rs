@@ -10,18 +10,36 @@ use std::str::FromStr;
 
 type Object<'a> = BTreeMap<Cow<'a, str>, &'a str>;
 
+/// The most memory of the defaults and missing fields in one value.
+const IMPLIED_BYTES_MAX: usize = 256 << 20;
+
+/// Reads values within a limit for what their text does not spell out. A record that brings its own schema can otherwise
+/// repeat a large default in each of many nulls.
+pub(super) struct Reader {
+    pub(super) format: Format,
+    pub(super) implied_bytes_left: usize,
+}
+
 impl Format {
     /// Reads one JSON value. The depth of the recursion is that of the schema.
     pub fn read(self, schema: Option<&Schema>, text: &str) -> Result<Value, BadRecord> {
         match schema {
-            Some(schema) => self.typed(schema, text.trim_ascii()),
+            Some(schema) => {
+                Reader { format: self, implied_bytes_left: IMPLIED_BYTES_MAX }.typed(schema, text.trim_ascii())
+            }
             None => Ok(text.parse::<serde_json::Value>()?.into()),
         }
     }
+}
 
-    fn typed(self, schema: &Schema, text: &str) -> Result<Value, BadRecord> {
+impl Reader {
+    pub(super) fn typed(&mut self, schema: &Schema, text: &str) -> Result<Value, BadRecord> {
         if text == "null" {
-            return self.checked(schema, &Value::Null).cloned();
+            let implied = self.format.checked(schema, &Value::Null)?;
+            let left = self.implied_bytes_left.checked_sub(implied.size());
+            self.implied_bytes_left =
+                left.ok_or_else(|| BadRecord("its defaults and missing fields take too much memory".into()))?;
+            return Ok(implied.clone());
         }
         let json = Typed { text, kind: &schema.kind };
         Ok(match (schema.logical(), &schema.kind) {
@@ -49,7 +67,7 @@ impl Format {
         })
     }
 
-    fn fields(self, fields: &[Field], object: &Object<'_>) -> Result<Vec<Value>, BadRecord> {
+    fn fields(&mut self, fields: &[Field], object: &Object<'_>) -> Result<Vec<Value>, BadRecord> {
         let read = |field: &Field| {
             let text = object.get(&*field.name).unwrap_or(&"null");
             self.typed(&field.schema, text).map_err(|error| in_field(&field.name, &error))
@@ -57,7 +75,7 @@ impl Format {
         fields.iter().map(read).collect()
     }
 
-    fn entries(self, keys: &Schema, values: &Schema, json: &Typed<'_>) -> Result<Vec<(Value, Value)>, BadRecord> {
+    fn entries(&mut self, keys: &Schema, values: &Schema, json: &Typed<'_>) -> Result<Vec<(Value, Value)>, BadRecord> {
         let mut entries = Vec::new();
         if keys.kind == Type::String {
             for (key, value) in json.object()? {

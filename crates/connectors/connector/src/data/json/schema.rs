@@ -1,11 +1,15 @@
 //! Schemas as JSON.
 
 use super::Format;
+use super::read::Reader;
 use super::write::{Written, list, plain, string};
 use crate::data::{BadRecord, Field, Schema, Type, Value};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// The memory that defaults may take from other defaults, for each byte of a schema.
+const IMPLIED_BYTES_PER_BYTE: usize = 64;
 
 impl Format {
     /// Appends the JSON of a schema, with its members in Java's order.
@@ -55,10 +59,13 @@ impl Format {
 
     /// Reads a schema. JSON's null stands for none.
     pub fn read_schema(self, text: &str) -> Result<Option<Arc<Schema>>, BadRecord> {
-        serde_json::from_str::<Option<Json>>(text)?.map(|json| self.schema(&json)).transpose()
+        let mut reader = Reader { format: self, implied_bytes_left: text.len() * IMPLIED_BYTES_PER_BYTE };
+        serde_json::from_str::<Option<Json>>(text)?.map(|json| reader.schema(&json)).transpose()
     }
+}
 
-    fn schema(self, json: &Json) -> Result<Arc<Schema>, BadRecord> {
+impl Reader {
+    fn schema(&mut self, json: &Json) -> Result<Arc<Schema>, BadRecord> {
         let mut schema =
             Schema::of(match json["type"].as_str().ok_or_else(|| bad("Schema must contain 'type' field"))? {
                 "array" => Type::Array(self.schema(&json["items"])?),
@@ -75,12 +82,12 @@ impl Format {
             schema.parameters.push((name.clone(), value.to_owned()));
         }
         if let Some(default) = json.get("default") {
-            schema.default = self.read(Some(&schema), &default.to_string())?;
+            schema.default = self.typed(&schema, &default.to_string())?;
         }
         Ok(schema.into())
     }
 
-    fn schema_fields(self, json: &Json) -> Result<Vec<Field>, BadRecord> {
+    fn schema_fields(&mut self, json: &Json) -> Result<Vec<Field>, BadRecord> {
         let (mut fields, mut names) = (Vec::new(), BTreeSet::new());
         for field in json.as_array().ok_or_else(|| bad("Struct schema's \"fields\" argument is not an array."))? {
             let name =
@@ -102,4 +109,18 @@ fn member<'a>(name: &str, out: &'a mut Vec<u8>) -> &'a mut Vec<u8> {
 
 fn bad(text: &str) -> BadRecord {
     BadRecord(text.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Format;
+
+    #[test]
+    fn defaults_that_multiply_each_other_are_refused() {
+        let around = |items, _| format!(r#"{{"type":"array","items":{items},"default":[null,null,null,null]}}"#);
+        let nested =
+            |levels| Format::PLAIN.read_schema(&(0..levels).fold(r#"{"type":"int8","default":1}"#.to_owned(), around));
+        assert!(nested(2).is_ok());
+        assert!(nested(10).is_err_and(|error| error.0.contains("too much memory")));
+    }
 }
