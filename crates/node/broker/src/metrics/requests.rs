@@ -71,6 +71,9 @@ const REQUEST_QUOTA: [Metric; 2] = [
 
 /// Exports the metrics of requests that the connections do not count themselves.
 pub(super) fn collect(cx: &RequestContext, scrape: &mut Scrape<'_>) {
+    for (listener, expires) in cx.access.certificates() {
+        scrape.put(&EXPIRES, &[&listener], (expires.0 / 1000) as f64);
+    }
     collect_timings(&cx.timings, scrape);
     cx.partitions.meters.collect(scrape);
     for ((limited, user, client), per_second, throttled) in cx.access.quotas.usage() {
@@ -107,9 +110,6 @@ fn collect_timings(timings: &Timings, scrape: &mut Scrape<'_>) {
     let copies = timings.copies();
     scrape.put(&COPIES, &[], copies.count as f64);
     scrape.put(&COPY_TIME, &[], copies.micros as f64 / 1e6);
-    for (listener, expires) in cx.access.certificates() {
-        scrape.put(&EXPIRES, &[&listener], (expires.0 / 1000) as f64);
-    }
     if let Some(traces) = timings.traces() {
         traces.collect(scrape);
     }
