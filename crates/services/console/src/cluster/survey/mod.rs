@@ -142,7 +142,8 @@ impl Survey {
                 facts
             }
             Err(error) if memory.facts.brokers.is_empty() => return Err(error.to_string()),
-            Err(error) => Facts::clone(&memory.facts).failed_by(&error),
+            Err(ConnectError::Cluster(error)) => Facts::clone(&memory.facts).failed_by(&error),
+            Err(error) => Facts { fault: Some(error.to_string()), ..Facts::clone(&memory.facts) },
         });
         Ok(memory.facts.clone())
     }
