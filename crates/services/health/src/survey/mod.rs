@@ -115,7 +115,7 @@ impl Rounds {
         // These requests may wait for a node that hangs, so they come before the in-sync replicas, which age.
         facts.brokers = Box::pin(brokers::list(host, &admin)).await?;
         Box::pin(controllers::fill(host, client, facts)).await;
-        Box::pin(self.readings.fill(host, &admin, &mut facts.brokers, before)).await;
+        Box::pin(self.readings.fill(host, client, &mut facts.brokers, before)).await;
         let mut topics = Box::pin(topics::list(&admin, before)).await?;
         Box::pin(brokers::fill(&admin, &mut topics, before, facts)).await;
         Box::pin(topics::settings(client, &mut topics, before, &mut self.settings_from)).await;

@@ -4,7 +4,7 @@ use super::RESPONSE_MAX;
 use crate::facts::{BrokerFacts, Condition, Facts};
 use ottla_balance::timings::Window;
 use ottla_client::admin::{ConfigKind, Timings, TimingsDescription};
-use ottla_client::{Admin, RequestError, Route};
+use ottla_client::{Client, Connection, RequestError, Route};
 use ottla_host::{Host, Monotonic};
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_wire::ids::BrokerId;
@@ -18,7 +18,11 @@ const RETRY: Duration = Duration::from_secs(600);
 
 /// What the survey remembers of each broker.
 #[derive(Default)]
-pub(super) struct Readings(BTreeMap<i32, Known>);
+pub(super) struct Readings {
+    known: BTreeMap<i32, Known>,
+    /// A broker looks at files for its report. On a shared connection, a slow disk would hold up all later requests.
+    connections: BTreeMap<i32, Connection>,
+}
 
 enum Known {
     /// The older and the newer reading, and the time of the newer one.
@@ -29,23 +33,33 @@ enum Known {
 
 impl Readings {
     /// Fills in the timings, the certificates and the condition of the brokers that respond.
-    pub(super) async fn fill(&mut self, host: &Host, admin: &Admin, brokers: &mut [BrokerFacts], before: &Facts) {
+    pub(super) async fn fill(&mut self, host: &Host, client: &Client, brokers: &mut [BrokerFacts], before: &Facts) {
         // A broker that comes back may run another release.
-        self.0.retain(|id, _| brokers.iter().any(|broker| broker.id == *id && !broker.is_down));
+        self.known.retain(|id, _| brokers.iter().any(|broker| broker.id == *id && !broker.is_down));
+        let mut kept = std::mem::take(&mut self.connections);
         for broker in brokers.iter_mut().filter(|broker| broker.response_ms.is_some()) {
             broker.earlier_response_ms = before.broker(broker.id).and_then(|known| known.response_ms);
             let now = host.clock.monotonic();
-            if matches!(self.0.get(&broker.id), Some(Known::Lacking(due)) if now < *due) {
+            if matches!(self.known.get(&broker.id), Some(Known::Lacking(due)) if now < *due) {
                 continue;
             }
-            match host.within(RESPONSE_MAX, text_of(admin, BrokerId(broker.id))).await {
-                Some(Ok(Some(text))) => {
+            let id = BrokerId(broker.id);
+            let read = async {
+                let connection = match kept.remove(&id.0).filter(Connection::is_open) {
+                    Some(open) => open,
+                    None => client.open(&Route::Broker(id)).await?,
+                };
+                text_of(&connection, id, now + RESPONSE_MAX).await.map(|text| text.zip(Some(connection)))
+            };
+            match host.within(RESPONSE_MAX, read).await {
+                Some(Ok(Some((text, connection)))) => {
+                    self.connections.insert(broker.id, connection);
                     let reading = TimingsDescription::parse(&text);
                     broker.condition = Condition::parse(&text);
                     broker.certificates.clone_from(&reading.certificates);
                     broker.timings = Some(self.window(broker.id, reading, now));
                 }
-                Some(Ok(None)) => drop(self.0.insert(broker.id, Known::Lacking(now + RETRY))),
+                Some(Ok(None)) => drop(self.known.insert(broker.id, Known::Lacking(now + RETRY))),
                 Some(Err(_)) | None => {
                     broker.is_condition_unread = true;
                     if let Some(known) = before.broker(broker.id) {
@@ -59,8 +73,8 @@ impl Readings {
 
     /// Adds a reading. The window of a broker's first one is empty.
     fn window(&mut self, broker: i32, reading: TimingsDescription, now: Monotonic) -> Window {
-        let Some(Known::Read(earlier, at)) = self.0.get_mut(&broker) else {
-            self.0.insert(broker, Known::Read(Box::new([reading.clone(), reading]), now));
+        let Some(Known::Read(earlier, at)) = self.known.get_mut(&broker) else {
+            self.known.insert(broker, Known::Read(Box::new([reading.clone(), reading]), now));
             return Window::default();
         };
         if now - *at >= SPAN {
@@ -72,14 +86,18 @@ impl Readings {
 }
 
 /// Returns the text with a broker's timings and condition. It is None if the broker has none, or refuses it.
-async fn text_of(admin: &Admin, broker: BrokerId) -> Result<Option<String>, RequestError> {
+async fn text_of(
+    connection: &Connection,
+    broker: BrokerId,
+    deadline: Monotonic,
+) -> Result<Option<String>, RequestError> {
     let resource = DescribeConfigsResource {
         resource_type: ConfigKind::Broker as i8,
         resource_name: broker.to_string().into(),
         configuration_keys: Some(vec![Timings::KEY.into()]),
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..DescribeConfigsRequest::default() };
-    let reply = admin.ask_in(None, &Route::Broker(broker), &request).await?;
+    let reply = connection.call(&request, None, deadline).await?;
     let response = reply.body();
     let mut configs = response.iter().flat_map(|response| &response.results).flat_map(|result| &result.configs);
     Ok(configs.find(|config| config.name == Timings::KEY).and_then(|config| config.value.as_deref()).map(str::to_owned))
