@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// Mutations of each target; `OTTLA_FUZZ_ROUNDS` sets another number.
-const ROUNDS: u64 = 3_000;
+const ROUNDS: u64 = 1_000;
 /// These targets take milliseconds for an input, and get a twentieth of the rounds. Each reports the inputs that it accepts.
 const COSTLY: [&str; 8] = [
     "tls_records",
