@@ -1,5 +1,5 @@
 """The lane `answers`: the same requests to Ottla and to Apache Kafka, their responses compared field by field."""
-from . import cache
+from . import cache, processes
 from .servers import Node
 
 ANSWERS = cache.INTEROP / "answers"
@@ -24,19 +24,15 @@ SERVERS = ("ottla", "kafka")
 ASYNCHRONOUS = ("shares", "streams")
 
 
+@processes.scope()
 def run(folder, tally, only=None, left_out=()):
     """Starts both servers and runs every story, or those of the file `only`; true if no response differs."""
     nodes = {server: Node(folder / server, SETTINGS, has_dynamic_voters=True) for server in SERVERS}
     stories = sorted(path for path in (ANSWERS / "stories").glob(f"{only or '*'}.txt") if path.stem not in left_out)
     if not stories:
         raise SystemExit(f"no stories {only}.txt in {ANSWERS / 'stories'}")
-    try:
-        for server, node in nodes.items():
-            node.format(server)
-            node.start(server)
-        command = cache.java_program(ANSWERS, "Compare")
-        addresses = [node.address for node in nodes.values()]
-        return tally.run_program([*command, *addresses, str(ANSWERS / "differs.txt"), *map(str, stories)])
-    finally:
-        for node in nodes.values():
-            node.kill()
+    for server, node in nodes.items():
+        node.start_new(server)
+    command = cache.java_program(ANSWERS, "Compare")
+    addresses = [node.address for node in nodes.values()]
+    return tally.run_program([*command, *addresses, str(ANSWERS / "differs.txt"), *map(str, stories)])

@@ -6,8 +6,9 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
+
+from . import processes
 
 INTEROP = pathlib.Path(__file__).resolve().parent.parent
 
@@ -47,7 +48,7 @@ def jars(kind):
     pom = INTEROP / "kafka" / f"{kind}.xml"
     asked = f"{RELEASES[kind]}-" if kind in RELEASES else ""
     name = f"jars-{kind}-{asked}{_digest([pom])}"
-    target = _made(name, f"fetching Apache Kafka {release(kind)} ({kind})", lambda partial: _run(
+    target = _made(name, f"fetching Apache Kafka {release(kind)} ({kind})", lambda partial: _install(
         ["mvn", "-q", "-B", "-f", str(pom), f"-Dkafka.version={release(kind)}", "dependency:copy-dependencies",
          f"-DoutputDirectory={partial}", "-DincludeScope=runtime"]))
     return f"{target}/*"
@@ -64,7 +65,7 @@ def classes(directory, kind):
     """Classpath of Apache Kafka's jars of a kind and the Java programs in a directory, compiled when their sources changed."""
     sources = sorted(directory.glob("*.java"))
     classpath = jars(kind)
-    target = _made(f"classes-{directory.name}-{_digest(sources)}", f"compiling {directory.name} with javac", lambda partial: _run(
+    target = _made(f"classes-{directory.name}-{_digest(sources)}", f"compiling {directory.name} with javac", lambda partial: _install(
         ["javac", "-nowarn", "-proc:none", "-cp", classpath, "-d", str(partial), *map(str, sources)]))
     return f"{classpath}:{target}"
 
@@ -73,9 +74,9 @@ def project_classes(directory: pathlib.Path) -> str:
     """Classpath of the Java programs in a directory and of the libraries in its pom.xml."""
     pom = directory / "pom.xml"
     sources = sorted(directory.glob("*.java"))
-    libraries = _made(f"jars-{directory.parent.name}-{_digest([pom])}", f"fetching the libraries of {pom}", lambda partial: _run(
+    libraries = _made(f"jars-{directory.parent.name}-{_digest([pom])}", f"fetching the libraries of {pom}", lambda partial: _install(
         ["mvn", "-q", "-B", "-f", str(pom), "dependency:copy-dependencies", f"-DoutputDirectory={partial}"]))
-    target = _made(f"classes-{directory.parent.name}-{_digest([pom, *sources])}", f"compiling {directory} with javac", lambda partial: _run(
+    target = _made(f"classes-{directory.parent.name}-{_digest([pom, *sources])}", f"compiling {directory} with javac", lambda partial: _install(
         ["javac", "-proc:none", "-cp", f"{libraries}/*", "-d", str(partial), *map(str, sources)]))
     return f"{libraries}/*:{target}"
 
@@ -92,8 +93,8 @@ def python_program(client, source):
     requirements = PYTHON_CLIENTS[client]
 
     def install(partial):
-        _run([sys.executable, "-m", "venv", str(partial)])
-        _run([str(partial / "bin" / "python"), "-m", "pip", "-q", "install", *requirements])
+        _install([sys.executable, "-m", "venv", str(partial)])
+        _install([str(partial / "bin" / "python"), "-m", "pip", "-q", "install", *requirements])
 
     target = _made(f"python-{client}-{_digest_text(' '.join(requirements))}", f"installing {' '.join(requirements)}", install)
     return [str(target / "bin" / "python"), "-B", str(source)]
@@ -101,7 +102,7 @@ def python_program(client, source):
 
 def python_module(name, requirement):
     """Imports a module of a package that the runner itself uses."""
-    target = _made(f"module-{name}-{_digest_text(requirement + sys.version)}", f"installing {requirement}", lambda partial: _run(
+    target = _made(f"module-{name}-{_digest_text(requirement + sys.version)}", f"installing {requirement}", lambda partial: _install(
         [sys.executable, "-m", "pip", "-q", "install", "--target", str(partial), requirement]))
     if str(target) not in sys.path:
         sys.path.append(str(target))
@@ -117,7 +118,7 @@ def conda_package(package, parent=None):
     def install(partial):
         if not shutil.which("micromamba"):
             raise SystemExit(f"{package} comes from conda-forge: install micromamba")
-        _run(["micromamba", "create", "-q", "-y", "-p", str(target), "-c", "conda-forge", package])
+        _install(["micromamba", "create", "-q", "-y", "-p", str(target), "-c", "conda-forge", package])
         partial.touch()
 
     marker = f"{name}-{_digest_text(str(target))}.complete"
@@ -133,10 +134,10 @@ def debian_packages(*packages):
         state = partial / "apt"
         (state / "partial").mkdir(parents=True)
         apt = ["apt-get", "-q", "-o", f"Dir::State::Lists={state}", "-o", f"Dir::Cache={state}"]
-        _run([*apt, "update"])
-        _run([*apt, "download", *packages], cwd=state)
+        _install([*apt, "update"])
+        _install([*apt, "download", *packages], cwd=state)
         for package in state.glob("*.deb"):
-            _run(["dpkg", "-x", str(package), str(partial)])
+            _install(["dpkg", "-x", str(package), str(partial)])
         shutil.rmtree(state)
 
     return _made(f"debian-{packages[0]}-{_digest_text(' '.join(packages))}", f"fetching {packages[0]}", unpack)
@@ -149,8 +150,8 @@ def debian_program(program: str, package: str) -> None:
         with (folder() / "apt-lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             _announce(f"installing {package}")
-            _run(["apt-get", "-q", "update"])
-            _run(["env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qy", "install", "--no-install-recommends", package])
+            _install(["apt-get", "-q", "update"])
+            _install(["env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qy", "install", "--no-install-recommends", package])
 
 
 def prepared(name, make):
@@ -162,7 +163,7 @@ def go_program(directory):
     """Path of the Go lane's binary, built when its sources changed."""
     sources = sorted(directory.glob("*.go")) + [directory / "go.mod", directory / "go.sum"]
     target = _made(f"go-{directory.parent.name}-{directory.name}-{_digest(sources)}", f"building {directory.name} with Go",
-                   lambda partial: _run(["go", "build", "-mod=readonly", "-o", str(partial), "."], cwd=directory))
+                   lambda partial: _install(["go", "build", "-mod=readonly", "-o", str(partial), "."], cwd=directory))
     return [str(target)]
 
 
@@ -174,19 +175,11 @@ def node_program(directory, main):
         partial.mkdir()
         for source in (packages, directory / main):
             (partial / source.name).write_text(source.read_text())
-        _run(["npm", "install", "--silent", "--no-audit", "--no-fund"], cwd=partial)
+        _install(["npm", "install", "--silent", "--no-audit", "--no-fund"], cwd=partial)
 
     target = _made(f"node-{directory.name}-{_digest([packages, directory / main])}",
                    f"installing packages of {directory.name} with npm", install)
     return ["node", str(target / main)]
-
-
-def output(command, input_text=None, within_s=120):
-    """Standard output of a command; raises with its end when it fails."""
-    done = subprocess.run(command, input=input_text, capture_output=True, text=True, timeout=within_s)
-    if done.returncode != 0:
-        raise RuntimeError(f"exit code {done.returncode}: {(done.stdout + done.stderr)[-2000:]}")
-    return done.stdout
 
 
 def _made(name, doing, make):
@@ -217,7 +210,6 @@ def _announce(text):
     print(f"     … {text}", file=sys.stderr, flush=True)
 
 
-def _run(command, cwd=None):
-    done = subprocess.run(command, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    if done.returncode != 0:
-        raise SystemExit(f"{' '.join(command)} failed:\n{done.stdout[-4000:]}")
+def _install(command, cwd=None):
+    maven = " ".join([*QUICK_START, os.environ.get("MAVEN_OPTS", "")])
+    processes.output(command, within_s=processes.BUILD_S, cwd=cwd, env=os.environ | {"MAVEN_OPTS": maven})

@@ -6,11 +6,13 @@ import pathlib
 import socket
 import ssl
 import struct
-import subprocess
 from collections.abc import Callable, Iterator
+from subprocess import DEVNULL, PIPE
 
-from . import cache
-from .servers import REPOSITORY, Node, free_ports, ottla_binary
+from . import cache, processes
+from .processes import Process
+from .programs import REPOSITORY, ottla_binary
+from .servers import Node, free_ports, write_properties
 from .tally import Tally
 
 EDGES = REPOSITORY / "crates/base/net/tests/data/edges"
@@ -23,7 +25,7 @@ WITHIN_S = 120
 CREATE_TOKEN = struct.pack(">hhihiq", 38, 1, 1, -1, 0, -1)
 
 # Has a client connect to an address.
-Visit = Callable[[str], contextlib.AbstractContextManager[None]]
+Visit = Callable[[str], contextlib.AbstractContextManager[object]]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -67,6 +69,7 @@ def _rows(path: pathlib.Path) -> dict[str, list[str]]:
     return {row[0]: row[1:] for row in rows}
 
 
+@processes.scope()
 def _verdicts(server: str, folder: pathlib.Path) -> dict[str, Verdict]:
     node = Node(folder)
     port = free_ports(1)[0]
@@ -81,31 +84,18 @@ def _verdicts(server: str, folder: pathlib.Path) -> dict[str, Verdict]:
         "delegation.token.secret.key": "known to all nodes",
     })
     settings = folder / "client.properties"
-    settings.write_text("security.protocol=SSL\n" + "".join(f"{name}={value}\n" for name, value in TRUST.items()))
-    node.format(server)
-    try:
-        node.start(server)
-        with _java_client(settings) if server == "kafka" else contextlib.nullcontext(_own_client(settings)) as visit:
-            return {edge.stem: Verdict(_serve(edge, visit), _principal(edge, port)) for edge in sorted(EDGES.glob("*.pem"))}
-    finally:
-        node.kill()
-
-
-@contextlib.contextmanager
-def _running(command: list[str]) -> Iterator[subprocess.Popen[str]]:
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, text=True) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+    write_properties(settings, {"security.protocol": "SSL"} | TRUST)
+    node.start_new(server)
+    with _java_client(settings) if server == "kafka" else contextlib.nullcontext(_own_client(settings)) as visit:
+        return {edge.stem: Verdict(_serve(edge, visit), _principal(edge, port)) for edge in sorted(EDGES.glob("*.pem"))}
 
 
 @contextlib.contextmanager
 def _java_client(settings: pathlib.Path) -> Iterator[Visit]:
-    with _running([*cache.java_program(cache.INTEROP / "lanes/certificates", "Visitor"), str(settings)]) as java:
+    with Process([*cache.java_program(cache.INTEROP / "lanes/certificates", "Visitor"), settings], stdin=PIPE, stderr=DEVNULL) as java:
         @contextlib.contextmanager
         def visit(address: str) -> Iterator[None]:
-            print(address, file=java.stdin, flush=True)
+            java.write(f"{address}\n")
             yield
 
         yield visit
@@ -113,13 +103,7 @@ def _java_client(settings: pathlib.Path) -> Iterator[Visit]:
 
 def _own_client(settings: pathlib.Path) -> Visit:
     command = [ottla_binary(), "topics", "--list", "--command-config", str(settings), "--bootstrap-server"]
-
-    @contextlib.contextmanager
-    def visit(address: str) -> Iterator[None]:
-        with _running([*command, address]):
-            yield
-
-    return visit
+    return lambda address: Process([*command, address], stderr=DEVNULL)
 
 
 def _showing(edge: pathlib.Path, context: ssl.SSLContext) -> ssl.SSLContext:

@@ -1,9 +1,10 @@
 """The lane `client`: tests of the Rust client that need no broker of their own, against Apache Kafka."""
 import os
-import subprocess
+from subprocess import STDOUT
 
-from . import cache
-from .servers import REPOSITORY, Node, cargo_profile
+from . import cache, processes
+from .programs import REPOSITORY, cargo_profile
+from .servers import Node
 from .share.queue import ALONE
 
 
@@ -16,22 +17,17 @@ def run(folder, tally, release=None):
     return run_on_kafka(folder, lambda node: tally.check(name, lambda: run_test("client", "programs::", node)), settings)
 
 
+@processes.scope()
 def run_on_kafka(folder, use, settings=None):
     """Starts Apache Kafka, and returns what `use` makes of it."""
     node = Node(folder, {"group.initial.rebalance.delay.ms": "0"} | (settings or {}))
-    node.format("kafka")
-    node.start("kafka")
-    try:
-        return use(node)
-    finally:
-        node.kill()
+    node.start_new("kafka")
+    return use(node)
 
 
 def run_test(name, module, node):
     """Runs a module of an integration test of the workspace on a broker."""
-    done = subprocess.run(test_command(name, node, module), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    if done.returncode:
-        raise AssertionError(done.stdout[-3000:])
+    processes.output(test_command(name, node, module), within_s=processes.BUILD_S, stderr=STDOUT)
 
 
 def test_command(name, node, *arguments, **environment):

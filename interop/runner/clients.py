@@ -1,5 +1,5 @@
 """The client lanes: each client alone, and every client reading what every other wrote."""
-from . import cache
+from . import cache, processes
 
 LANES = cache.INTEROP / "lanes"
 CLIENTS = {
@@ -26,7 +26,7 @@ def run_cross(node, folder, tally):
             if reader == writer:
                 continue
             command = [*program(), node.address, _corpus(writer, folder), "read", f"from-{writer}"]
-            if not tally.check(f"{reader} reads what {writer} wrote", lambda command=command: cache.output(command)):
+            if not tally.check(f"{reader} reads what {writer} wrote", lambda command=command: processes.output(command)):
                 return False
     return True
 
@@ -34,4 +34,3 @@ def run_cross(node, folder, tally):
 def _corpus(writer, folder):
     """The corpus a client can write: kafka-python has no null header values."""
     return str(folder / ("corpus-without-null-headers" if writer in WITHOUT_NULL_HEADERS else "corpus"))
-

@@ -1,14 +1,15 @@
 """Three nodes under load: they are killed, frozen and restarted, and no acknowledged record is lost, doubled or moved."""
 import json
-import subprocess
 import threading
 import time
+from subprocess import PIPE
 
-from . import cache, replicas
+from . import cache, processes, replicas
 from .members import LANES as MEMBERS
 from .members import Member
 from .network import Network, SmallDisk
 from .nodes import CHECKPOINT_EVERY_MS, Cluster
+from .processes import Process
 from .transactions import LANES as COPIERS
 from .waiting import until
 
@@ -54,8 +55,7 @@ class Program:
         self.start()
 
     def start(self):
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.process = Process(self.command, self.log, stdin=PIPE, stdout=PIPE)
         threading.Thread(target=self._follow, args=(self.process.stdout,), daemon=True).start()
 
     def _follow(self, lines):
@@ -201,7 +201,7 @@ class Story:
         orders, readings = (program.finish() for program in self.programs[:2])
         for topic, count in (("orders", orders), ("readings", readings), ("copies", orders if self.copier else 0)):
             ledger = [*cache.java_program(COPIERS / "java", "Ledger"), "check", self.cluster.address, topic, str(count)]
-            self._keep_copying(lambda ledger=ledger: cache.output(ledger, within_s=CAUGHT_UP_WITHIN_S))
+            self._keep_copying(lambda ledger=ledger: processes.output(ledger, within_s=CAUGHT_UP_WITHIN_S))
         self._wait("the group handles every record", lambda: not self._unhandled(), self._unhandled)
         for member in self.members:
             member.leave()
@@ -290,4 +290,4 @@ class Story:
 
     def _desk(self, *words):
         program = cache.python_program("librdkafka", MEMBERS / "librdkafka" / "desk.py")
-        return cache.output([*program, self.cluster.address, *words])
+        return processes.output([*program, self.cluster.address, *words])

@@ -7,12 +7,57 @@ import multiprocessing
 import os
 import pathlib
 import shutil
+import signal
 import tempfile
+import traceback
 
-from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, java_plugins, kerberos, lake, members, mongodb, mirrors, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams,
-               streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
-from .bench import bench
+from . import (
+    answers,
+    cache,
+    client,
+    clients,
+    cluster,
+    compaction,
+    connect,
+    corpus,
+    cuts,
+    databases,
+    dependency,
+    elections,
+    exchange,
+    figures,
+    groups,
+    image,
+    java_plugins,
+    kerberos,
+    lake,
+    members,
+    mirrors,
+    mongodb,
+    monitoring,
+    mqtt,
+    packages,
+    processes,
+    promises,
+    quick,
+    registry,
+    registry_figures,
+    rest,
+    s3_sink,
+    security,
+    share,
+    sinks,
+    stored,
+    stored_copies,
+    streams,
+    streams_groups,
+    streams_judge,
+    streams_random,
+    tier,
+    tools,
+    transactions,
+    typed,
+)
 from .certificates import run as run_certificates
 from .console import figures as console_figures
 from .console import releases as console_releases
@@ -22,6 +67,7 @@ from .console import scale as console_scale
 from .growing import run as growing
 from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
+from .programs import bench
 from .servers import Node
 from .tally import Tally
 from .team import run as run_team
@@ -47,6 +93,8 @@ def main(arguments):
         raise SystemExit(f"no lane {', '.join(unknown)}; there are {', '.join(LANES)}")
     if any(name.endswith("figures") for name in lanes):
         cache.QUICK_START.clear()
+    # SIGTERM unwinds the scopes of processes, as Ctrl-C does.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="ottla-interop-"))
     total = Tally()
     for tally in _side_by_side(lanes, options, folder) if options.at_once > 1 else (_run(name, options, folder) for name in lanes):
@@ -65,8 +113,12 @@ def _run(name, options, folder):
     tally = Tally()
     print(f"{name} against {options.server}", flush=True)
     before = os.times()
-    if not LANES[name](options, folder / name, tally) and not tally.failed:
-        tally.fail(name, "the lane ended early")
+    try:
+        with processes.scope():
+            if not LANES[name](options, folder / name, tally) and not tally.failed:
+                tally.fail(name, "the lane ended early")
+    except Exception:  # noqa: BLE001 - an error between two checks fails the lane, whose earlier lines are still printed
+        tally.fail(name, traceback.format_exc())
     *cpu, elapsed = (now - then for now, then in zip(os.times(), before))
     print(f"     {name} took {elapsed:.0f} s, and {sum(cpu):.0f} s of CPU", flush=True)
     return tally
@@ -105,16 +157,13 @@ def _cross_lane(options, folder, tally):
     return _with_node(options, folder, lambda node: clients.run_cross(node, folder, tally))
 
 
+@processes.scope()
 def _with_node(options, folder, use, settings=None):
     node = Node(folder, settings)
     corpus.write(folder / "corpus")
     corpus.write(folder / "corpus-without-null-headers", null_headers=False)
-    node.format(options.server)
-    node.start(options.server)
-    try:
-        return use(node)
-    finally:
-        node.kill()
+    node.start_new(options.server)
+    return use(node)
 
 
 def _golden_lane(options, folder, tally):

@@ -1,6 +1,5 @@
 """One compacted topic, two servers: each goes on compacting what the other has compacted."""
-
-from . import cache, dump
+from . import cache, dump, processes
 from .clients import LANES
 from .servers import Node
 from .waiting import until
@@ -27,6 +26,7 @@ class Compacted:
         self.writer, self.reader = writer, reader
         self.told = None
 
+    @processes.scope()
     def run(self, tally):
         steps = [
             (f"{self.writer} compacts a topic with tombstones", self.begin),
@@ -35,14 +35,10 @@ class Compacted:
             ("kafka-dump-log reads the compacted segments again", lambda: dump.check(self.node.data)),
             (f"{self.writer} shows the same keys", self.reopen),
         ]
-        try:
-            return all(tally.check(f"{self.writer} to {self.reader}: {step}", call) for step, call in steps)
-        finally:
-            self.node.kill()
+        return all(tally.check(f"{self.writer} to {self.reader}: {step}", call) for step, call in steps)
 
     def begin(self):
-        self.node.format(self.writer)
-        self.node.start(self.writer)
+        self.node.start_new(self.writer)
         self._client("create")
         self._fill(self.writer, "0")
         self.node.stop()
@@ -83,4 +79,4 @@ class Compacted:
         return offsets[0] if offsets else -1
 
     def _client(self, *action):
-        return cache.output([*cache.java_program(LANES / "java", "Compacted"), self.node.address, *action], within_s=120)
+        return processes.output([*cache.java_program(LANES / "java", "Compacted"), self.node.address, *action], within_s=120)

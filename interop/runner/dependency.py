@@ -1,9 +1,9 @@
 """The lane `dependency`: projects of their own depend on ottla-client, by path and by git, and run the first program of its page."""
 import os
 import re
-import subprocess
 
-from .servers import REPOSITORY, cargo_profile, ottla_binary
+from . import processes
+from .programs import REPOSITORY, cargo_profile, ottla_binary
 
 PAGE = REPOSITORY / "docs" / "develop/client.md"
 # The dependency as the page has it, and what projects elsewhere write.
@@ -25,8 +25,7 @@ def _run(way, node, project):
     # What the build of the server has compiled is used again: the folder, the profile and the versions are the same.
     target = REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target")
     command = ["cargo", "run", "--quiet", "--profile", cargo_profile(ottla_binary())]
-    done = subprocess.run(command, cwd=project, env=os.environ | {"CARGO_TARGET_DIR": str(target)},
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    done = processes.run(command, cwd=project, env=os.environ | {"CARGO_TARGET_DIR": str(target)}, within_s=processes.BUILD_S)
     if done.returncode or not PRINTED.fullmatch(done.stdout):
         raise AssertionError(f"exit code {done.returncode}: {done.stdout}{done.stderr[-3000:]}")
 

@@ -1,6 +1,7 @@
 """kafka-dump-log over every file of a data directory, and `ottla dump-log`, which has to print the same lines."""
-from . import cache
-from .servers import ottla_binary
+from . import cache, processes
+from .expect import equal_lines
+from .programs import ottla_binary
 
 TOOL = "org.apache.kafka.tools.DumpLogSegments"
 METADATA = "__cluster_metadata-0"
@@ -40,20 +41,11 @@ def _has_entries(index):
 
 
 def _dump(files, *flags):
-    said = cache.output(cache.java("tools", TOOL, *flags, "--files", ",".join(map(str, files))), within_s=300)
+    said = processes.output(cache.java("tools", TOOL, *flags, "--files", ",".join(map(str, files))), within_s=300)
     complaints = [line for line in said.splitlines() if any(each in line for each in COMPLAINTS)]
     if complaints:
         raise AssertionError(f"kafka-dump-log complains: {complaints[:5]}")
     missing = [path.name for path in files if f"Dumping {path}" not in said]
     if missing:
         raise AssertionError(f"kafka-dump-log passed over {missing[:5]}")
-    _same(said, cache.output([ottla_binary(), "dump-log", *flags, "--files", ",".join(map(str, files))], within_s=300))
-
-
-def _same(theirs, ours):
-    theirs, ours = theirs.splitlines(), ours.splitlines()
-    for their, our in zip(theirs, ours):
-        if their != our:
-            raise AssertionError(f"ottla dump-log prints {our!r}, kafka-dump-log {their!r}")
-    if len(theirs) != len(ours):
-        raise AssertionError(f"ottla dump-log prints {len(ours)} lines, kafka-dump-log {len(theirs)}")
+    equal_lines(processes.output([ottla_binary(), "dump-log", *flags, "--files", ",".join(map(str, files))], within_s=300), said)

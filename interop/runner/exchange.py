@@ -1,10 +1,12 @@
 """One data directory, two servers: each opens what the other wrote, after a clean stop and after kill -9."""
-import subprocess
 import time
+from subprocess import DEVNULL, PIPE
 
-from . import cache, corpus, dump, identities
-from .bench import bench
+from . import cache, corpus, dump, identities, processes
 from .clients import LANES
+from .expect import equal, equal_lines
+from .processes import Process
+from .programs import bench
 from .servers import Node
 from .share import turns
 
@@ -43,27 +45,18 @@ def _transactions(server, folder, tally):
         for writer, reader in pairs for end in ("commit", "abort"))
 
 
+@processes.scope()
 def _take_over(folder, writer, reader, end):
     node = Node(folder, {"transaction.state.log.num.partitions": "5"})
-    node.format(writer)
-    node.start(writer)
+    node.start_new(writer)
     topics = cache.java("tools", "org.apache.kafka.tools.TopicCommand")
-    cache.output([*topics, "--bootstrap-server", node.address, "--create", "--topic", "open"])
+    processes.output([*topics, "--bootstrap-server", node.address, "--create", "--topic", "open"])
     script = cache.python_program("librdkafka", LANES / "librdkafka" / "open_transaction.py")
-    producer = subprocess.Popen([*script, node.address, "open", end], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                stderr=subprocess.DEVNULL, text=True)
-    try:
-        if producer.stdout.readline() != "open\n":
-            raise AssertionError("the producer has not begun its transaction")
-        node.kill()
-        node.start(reader)
-        out, _ = producer.communicate("go on\n", timeout=120)
-        wanted = "10\n" if end == "commit" else "0\n"
-        if out != wanted:
-            raise AssertionError(f"readers find {out!r} records, wanted {wanted!r}")
-    finally:
-        producer.kill()
-        node.kill()
+    producer = Process([*script, node.address, "open", end], stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
+    equal(producer.read_line(), "open")
+    node.kill()
+    node.start(reader)
+    equal(producer.finish("go on\n"), "10\n" if end == "commit" else "0\n")
 
 
 def _producers(server, folder, tally):
@@ -86,8 +79,9 @@ class Exchange:
         self.node = Node(folder, SETTINGS)
         self.writer, self.reader, self.end = writer, reader, end
         self.corpus = folder / "corpus"
-        self.before = self.after = None
+        self.before = self.after = ""
 
+    @processes.scope()
     def run(self, name, tally):
         """All steps; false at the first that fails."""
         steps = [
@@ -98,15 +92,11 @@ class Exchange:
             ("kafka-dump-log reads every file again", lambda: dump.check(self.node.data)),
             (f"{self.writer} opens it again and shows the same", self.reopen),
         ]
-        try:
-            return all(tally.check(f"{name}: {step}", call) for step, call in steps)
-        finally:
-            self.node.kill()
+        return all(tally.check(f"{name}: {step}", call) for step, call in steps)
 
     def fill(self):
         corpus.write(self.corpus)
-        self.node.format(self.writer)
-        self.node.start(self.writer)
+        self.node.start_new(self.writer)
         self._client("fill")
         self.before = self._client("tell")
         if self.end == "clean stop":
@@ -117,7 +107,7 @@ class Exchange:
 
     def read(self):
         self.node.start(self.reader)
-        _same(self._client("tell"), self.before)
+        equal_lines(self._client("tell"), self.before)
 
     def add(self):
         self._client("more")
@@ -126,17 +116,8 @@ class Exchange:
 
     def reopen(self):
         self.node.start(self.writer)
-        _same(self._client("tell"), self.after)
+        equal_lines(self._client("tell"), self.after)
 
     def _client(self, action):
         program = cache.java_program(LANES / "java", "Exchange")
-        return cache.output([*program, self.node.address, str(self.corpus), action], within_s=300)
-
-
-def _same(got, wanted):
-    got, wanted = got.splitlines(), wanted.splitlines()
-    for left, right in zip(got, wanted):
-        if left != right:
-            raise AssertionError(f"got {left!r}, wanted {right!r}")
-    if len(got) != len(wanted):
-        raise AssertionError(f"{len(got)} lines, wanted {len(wanted)}: {set(got) ^ set(wanted)}")
+        return processes.output([*program, self.node.address, str(self.corpus), action], within_s=300)

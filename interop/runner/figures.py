@@ -1,10 +1,11 @@
 """What security costs at each server: handshakes, encrypted records, and how well a quota is held. Kafka's tools are the load."""
-import os
 import re
 
-from . import cache
+from . import cache, processes
+from .processes import cpu_s
+from .programs import ottla_binary
 from .security import Certificates
-from .servers import Node, free_ports, ottla_binary
+from .servers import Node, free_ports
 
 TOOLS = "org.apache.kafka.tools"
 RECORD_BYTES = 1024
@@ -40,42 +41,39 @@ class Measured:
                                f"ssl.truststore.location={certificates.ca}\nlinger.ms=5\nbatch.size=65536\n")
         self.ca = certificates.ca
 
+    @processes.scope()
     def run(self, tally):
         """All figures, each as a line; false if one cannot be measured."""
-        self.node.format(self.server)
-        self.node.start(self.server)
-        try:
-            cache.output([ottla_binary(), "topics", "--bootstrap-server", self.node.address, "--create", "--topic", "t", "--partitions", "4"])
-            self._produce(WARM_UP_RECORDS)
-            for measure in (self._encrypted_produce, self._encrypted_fetch, self._handshakes, self._quota):
-                try:
-                    tally.ok(f"{self.server}: {measure()}")
-                except Exception as error:  # the next figures would be of a broken server
-                    tally.fail(f"{self.server}: {measure.__name__.strip('_')}", error)
-                    return False
-            return True
-        finally:
-            self.node.kill()
+        self.node.start_new(self.server)
+        processes.output([ottla_binary(), "topics", "--bootstrap-server", self.node.address, "--create", "--topic", "t", "--partitions", "4"])
+        self._produce(WARM_UP_RECORDS)
+        for measure in (self._encrypted_produce, self._encrypted_fetch, self._handshakes, self._quota):
+            try:
+                tally.ok(f"{self.server}: {measure()}")
+            except Exception as error:  # the next figures would be of a broken server
+                tally.fail(f"{self.server}: {measure.__name__.strip('_')}", error)
+                return False
+        return True
 
     def _encrypted_produce(self):
         seconds = self._cpu(lambda: self._produce(RECORDS))
         return f"{seconds / _gigabytes(RECORDS):.2f} CPU s per GB produced over TLS"
 
     def _encrypted_fetch(self):
-        seconds = self._cpu(lambda: cache.output(
+        seconds = self._cpu(lambda: processes.output(
             cache.java("tools", f"{TOOLS}.ConsumerPerformance", "--bootstrap-server", self.address, "--topic", "t",
                        "--num-records", str(RECORDS), "--timeout", "60000", "--command-config", str(self.client)), within_s=600))
         return f"{seconds / _gigabytes(RECORDS):.2f} CPU s per GB fetched over TLS"
 
     def _handshakes(self):
         said = []
-        seconds = self._cpu(lambda: said.append(cache.output(
+        seconds = self._cpu(lambda: said.append(processes.output(
             ["openssl", "s_time", "-connect", self.address, "-new", "-time", str(HANDSHAKE_SECONDS), "-CAfile", str(self.ca)])))
         count = int(re.search(r"(\d+) connections in \d+ real seconds", said[0]).group(1))
         return f"{count / seconds:.0f} handshakes per CPU second ({count} in {HANDSHAKE_SECONDS} s from one client)"
 
     def _quota(self):
-        cache.output([ottla_binary(), "configs", "--bootstrap-server", self.node.address, "--alter", "--entity-type", "clients",
+        processes.output([ottla_binary(), "configs", "--bootstrap-server", self.node.address, "--alter", "--entity-type", "clients",
                       "--entity-default", "--add-config", f"producer_byte_rate={QUOTA_BYTES}"])
         said = self._produce(QUOTA_BYTES * QUOTA_SECONDS // RECORD_BYTES, self.node.address, ())
         rate = float(re.findall(r"\(([\d.]+) MB/sec\)", said)[-1]) * (1 << 20)
@@ -83,20 +81,15 @@ class Measured:
 
     def _produce(self, records, address=None, login=None):
         login = ("--command-config", str(self.client)) if login is None else login
-        return cache.output(cache.java("tools", f"{TOOLS}.ProducerPerformance", "--bootstrap-server", address or self.address, "--topic", "t",
+        return processes.output(cache.java("tools", f"{TOOLS}.ProducerPerformance", "--bootstrap-server", address or self.address, "--topic", "t",
                                        "--num-records", str(records), "--record-size", str(RECORD_BYTES), "--throughput", "-1", *login),
                             within_s=600)
 
     def _cpu(self, work):
         """Seconds of CPU that the server's process uses meanwhile."""
-        before = self._cpu_used()
+        before = cpu_s(self.node.running().pid)
         work()
-        return self._cpu_used() - before
-
-    def _cpu_used(self):
-        with open(f"/proc/{self.node.process.pid}/stat") as stat:
-            fields = stat.read().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        return cpu_s(self.node.running().pid) - before
 
 
 def _gigabytes(records):

@@ -1,10 +1,10 @@
 """Ottla's group tools beside Apache Kafka's: the same flags, the same lines, the same exit code."""
 import re
-import signal
-import subprocess
+from subprocess import DEVNULL
 
-from . import cache
-from .servers import ottla_binary
+from . import cache, processes
+from .processes import Process
+from .site import Site
 from .waiting import until
 
 TOOLS = "org.apache.kafka.tools"
@@ -77,69 +77,61 @@ CHANGED = [
 ASSIGNORS = ["RangeAssignor", "RoundRobinAssignor", "StickyAssignor", "CooperativeStickyAssignor"]
 
 
+@processes.scope()
 def run(node, tally):
     """Runs every line through both tools; false at the first difference."""
     pairs = Pairs(node.address)
-    members = []
-    try:
-        pairs.prepare(members)
-        checks = [(line, lambda line=line: pairs.same(*line.split())) for line in SHOWN]
-        checks += [(f"--reset-offsets {line}", lambda line=line: pairs.same("consumer-groups", "--reset-offsets", *line.split()))
-                   for line in PLANNED]
-        checks += [(line, lambda line=line, again=again: pairs.same_change(line, again)) for line, again in CHANGED]
-        checks.append(("console-consumer --group: commits where it ends", pairs.commits))
-        checks += [(f"console-consumer --group shares with Kafka's by {assignor}, whoever leads",
-                    lambda assignor=assignor: pairs.shares(assignor)) for assignor in ASSIGNORS]
-        return all(tally.check(f"ottla as kafka: {name}", check) for name, check in checks)
-    finally:
-        for member in members:
-            member.kill()
-            member.wait()
+    pairs.prepare()
+    checks = [(line, lambda line=line: pairs.same(*line.split())) for line in SHOWN]
+    checks += [(f"--reset-offsets {line}", lambda line=line: pairs.same("consumer-groups", "--reset-offsets", *line.split()))
+               for line in PLANNED]
+    checks += [(line, lambda line=line, again=again: pairs.same_change(line, again)) for line, again in CHANGED]
+    checks.append(("console-consumer --group: commits where it ends", pairs.commits))
+    checks += [(f"console-consumer --group shares with Kafka's by {assignor}, whoever leads",
+                lambda assignor=assignor: pairs.shares(assignor)) for assignor in ASSIGNORS]
+    return all(tally.check(f"ottla as kafka: {name}", check) for name, check in checks)
 
 
-class Pairs:
+class Pairs(Site):
     """Both tools against one address."""
 
-    def __init__(self, address):
-        self.address = address
-
-    def prepare(self, members):
+    def prepare(self):
         """Topics with records, a classic and a KIP-848 group with a member each, two groups that have read and gone."""
         for topic, partitions in (("group-a", 3), ("group-b", 2)):
-            self._output(self._kafka(f"{TOOLS}.TopicCommand", "--create", "--topic", topic, "--partitions", str(partitions)))
+            processes.output(self._kafka(f"{TOOLS}.TopicCommand", "--create", "--topic", topic, "--partitions", str(partitions)))
             lines = "".join(f"{key}\tvalue {key}\n" for key in range(30))
-            self._output(self._kafka(f"{TOOLS}.ConsoleProducer", "--topic", topic, "--reader-property", "parse.key=true"), lines)
+            processes.output(self._kafka(f"{TOOLS}.ConsoleProducer", "--topic", topic, "--reader-property", "parse.key=true"), lines)
         for group, extra in (("active", []), ("modern", ["--command-property", "group.protocol=consumer"])):
             command = self._kafka(PAIRS["console-consumer"], "--topic", "group-a", "--group", group, "--from-beginning", *extra)
-            members.append(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+            Process(command, stderr=DEVNULL)
         for group, count in (("gone", 25), ("other", 30)):
-            self._output(self._kafka(PAIRS["console-consumer"], "--topic", "group-a", "--group", group, "--from-beginning",
+            processes.output(self._kafka(PAIRS["console-consumer"], "--topic", "group-a", "--group", group, "--from-beginning",
                                      "--max-messages", str(count)))
         for group in ("active", "modern"):
             self._wait_for_lag(group, 0)
 
     def same(self, tool, *arguments):
         """The same lines, whatever their order, and the same exit code."""
-        theirs = _shown(subprocess.run(self._kafka(PAIRS[tool], *arguments), capture_output=True, text=True, timeout=60))
-        ours = _shown(subprocess.run(self._ottla(tool, *arguments), capture_output=True, text=True, timeout=60))
+        theirs = _shown(processes.run(self._kafka(PAIRS[tool], *arguments)))
+        ours = _shown(processes.run(self.command(tool, *arguments)))
         if theirs != ours:
             raise AssertionError(f"Kafka's tool {theirs!r}, ours {ours!r}")
 
     def same_change(self, line, again):
         """Like `same` for an action that changes something, with the action in between that undoes it."""
         arguments = line.split()
-        theirs = _shown(subprocess.run(self._kafka(PAIRS["consumer-groups"], *arguments), capture_output=True, text=True, timeout=60))
+        theirs = _shown(processes.run(self._kafka(PAIRS["consumer-groups"], *arguments)))
         if again:
-            self._output(self._ottla("consumer-groups", *again.split()))
-        ours = _shown(subprocess.run(self._ottla("consumer-groups", *arguments), capture_output=True, text=True, timeout=60))
+            processes.output(self.command("consumer-groups", *again.split()))
+        ours = _shown(processes.run(self.command("consumer-groups", *arguments)))
         if theirs != ours:
             raise AssertionError(f"Kafka's tool {theirs!r}, ours {ours!r}")
 
     def commits(self):
         """Kafka's console consumer goes on where ours ended, and ours where Kafka's did."""
         read = []
-        for command in (self._ottla, self._kafka_consumer, self._ottla):
-            read += self._output(command("console-consumer", "--topic", "group-a", "--group", "turns", "--from-beginning",
+        for command in (self.command, self._kafka_consumer, self.command):
+            read += processes.output(command("console-consumer", "--topic", "group-a", "--group", "turns", "--from-beginning",
                                          "--max-messages", "10", "--timeout-ms", "30000")).split("\n")
         got = sorted(line for line in read if line)
         wanted = sorted(f"value {key}" for key in range(30))
@@ -149,34 +141,28 @@ class Pairs:
     def shares(self, assignor):
         """Ours and Kafka's in one group: both have some of the partitions, and one that leaves is missed by the other."""
         strategy = ["--command-property", f"partition.assignment.strategy=org.apache.kafka.clients.consumer.{assignor}"]
-        for commands in ((self._ottla, self._kafka_consumer), (self._kafka_consumer, self._ottla)):
+        for commands in ((self.command, self._kafka_consumer), (self._kafka_consumer, self.command)):
             group = f"shared-{assignor}-{commands[0].__name__}"
             consumers = []
-            try:
+            with processes.scope():
                 for count, command in enumerate(commands, start=1):
                     typed = command("console-consumer", "--topic", "group-a", "--group", group, "--from-beginning", *strategy)
-                    consumers.append(subprocess.Popen(typed, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+                    consumers.append(Process(typed, stderr=DEVNULL))
                     self._wait_for_shares(group, [3] if count == 1 else [1, 2])
-                consumers[0].send_signal(signal.SIGTERM)
-                consumers[0].wait(30)
+                consumers[0].stop(within_s=30)
                 self._wait_for_shares(group, [3])
-            finally:
-                for consumer in consumers:
-                    consumer.kill()
-                    consumer.wait()
 
     def _wait_for_shares(self, group, wanted):
         """Waits until the members have so many partitions each."""
         def shares():
-            text = subprocess.run(self._ottla("consumer-groups", "--describe", "--group", group, "--members"),
-                                  capture_output=True, text=True, timeout=60).stdout
+            text = processes.run(self.command("consumer-groups", "--describe", "--group", group, "--members")).stdout
             return sorted(int(line.split()[-1]) for line in text.splitlines() if line.startswith(group))
 
         until(f"the partitions are shared as {wanted}", lambda: shares() == wanted, shares)
 
     def _wait_for_lag(self, group, wanted):
         def lags():
-            text = self._output(self._ottla("consumer-groups", "--describe", "--group", group))
+            text = processes.output(self.command("consumer-groups", "--describe", "--group", group))
             return [line.split()[5] for line in text.splitlines() if line.startswith(group) and " group-a " in line]
 
         until(f"group {group} has a lag of {wanted}", lambda: lags() == [str(wanted)] * 3, lags)
@@ -186,13 +172,6 @@ class Pairs:
 
     def _kafka(self, tool, *arguments):
         return cache.java("tools", tool, "--bootstrap-server", self.address, *arguments)
-
-    def _ottla(self, tool, *arguments):
-        return [ottla_binary(), tool, "--bootstrap-server", self.address, *arguments]
-
-    @staticmethod
-    def _output(command, input_text=None):
-        return cache.output(command, input_text)
 
 
 def _shown(done):

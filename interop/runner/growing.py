@@ -5,13 +5,14 @@ import re
 import shlex
 import shutil
 import signal
-import subprocess
 from collections.abc import Callable
+from subprocess import PIPE, STDOUT
 
-from . import cache
+from . import cache, processes
 from .cluster import Program
 from .nodes import Cluster, Peer
-from .servers import REPOSITORY, ottla_binary
+from .processes import Process
+from .programs import REPOSITORY, ottla_binary
 from .tally import Tally
 from .transactions import LANES as COPIERS
 from .waiting import until
@@ -25,6 +26,7 @@ OPERATOR_LIST = "follower.replication.throttled.replicas=0:1"
 PARTITIONS = 3 + 8 + 5
 
 
+@processes.scope()
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Tells the story with the four nodes that `--nodes` names. `--only short` ends it after the first broker has left."""
     kinds = [*(options.nodes.split(",") if options.nodes else []), *[options.server] * 4][:4]
@@ -45,10 +47,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
             checks += [("the nodes are upgraded one by one", story.upgrade),
                        ("a backup brings back the cluster with a deleted topic", story.restore)]
     checks.append(("each acknowledged record was read once and in order", story.count))
-    try:
-        return all(tally.check(name, check) for name, check in checks)
-    finally:
-        story.end()
+    return all(tally.check(name, check) for name, check in checks)
 
 
 def recipe(page: str, heading: str) -> list[str]:
@@ -120,7 +119,7 @@ class Story:
         """Presses Ctrl-C during a slow drain."""
         drain = self.slow_drain()
         drain.send_signal(signal.SIGINT)
-        said = drain.communicate(timeout=WITHIN_S)[0]
+        said = drain.finish()
         assert drain.returncode == 1 and "Cancelled" in said and "Broker 4 stays cordoned" in said, said
         self.check_at_rest()
         assert "Broker 4 gets nothing" in self.tool("balance --sample-seconds 0")
@@ -131,7 +130,6 @@ class Story:
         """Kills a slow drain, then types "Remove a broker"."""
         drain = self.slow_drain()
         drain.kill()
-        drain.communicate()
         assert self.read_throttles() != self.throttles
         assert "Going on with the moves of an earlier command" in self.type_removal()
 
@@ -225,13 +223,6 @@ class Story:
         until(f"{wrote} records of each partition are read", lambda: self.progress()[1] == wrote)
         assert self.tool("get-offsets --topic orders").split() == [f"orders:{index}:{wrote}" for index in range(3)]
 
-    def end(self) -> None:
-        """Leaves no process behind."""
-        for program in self.programs:
-            program.process.kill()
-        self.fourth.kill()
-        self.cluster.kill()
-
     def type(self, lines: list[str], node: Peer) -> list[str]:
         """Runs lines of the manual on a node's machine; returns what each printed."""
         said = []
@@ -270,30 +261,26 @@ class Story:
     def while_stopped(self, work: Callable[[Peer], object]) -> None:
         """Stops all nodes at once, works on each, and starts them."""
         for node in self.cluster.nodes:
-            node.process.terminate()
+            node.running().terminate()
         for node in self.cluster.nodes:
-            node.process.wait(WITHIN_S)
+            node.running().wait(WITHIN_S)
         for node in self.cluster.nodes:
             work(node)
         self.cluster.start_again(self.cluster.nodes)
         self.cluster.wait_until_whole()
 
-    def slow_drain(self) -> "subprocess.Popen[str]":
+    def slow_drain(self) -> Process:
         """Begins a drain, and returns when its throttle holds a partition back."""
         places = [place for place, replicas in self.placement().items() if 4 in replicas and place.startswith("history")]
         command = [ottla_binary(), "drain", "4", "--throttle", CRAWL, "--sample-seconds", "0", "--bootstrap-server", self.cluster.address]
-        drain = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        drain = Process(command, stdout=PIPE, stderr=STDOUT)
 
         def is_throttled() -> bool:
-            assert drain.poll() is None, drain.communicate()[0]
+            assert drain.poll() is None, drain.finish()
             moving = [place for place in places if f"{place}:" in self.tool("reassign-partitions --list")]
             return bool(moving) and "throttled to 1.0 kB/s" in self.tool(f"explain {moving[0]}")
 
-        try:
-            until("a move is throttled", is_throttled)
-        except BaseException:
-            drain.kill()
-            raise
+        until("a move is throttled", is_throttled)
         return drain
 
     def check_share(self) -> None:
@@ -351,7 +338,7 @@ class Story:
 
 
 def _output(command: list[str], code: int | None, directory: pathlib.Path) -> str:
-    done = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=WITHIN_S, check=False)
+    done = processes.run(command, cwd=directory)
     with (directory / "typed.log").open("a") as log:
         log.write(f"$ {shlex.join(command[1:])}\n{done.stdout}{done.stderr}")
     assert code in (None, done.returncode), f"{shlex.join(command)} ended with {done.returncode}: {done.stdout}{done.stderr}"

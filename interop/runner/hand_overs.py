@@ -7,9 +7,9 @@ import pathlib
 import threading
 from typing import Any
 
-from . import cache
+from . import processes
 from .nodes import SETTINGS, Cluster
-from .servers import ottla_binary
+from .site import kafka
 from .tally import Tally
 from .waiting import PATIENCE_S, until
 
@@ -20,24 +20,18 @@ BETWEEN = 50
 UNACKNOWLEDGED_MAX = 500
 
 
+@processes.scope()
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Changes the leader of one partition on the three nodes that `--nodes` names. They have the default timeouts."""
     kinds = options.nodes.split(",") if options.nodes else [options.server] * 3
     story = Story(Cluster(folder, kinds, dict.fromkeys([*SETTINGS, "min.insync.replicas"]) | {"ottla.http.listener": ""}), folder)
-    try:
-        if not tally.check(f"the leader changes {CHANGES} times by stops, elections and reassignments", story.change_leaders):
-            return False
-        checks = {"each record with acks=all is stored once": lambda: story.count("all"),
-                  "each record with acks=1 is stored once": lambda: story.count("1"),
-                  "no node has warned": story.read_logs}
-        passed = [tally.check(name, check) for name, check in checks.items()]
-        return all(passed)
-    finally:
-        story.cluster.kill()
-
-
-def _kafka() -> Any:
-    return cache.python_module("confluent_kafka", cache.PYTHON_CLIENTS["librdkafka"][0])
+    if not tally.check(f"the leader changes {CHANGES} times by stops, elections and reassignments", story.change_leaders):
+        return False
+    checks = {"each record with acks=all is stored once": lambda: story.count("all"),
+              "each record with acks=1 is stored once": lambda: story.count("1"),
+              "no node has warned": story.read_logs}
+    passed = [tally.check(name, check) for name, check in checks.items()]
+    return all(passed)
 
 
 class Writer(threading.Thread):
@@ -46,7 +40,7 @@ class Writer(threading.Thread):
     def __init__(self, address: str, acks: str) -> None:
         super().__init__(daemon=True)
         self.acks = acks
-        self.producer = _kafka().Producer({"bootstrap.servers": address, "acks": acks, "log_level": 0})
+        self.producer = kafka().Producer({"bootstrap.servers": address, "acks": acks, "log_level": 0})
         self.ending = threading.Event()
         self.sent = 0
         self.acknowledged = 0
@@ -79,7 +73,7 @@ class Story:
     def change_leaders(self) -> None:
         """Makes all changes while both writers are busy."""
         self.cluster.start()
-        self._tool("topics", "--create", "--topic", TOPIC, "--replica-assignment", "1:2:3")
+        self.cluster.tool("topics", "--create", "--topic", TOPIC, "--replica-assignment", "1:2:3")
         for acks in ("all", "1"):
             self.writers[acks] = Writer(self.cluster.address, acks)
             self.writers[acks].start()
@@ -113,7 +107,7 @@ class Story:
 
     def _elect(self, leader: int, others: list[int]) -> None:
         self._reassign([*others, leader])
-        self._tool("leader-election", "--election-type", "preferred", "--topic", TOPIC, "--partition", "0")
+        self.cluster.tool("leader-election", "--election-type", "preferred", "--topic", TOPIC, "--partition", "0")
         self._await_successor(leader)
 
     def _restart(self, leader: int, _others: list[int]) -> None:
@@ -131,20 +125,20 @@ class Story:
         until(f"node {leader} has a successor", lambda: self.cluster.leader(TOPIC).number != leader)
 
     def _is_whole(self) -> bool:
-        return self._tool("topics", "--describe", "--topic", TOPIC).split("Isr: ")[1].split()[0].count(",") == 2
+        return self.cluster.tool("topics", "--describe", "--topic", TOPIC).split("Isr: ")[1].split()[0].count(",") == 2
 
     def _reassign(self, replicas: list[int]) -> None:
         self.plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": TOPIC, "partition": 0, "replicas": replicas}]}))
-        self._tool("reassign-partitions", "--execute", "--additional", "--reassignment-json-file", str(self.plan))
+        self.cluster.tool("reassign-partitions", "--execute", "--additional", "--reassignment-json-file", str(self.plan))
 
     def _read(self) -> list[Any]:
         """Returns all records. A last one with acks=all ensures that they are committed."""
         producer = self.writers["all"].producer
         producer.produce(TOPIC, "end")
         assert producer.flush(PATIENCE_S) == 0
-        consumer = _kafka().Consumer({"bootstrap.servers": self.cluster.address, "group.id": "count", "enable.auto.commit": False})
+        consumer = kafka().Consumer({"bootstrap.servers": self.cluster.address, "group.id": "count", "enable.auto.commit": False})
         try:
-            consumer.assign([_kafka().TopicPartition(TOPIC, 0, 0)])
+            consumer.assign([kafka().TopicPartition(TOPIC, 0, 0)])
             records: list[Any] = []
             while not records or records[-1].value() != b"end":
                 record = consumer.poll(PATIENCE_S)
@@ -153,6 +147,3 @@ class Story:
             return records
         finally:
             consumer.close()
-
-    def _tool(self, name: str, *words: str) -> str:
-        return str(cache.output([ottla_binary(), name, "--bootstrap-server", self.cluster.address, *words], within_s=PATIENCE_S))

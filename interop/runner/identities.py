@@ -2,8 +2,9 @@
 import re
 import time
 
-from . import cache
-from .servers import Node, free_ports, ottla_binary
+from . import processes
+from .programs import ottla_binary
+from .servers import Node, free_ports
 
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
 TOPICS = ("orders", "orders-eu", "private")
@@ -44,6 +45,7 @@ class World:
         })
         self.token = self.shown = None
 
+    @processes.scope()
     def run(self, tally):
         """All steps; false at the first that fails."""
         steps = [
@@ -52,16 +54,12 @@ class World:
             (f"{self.reader} adds to them", self.add),
             (f"{self.writer} opens the directory again and shows the same", self.reopen),
         ]
-        try:
-            return all(tally.check(f"identities: {name}", step) for name, step in steps)
-        finally:
-            self.node.kill()
+        return all(tally.check(f"identities: {name}", step) for name, step in steps)
 
     def fill(self):
-        self.node.format(self.writer)
-        self.node.start(self.writer)
+        self.node.start_new(self.writer)
         for topic in TOPICS:
-            self._admin("topics", "--create", "--topic", topic)
+            self.node.tool("topics", "--create", "--topic", topic)
         self._user("alice", "SCRAM-SHA-256", "SCRAM-SHA-512")
         self._alter("producer_byte_rate=1048576,request_percentage=50", "users", "alice")
         self._alter("consumer_byte_rate=2097152", "users", "alice", "clients", "shop")
@@ -118,7 +116,7 @@ class World:
 
     def _show(self):
         """What the admin calls return, in an order that does not depend on the server."""
-        shown = [self._admin(*command) for command in SHOWN] \
+        shown = [self.node.tool(*command) for command in SHOWN] \
             + [self._as("alice", "SCRAM-SHA-512", "delegation-tokens", "--describe")]
         return [sorted(" ".join(sorted(re.split(r"[ ,]+", line))) for line in text.split("\n")) for text in shown]
 
@@ -131,13 +129,10 @@ class World:
         named = []
         for kind, name in zip(entities[::2], entities[1::2]):
             named += ["--entity-type", kind, *(["--entity-default"] if name is None else ["--entity-name", name])]
-        self._admin("configs", "--alter", "--add-config", settings, *named)
+        self.node.tool("configs", "--alter", "--add-config", settings, *named)
 
     def _acl(self, *arguments):
-        self._admin("acls", *arguments)
-
-    def _admin(self, tool, *arguments):
-        return cache.output([ottla_binary(), tool, "--bootstrap-server", self.node.address, *arguments])
+        self.node.tool("acls", *arguments)
 
     def _topics(self, user, mechanism, **login):
         return sorted(self._as(user, mechanism, "topics", "--list", **login).split())
@@ -148,4 +143,4 @@ class World:
         path.write_text("security.protocol=SASL_PLAINTEXT\n"
                         f"sasl.mechanism={mechanism}\n"
                         f'sasl.jaas.config={SCRAM} username="{user}" password="{password or user + "-secret"}"{options};\n')
-        return cache.output([ottla_binary(), tool, "--bootstrap-server", self.address, "--command-config", str(path), *arguments])
+        return processes.output([ottla_binary(), tool, "--bootstrap-server", self.address, "--command-config", str(path), *arguments])

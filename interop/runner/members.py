@@ -1,10 +1,11 @@
 """Groups of real clients: they join, leave and die, the broker dies, and every record is handled."""
+import contextlib
 import json
-import signal
-import subprocess
 import threading
+from subprocess import PIPE
 
-from . import cache
+from . import cache, processes
+from .processes import Process
 from .waiting import until
 
 LANES = cache.INTEROP / "lanes" / "members"
@@ -85,7 +86,7 @@ class Member:
 
     def __init__(self, client, address, group, topics, options):
         command = [*PROGRAMS[client](), address, group, topics, *options]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.process = Process(command, stdout=PIPE, stderr=PIPE)
         self.client = client
         self.assigned = None
         self.assignments = 0
@@ -104,12 +105,10 @@ class Member:
 
     def kill(self):
         self.process.kill()
-        self.process.wait()
 
     def leave(self):
         """Ends it by SIGTERM, so that it commits, leaves and exits by itself."""
-        self.process.send_signal(signal.SIGTERM)
-        self.process.wait(LEFT_WITHIN_S)
+        self.process.stop(within_s=LEFT_WITHIN_S)
 
     def __str__(self):
         return f"{self.client} has {sorted(self.assigned or [])}, said {''.join(self.complaints[-3:])!r}"
@@ -129,9 +128,7 @@ class Story:
     def tell(self, clients, options):
         """Members come, one is killed, one leaves, the broker is killed; in the end all is handled and committed."""
         clients = iter(clients)
-        try:
-            self._desk("create", ",".join(f"{name}:{partitions}" for name, partitions in self.topics.items()))
-            self._produce()
+        with self._begun():
             self._join(next(clients), options)
             self._settle()
             self._join(next(clients), options)
@@ -151,16 +148,11 @@ class Story:
             self._handle_all()
             self._settle()
             self._close()
-        finally:
-            for member in self.members:
-                member.kill()
 
     def tell_migration(self, client, classic):
         """Classic members are replaced by members of KIP-848 one by one, and these by classic ones again."""
         modern = ["protocol=consumer"]
-        try:
-            self._desk("create", ",".join(f"{name}:{partitions}" for name, partitions in self.topics.items()))
-            self._produce()
+        with self._begun():
             self._join(client, classic)
             self._join(client, classic)
             self._settle()
@@ -177,16 +169,11 @@ class Story:
             self._handle_all()
             self._settle()
             self._close()
-        finally:
-            for member in self.members:
-                member.kill()
 
     def tell_move(self, client, options):
         """The other server opens the directory and the group goes on; then the first one again."""
         other = "kafka" if self.server == "ottla" else "ottla"
-        try:
-            self._desk("create", ",".join(f"{name}:{partitions}" for name, partitions in self.topics.items()))
-            self._produce()
+        with self._begun():
             self._join(client, options)
             self._join(client, options)
             self._settle()
@@ -204,15 +191,10 @@ class Story:
                         if first < offsets[place][1]:
                             raise AssertionError(f"{place} goes on at {first}, committed was {offsets[place][1]}")
             self._close()
-        finally:
-            for member in self.members:
-                member.kill()
 
     def tell_static(self, client, options=None):
         """A static member that comes back in time gets what it had, and the others notice nothing."""
-        try:
-            self._desk("create", ",".join(f"{name}:{partitions}" for name, partitions in self.topics.items()))
-            self._produce()
+        with self._begun():
             for instance in ("one", "two"):
                 self._join(client, [f"instance={instance}", *(options or _session(client))])
             self._settle(evenly=True)
@@ -230,6 +212,14 @@ class Story:
             self._produce()
             self._handle_all()
             self._close()
+
+    @contextlib.contextmanager
+    def _begun(self):
+        """Fills the topics. The members end with the block, and the node goes on."""
+        self._desk("create", ",".join(f"{name}:{partitions}" for name, partitions in self.topics.items()))
+        self._produce()
+        try:
+            yield
         finally:
             for member in self.members:
                 member.kill()
@@ -287,7 +277,7 @@ class Story:
 
     def _desk(self, *words):
         program = cache.python_program("librdkafka", LANES / "librdkafka" / "desk.py")
-        return cache.output([*program, self.node.address, *words])
+        return processes.output([*program, self.node.address, *words])
 
 
 def _session(client):

@@ -3,7 +3,8 @@
 Needed: root, `ip` and `tc` with tbf. Delays and random losses would need netem, which not every kernel has.
 """
 import os
-import subprocess
+
+from . import processes
 
 # Addresses for tests of network devices (RFC 2544). They exist on the bridge alone.
 SUBNET = "198.18.77"
@@ -25,14 +26,14 @@ class Network:
             raise
 
     def _create(self):
-        _run("ip", "link", "add", self.bridge, "type", "bridge")
-        _run("ip", "address", "add", f"{HOST}/24", "dev", self.bridge)
-        _run("ip", "link", "set", self.bridge, "up")
+        processes.output(["ip", "link", "add", self.bridge, "type", "bridge"])
+        processes.output(["ip", "address", "add", f"{HOST}/24", "dev", self.bridge])
+        processes.output(["ip", "link", "set", self.bridge, "up"])
         for number in self.numbers:
             space, outer = self.space(number), f"{self.bridge}-{number}"
-            _run("ip", "netns", "add", space)
-            _run("ip", "link", "add", outer, "type", "veth", "peer", "name", "eth0", "netns", space)
-            _run("ip", "link", "set", outer, "master", self.bridge, "up")
+            processes.output(["ip", "netns", "add", space])
+            processes.output(["ip", "link", "add", outer, "type", "veth", "peer", "name", "eth0", "netns", space])
+            processes.output(["ip", "link", "set", outer, "master", self.bridge, "up"])
             self._inside(number, "ip", "address", "add", f"{self.address(number)}/24", "dev", "eth0")
             self._inside(number, "ip", "link", "set", "eth0", "up")
             self._inside(number, "ip", "link", "set", "lo", "up")
@@ -67,12 +68,12 @@ class Network:
     def close(self):
         """Removes the namespaces and the bridge."""
         for number in self.numbers:
-            subprocess.run(["ip", "link", "delete", f"{self.bridge}-{number}"], capture_output=True, check=False)
-            subprocess.run(["ip", "netns", "delete", self.space(number)], capture_output=True, check=False)
-        subprocess.run(["ip", "link", "delete", self.bridge], capture_output=True, check=False)
+            processes.run(["ip", "link", "delete", f"{self.bridge}-{number}"])
+            processes.run(["ip", "netns", "delete", self.space(number)])
+        processes.run(["ip", "link", "delete", self.bridge])
 
     def _inside(self, number, *command):
-        _run("ip", "netns", "exec", self.space(number), *command)
+        processes.output(["ip", "netns", "exec", self.space(number), *command])
 
 
 class SmallDisk:
@@ -81,7 +82,7 @@ class SmallDisk:
     def __init__(self, folder, megabytes):
         self.folder = folder
         folder.mkdir(parents=True, exist_ok=True)
-        _run("mount", "-t", "tmpfs", "-o", f"size={megabytes}m", "ottla-interop", str(folder))
+        processes.output(["mount", "-t", "tmpfs", "-o", f"size={megabytes}m", "ottla-interop", str(folder)])
 
     def fill(self):
         """Takes all the room that is left."""
@@ -98,10 +99,4 @@ class SmallDisk:
 
     def close(self):
         """Unmounts it, with all that is in it."""
-        subprocess.run(["umount", "--lazy", str(self.folder)], capture_output=True, check=False)
-
-
-def _run(*command):
-    done = subprocess.run(command, capture_output=True, text=True)
-    if done.returncode != 0:
-        raise RuntimeError(f"{' '.join(command)}: {done.stderr.strip()}")
+        processes.run(["umount", "--lazy", str(self.folder)])

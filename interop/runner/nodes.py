@@ -1,8 +1,8 @@
 """Several nodes as one cluster, each Ottla or Apache Kafka: started, killed, frozen and started again one by one."""
 import signal
 
-from . import cache
-from .servers import Node, ottla_binary, random_id
+from .servers import Node, random_id
+from .site import Site
 from .waiting import until
 
 # How old the high watermarks on disk may be.
@@ -43,6 +43,7 @@ class Peer(Node):
         if "broker" not in self.roles:
             # The runner waits for `port`.
             self.port = self.controller_port
+            self.address = self.controller_address
             return {"process.roles": "controller", "listeners": f"CONTROLLER://{self.controller_address}",
                     "advertised.listeners": None, "inter.broker.listener.name": None}
         return {}
@@ -55,23 +56,25 @@ class Peer(Node):
 
     def freeze(self):
         """Stops the process where it stands: connections stay open and nothing is answered."""
-        self.process.send_signal(signal.SIGSTOP)
+        self.running().send_signal(signal.SIGSTOP)
 
     def thaw(self):
         """Lets a frozen process go on, as if nothing had happened."""
-        self.process.send_signal(signal.SIGCONT)
+        self.running().send_signal(signal.SIGCONT)
 
     def __str__(self):
         return f"node {self.number} ({self.server}, {' and '.join(self.roles)})"
 
 
-class Cluster:
+class Cluster(Site):
     """Nodes numbered from 1, whose servers and roles are `kinds`."""
 
     def __init__(self, folder, kinds, settings=None, network=None):
         self.nodes = [Peer(folder / f"node-{number}", number, kind, network) for number, kind in enumerate(kinds, 1)]
         self.controllers = [node for node in self.nodes if "controller" in node.roles]
         self.brokers = [node for node in self.nodes if "broker" in node.roles]
+        # Clients know all brokers, so that they find the others when one is dead.
+        super().__init__(",".join(node.address for node in self.brokers))
         self.replicas = min(3, len(self.brokers))
         for node in self.nodes:
             node.configure(SETTINGS | self._shared() | {"node.id": str(node.number)} | node.role_settings() | (settings or {}))
@@ -88,11 +91,6 @@ class Cluster:
             "share.coordinator.state.topic.replication.factor": replicas,
             "share.coordinator.state.topic.min.isr": min_isr,
         }
-
-    @property
-    def address(self):
-        """All brokers, so that clients find the others when one is dead."""
-        return ",".join(node.address for node in self.brokers)
 
     def start(self):
         """Formats all directories with one cluster id and one list of voters, and starts all nodes."""
@@ -126,7 +124,7 @@ class Cluster:
 
     def leader(self, topic):
         """The node that leads the first partition of a topic."""
-        line = self._tool("topics", "--describe", "--topic", topic).splitlines()[1]
+        line = self.tool("topics", "--describe", "--topic", topic).splitlines()[1]
         number = int(line.split("Leader: ")[1].split()[0])
         return next(node for node in self.nodes if node.number == number)
 
@@ -136,22 +134,18 @@ class Cluster:
 
     def _missing(self):
         try:
-            return self._tool("topics", "--describe", "--under-replicated-partitions")
+            return self.tool("topics", "--describe", "--under-replicated-partitions")
         except RuntimeError as error:
             return str(error)
 
     def _serving(self):
         """Numbers of the brokers that are registered and not fenced."""
         try:
-            lines = self._tool("cluster", "list-endpoints").splitlines()[1:]
+            lines = self.tool("cluster", "list-endpoints").splitlines()[1:]
         except RuntimeError:
             return set()
         return {int(line.split()[0]) for line in lines if line.strip()}
 
     def _quorum(self):
-        lines = self._tool("metadata-quorum", "describe", "--status").splitlines()
+        lines = self.tool("metadata-quorum", "describe", "--status").splitlines()
         return {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
-
-    def _tool(self, name, *words):
-        """What one of Ottla's tools prints. They serve every cluster, whichever servers it has."""
-        return cache.output([ottla_binary(), name, "--bootstrap-server", self.address, *words], within_s=90)

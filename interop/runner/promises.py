@@ -2,11 +2,10 @@
 import functools
 import pathlib
 import re
-import subprocess
 from collections.abc import Callable, Iterator
 
-from . import cache, rust_items
-from .servers import REPOSITORY, ottla_binary
+from . import cache, processes, rust_items
+from .programs import REPOSITORY, ottla_binary
 from .tally import Tally
 
 PROMISED = cache.INTEROP / "promises"
@@ -45,12 +44,12 @@ def _flags() -> set[str]:
 
 
 def _is_taken(words: list[str]) -> bool:
-    done = subprocess.run([ottla_binary(), *words, "--help"], capture_output=True, text=True, stdin=subprocess.DEVNULL)
+    done = processes.run([ottla_binary(), *words, "--help"])
     return done.returncode == 0 or "a value is required" in done.stderr
 
 
 def _shown_flags(command: list[str]) -> Iterator[str]:
-    text = cache.output([ottla_binary(), *command, "--help"])
+    text = processes.output([ottla_binary(), *command, "--help"])
     for flags in re.findall(r"^ {2,6}((?:-\w, )?--?[\w.-]+)", text, re.M):
         yield from (" ".join(["ottla", *command, flag]) for flag in flags.split(", "))
     commands = "".join(re.findall(r"^Commands.*:\n((?:.+\n)+)", text, re.M))

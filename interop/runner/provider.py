@@ -2,10 +2,9 @@
 import base64
 import http.server
 import json
-import subprocess
 import threading
 
-from . import cache
+from . import processes
 
 
 class Provider:
@@ -13,8 +12,8 @@ class Provider:
 
     def __init__(self, folder):
         key = folder / "provider.key"
-        cache.output(["openssl", "genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", str(key)])
-        modulus = cache.output(["openssl", "rsa", "-in", str(key), "-noout", "-modulus"]).strip().partition("=")[2]
+        processes.output(["openssl", "genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048", "-out", str(key)])
+        modulus = processes.output(["openssl", "rsa", "-in", str(key), "-noout", "-modulus"]).strip().partition("=")[2]
         keys = json.dumps({"keys": [{"kty": "RSA", "kid": "1", "n": _encoded(bytes.fromhex(modulus)), "e": "AQAB"}]}).encode()
 
         class Keys(http.server.BaseHTTPRequestHandler):
@@ -34,12 +33,13 @@ class Provider:
         self.url = f"http://127.0.0.1:{server.server_port}/keys"
         claims = {"sub": "alice", "aud": "kafka", "iss": self.url, "scope": "kafka", "iat": 1700000000, "exp": 4102444800}
         signed = ".".join(_encoded(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "1"}, claims))
-        signature = subprocess.run(["openssl", "dgst", "-sha256", "-sign", str(key)], input=signed.encode(), capture_output=True, check=True)
+        signature = folder / "signature"
+        processes.output(["openssl", "dgst", "-sha256", "-sign", key, "-out", signature], signed)
         self.token = folder / "token"
-        self.token.write_text(f"{signed}.{_encoded(signature.stdout)}")
+        self.token.write_text(f"{signed}.{_encoded(signature.read_bytes())}")
         # The signature of another content.
         self.forged = folder / "forged"
-        self.forged.write_text(f"{signed}.{_encoded(signature.stdout[::-1])}")
+        self.forged.write_text(f"{signed}.{_encoded(signature.read_bytes()[::-1])}")
 
     def settings(self, listener):
         """Settings of a listener that takes the provider's tokens."""

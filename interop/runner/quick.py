@@ -6,11 +6,12 @@ import http.client
 import json
 import pathlib
 import re
-import subprocess
 from collections.abc import Callable, Iterator
 
+from . import processes
 from .image.network import Network
-from .servers import ottla_binary
+from .processes import Process
+from .programs import ottla_binary
 from .tally import Tally
 from .waiting import PATIENCE_S, until
 
@@ -39,19 +40,15 @@ class Machine:
     def running(self, *words: str, ready: str = "Ctrl-C", log: str = "ottla.log") -> Iterator[Callable[[], str]]:
         """Runs a server, and yields a function that returns its output. The server must stop cleanly."""
         file = self.folder / log
-        with file.open("wb") as output:
-            process = subprocess.Popen([*self._network.entered(), ottla_binary(), *words], cwd=self.folder, stdout=output, stderr=output)
-        try:
-            until(ready, lambda: ready in file.read_text() or process.poll() is not None, file.read_text)
-            yield file.read_text
-        finally:
-            process.terminate()
-            code = process.wait(PATIENCE_S)
-        assert code == 0, file.read_text()
+        file.unlink(missing_ok=True)
+        with Process([*self._network.entered(), ottla_binary(), *words], file, cwd=self.folder) as process:
+            process.until_logged(ready)
+            yield process.logged
+            assert process.stop() == 0, process.logged()
 
     def tool(self, *words: str, text: str = "") -> str:
         command = [*self._network.entered(), ottla_binary(), *words]
-        return subprocess.run(command, input=text, capture_output=True, text=True, timeout=PATIENCE_S, check=False).stdout
+        return processes.run(command, text).stdout
 
     def records(self, topic: str) -> int:
         return sum(int(line.split(":")[2]) for line in self.tool("get-offsets", "--topic", topic).split())

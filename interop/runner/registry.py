@@ -7,15 +7,16 @@ import itertools
 import json
 import pathlib
 import re
-import subprocess
 import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from . import cache
-from .servers import Node, free_ports, ottla_binary
+from . import cache, processes
+from .processes import Process
+from .programs import ottla_binary
+from .servers import Node, free_ports
 from .tally import Tally
 from .waiting import until
 
@@ -56,12 +57,10 @@ def schema(number: int) -> str:
 
 @contextlib.contextmanager
 def running(broker: Node, server: str) -> Iterator[Node]:
-    broker.format(server)
-    try:
-        broker.start(server)
+    """Runs a new broker. The processes that the block starts end with it."""
+    with processes.scope():
+        broker.start_new(server)
         yield broker
-    finally:
-        broker.kill()
 
 
 class Registry:
@@ -76,16 +75,13 @@ class Registry:
         self.start()
 
     def start(self) -> None:
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen(["schema-registry-start", self.file], executable=ottla_binary(), stderr=log)
+        self.process = Process(["schema-registry-start", self.file], self.log, executable=ottla_binary())
 
     def wait(self) -> None:
-        until(f"the registry of {self.log}", lambda: call(self.port, "/")[0] or self.process.poll() is not None, pause_s=0.01)
-        assert self.process.poll() is None, self.log.read_text()[-2000:]
+        self.process.until("the registry responds", lambda: call(self.port, "/")[0], pause_s=0.01)
 
     def kill(self) -> None:
         self.process.kill()
-        self.process.wait()
 
     def last_lead(self) -> int:
         """Returns the last generation in which this node has led."""
@@ -123,12 +119,8 @@ def _clients(folder: pathlib.Path, tally: Tally) -> bool:
 def _kills(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     with running(Node(folder, BROKER), options.server) as broker:
         nodes = [Registry(broker, port) for port in free_ports(3)]
-        try:
-            name = f"no id is lost or given twice while the leader of three nodes is killed {options.rounds} times"
-            return bool(tally.check(name, lambda: _Kills(nodes).run(options.rounds)))
-        finally:
-            for node in nodes:
-                node.kill()
+        name = f"no id is lost or given twice while the leader of three nodes is killed {options.rounds} times"
+        return bool(tally.check(name, lambda: _Kills(nodes).run(options.rounds)))
 
 
 class _Kills:

@@ -6,9 +6,11 @@ import random
 import socket
 import time
 
-from . import cache
+from . import processes
+from .processes import cpu_s
+from .programs import ottla_binary
 from .registry import BROKER, Registry, call, running, schema
-from .servers import Node, free_ports, ottla_binary
+from .servers import Node, free_ports
 from .tally import Tally
 
 SCHEMAS = 100_000
@@ -21,10 +23,7 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
         _fill(broker)
         begun = time.monotonic()
         node = Registry(broker, free_ports(1)[0])
-        try:
-            return bool(tally.check(f"a registry serves {SCHEMAS} schemas", lambda: _measure(node, begun)))
-        finally:
-            node.kill()
+        return bool(tally.check(f"a registry serves {SCHEMAS} schemas", lambda: _measure(node, begun)))
 
 
 def _fill(broker: Node) -> None:
@@ -35,8 +34,8 @@ def _fill(broker: Node) -> None:
         return "\t".join(json.dumps(part, separators=(",", ":")) for part in record) + "\n"
 
     topic = ["--bootstrap-server", broker.address, "--topic", "_schemas"]
-    cache.output([ottla_binary(), "topics", *topic, "--create", "--partitions", "1", "--config", "cleanup.policy=compact"])
-    cache.output([ottla_binary(), "console-producer", *topic, "--property", "parse.key=true"], "".join(map(line, range(1, SCHEMAS + 1))))
+    processes.output([ottla_binary(), "topics", *topic, "--create", "--partitions", "1", "--config", "cleanup.policy=compact"])
+    processes.output([ottla_binary(), "console-producer", *topic, "--property", "parse.key=true"], "".join(map(line, range(1, SCHEMAS + 1))))
 
 
 def _measure(node: Registry, begun: float) -> None:
@@ -46,15 +45,10 @@ def _measure(node: Registry, begun: float) -> None:
     process = pathlib.Path(f"/proc/{node.process.pid}")
     for thread in (process / "task").iterdir():
         os.sched_setaffinity(int(thread.name), {min(os.sched_getaffinity(0))})
-    before, reads = _cpu_seconds(process), _read(node.port)
-    print(f"     {reads / READ_S:.0f} reads by id a second on one core, {reads / (_cpu_seconds(process) - before):.0f} per CPU second")
+    before, reads = cpu_s(node.process.pid), _read(node.port)
+    print(f"     {reads / READ_S:.0f} reads by id a second on one core, {reads / (cpu_s(node.process.pid) - before):.0f} per CPU second")
     status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
     print(f"     memory: {status['VmRSS'].strip()}, at most {status['VmHWM'].strip()}")
-
-
-def _cpu_seconds(process: pathlib.Path) -> float:
-    user, system = (process / "stat").read_text().rsplit(")", 1)[1].split()[11:13]
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
 def _read(port: int) -> int:

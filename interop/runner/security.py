@@ -2,9 +2,10 @@
 import re
 import socket
 
-from . import cache
+from . import cache, processes
+from .programs import ottla_binary
 from .provider import Provider
-from .servers import Node, free_ports, ottla_binary, random_id
+from .servers import Node, free_ports, random_id, write_properties
 from .waiting import until
 
 LANES = cache.INTEROP / "lanes" / "secured"
@@ -62,7 +63,7 @@ class Certificates:
         self.ca = folder / "ca.pem"
         self._openssl("req", "-x509", *self._key("ca"), "-out", self.ca, "-days", "2", "-subj", "/CN=ca")
         self.truststore = folder / "ca.jks"
-        cache.output(["keytool", "-importcert", "-noprompt", "-storetype", "JKS", "-alias", "ca", "-file", str(self.ca),
+        processes.output(["keytool", "-importcert", "-noprompt", "-storetype", "JKS", "-alias", "ca", "-file", str(self.ca),
                       "-keystore", str(self.truststore), "-storepass", STORE_PASSWORD])
 
     def sign(self, name):
@@ -80,7 +81,7 @@ class Certificates:
         return ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", self.folder / f"{name}.key"]
 
     def _openssl(self, *arguments):
-        cache.output(["openssl", *map(str, arguments)])
+        processes.output(["openssl", *map(str, arguments)])
 
     def server(self, store):
         """Settings of a node: its own store and whom it trusts."""
@@ -164,8 +165,8 @@ class World:
             given = {"address": f"{self.node.host}:{self.ports[listener]}", "protocol": protocol} | settings
             if protocol.endswith("SSL"):
                 given["ca"] = self.certificates.ca
-            path.write_text("".join(f"{key}={value}\n" for key, value in given.items()))
-            cache.output([*CLIENTS[client](), expected, str(path), name])
+            write_properties(path, given)
+            processes.output([*CLIENTS[client](), expected, str(path), name])
 
         return check
 
@@ -178,7 +179,7 @@ class World:
         common = ["--bootstrap-server", f"{self.node.host}:{self.ports['CLIENTS']}", "--command-config", str(path)]
 
         def both(*arguments, hmacs=("", "")):
-            said = [cache.output([*tool, *common, *arguments, *(["--hmac", hmac] if hmac else [])]).rstrip("\n")
+            said = [processes.output([*tool, *common, *arguments, *(["--hmac", hmac] if hmac else [])]).rstrip("\n")
                     for tool, hmac in zip(tools, hmacs)]
             masked = [re.sub(r"\d{4}-\d\d-\d\dT\d\d:\d\d", "TIME", re.sub(r"[\w+/]{86}==|\b[\w-]{22}(?=\s)", "NEW", one)) for one in said]
             assert masked[0] == masked[1], f"{arguments}: Kafka's tool prints {said[0]!r}, ours {said[1]!r}"
@@ -205,6 +206,7 @@ class World:
         assert lines == 1, f"{lines} lines"
 
 
+@processes.scope()
 def replicate(server, folder, world, settings):
     """A second node joins, and both prove to each other who they are."""
     first, second = Node(folder / "first"), Node(folder / "second")
@@ -224,48 +226,42 @@ def replicate(server, folder, world, settings):
             "ssl.client.auth": "required",
         } | settings)
         node.format(server, cluster_id=cluster_id)
-    try:
-        first.launch(server)
-        second.launch(server)
-        first.wait(server)
-        second.wait(server)
-        topics = [ottla_binary(), "topics", "--bootstrap-server", first.address, "--topic", "both"]
-        _until_registered(first)
-        cache.output([*topics, "--create", "--replication-factor", "2", "--config", "min.insync.replicas=2"])
-        producer = [ottla_binary(), "console-producer", "--bootstrap-server", second.address, "--topic", "both", "--sync"]
-        cache.output(producer, "".join(f"{number}\n" for number in range(100)))
-        described = cache.output([*topics, "--describe"])
-        assert "Isr: 1,2" in described or "Isr: 2,1" in described, described
-    finally:
-        first.kill()
-        second.kill()
+    first.launch(server)
+    second.launch(server)
+    first.wait(server)
+    second.wait(server)
+    topics = [ottla_binary(), "topics", "--bootstrap-server", first.address, "--topic", "both"]
+    _until_registered(first)
+    processes.output([*topics, "--create", "--replication-factor", "2", "--config", "min.insync.replicas=2"])
+    producer = [ottla_binary(), "console-producer", "--bootstrap-server", second.address, "--topic", "both", "--sync"]
+    processes.output(producer, "".join(f"{number}\n" for number in range(100)))
+    described = processes.output([*topics, "--describe"])
+    assert "Isr: 1,2" in described or "Isr: 2,1" in described, described
 
 
 def _until_registered(node):
     """Returns when both brokers are known to clients. The port of a node is open before."""
     command = [ottla_binary(), "broker-api-versions", "--bootstrap-server", node.address]
-    until("the second node joins", lambda: cache.output(command).count("(id: ") >= 2)
+    until("the second node joins", lambda: processes.output(command).count("(id: ") >= 2)
 
 
+@processes.scope()
 def start_secured(folder):
     """Starts what `ottla secure` has made, at free ports."""
     ottla, made, node = ottla_binary(), folder / "secured", Node(folder / "admin")
-    cache.output([ottla, "secure", "--dir", str(made), "--host", node.host])
+    processes.output([ottla, "secure", "--dir", str(made), "--host", node.host])
     settings = (made / "server.properties").read_text()
     for usual, port in zip(("9092", "9093", "9094"), (node.port, node.controller_port, *free_ports(1))):
         settings = settings.replace(f":{usual}", f":{port}")
     node.properties.write_text(settings)
     node.start("ottla")
+    topics = [ottla, "topics", "--bootstrap-server", node.address]
+    login = ["--command-config", str(made / "admin.properties")]
+    processes.output([*topics, *login, "--create", "--topic", "mine"])
+    assert processes.output([*topics, *login, "--list"]).split() == ["mine"]
     try:
-        topics = [ottla, "topics", "--bootstrap-server", node.address]
-        login = ["--command-config", str(made / "admin.properties")]
-        cache.output([*topics, *login, "--create", "--topic", "mine"])
-        assert cache.output([*topics, *login, "--list"]).split() == ["mine"]
-        try:
-            cache.output([*topics, "--list"])
-        except RuntimeError as error:
-            assert "speaks TLS" in str(error), error
-        else:
-            raise AssertionError("a client without a login is served")
-    finally:
-        node.kill()
+        processes.output([*topics, "--list"])
+    except RuntimeError as error:
+        assert "speaks TLS" in str(error), error
+    else:
+        raise AssertionError("a client without a login is served")

@@ -1,28 +1,27 @@
 """The broker under test: Ottla or Apache Kafka, started on free ports in a directory of its own."""
+import base64
 import fcntl
 import functools
 import os
 import pathlib
 import random
-import signal
 import socket
-import subprocess
 import tempfile
-import time
 import uuid
-import base64
+from collections.abc import Mapping
 
-from . import cache
+from . import cache, processes
+from .processes import Process
+from .programs import ottla_binary
+from .site import Site
 
-REPOSITORY = cache.INTEROP.parent
 # The first start of Apache Kafka on a loaded machine takes minutes.
 READY_WITHIN_S = {"kafka": 240, "ottla": 60}
-STOPPED_WITHIN_S = 120
 # The ports that this process has given out.
 _CLAIMED: set[int] = set()
 
 
-class Node:
+class Node(Site):
     """One broker and controller on one data directory; may be started, stopped, killed and started again, as either server."""
 
     # What Apache Kafka's processes are given.
@@ -37,23 +36,23 @@ class Node:
         self.properties = self.directory / "server.properties"
         self.log = self.directory / "server.log"
         self.port, self.controller_port = free_ports(2)
+        super().__init__(f"{self.host}:{self.port}")
         self.process = None
         self.has_dynamic_voters = has_dynamic_voters
         self.directory.mkdir(parents=True, exist_ok=True)
         self.configure(settings or {})
-
-    @property
-    def address(self):
-        return f"{self.host}:{self.port}"
 
     def format(self, server, options=(), cluster_id=None):
         """Formats the data directory as `server` does it."""
         command = _program(server, "format") + ["-t", cluster_id or random_id(), "-c", str(self.properties), *options]
         if self.has_dynamic_voters:
             command.append("--standalone")
-        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        if done.returncode != 0:
-            raise SystemExit(f"{server} does not format {self.data}:\n{done.stdout}")
+        processes.output(command)
+
+    def start_new(self, server):
+        """Formats the directory, and starts `server` on it."""
+        self.format(server)
+        self.start(server)
 
     def start(self, server):
         """Starts `server` on the directory and returns when its port answers."""
@@ -63,32 +62,26 @@ class Node:
     def launch(self, server):
         """Starts the process of `server` and returns at once."""
         command = [*self.prefix, *_program(server, "start", **self.JAVA), *_config_arguments(server, self.properties)]
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, cwd=self.directory)
+        self.process = Process(command, self.log, cwd=self.directory)
 
     def wait(self, server):
         """Returns when the port answers."""
-        deadline = time.monotonic() + READY_WITHIN_S[server]
-        while not self.answers():
-            if self.process.poll() is not None:
-                raise SystemExit(f"{server} ended with {self.process.returncode}:\n{self.log_tail()}")
-            if time.monotonic() > deadline:
-                raise SystemExit(f"{server} does not answer on {self.address}:\n{self.log_tail()}")
-            time.sleep(0.02)
+        self.running().until(f"{server} answers on {self.address}", self.answers, pause_s=0.02, within_s=READY_WITHIN_S[server])
+
+    def running(self) -> Process:
+        assert self.process, "the node is down"
+        return self.process
 
     def stop(self):
         """Stops cleanly with SIGTERM and checks that the server exits by itself."""
-        self.process.send_signal(signal.SIGTERM)
-        code = self.process.wait(STOPPED_WITHIN_S)
-        if code not in (0, 143):
-            raise SystemExit(f"exit code {code} after SIGTERM:\n{self.log_tail()}")
+        code = self.running().stop()
+        assert code in (0, 143), f"exit code {code} after SIGTERM:\n{self.log_tail()}"
         self.process = None
 
     def kill(self):
         """Ends the server with SIGKILL."""
         if self.process is not None:
             self.process.kill()
-            self.process.wait()
             self.process = None
 
     def log_tail(self):
@@ -96,11 +89,7 @@ class Node:
 
     def answers(self):
         """Whether the port accepts connections."""
-        try:
-            socket.create_connection((self.host, self.port), 1).close()
-            return True
-        except OSError:
-            return False
+        return listens(self.port, self.host)
 
     def _quorum(self):
         address = f"{self.host}:{self.controller_port}"
@@ -127,30 +116,17 @@ class Node:
             "share.coordinator.state.topic.min.isr": "1",
             "auto.create.topics.enable": "false",
         } | self._quorum() | settings
-        self.properties.write_text("".join(f"{key}={value}\n" for key, value in lines.items() if value is not None))
+        write_properties(self.properties, {key: value for key, value in lines.items() if value is not None})
 
 
-def ottla_binary():
-    """`OTTLA_BIN`, or a release build of this repository."""
-    named = os.environ.get("OTTLA_BIN")
-    if named:
-        return named
-    subprocess.run(["cargo", "build", "--release", "--quiet", "--features", "ottla-cli/mongodb"], cwd=REPOSITORY, check=True)
-    target = pathlib.Path(os.environ.get("CARGO_TARGET_DIR") or REPOSITORY / "target")
-    return str(REPOSITORY / target / "release" / "ottla")
+def write_properties(file: pathlib.Path, settings: Mapping[str, object]) -> None:
+    file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
 
 
-def xtask() -> list[str]:
-    """Command line of `cargo xtask`. The gate has built it beside `OTTLA_BIN`."""
-    built = pathlib.Path(os.environ.get("OTTLA_BIN", "/")).absolute().parent / "xtask"
-    if built.is_file():
-        return ["env", f"CARGO_MANIFEST_DIR={REPOSITORY / 'xtask'}", str(built)]
-    return ["cargo", "run", "--quiet", "--manifest-path", str(REPOSITORY / "xtask/Cargo.toml"), "--"]
-
-
-def cargo_profile(binary):
-    """The profile of cargo that has built a server. What it has compiled is used again."""
-    return {"debug": "dev", "release": "release"}.get(pathlib.Path(binary).absolute().parent.name, "gate")
+def listens(port: int, host: str = "127.0.0.1") -> bool:
+    with socket.socket() as probe:
+        probe.settimeout(1)
+        return probe.connect_ex((host, port)) == 0
 
 
 def _program(server, action, **java):
@@ -176,12 +152,12 @@ def free_ports(count):
     ports = []
     while len(ports) < count:
         port = random.randrange(12000, 32000)
-        if _is_free(port) and _claim(port):
+        if is_free(port) and _claim(port):
             ports.append(port)
     return ports
 
 
-def _is_free(port: int) -> bool:
+def is_free(port: int) -> bool:
     with socket.socket() as probe:
         try:
             probe.bind(("127.0.0.1", port))

@@ -7,13 +7,14 @@ read the three lines of `lines.txt`, and the connector `idle` is paused.
 import contextlib
 import json
 import pathlib
-import subprocess
 import tarfile
 from collections.abc import Iterator
 
-from . import cache
+from . import cache, processes
+from .processes import Process
+from .programs import ottla_binary
 from .registry import call
-from .servers import Node, free_ports, ottla_binary
+from .servers import Node, free_ports, write_properties
 from .tally import Tally
 from .waiting import until
 
@@ -23,19 +24,17 @@ BROKER = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions
 CONVERTER = "org.apache.kafka.connect.storage.StringConverter"
 
 
+@processes.scope()
 def run(folder: pathlib.Path, tally: Tally) -> bool:
     """Starts the broker with its registry on the directory, and checks each part."""
     with tarfile.open(ARCHIVE) as archive:
         archive.extractall(folder, filter="data")
     registry, = free_ports(1)
     node = Node(folder, BROKER | {"schema.registry.listeners": f"http://127.0.0.1:{registry}"})
-    try:
-        node.start("ottla")
-        return all([tally.check("stored schemas are served, found and not registered twice", lambda: _schemas(folder, registry)),
-                    tally.check("a share group gets only the records that it has not accepted", lambda: _queue(node)),
-                    tally.check("connectors keep their configs, states and offsets", lambda: _connectors(node))])
-    finally:
-        node.kill()
+    node.start("ottla")
+    return all([tally.check("stored schemas are served, found and not registered twice", lambda: _schemas(folder, registry)),
+                tally.check("a share group gets only the records that it has not accepted", lambda: _queue(node)),
+                tally.check("connectors keep their configs, states and offsets", lambda: _connectors(node))])
 
 
 def _schemas(folder: pathlib.Path, port: int) -> None:
@@ -67,8 +66,7 @@ def _connectors(node: Node) -> None:
 
 
 def _tool(node: Node, *words: str) -> list[str]:
-    command = [ottla_binary(), *words, "--bootstrap-server", node.address, "--timeout-ms", "90000"]
-    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
+    return node.tool(*words, "--timeout-ms", "90000").splitlines()
 
 
 @contextlib.contextmanager
@@ -79,12 +77,7 @@ def _worker(node: Node) -> Iterator[int]:
                 "plugin.path": "connect-file", "key.converter": CONVERTER, "value.converter": CONVERTER}
     for topic in ("config", "offset", "status"):
         settings |= {f"{topic}.storage.topic": f"connect-{topic}", f"{topic}.storage.replication.factor": "1"}
-    (node.directory / "worker.properties").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-    with (node.directory / "worker.log").open("ab") as log:
-        worker = subprocess.Popen([ottla_binary(), "connect-distributed", "worker.properties"], stderr=log, cwd=node.directory)
-    try:
-        until("the worker", lambda: call(port, "/health")[0] == 200)
+    write_properties(node.directory / "worker.properties", settings)
+    with Process([ottla_binary(), "connect-distributed", "worker.properties"], node.directory / "worker.log", cwd=node.directory) as worker:
+        worker.until("the worker is healthy", lambda: call(port, "/health")[0] == 200)
         yield port
-    finally:
-        worker.terminate()
-        worker.wait()

@@ -6,52 +6,48 @@ of the group `readers`. Iceberg's paths are absolute, so the tables are below `/
 """
 import contextlib
 import pathlib
-import subprocess
 import tarfile
 
-from . import cache
+from . import cache, processes
 from .lake.readers import Readers
-from .servers import Node, ottla_binary
+from .servers import Node
 from .stored import BROKER
 from .tally import Tally
-from .waiting import PATIENCE_S, until
+from .waiting import until
 
 ARCHIVE = cache.INTEROP / "stored" / "copies.tar.xz"
 LOCATION = "/proc/self/cwd/lake"
 EAST = BROKER | {"ottla.lake.location": LOCATION, "ottla.lake.commit.interval.ms": "200"}
 
 
+@processes.scope()
 def run(folder: pathlib.Path, tally: Tally) -> bool:
     """Starts both clusters, adds two records to each topic, and checks the copies."""
     with tarfile.open(ARCHIVE) as archive:
         archive.extractall(folder, filter="data")
     east = Node(folder / "east", EAST)
     west = Node(folder / "west", BROKER)
-    try:
-        east.start("ottla")
-        west.start("ottla")
-        write(east, range(6, 8))
-        return all([tally.check("a stored mirror keeps its records and offsets, and continues", lambda: _mirror(east, west)),
-                    tally.check("stored tables continue without a lost or a doubled row", lambda: _tables(east))])
-    finally:
-        east.kill()
-        west.kill()
+    east.start("ottla")
+    west.start("ottla")
+    write(east, range(6, 8))
+    return all([tally.check("a stored mirror keeps its records and offsets, and continues", lambda: _mirror(east, west)),
+                tally.check("stored tables continue without a lost or a doubled row", lambda: _tables(east))])
 
 
 def write(node: Node, numbers: range) -> None:
     """Writes a record for each number to both topics, under three keys in turn."""
     lines = "".join(f'key{number % 3}\t{{"n": {number}}}\n' for number in numbers)
     for topic in ("events", "users"):
-        _tool(node, "console-producer", "--topic", topic, "--property", "parse.key=true", lines=lines)
+        node.tool("console-producer", "--topic", topic, "--property", "parse.key=true", input_text=lines)
 
 
 def _mirror(east: Node, west: Node) -> None:
-    offsets = _tool(west, "consumer-groups", "--describe", "--group", "readers")
+    offsets = west.tool("consumer-groups", "--describe", "--group", "readers")
     assert ["readers", "events", "0", "2", "6"] in [line.split()[:5] for line in offsets.splitlines()], offsets
     settings = west.directory / "east.properties"
     settings.write_text(f"bootstrap.servers={east.address}\n")
-    _tool(west, "cluster-mirrors", "--mirror", "east", "--alter", "--mirror-config", str(settings))
-    values = _tool(west, "console-consumer", "--topic", "events", "--partition", "0", "--offset", "0", "--max-messages", "8")
+    west.tool("cluster-mirrors", "--mirror", "east", "--alter", "--mirror-config", str(settings))
+    values = west.tool("console-consumer", "--topic", "events", "--partition", "0", "--offset", "0", "--max-messages", "8")
     assert values.splitlines() == [f'{{"n": {number}}}' for number in range(8)], values
 
 
@@ -65,10 +61,3 @@ def _tables(east: Node) -> None:
     until("both tables have the last record", lambda: 7 in numbers("events") and 7 in numbers("users"), east.log_tail, pause_s=0.5)
     assert numbers("events") == list(range(8)), numbers("events")
     assert numbers("users") == [5, 6, 7], numbers("users")
-
-
-def _tool(node: Node, *words: str, lines: str = "") -> str:
-    done = subprocess.run([ottla_binary(), *words, "--bootstrap-server", node.address], input=lines, capture_output=True, text=True,
-                          timeout=PATIENCE_S, check=False)
-    assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
-    return done.stdout

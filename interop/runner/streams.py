@@ -1,7 +1,7 @@
 """Kafka Streams and ottla-streams: word counts whose applications are killed, and one at which both take turns."""
-import subprocess
 
-from . import cache, client
+from . import cache, client, processes
+from .processes import Process
 
 SOURCES = cache.INTEROP / "lanes" / "streams"
 LINES = 20000
@@ -15,17 +15,11 @@ def run(node, tally):
     state = node.directory / "streams-state"
 
     def step(name, *arguments):
-        return cache.output([*program, name, node.address, *map(str, arguments)])
+        return processes.output([*program, name, node.address, *map(str, arguments)])
 
     def while_running(use):
-        command = [*program, "run", node.address, str(state)]
-        with (node.directory / "streams.log").open("ab") as log:
-            application = subprocess.Popen(command, stdout=log, stderr=log)
-        try:
+        with Process([*program, "run", node.address, state], node.directory / "streams.log"):
             use()
-        finally:
-            application.kill()
-            application.wait()
 
     step("topics")
     step("feed", 0, LINES)

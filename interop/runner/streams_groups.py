@@ -1,21 +1,20 @@
 """The lane `streams-groups`: an application with state moves to a streams group, scales, visits Apache Kafka, and moves back."""
 import argparse
 import json
-import os
 import pathlib
 import signal
 import statistics
-import subprocess
 import urllib.request
 from collections.abc import Callable
+from subprocess import PIPE
 
-from . import cache, client
-from .servers import Node, free_ports, ottla_binary
+from . import cache, client, processes
+from .processes import Process, cpu_s
+from .servers import Node, free_ports, write_properties
 from .tally import Tally
 from .waiting import until
 
 SOURCES = cache.INTEROP / "lanes" / "streams-groups"
-PATIENCE_S = 180
 SETTINGS = {
     "group.initial.rebalance.delay.ms": "0",
     "group.streams.initial.rebalance.delay.ms": "0",
@@ -41,7 +40,7 @@ def java(settings: pathlib.Path) -> list[str]:
 def rust(settings: pathlib.Path) -> list[str]:
     """The example of ottla-streams. It is started without Cargo, so that signals reach it."""
     *build, _ = client.cargo_test("streams")
-    messages = map(json.loads, cache.output([*build, "--no-run", "--message-format=json"], within_s=3600).splitlines())
+    messages = map(json.loads, processes.output([*build, "--no-run", "--message-format=json"], within_s=3600).splitlines())
     [program] = (each["executable"] for each in messages if each.get("executable") and each["target"]["name"] == "streams")
     return ["env", f"OTTLA_STREAMS_SETTINGS={settings}", program, "examples::word_count::instance", "--exact", "--ignored", "--nocapture"]
 
@@ -62,11 +61,9 @@ class Story:
         self.name = name
         self.http = f"127.0.0.1:{free_ports(1)[0]}"
         self.node = Node(folder, SETTINGS | {"ottla.http.listener": self.http})
-        self.instances: dict[str, subprocess.Popen[bytes]] = {}
-        with (folder / "witness.log").open("ab") as log:
-            command = [*cache.java_program(SOURCES, "Witness", "streams"), self.node.address]
-            self.witness = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.instances: dict[str, Process] = {}
 
+    @processes.scope()
     def run(self, tally: Tally) -> bool:
         """Runs the steps until one fails."""
         steps = {
@@ -79,17 +76,10 @@ class Story:
             "returns to the classic protocol with its offsets": self.go_back,
             "ottla streams-groups moves its offsets as Kafka's tool does, and deletes it with its internal topics": self.remove,
         }
-        try:
-            self.node.format("ottla")
-            self.node.start("ottla")
-            return all(tally.check(f"{self.name}: {name}", step) for name, step in steps.items())
-        finally:
-            for instance in self.instances.values():
-                instance.kill()
-                instance.wait()
-            self.witness.kill()
-            self.witness.wait()
-            self.node.kill()
+        command = [*cache.java_program(SOURCES, "Witness", "streams"), self.node.address]
+        self.witness = Process(command, self.node.directory / "witness.log", stdin=PIPE, stdout=PIPE)
+        self.node.start_new("ottla")
+        return all(tally.check(f"{self.name}: {name}", step) for name, step in steps.items())
 
     def begin(self) -> None:
         self._ask("begin")
@@ -106,8 +96,8 @@ class Story:
         self._ask("counted")
 
     def compact_and_crash(self) -> None:
-        end = int(self._tool("get-offsets", "--topic", "__consumer_offsets").split(":")[-1])
-        self._tool("configs", "--alter", "--topic", "__consumer_offsets", "--add-config",
+        end = int(self.node.tool("get-offsets", "--topic", "__consumer_offsets").split(":")[-1])
+        self.node.tool("configs", "--alter", "--topic", "__consumer_offsets", "--add-config",
                    "segment.ms=500,min.cleanable.dirty.ratio=0,delete.retention.ms=0")
         until("the compaction of __consumer_offsets", lambda: self._compacted_to() >= end)
         self._change_server(self.node.kill, "ottla")
@@ -122,10 +112,10 @@ class Story:
         self._ask("settled 2")
         self._compare("--list", "--state")
         self._compare("--describe", "--group", "word-count", "--members")
-        lag = self._tool("streams-groups", "--describe", "--group", "word-count")
+        lag = self.node.tool("streams-groups", "--describe", "--group", "word-count")
         assert "OFFSET-LAG" in lag and "lines" in lag and "word-count-counts-repartition" in lag, lag
-        refusal = self._tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics")
-        assert "could not be deleted" in refusal and "word-count-counts-changelog" in self._tool("topics", "--list"), refusal
+        refusal = self.node.tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics")
+        assert "could not be deleted" in refusal and "word-count-counts-changelog" in self.node.tool("topics", "--list"), refusal
 
     def remove(self) -> None:
         self._stop("classic")
@@ -136,18 +126,18 @@ class Story:
         self._ask("listed Streams Empty")
         reset = ("--reset-offsets", "--group", "word-count", "--all-input-topics")
         self._compare(*reset, "--shift-by", "-3", "--dry-run")
-        self._tool("streams-groups", *reset, "--to-offset", "2", "--execute")
-        moved = self._tool("streams-groups", *reset, "--to-current", "--dry-run", "--export").split()
+        self.node.tool("streams-groups", *reset, "--to-offset", "2", "--execute")
+        moved = self.node.tool("streams-groups", *reset, "--to-current", "--dry-run", "--export").split()
         assert moved and all(line.startswith("lines,") and line.endswith(",2") for line in moved), moved
-        self._tool("streams-groups", "--delete-offsets", "--group", "word-count", "--all-input-topics")
-        assert not self._tool("streams-groups", *reset, "--to-current", "--dry-run", "--export").split()
-        self._tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics")
-        assert not self._tool("streams-groups", "--list").split()
-        until("the deletion of the internal topics", lambda: "word-count-" not in self._tool("topics", "--list"))
+        self.node.tool("streams-groups", "--delete-offsets", "--group", "word-count", "--all-input-topics")
+        assert not self.node.tool("streams-groups", *reset, "--to-current", "--dry-run", "--export").split()
+        self.node.tool("streams-groups", "--delete", "--group", "word-count", "--delete-all-internal-topics")
+        assert not self.node.tool("streams-groups", "--list").split()
+        until("the deletion of the internal topics", lambda: "word-count-" not in self.node.tool("topics", "--list"))
 
     def _compare(self, *arguments: str) -> None:
         command = cache.java("tools", "org.apache.kafka.tools.streams.StreamsGroupCommand", "--bootstrap-server", self.node.address)
-        texts = self._tool("streams-groups", *arguments), cache.output([*command, *arguments])
+        texts = self.node.tool("streams-groups", *arguments), processes.output([*command, *arguments])
         ours, theirs = (sorted(line.split() for line in text.splitlines() if line.strip()) for text in texts)
         assert ours == theirs, f"{' '.join(arguments)} prints {ours}, and Kafka's tool {theirs}"
 
@@ -198,25 +188,17 @@ class Story:
             "statestore.cache.max.bytes": 0,
         } | ({"session.timeout.ms": 10000} if protocol == "classic" else {})
         file = self.node.directory / f"{name}.properties"
-        file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-        with (self.node.directory / f"{name}.log").open("ab") as log:
-            self.instances[name] = subprocess.Popen(APPLICATIONS[self.name](file), stdout=log, stderr=log)
+        write_properties(file, settings)
+        self.instances[name] = Process(APPLICATIONS[self.name](file), self.node.directory / f"{name}.log")
 
     def _stop(self, name: str) -> None:
-        self.instances[name].terminate()
-        self.instances[name].wait(PATIENCE_S)
-        del self.instances[name]
+        self.instances.pop(name).stop()
 
     def _ask(self, command: str) -> str:
-        assert self.witness.stdin and self.witness.stdout
-        print(command, file=self.witness.stdin, flush=True)
-        verdict, _, text = self.witness.stdout.readline().strip().partition(" ")
+        verdict, _, text = self.witness.ask(command).strip().partition(" ")
         if verdict != "ok":
-            raise AssertionError(f"{command}: {text or 'the witness has ended'}")
+            raise AssertionError(f"{command}: {text}")
         return text
-
-    def _tool(self, tool: str, *arguments: str) -> str:
-        return str(cache.output([ottla_binary(), tool, "--bootstrap-server", self.node.address, *arguments]))
 
     def _requests(self) -> str:
         with urllib.request.urlopen(f"http://{self.http}/metrics") as response:
@@ -233,20 +215,12 @@ def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally)
     members, runs = 20 * options.rounds, min(3, options.rounds)
     for server in ("ottla", "kafka"):
         node = Node(folder / server, {"offsets.topic.num.partitions": "1"})
-        node.format(server)
-        node.start(server)
-        try:
-            before = _cpu_s(node)
+        node.start_new(server)
+        with node.running():
+            before = cpu_s(node.running().pid)
             command = [*cache.java_program(SOURCES, "Crowd", "streams"), node.address, str(members), str(runs)]
-            lines = cache.output(command, within_s=600).splitlines()
+            lines = processes.output(command, within_s=600).splitlines()
             new, running = (statistics.median(float(line.split()[column]) for line in lines) for column in (0, 1))
             tally.ok(f"{server}: {members} members with {10 * members} tasks are stable after {new:.2f} s in a new group, and after "
-                     f"{running:.2f} s in a running one (median of {runs}); {_cpu_s(node) - before:.2f} s of the broker's CPU in all")
-        finally:
-            node.kill()
+                     f"{running:.2f} s in a running one (median of {runs}); {cpu_s(node.running().pid) - before:.2f} s of the broker's CPU in all")
     return True
-
-
-def _cpu_s(node: Node) -> float:
-    fields = pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

@@ -3,7 +3,7 @@ import difflib
 import pathlib
 import shutil
 
-from . import cache
+from . import cache, processes
 
 SCENARIOS = cache.INTEROP.parent / "crates" / "streams" / "tests" / "scenarios"
 DIFFERENCES_SHOWN = 20
@@ -15,7 +15,7 @@ def write(scenarios):
     """Lets Kafka Streams write its part of each scenario, in place."""
     options = [f"-Djava.io.tmpdir={MEMORY}"] if MEMORY.is_dir() else []
     program = cache.java_program(cache.INTEROP / "streams-judge", "Judge", "streams", options)
-    cache.output([*program, *map(str, scenarios)])
+    processes.output([*program, *map(str, scenarios)])
 
 
 def run(folder, tally):

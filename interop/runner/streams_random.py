@@ -1,8 +1,8 @@
 """The lane `streams-random`: Kafka Streams and `ottla-streams` run the same random programs on the same random records."""
-import subprocess
 import time
+from subprocess import STDOUT
 
-from . import client, streams_judge
+from . import client, processes, streams_judge
 from .streams_programs import Program
 
 PROGRAMS_PER_ROUND = 50
@@ -33,7 +33,7 @@ def _compare(seeds, folder):
     for path in paths:
         if OPTIMIZER_FAILED in path.read_text():
             path.unlink()
-    done = subprocess.run(client.cargo_test("streams", "judge::", OTTLA_SCENARIOS=folder), text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    done = processes.run(client.cargo_test("streams", "judge::", OTTLA_SCENARIOS=folder), stderr=STDOUT, within_s=processes.BUILD_S)
     if done.returncode != 0:
         raise RuntimeError(done.stdout[:4000])
     for path in paths:

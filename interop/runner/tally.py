@@ -1,6 +1,10 @@
 """Counts checks and prints a line for each."""
 import subprocess
 import sys
+import traceback
+from subprocess import PIPE
+
+from .processes import Process
 
 
 class Tally:
@@ -23,14 +27,14 @@ class Tally:
         try:
             call()
         except Exception as error:  # a lane reports whatever went wrong
-            self.fail(name, f"{type(error).__name__}: {error}")
+            self.fail(name, "".join(traceback.format_exception_only(error)).strip())
             return False
         self.ok(name)
         return True
 
     def run_program(self, command, within_s=600):
         """Runs a lane program that prints its own lines and adds them up; true when none failed."""
-        process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        process = Process(command, stdout=PIPE, stderr=PIPE)
         try:
             out, err = process.communicate(timeout=within_s)
         except subprocess.TimeoutExpired:

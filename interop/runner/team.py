@@ -6,16 +6,16 @@ import http.cookiejar
 import json
 import pathlib
 import re
-import socket
-import subprocess
 import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import cache
-from .servers import REPOSITORY, Node, free_ports, ottla_binary
+from . import cache, processes
+from .processes import Process
+from .programs import REPOSITORY, ottla_binary
+from .servers import Node, free_ports, listens, write_properties
 from .tally import Tally
 from .waiting import until
 
@@ -111,21 +111,15 @@ def _paths(kinds: str) -> list[str]:
     return sorted({re.sub(r"\{\w+\}", "0", route.replace("{name}", name)) for route in routes for name in ("orders", "billing", "1")})
 
 
-def _listens(url: str) -> bool:
-    parts = urllib.parse.urlsplit(url)
-    with socket.socket() as probe:
-        return probe.connect_ex((parts.hostname, parts.port)) == 0
-
-
 class World:
     """A broker with ACLs, a console on all addresses that is reached by 127.0.0.1, and an identity provider."""
 
     def __init__(self, folder: pathlib.Path, server: str) -> None:
         self.folder, self.server, self.node = folder, server, Node(folder)
-        self.users_port, self.port, provider_port = free_ports(3)
+        self.users_port, self.port, self.provider_port = free_ports(3)
         self.url = f"http://127.0.0.1:{self.port}"
         # Another host name is another site to a browser.
-        self.provider = f"http://localhost:{provider_port}"
+        self.provider = f"http://localhost:{self.provider_port}"
         self.admin = Browser(self.url)
 
     def _console_settings(self) -> Fields:
@@ -163,44 +157,34 @@ class World:
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         """Ottla has its console inside. Apache Kafka gets `ottla console` beside it."""
-        with contextlib.ExitStack() as stack:
+        with processes.scope():
             self.node.configure(self._broker_settings() | (self._console_settings() if self.server == "ottla" else {}))
             self.node.format(self.server, ["--add-scram", "SCRAM-SHA-512=[name=admin,password=admin-secret]"])
-            stack.callback(self.node.kill)
             self.node.start(self.server)
             provider = cache.node_program(cache.INTEROP / "lanes" / "identity", "provider.js")
-            self._spawn(stack, "provider", [*provider, self.provider, f"{self.url}/login/done"])
+            Process([*provider, self.provider, f"{self.url}/login/done"], self.folder / "provider.log")
             self._fill()
             if self.server == "kafka":
                 path = self.folder / "console.properties"
                 settings = self._own_login() | self._console_settings()
-                path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-                self._spawn(stack, "console", [ottla_binary(), "console", "--command-config", str(path),
-                                               "--bootstrap-server", f"{self.node.host}:{self.users_port}"])
-            until("the console and the provider listen", lambda: _listens(self.url) and _listens(self.provider))
+                write_properties(path, settings)
+                Process([ottla_binary(), "console", "--command-config", path, "--bootstrap-server", f"{self.node.host}:{self.users_port}"],
+                        self.folder / "console.log")
+            until("the console and the provider listen", lambda: listens(self.port) and listens(self.provider_port))
             yield
-
-    def _spawn(self, stack: contextlib.ExitStack, name: str, command: list[str]) -> None:
-        log = stack.enter_context((self.folder / f"{name}.log").open("wb"))
-        process = subprocess.Popen(command, stdout=log, stderr=log)
-        stack.callback(process.wait)
-        stack.callback(process.kill)
-
-    def _tool(self, tool: str, *arguments: str, text: str | None = None) -> str:
-        return str(cache.output([ottla_binary(), tool, "--bootstrap-server", self.node.address, *arguments], text))
 
     def _fill(self) -> None:
         for topic in ("orders", f"{SECRET}-topic"):
-            self._tool("topics", "--create", "--topic", topic)
-            self._tool("console-producer", "--topic", topic, text=f"one of {topic}\n")
+            self.node.tool("topics", "--create", "--topic", topic)
+            self.node.tool("console-producer", "--topic", topic, input_text=f"one of {topic}\n")
         for group in ("billing", f"{SECRET}-group"):
-            self._tool("consumer-groups", "--reset-offsets", "--execute", "--to-earliest", "--group", group,
+            self.node.tool("consumer-groups", "--reset-offsets", "--execute", "--to-earliest", "--group", group,
                        "--topic", "orders", "--topic", f"{SECRET}-topic")
 
     def _state(self) -> list[list[str]]:
         shown = [("topics", "--describe", "--exclude-internal"), ("acls", "--list"), ("consumer-groups", "--list"),
                  ("configs", "--describe", "--entity-type", "users"), ("get-offsets", "--topic", f"orders|{SECRET}-topic")]
-        return [sorted(self._tool(*command).splitlines()) for command in shown]
+        return [sorted(self.node.tool(*command).splitlines()) for command in shown]
 
     def _logged_in(self, name: str) -> Browser:
         browser = Browser(self.url)
@@ -276,8 +260,8 @@ class World:
 
     def audits(self) -> None:
         def entries() -> list[dict[str, str]]:
-            count = self._tool("get-offsets", "--topic", f"{SECRET}-audit").strip().rpartition(":")[2]
-            lines = self._tool("console-consumer", "--topic", f"{SECRET}-audit", "--partition", "0", "--offset", "earliest",
+            count = self.node.tool("get-offsets", "--topic", f"{SECRET}-audit").strip().rpartition(":")[2]
+            lines = self.node.tool("console-consumer", "--topic", f"{SECRET}-audit", "--partition", "0", "--offset", "earliest",
                                "--max-messages", count)
             return [json.loads(line) for line in lines.splitlines()]
 

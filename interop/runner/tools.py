@@ -1,9 +1,10 @@
 """Apache Kafka's own command-line tools, as an operator types them."""
 import json
-import signal
-import subprocess
+from subprocess import DEVNULL, PIPE
 
-from . import cache
+from . import cache, processes
+from .expect import contains, equal
+from .processes import Process
 
 TOOLS = "org.apache.kafka.tools"
 PROTOCOLS = ("classic", "consumer")
@@ -50,10 +51,10 @@ class Tools:
         self._topics("--create", "--topic", "tool-life", "--partitions", "3", "--config", "retention.ms=12345")
         described = self._topics("--describe", "--topic", "tool-life")
         for wanted in ("PartitionCount: 3", "ReplicationFactor: 1", "retention.ms=12345", "Leader: 1"):
-            _contains(described, wanted)
-        _contains(self._topics("--list"), "tool-life")
+            contains(described, wanted)
+        contains(self._topics("--list"), "tool-life")
         self._topics("--alter", "--topic", "tool-life", "--partitions", "5")
-        _contains(self._topics("--describe", "--topic", "tool-life"), "Partition: 4")
+        contains(self._topics("--describe", "--topic", "tool-life"), "Partition: 4")
         self._topics("--delete", "--topic", "tool-life")
         if "tool-life" in self._topics("--list"):
             raise AssertionError("a deleted topic is listed")
@@ -63,7 +64,7 @@ class Tools:
         try:
             self._topics("--create", "--topic", "tool-twice")
         except RuntimeError as error:
-            _contains(str(error), "Topic 'tool-twice' already exists")
+            contains(str(error), "Topic 'tool-twice' already exists")
             return
         raise AssertionError("the second create passed")
 
@@ -76,36 +77,36 @@ class Tools:
         read = self._consume("tool-console", 3, "--from-beginning", "--formatter-property", "print.key=true",
                              "--formatter-property", "print.headers=true", "--formatter-property", "print.offset=true")
         wanted = ["Offset:0\ta:1,b:2\tfirst\tone", "Offset:1\tc:3\tsecond\ttwo", "Offset:2\td:4\tthird\tnull"]
-        _equal(read.splitlines(), wanted)
+        equal(read.splitlines(), wanted)
 
     def console_offset(self):
-        _equal(self._consume("tool-console", 1, "--offset", "1").splitlines(), ["two"])
+        equal(self._consume("tool-console", 1, "--offset", "1").splitlines(), ["two"])
 
     def offsets(self):
-        _equal(self._run("GetOffsetShell", "--topic", "tool-console").strip(), "tool-console:0:3")
-        _equal(self._run("GetOffsetShell", "--topic", "tool-console", "--time", "earliest").strip(), "tool-console:0:0")
-        _equal(self._run("GetOffsetShell", "--topic", "tool-console", "--time", "max-timestamp").split(":")[0], "tool-console")
+        equal(self._run("GetOffsetShell", "--topic", "tool-console").strip(), "tool-console:0:3")
+        equal(self._run("GetOffsetShell", "--topic", "tool-console", "--time", "earliest").strip(), "tool-console:0:0")
+        equal(self._run("GetOffsetShell", "--topic", "tool-console", "--time", "max-timestamp").split(":")[0], "tool-console")
 
     def configs(self):
         topic = ("--entity-type", "topics", "--entity-name", "tool-console")
-        _contains(self._configs("--describe", *topic, "--all"), "retention.ms=604800000")
+        contains(self._configs("--describe", *topic, "--all"), "retention.ms=604800000")
         self._configs("--alter", *topic, "--add-config", "retention.ms=86400000,cleanup.policy=[compact,delete]")
         described = self._configs("--describe", *topic)
-        _contains(described, "retention.ms=86400000 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:retention.ms=86400000")
-        _contains(described, "cleanup.policy=compact,delete")
+        contains(described, "retention.ms=86400000 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:retention.ms=86400000")
+        contains(described, "cleanup.policy=compact,delete")
         self._configs("--alter", *topic, "--delete-config", "retention.ms,cleanup.policy")
         _lacks(self._configs("--describe", *topic), "retention.ms")
         self._configs_refuse("Unknown topic config name: no.such", "--alter", *topic, "--add-config", "no.such=1")
 
     def group_configs(self):
         group = ("--entity-type", "groups", "--entity-name", "tool-group")
-        _contains(self._configs("--describe", *group), "The group 'tool-group' doesn't exist and doesn't have dynamic config.")
+        contains(self._configs("--describe", *group), "The group 'tool-group' doesn't exist and doesn't have dynamic config.")
         self._configs("--alter", *group, "--add-config", "consumer.session.timeout.ms=50000")
-        _contains(self._configs("--describe", *group), "consumer.session.timeout.ms=50000 sensitive=false synonyms="
+        contains(self._configs("--describe", *group), "consumer.session.timeout.ms=50000 sensitive=false synonyms="
                   "{DYNAMIC_GROUP_CONFIG:consumer.session.timeout.ms=50000, "
                   "DEFAULT_CONFIG:group.consumer.session.timeout.ms=45000}")
-        _contains(self._configs("--describe", "--entity-type", "groups"), "Dynamic configs for group tool-group are:")
-        _contains(self._configs("--describe", *group, "--all"), "consumer.heartbeat.interval.ms=5000")
+        contains(self._configs("--describe", "--entity-type", "groups"), "Dynamic configs for group tool-group are:")
+        contains(self._configs("--describe", *group, "--all"), "consumer.heartbeat.interval.ms=5000")
         self._configs_refuse("consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive.",
                              "--alter", *group, "--add-config", "consumer.session.timeout.ms=70000")
         self._configs("--alter", *group, "--delete-config", "consumer.session.timeout.ms")
@@ -114,25 +115,25 @@ class Tools:
     def delete_records(self):
         path = cache.folder() / "delete-records.json"
         path.write_text('{"version":1,"partitions":[{"topic":"tool-console","partition":0,"offset":2}]}')
-        _contains(self._run("DeleteRecordsCommand", "--offset-json-file", str(path)), "low_watermark: 2")
+        contains(self._run("DeleteRecordsCommand", "--offset-json-file", str(path)), "low_watermark: 2")
 
     def api_versions(self):
-        _contains(self._run("BrokerApiVersionsCommand"), "Produce(0): ")
+        contains(self._run("BrokerApiVersionsCommand"), "Produce(0): ")
 
     def cluster_id(self):
-        _contains(cache.output(cache.java("tools", f"{TOOLS}.ClusterTool", "cluster-id",
+        contains(processes.output(cache.java("tools", f"{TOOLS}.ClusterTool", "cluster-id",
                                           "--bootstrap-server", self.address)), "Cluster ID: ")
 
     def verifiable_producer(self):
         self._topics("--create", "--topic", "tool-verifiable", "--partitions", "3")
         said = self._run("VerifiableProducer", "--topic", "tool-verifiable", "--max-messages", str(VERIFIED), "--acks", "-1")
-        _contains(said, f'"acked":{VERIFIED}')
+        contains(said, f'"acked":{VERIFIED}')
 
     def producer_performance(self):
         self._topics("--create", "--topic", "tool-perf")
-        said = cache.output(cache.java("tools", f"{TOOLS}.ProducerPerformance", "--topic", "tool-perf", "--num-records", str(PERF_RECORDS),
+        said = processes.output(cache.java("tools", f"{TOOLS}.ProducerPerformance", "--topic", "tool-perf", "--num-records", str(PERF_RECORDS),
                                        "--record-size", "1000", "--throughput", "-1", "--bootstrap-server", self.address))
-        _contains(said, f"{PERF_RECORDS} records sent")
+        contains(said, f"{PERF_RECORDS} records sent")
 
     def consumer_performance(self, protocol):
         group = f"tool-perf-{protocol}"
@@ -140,39 +141,35 @@ class Tools:
                          "--timeout", "30000", "--command-property", f"group.protocol={protocol}")
         header, figures = said.strip().splitlines()
         columns = dict(zip(header.split(", "), figures.split(", ")))
-        _equal(columns["data.consumed.in.nMsg"], str(PERF_RECORDS))
-        _equal(self._committed(group), {("tool-perf", 0): PERF_RECORDS})
+        equal(columns["data.consumed.in.nMsg"], str(PERF_RECORDS))
+        equal(self._committed(group), {("tool-perf", 0): PERF_RECORDS})
 
     def verifiable_consumer(self, protocol):
         """One takes so many and ends by itself, the next takes the rest and is ended by SIGTERM."""
         group = f"tool-verifiable-{protocol}"
         first = Events(self._run(*self._verifiable(group, protocol, "--max-messages", str(VERIFIED_FIRST))).splitlines())
-        _equal(len(first.places("partitions_assigned")), 3)
-        _equal(first.count(), VERIFIED_FIRST)
-        _equal(self._committed(group), first.committed())
+        equal(len(first.places("partitions_assigned")), 3)
+        equal(first.count(), VERIFIED_FIRST)
+        equal(self._committed(group), first.committed())
         rest = self._until(VERIFIED - VERIFIED_FIRST, self._command(*self._verifiable(group, protocol)))
-        _equal(self._committed(group), first.committed() | rest.committed())
-        _equal(sum((first.committed() | rest.committed()).values()), VERIFIED)
+        equal(self._committed(group), first.committed() | rest.committed())
+        equal(sum((first.committed() | rest.committed()).values()), VERIFIED)
         for place, (start, _) in rest.ranges().items():
-            _equal(start, first.committed().get(place, 0))
+            equal(start, first.committed().get(place, 0))
 
     def _verifiable(self, group, protocol, *arguments):
         return ("VerifiableConsumer", "--topic", "tool-verifiable", "--group-id", group, "--group-protocol", protocol, *arguments)
 
     def _until(self, count, command):
         """Runs a verifiable consumer until it has taken so many records; ends it by SIGTERM."""
-        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
+        with Process(command, stdout=PIPE, stderr=DEVNULL) as process:
             lines = []
             while Events(lines).count() < count:
-                line = process.stdout.readline()
-                if not line:
-                    raise AssertionError(f"it ended after {lines[-3:]!r}")
-                lines.append(line)
-            process.send_signal(signal.SIGTERM)
+                lines.append(process.read_line())
+            process.stop(within_s=60)
             lines += process.stdout.readlines()
-            process.wait(60)
         for name in ("shutdown_requested", "shutdown_complete"):
-            _contains("".join(lines), name)
+            contains("".join(lines), name)
         return Events(lines)
 
     def _committed(self, group):
@@ -182,13 +179,13 @@ class Tools:
         return {(row[1], int(row[2])): int(row[3]) for row in rows if row[3] != "-"}
 
     def _configs(self, *arguments):
-        return cache.output(cache.java("tools", "kafka.admin.ConfigCommand", "--bootstrap-server", self.address, *arguments))
+        return processes.output(cache.java("tools", "kafka.admin.ConfigCommand", "--bootstrap-server", self.address, *arguments))
 
     def _configs_refuse(self, text, *arguments):
         try:
             self._configs(*arguments)
         except RuntimeError as error:
-            _contains(str(error), text)
+            contains(str(error), text)
             return
         raise AssertionError(f"passed: {arguments}")
 
@@ -200,7 +197,7 @@ class Tools:
                          "--max-messages", str(count), *arguments)
 
     def _run(self, tool, *arguments, input_text=None):
-        return cache.output(self._command(tool, *arguments), input_text)
+        return processes.output(self._command(tool, *arguments), input_text)
 
     def _command(self, tool, *arguments):
         return cache.java("tools", f"{TOOLS}.{tool}", "--bootstrap-server", self.address, *arguments)
@@ -229,7 +226,7 @@ class Events:
             for part in event["partitions"]:
                 place = (part["topic"], part["partition"])
                 start, last = ranges.get(place, (part["minOffset"], part["minOffset"] - 1))
-                _equal((part["minOffset"], part["maxOffset"]), (last + 1, last + part["count"]))
+                equal((part["minOffset"], part["maxOffset"]), (last + 1, last + part["count"]))
                 ranges[place] = (start, part["maxOffset"])
         return ranges
 
@@ -237,22 +234,12 @@ class Events:
         """The last offset that it says it has committed of each partition."""
         committed = {}
         for event in self.named("offsets_committed"):
-            _equal(event["success"], True)
+            equal(event["success"], True)
             committed |= {(one["topic"], one["partition"]): one["offset"] for one in event["offsets"]}
-        _equal(committed, {place: last + 1 for place, (_, last) in self.ranges().items()})
+        equal(committed, {place: last + 1 for place, (_, last) in self.ranges().items()})
         return committed
-
-
-def _contains(text, wanted):
-    if wanted not in text:
-        raise AssertionError(f"{wanted!r} is not in {text[-1500:]!r}")
 
 
 def _lacks(text, unwanted):
     if unwanted in text:
         raise AssertionError(f"{unwanted!r} is in {text[-1500:]!r}")
-
-
-def _equal(got, wanted):
-    if got != wanted:
-        raise AssertionError(f"got {got!r}, wanted {wanted!r}")

@@ -1,10 +1,11 @@
 """Exactly-once loops: copiers by several clients, killed in between, and a broker that is killed."""
 import pathlib
-import subprocess
 import threading
 import time
+from subprocess import DEVNULL, PIPE
 
-from . import cache
+from . import cache, processes
+from .processes import Process
 
 LANES = cache.INTEROP / "lanes" / "copiers"
 # In each of three partitions.
@@ -46,20 +47,18 @@ class _Story:
         self.topics = (f"{name}-input", f"{name}-output")
         self.command = copier(node.address, f"copy-{name}", *self.topics)
         self.log = pathlib.Path(node.directory) / f"{name}.log"
-        self.copier = None
         self.seen = 0
         self.lines = []
 
     def run(self):
         ledger = cache.java_program(LANES / "java", "Ledger")
-        cache.output([*ledger, "fill", self.node.address, *self.topics, str(RECORDS)])
-        checker = subprocess.Popen([*ledger, "check", self.node.address, self.topics[1], str(RECORDS)],
-                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        processes.output([*ledger, "fill", self.node.address, *self.topics, str(RECORDS)])
+        checker = Process([*ledger, "check", self.node.address, self.topics[1], str(RECORDS)], stdout=PIPE, stderr=DEVNULL)
         threading.Thread(target=self._follow, args=(checker,), daemon=True).start()
+        self._start()
         try:
-            self._start()
             self._wait(checker, RECORDS // 3)
-            self._stop()
+            self.copier.kill()
             self._start()
             self._wait(checker, RECORDS)
             self.node.kill()
@@ -68,9 +67,8 @@ class _Story:
             if checker.returncode != 0:
                 raise AssertionError("; ".join(self.lines[-2:]))
         finally:
-            self._stop()
+            self.copier.kill()
             checker.kill()
-            checker.wait()
 
     def _follow(self, checker):
         for line in checker.stdout:
@@ -79,14 +77,7 @@ class _Story:
                 self.seen = int(line.split()[1])
 
     def _start(self):
-        with self.log.open("ab") as log:
-            self.copier = subprocess.Popen(self.command, stdout=log, stderr=log)
-
-    def _stop(self):
-        if self.copier is not None:
-            self.copier.kill()
-            self.copier.wait()
-            self.copier = None
+        self.copier = Process(self.command, self.log)
 
     def _wait(self, checker, count):
         """Waits until so many records were seen, or the checker has ended. A copier that ends is started again."""

@@ -2,10 +2,11 @@
 import base64
 import json
 import re
-import subprocess
+from subprocess import DEVNULL, PIPE
 
-from . import cache
-from .servers import ottla_binary
+from . import cache, processes
+from .processes import Process
+from .programs import ottla_binary
 
 TOOLS = "org.apache.kafka.tools"
 CLASSES = {
@@ -177,7 +178,7 @@ def _fill(line, words):
 
 def _same(kafka, typed):
     theirs = _shown(*kafka.run(*typed))
-    done = subprocess.run([ottla_binary(), *typed], capture_output=True, text=True, timeout=60)
+    done = processes.run([ottla_binary(), *typed])
     ours = _shown(done.returncode, done.stdout, done.stderr)
     if typed[0] in MEASURING:
         theirs, ours = ((code, sorted({re.sub(r"[\d.]+(E-?\d+)?", "0", line) for line in lines})) for code, lines in (theirs, ours))
@@ -215,22 +216,14 @@ def _sorted(value):
     return json.dumps(sorted(_sorted(each) for each in value)) if isinstance(value, list) else json.dumps(value)
 
 
-class Typed:
+class Typed(Process):
     """Kafka's tools in one JVM, because each start of it costs a second or two."""
 
-    def __enter__(self):
-        command = cache.java_program(cache.INTEROP / "lanes" / "typed", "Typed", "tools")
-        command.insert(1, "-Djava.security.manager=allow")
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-        return self
-
-    def __exit__(self, *error):
-        # Threads of tools that have ended wait in it for ever.
-        self.process.kill()
-        self.process.wait()
+    def __init__(self):
+        command = cache.java_program(cache.INTEROP / "lanes" / "typed", "Typed", "tools", ["-Djava.security.manager=allow"])
+        super().__init__(command, stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
 
     def run(self, tool, *arguments):
         """Exit code, standard output and standard error."""
-        print(SEPARATOR.join((CLASSES[tool], *arguments)), file=self.process.stdin, flush=True)
-        code, *texts = self.process.stdout.readline().split()
+        code, *texts = self.ask(SEPARATOR.join((CLASSES[tool], *arguments))).split()
         return int(code), *(base64.b64decode(text[1:]).decode() for text in texts)

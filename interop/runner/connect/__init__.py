@@ -4,6 +4,7 @@ import functools
 import pathlib
 from collections.abc import Callable
 
+from .. import processes
 from ..servers import Node
 from ..tally import Tally
 from . import calls, figures, kills, moves, refusals
@@ -62,14 +63,11 @@ def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally)
     })
 
 
+@processes.scope()
 def run_checks(options: argparse.Namespace, folder: pathlib.Path, tally: Tally, checks: Checks) -> bool:
     """Runs the checks that `--only` chooses, on one broker."""
     node = Node(folder, BROKER)
-    node.format(options.server)
-    node.start(options.server)
-    try:
-        chosen = [name for name in checks if (options.only or "") in name]
-        passed = [tally.check(name, functools.partial(checks[name], node)) for name in chosen]
-        return bool(passed) and all(passed)
-    finally:
-        node.kill()
+    node.start_new(options.server)
+    chosen = [name for name in checks if (options.only or "") in name]
+    passed = [tally.check(name, functools.partial(checks[name], node)) for name in chosen]
+    return bool(passed) and all(passed)

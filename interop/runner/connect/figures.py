@@ -1,12 +1,12 @@
 """Measures workers. The figures mean something only for a release build on a quiet machine."""
 import filecmp
-import os
 import pathlib
 import statistics
 import time
 import urllib.request
 from typing import NamedTuple
 
+from ..processes import cpu_s, memory_mib
 from ..servers import Node
 from ..waiting import until
 from .worker import Worker, append, sink, size, source
@@ -36,9 +36,9 @@ def many_connectors(count: int, node: Node) -> None:
         until("all run", lambda: _statuses(worker)[0].count(b"RUNNING") == 2 * count, pause_s=0.5)
         print(f"     {count} connectors were created and ran after {time.monotonic() - began:.1f} s")
         time.sleep(IDLE_S)
-        before = cpu_s(worker)
+        before = cpu_s(worker.running().pid)
         time.sleep(IDLE_S)
-        print(f"     idle: {(cpu_s(worker) - before) / IDLE_S:.1%} of a core; peak memory {peak_mb(worker):.0f} MB")
+        print(f"     idle: {(cpu_s(worker.running().pid) - before) / IDLE_S:.1%} of a core; peak memory {memory_mib(worker.running().pid):.0f} MB")
         print(f"     ?expand=status: median {statistics.median(_statuses(worker)[1] for _ in range(11)):.1f} ms")
 
 
@@ -64,12 +64,12 @@ def _copy(node: Node, kind: str, name: str, file: pathlib.Path) -> Copy:
         until("the worker responds", lambda: worker.call("GET", "/").status == 200, pause_s=0.005)
         start_ms = 1000 * (time.monotonic() - began)
         worker.wait_until_healthy()
-        began, before = time.monotonic(), cpu_s(worker)
+        began, before = time.monotonic(), cpu_s(worker.running().pid)
         worker.configure(f"{name}-in", source(file, name))
         worker.configure(f"{name}-out", sink(name, copy))
         for tenth in range(1, 11):
             until("the copy grows", lambda: 10 * size(copy) >= tenth * size(file))
-        run = Copy(start_ms, cpu_s(worker) - before, time.monotonic() - began, peak_mb(worker))
+        run = Copy(start_ms, cpu_s(worker.running().pid) - before, time.monotonic() - began, memory_mib(worker.running().pid))
     assert filecmp.cmp(file, copy, shallow=False), f"{copy} differs from its source"
     return run
 
@@ -79,13 +79,3 @@ def _statuses(worker: Worker) -> tuple[bytes, float]:
     began = time.monotonic()
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{worker.id}/connectors?expand=status") as response:
         return response.read(), 1000 * (time.monotonic() - began)
-
-
-def cpu_s(worker: Worker) -> float:
-    fields = pathlib.Path(f"/proc/{worker.running().pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def peak_mb(worker: Worker) -> float:
-    status = pathlib.Path(f"/proc/{worker.running().pid}/status").read_text()
-    return int(status.partition("VmHWM:")[2].split()[0]) / 1024

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from ..servers import Node
 from ..waiting import until
-from .worker import Settings, Worker, append, sink, size, source, tool, wait_for_copy
+from .worker import Settings, Worker, append, sink, size, source, wait_for_copy
 
 SESSION_TIMEOUT_S = 8
 SHORT_SESSION = {"session.timeout.ms": str(1000 * SESSION_TIMEOUT_S)}
@@ -50,7 +50,7 @@ class Flow:
         """A last line is written after all others are committed, so that a duplicate cannot hide behind it."""
         self.wait_until_committed(worker)
         append(self.file, range(self.lines, self.lines + 1))
-        found = tool(self.node, "console-consumer", "--topic", self.name, "--from-beginning", "--isolation-level",
+        found = self.node.tool("console-consumer", "--topic", self.name, "--from-beginning", "--isolation-level",
                      "read_committed", "--max-messages", str(self.lines + 1))
         assert found == self.file.read_text(), f"topic {self.name} has other lines than {self.file}"
 

@@ -2,9 +2,9 @@
 import json
 import re
 
-from ..servers import Node
-from ..waiting import until
-from .worker import PATIENCE_S, Settings, Worker, append, sink, source, wait_for_copy, write_properties
+from ..servers import Node, write_properties
+from ..waiting import PATIENCE_S, until
+from .worker import Settings, Worker, append, sink, source, wait_for_copy
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 LINES = 1000

@@ -3,8 +3,8 @@ import base64
 import json
 
 from ..servers import Node
-from ..waiting import until
-from .worker import PATIENCE_S, Worker, append, sink, source, tool, wait_for_copy
+from ..waiting import PATIENCE_S, until
+from .worker import Worker, append, sink, source, wait_for_copy
 
 SECRET = "s3cr3t-value"
 EXTENSION = "org.apache.kafka.connect.rest.basic.auth.extension"
@@ -12,8 +12,8 @@ BASIC_AUTH = {"rest.extension.classes": f"{EXTENSION}.BasicAuthSecurityRestExten
 
 
 def bad_input(node: Node) -> None:
-    tool(node, "topics", "--create", "--topic", "two", "--partitions", "2", "--config", "cleanup.policy=compact")
-    tool(node, "topics", "--create", "--topic", "deleting", "--partitions", "1")
+    node.tool("topics", "--create", "--topic", "two", "--partitions", "2", "--config", "cleanup.policy=compact")
+    node.create_topic("deleting", 1)
     for settings, *texts in (
         ({"config.storage.topic": "two"}, "'two'", "config.storage.topic", "Name a topic that has one partition"),
         ({"config.storage.topic": "deleting"}, "cleanup.policy=delete", "--topic deleting --add-config cleanup.policy=compact"),
@@ -103,7 +103,7 @@ def _login(pair: str) -> dict[str, str]:
 def without_transactions(node: Node) -> None:
     lines, copy = node.directory / "plain.in", node.directory / "plain.out"
     for name in ("connect-cluster-connect-plain", "connect-plain-plain-in-0"):
-        tool(node, "acls", "--add", "--deny-principal", "User:*", "--operation", "All", "--transactional-id", name)
+        node.tool("acls", "--add", "--deny-principal", "User:*", "--operation", "All", "--transactional-id", name)
     with Worker(node, "plain", {"exactly.once.source.support": "enabled"}) as strict:
         strict.launch("ottla")
         assert strict.running().wait(PATIENCE_S) == 1

@@ -3,14 +3,14 @@ import http.client
 import json
 import os
 import pathlib
-import subprocess
 from typing import Any, NamedTuple, Self
 
 from .. import cache
-from ..servers import Node, free_ports, ottla_binary
-from ..waiting import until
+from ..processes import Process
+from ..programs import ottla_binary
+from ..servers import Node, free_ports, write_properties
+from ..waiting import PATIENCE_S, until
 
-PATIENCE_S = 180
 STRINGS = "org.apache.kafka.connect.storage.StringConverter"
 
 Settings = dict[str, str]
@@ -30,7 +30,7 @@ class Worker:
         self.id = f"127.0.0.1:{self.port}"
         self.log: pathlib.Path = node.directory / f"{name}-{self.port}.log"
         self.properties = self.log.with_suffix(".properties")
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: Process | None = None
         self.environment: Settings = {"OTTLA_LOG": "info"}
         self.headers: Settings = {}
         # Both kinds of workers offer the file connectors only if this path names them.
@@ -60,15 +60,16 @@ class Worker:
         self.kill()
 
     def launch(self, kind: str, *connectors: pathlib.Path) -> None:
-        """Starts the process of `ottla` or `kafka`. With files of connectors it is a standalone worker."""
+        """Starts the process of `ottla`, `kafka` or `debezium`. With files of connectors it is a standalone worker."""
         mode = "standalone" if connectors else "distributed"
+        main = f"org.apache.kafka.connect.cli.Connect{mode.title()}"
         if kind == "kafka":
-            command = cache.java("platform", f"org.apache.kafka.connect.cli.Connect{mode.title()}")
+            command = cache.java("platform", main)
+        elif kind == "debezium":
+            command = cache.java("debezium", main, options=["-Duser.timezone=UTC"])
         else:
             command = [ottla_binary(), f"connect-{mode}"]
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen([*command, self.properties, *connectors], stdout=log, stderr=log,
-                                            env=os.environ | self.environment)
+        self.process = Process([*command, self.properties, *connectors], self.log, env=os.environ | self.environment)
 
     def start(self, kind: str = "ottla") -> None:
         """Starts the worker and returns when it has joined its group."""
@@ -76,26 +77,19 @@ class Worker:
         self.wait_until_healthy()
 
     def wait_until_healthy(self) -> None:
-        def is_healthy() -> bool:
-            if self.running().poll() is not None:
-                raise RuntimeError(f"the worker has ended: {self.log.read_text()[-2000:]}")
-            return self.call("GET", "/health").status == 200
+        self.running().until("the worker is healthy", lambda: self.call("GET", "/health").status == 200)
 
-        until("the worker is healthy", is_healthy)
-
-    def running(self) -> "subprocess.Popen[bytes]":
+    def running(self) -> Process:
         assert self.process, "the worker was not started"
         return self.process
 
     def stop(self) -> None:
-        self.running().terminate()
-        code = self.running().wait(PATIENCE_S)
+        code = self.running().stop()
         assert code in (0, 143), f"exit code {code} after SIGTERM"
 
     def kill(self) -> None:
         if self.process:
             self.process.kill()
-            self.process.wait()
 
     def call(self, method: str, path: str, body: str | None = None, content_type: str = "application/json") -> Response:
         """Returns the response of the REST interface, with the status 0 if there is none."""
@@ -120,6 +114,11 @@ class Worker:
         status, body, _ = self.call("GET", f"/connectors/{name}/status")
         return [part["state"] for part in (body["connector"], *body["tasks"])] if status == 200 else []
 
+    def trace(self, name: str) -> str:
+        """Returns the traces of a connector and its tasks."""
+        status, body, _ = self.call("GET", f"/connectors/{name}/status")
+        return "".join(part.get("trace") or "" for part in (body["connector"], *body["tasks"])) if status == 200 else ""
+
     def wait_for(self, name: str, *states: str) -> None:
         until(f"{name} is {states}", lambda: self.states(name) == list(states),
               lambda: self.call("GET", f"/connectors/{name}/status").body)
@@ -133,10 +132,6 @@ def sink(topic: str, file: pathlib.Path) -> Settings:
     return {"connector.class": "FileStreamSink", "file": str(file), "topics": topic}
 
 
-def write_properties(file: pathlib.Path, settings: Settings) -> None:
-    file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-
-
 def append(file: pathlib.Path, numbers: range) -> None:
     with file.open("a") as lines:
         lines.writelines(f"{number}\n" for number in numbers)
@@ -144,11 +139,6 @@ def append(file: pathlib.Path, numbers: range) -> None:
 
 def size(file: pathlib.Path) -> int:
     return file.stat().st_size if file.exists() else 0
-
-
-def tool(node: Node, name: str, *arguments: str) -> str:
-    """Returns the output of one of Ottla's command-line tools."""
-    return str(cache.output([ottla_binary(), name, "--bootstrap-server", node.address, *arguments], within_s=PATIENCE_S))
 
 
 def wait_for_copy(file: pathlib.Path, expected: str) -> None:

@@ -5,12 +5,11 @@ import functools
 import os
 import pathlib
 import shutil
-import subprocess
 import tarfile
 from collections.abc import Iterator
 from typing import Any
 
-from .. import cache
+from .. import cache, processes
 
 PLAYWRIGHT = "playwright==1.66.1"
 AXE = "axe-core@4.14.1"
@@ -71,7 +70,7 @@ def _axe() -> str:
 def _npm_package(package: str) -> pathlib.Path:
     def unpack(partial: pathlib.Path) -> None:
         partial.mkdir()
-        subprocess.run(["npm", "pack", "--silent", package], cwd=partial, check=True, stdout=subprocess.DEVNULL)
+        processes.output(["npm", "pack", "--silent", package], cwd=partial)
         with tarfile.open(next(partial.glob("*.tgz"))) as archive:
             archive.extractall(partial, filter="data")
 
@@ -96,9 +95,9 @@ def _unpack_chromium(partial: pathlib.Path) -> None:
     for needed in ("partial", "archives/partial"):
         (state / needed).mkdir(parents=True)
     apt = ["apt-get", "-qq", "-o", f"Dir::State::Lists={state}", "-o", f"Dir::Cache={state}", "-o", "Debug::NoLocking=true"]
-    subprocess.run([*apt, "update"], check=True)
-    subprocess.run([*apt, "install", "--download-only", "--reinstall", "--no-install-recommends", "chromium", "chromium-common"],
-                   check=True)
+    processes.output([*apt, "update"])
+    processes.output([*apt, "install", "--download-only", "--reinstall", "--no-install-recommends", "chromium", "chromium-common"],
+                     within_s=processes.BUILD_S)
     for package in state.glob("archives/*.deb"):
-        subprocess.run(["dpkg", "-x", str(package), str(partial)], check=True)
+        processes.output(["dpkg", "-x", str(package), str(partial)])
     shutil.rmtree(state)

@@ -8,9 +8,10 @@ import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
+from ..site import kafka
 from ..tally import Tally
 from .browser import Way, chromium
-from .stage import Site, Stage, kafka
+from .stage import ConsoleSite, Stage
 from .visitor import Visitor
 
 RECORDS_PER_ROUND = 2_000_000
@@ -43,8 +44,8 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         return bool(tally.check("each search finds the record", measure))
 
 
-def _fill(site: Site, count: int, first_ms: int) -> None:
-    site.create("orders", PARTITIONS)
+def _fill(site: ConsoleSite, count: int, first_ms: int) -> None:
+    site.create_topic("orders", PARTITIONS)
     producer = kafka().Producer(site.client | {"partitioner": "murmur2_random", "linger.ms": 50, "batch.size": 100_000})
     for key, value, timestamp in _orders(count, first_ms):
         while True:

@@ -2,8 +2,9 @@
 import contextlib
 import http.server
 import mimetypes
-import threading
 from collections.abc import Callable, Iterator
+
+from ..background import listening
 
 
 @contextlib.contextmanager
@@ -23,9 +24,5 @@ def serving(content: Callable[[str], bytes | None]) -> Iterator[str]:
         def log_message(self, *_: object) -> None:
             pass
 
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        try:
-            yield f"http://127.0.0.1:{server.server_port}"
-        finally:
-            server.shutdown()
+    with listening(Handler) as address:
+        yield f"http://{address}"

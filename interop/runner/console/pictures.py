@@ -11,7 +11,7 @@ import pathlib
 from typing import Any
 
 from .. import cache
-from ..servers import REPOSITORY
+from ..programs import REPOSITORY
 from ..tally import Tally
 from .browser import check_accessibility
 from .mock import serving

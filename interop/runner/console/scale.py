@@ -1,17 +1,17 @@
 """The cost of a large cluster: the time of each list in the browser, and the CPU and memory of the console."""
 import argparse
 import contextlib
-import os
 import pathlib
-import re
 import statistics
 import time
 
+from ..processes import cpu_s, memory_mib
 from ..servers import free_ports
+from ..site import kafka
 from ..tally import Tally
 from ..waiting import until
 from .browser import Way, chromium
-from .stage import PATIENCE_S, Site, Stage, kafka
+from .stage import PATIENCE_S, ConsoleSite, Stage
 from .visitor import Visitor
 
 NAMES_PER_ROUND = 2000
@@ -36,7 +36,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         [port] = free_ports(1)
         console = stage.console({"bootstrap.servers": site.node.address, "ottla.console.listeners": f"http://127.0.0.1:{port}"})
         until("the console's link", lambda: any(str(port) in log.read_text() for log in folder.glob("console-*.log")))
-        before_mib, processes = _mib(console.pid, "VmRSS"), {"console": console.pid, "broker": site.node.process.pid}
+        before_mib, processes = memory_mib(console.pid, "VmRSS"), {"console": console.pid, "broker": site.node.running().pid}
 
         def measure() -> None:
             me = stage.visit(f"http://127.0.0.1:{port}", "/groups")
@@ -49,13 +49,13 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
             me.page.goto("about:blank")
             time.sleep(LOOKING_S * share)
             _print_cpu("nobody looks", processes, IDLE_S * share)
-            added, peak = (_mib(console.pid, field) - before_mib for field in ("VmRSS", "VmHWM"))
+            added, peak = (memory_mib(console.pid, field) - before_mib for field in ("VmRSS", "VmHWM"))
             print(f"     memory that the visits have added: {added:.0f} MiB, at most {peak:.0f} MiB", flush=True)
 
         return bool(tally.check("each list has its rows", measure))
 
 
-def _fill(site: Site, count: int) -> None:
+def _fill(site: ConsoleSite, count: int) -> None:
     """Each topic has two records, and each group has read one or both in ten topics."""
     admin, topics = kafka().admin.AdminClient(site.client), [f"topic-{number:05}" for number in range(count)]
     for first in range(0, count, AT_ONCE):
@@ -86,17 +86,7 @@ def _load_ms(me: Visitor, path: str, loads: int) -> float:
 
 
 def _print_cpu(what: str, processes: dict[str, int], seconds: float) -> None:
-    before = {name: _cpu_s(pid) for name, pid in processes.items()}
+    before = {name: cpu_s(pid) for name, pid in processes.items()}
     time.sleep(seconds)
-    shares = [f"{name} {(_cpu_s(pid) - before[name]) / seconds:.2%}" for name, pid in processes.items()]
+    shares = [f"{name} {(cpu_s(pid) - before[name]) / seconds:.2%}" for name, pid in processes.items()]
     print(f"     part of a core while {what}: {', '.join(shares)}", flush=True)
-
-
-def _cpu_s(pid: int) -> float:
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def _mib(pid: int, field: str) -> float:
-    [kib] = re.findall(rf"{field}:\s*(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())
-    return int(kib) / 1024

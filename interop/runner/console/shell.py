@@ -1,10 +1,9 @@
 """The shell commands that pages show, run as a person would run them."""
 import os
 import shlex
-import subprocess
 
-from ..servers import ottla_binary
-from .stage import PATIENCE_S
+from .. import processes
+from ..programs import ottla_binary
 from .visitor import Visitor
 
 
@@ -16,8 +15,7 @@ def shown(me: Visitor) -> str:
 def run(command: str) -> str:
     """Runs a command line in which `ottla` is the program under test, and returns its output."""
     script = f'ottla() {{ {shlex.quote(str(ottla_binary()))} "$@"; }}\n{command}'
-    done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, timeout=PATIENCE_S, stdin=subprocess.DEVNULL,
-                          env=os.environ | {"no_proxy": "*"}, check=False)
+    done = processes.run(["sh", "-c", script], env=os.environ | {"no_proxy": "*"})
     # As Kafka's do, the tools of groups end with 0 after an error, and call it an error that a group is empty.
     has_error = any("Error" in line and "has no active members" not in line for line in done.stdout.splitlines())
     assert done.returncode == 0 and not has_error, f"{command}: {done.returncode} {done.stdout} {done.stderr}"

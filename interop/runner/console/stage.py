@@ -3,14 +3,14 @@ import contextlib
 import dataclasses
 import pathlib
 import shutil
-import socket
-import subprocess
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from .. import cache
-from ..registry import running
-from ..servers import Node, free_ports, ottla_binary
+from .. import processes
+from ..processes import Process
+from ..programs import ottla_binary
+from ..servers import Node, free_ports, listens, write_properties
+from ..site import Site, kafka
 from ..waiting import until
 from .browser import Way
 from .visitor import Visitor
@@ -35,36 +35,17 @@ def story(title: str, ways: Iterable[Way] = Way, is_short: bool = False) -> Call
     return lambda tell: STORIES.extend(Story(f"{title}, {way.value}", way, tell, is_short) for way in ways)
 
 
-def kafka() -> Any:
-    """Returns the module `confluent_kafka`, with `admin`."""
-    module = cache.python_module("confluent_kafka", cache.PYTHON_CLIENTS["librdkafka"][0])
-    __import__("confluent_kafka.admin")
-    return module
-
-
-class Site:
+class ConsoleSite(Site):
     """A broker and the address of its console."""
 
     def __init__(self, node: Node, url: str) -> None:
-        self.node, self.url = node, url
-        # The settings of the story's own Kafka clients.
-        self.client: dict[str, Any] = {"bootstrap.servers": node.address, "log_level": 2}
-
-    def create(self, topic: str, partitions: int = 1, settings: dict[str, str] | None = None) -> None:
-        admin = kafka().admin.AdminClient(self.client)
-        # Apache Kafka 3.0 opens its port before it names a controller, and librdkafka would not ask again.
-        until("a controller", lambda: admin.list_topics(timeout=PATIENCE_S).controller_id >= 0)
-        admin.create_topics([kafka().admin.NewTopic(topic, partitions, config=settings or {})])[topic].result(PATIENCE_S)
+        super().__init__(node.address)
+        self.node = node
+        self.url = url
 
     def write(self, topic: str, records: Iterable[dict[str, Any]], settings: dict[str, Any] | None = None) -> None:
         """Writes records, each with the arguments of `Producer.produce`. Keys get the partitions that Java gives them."""
-        producer = kafka().Producer(self.client | {"partitioner": "murmur2_random", "enable.idempotence": True} | (settings or {}))
-        errors: list[object] = []
-        for record in records:
-            while len(producer) >= 50_000:
-                producer.poll(0.05)
-            producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **record)
-        assert producer.flush(PATIENCE_S) == 0 and not any(errors), next(filter(None, errors), "no response")
+        self.produce(topic, records, {"partitioner": "murmur2_random", "enable.idempotence": True} | (settings or {}))
 
     def read(self, topic: str, partition: int = 0) -> list[Any]:
         """Returns all messages of a partition."""
@@ -84,36 +65,36 @@ class Stage:
     def __init__(self, browser: Any, way: Way, server: str, folder: pathlib.Path, ending: contextlib.ExitStack) -> None:
         self.browser, self.way, self.server, self.folder, self.ending = browser, way, server, folder, ending
         self._visitors: list[Visitor] = []
+        ending.enter_context(processes.scope())
 
-    def site(self, broker: dict[str, str] | None = None, console: dict[str, str] | None = None) -> Site:
+    def site(self, broker: dict[str, str] | None = None, console: dict[str, str] | None = None) -> ConsoleSite:
         """Starts a broker with its console. In front of Apache Kafka, the console is a process of its own."""
         [port] = free_ports(1)
         own = {"ottla.console.listeners": f"http://127.0.0.1:{port}"} | (console or {})
         node = Node(self.folder / f"site-{port}", BROKER | (broker or {}) | (own if self.server == "ottla" else {}))
         disk = shutil.disk_usage(node.directory)
         assert disk.free >= disk.total // 50, f"less than 2 % of the disk of {node.directory} is free, which the console reports"
-        self.ending.enter_context(running(node, self.server))
+        node.start_new(self.server)
         if self.server != "ottla":
+            admin = kafka().admin.AdminClient(node.client)
+            # Apache Kafka 3.0 opens its port before it names a controller.
+            until("a controller", lambda: admin.list_topics(timeout=PATIENCE_S).controller_id >= 0)
             self.console({"bootstrap.servers": node.address} | own)
-        until(f"the console of {node.log}", lambda: _is_open(port))
-        return Site(node, f"http://127.0.0.1:{port}")
+        until(f"the console of {node.log}", lambda: listens(port))
+        return ConsoleSite(node, f"http://127.0.0.1:{port}")
 
-    def console(self, settings: dict[str, str]) -> "subprocess.Popen[bytes]":
+    def console(self, settings: dict[str, str]) -> Process:
         """Starts `ottla console` with these settings, and returns at once."""
         self.folder.mkdir(parents=True, exist_ok=True)
         file = self.folder / f"console-{len(list(self.folder.glob('console-*.properties')))}.properties"
-        file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-        with file.with_suffix(".log").open("wb") as log:
-            process = subprocess.Popen([ottla_binary(), "console", "--config", str(file)], stdout=log, stderr=log)
-        self.ending.callback(process.wait)
-        self.ending.callback(process.kill)
-        return process
+        write_properties(file, settings)
+        return Process([ottla_binary(), "console", "--config", file], file.with_suffix(".log"))
 
     def console_of(self, node: Node, settings: dict[str, str] | None = None) -> str:
         """Starts `ottla console` in front of a node, and returns its URL when it listens."""
         [port] = free_ports(1)
         self.console({"bootstrap.servers": node.address, "ottla.console.listeners": f"http://127.0.0.1:{port}"} | (settings or {}))
-        until(f"the console of {node.log}", lambda: _is_open(port))
+        until(f"the console of {node.log}", lambda: listens(port))
         return f"http://127.0.0.1:{port}"
 
     def visit(self, url: str, path: str = "/", zone: str = "UTC") -> Visitor:
@@ -133,8 +114,3 @@ class Stage:
         for number, visitor in enumerate(self._visitors):
             with contextlib.suppress(Exception):
                 visitor.page.screenshot(path=self.folder / f"visitor-{number}.png", timeout=10_000)
-
-
-def _is_open(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0

@@ -3,15 +3,15 @@ import argparse
 import contextlib
 import functools
 import json
-import subprocess
 import time
 from collections.abc import Iterator
+from subprocess import PIPE
 from typing import NamedTuple
 
 from .. import cache
 from ..connect import Checks
-from ..connect.figures import SETTINGS, cpu_s, peak_mb
-from ..connect.worker import PATIENCE_S, tool
+from ..connect.figures import SETTINGS
+from ..processes import Process, cpu_s, memory_mib
 from ..servers import Node
 from ..waiting import until
 from .debezium import ChangesWorker
@@ -54,23 +54,23 @@ def _measure(node: Node, database: Database, kind: str, rounds: int) -> Figures:
     topic = topic_prefix(database, name) + "items"
     own = {"slot.name": name, "schema.history.internal.kafka.bootstrap.servers": node.address,
            "schema.history.internal.kafka.topic": f"{name}-history"}
-    tool(node, "topics", "--create", "--topic", topic)
+    node.tool("topics", "--create", "--topic", topic)
     with ChangesWorker(node, name, SETTINGS) as worker:
         worker.environment["_JAVA_OPTIONS"] = JAVA
         worker.start(kind)
         with _probe(node, topic, 1) as first:
-            began, before = time.time(), cpu_s(worker)
+            began, before = time.time(), cpu_s(worker.running().pid)
             worker.configure(name, connector(database, name) | own)
         _wait_for(node, topic, rows)
-        copied, start = cpu_s(worker), _end(node, topic)
+        copied, start = cpu_s(worker.running().pid), _end(node, topic)
         for low in range(0, rows // 2, BULK_ROWS):
             database.sql(f"update items set version = version + 1 where id >= {low} and id < {low + BULK_ROWS}")
         _wait_for(node, topic, start + rows // 2)
-        changed, seconds = cpu_s(worker), min(2 * rounds, 10)
+        changed, seconds = cpu_s(worker.running().pid), min(2 * rounds, 10)
         with _probe(node, topic, CHANGES_PER_S * seconds) as paced:
             _pace(database, seconds)
         figures = Figures(1000 * (first["first_s"] - began), rows / (copied - before), rows // 2 / (changed - copied),
-                          paced["p99_ms"], peak_mb(worker))
+                          paced["p99_ms"], memory_mib(worker.running().pid))
     print(f"     {kind}: first record after {figures.first_record_ms:.0f} ms; {figures.rows_per_cpu_s:.0f} of {rows} rows and "
           f"{figures.changes_per_cpu_s:.0f} changes per CPU second; p99 {figures.p99_ms:.0f} ms at {CHANGES_PER_S} changes/s; "
           f"peak memory {figures.peak_mb:.0f} MB", flush=True)
@@ -92,17 +92,14 @@ def _probe(node: Node, topic: str, count: int) -> Iterator[dict[str, float]]:
     """Watches the records that arrive during the block. The results are there after it."""
     program = cache.python_program("librdkafka", cache.INTEROP / "lanes" / "databases" / "delays.py")
     results: dict[str, float] = {}
-    with subprocess.Popen([*program, node.address, topic, str(count)], stdout=subprocess.PIPE, text=True) as probe:
-        try:
-            assert probe.stdout and probe.stdout.readline(), "the probe has not started"
-            yield results
-            results.update(json.loads(probe.communicate(timeout=PATIENCE_S)[0]))
-        finally:
-            probe.kill()
+    with Process([*program, node.address, topic, str(count)], stdout=PIPE) as probe:
+        probe.read_line()
+        yield results
+        results.update(json.loads(probe.finish()))
 
 
 def _end(node: Node, topic: str) -> int:
-    return int(tool(node, "get-offsets", "--topic", topic).strip().rpartition(":")[2])
+    return int(node.tool("get-offsets", "--topic", topic).strip().rpartition(":")[2])
 
 
 def _wait_for(node: Node, topic: str, end: int) -> None:

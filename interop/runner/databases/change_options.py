@@ -1,12 +1,11 @@
 """The options that all connectors for changes have in common, on PostgreSQL."""
 import argparse
 import json
-import subprocess
 from typing import Any
 
 from ..connect import Checks
-from ..connect.worker import PATIENCE_S, Settings
-from ..servers import Node, ottla_binary
+from ..connect.worker import Settings
+from ..servers import Node
 from ..waiting import until
 from . import debezium
 from .debezium import ChangesWorker, Topics, payload, read_topics, wait_for_topics
@@ -117,9 +116,8 @@ def _execute(condition: str) -> dict[str, Any]:
 
 
 def _send(node: Node, key: str, signal: dict[str, Any]) -> None:
-    command = [ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", "signals-signal",
-               "--property", "parse.key=true", "--property", "key.separator=|"]
-    subprocess.run(command, input=f"{key}|{json.dumps(signal)}\n", text=True, check=True, capture_output=True, timeout=PATIENCE_S)
+    node.tool("console-producer", "--topic", "signals-signal", "--property", "parse.key=true", "--property", "key.separator=|",
+              input_text=f"{key}|{json.dumps(signal)}\n")
 
 
 def _wait_for_snapshot(node: Node, worker: ChangesWorker, name: str) -> Topics:

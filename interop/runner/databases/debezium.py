@@ -1,15 +1,12 @@
 """Debezium as the judge: Apache's Connect worker with its connectors, and the comparison of topics record by record."""
 import json
-import os
-import pathlib
-import subprocess
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from .. import cache
-from ..connect.worker import PATIENCE_S, Settings, Worker, tool
+from .. import cache, processes
+from ..connect.worker import Settings, Worker
 from ..servers import Node
-from ..waiting import until
+from ..waiting import PATIENCE_S, until
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 RECORDINGS = cache.INTEROP / "databases"
@@ -38,32 +35,17 @@ class ChangesWorker(Worker):
     def __init__(self, node: Node, name: str, settings: Settings | None = None) -> None:
         super().__init__(node, name, {"key.converter": JSON, "value.converter": JSON} | (settings or {}))
 
-    def launch(self, kind: str, *connectors: pathlib.Path) -> None:
-        if kind != "debezium":
-            super().launch(kind, *connectors)
-            return
-        main = f"org.apache.kafka.connect.cli.Connect{'Standalone' if connectors else 'Distributed'}"
-        command = cache.java("debezium", main, options=["-Duser.timezone=UTC"])
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen([*command, self.properties, *connectors], stdout=log, stderr=log,
-                                            env=os.environ | self.environment)
-
     def offset(self, name: str) -> dict[str, Any]:
         """Returns the stored offset of a connector with one source partition; it is empty if there is none."""
         status, body, _ = self.call("GET", f"/connectors/{name}/offsets")
         return dict(body["offsets"][0]["offset"]) if status == 200 and body["offsets"] else {}
-
-    def trace(self, name: str) -> str:
-        """Returns the traces of a connector and its tasks."""
-        status, body, _ = self.call("GET", f"/connectors/{name}/status")
-        return "".join(part.get("trace") or "" for part in (body["connector"], *body["tasks"])) if status == 200 else ""
 
 
 def read_topics(node: Node, prefix: str) -> Topics:
     """Returns the committed records of all topics whose names begin with `prefix`, in order within each partition."""
     program = cache.python_program("librdkafka", cache.INTEROP / "lanes" / "databases" / "topics.py")
     topics: Topics = {}
-    for line in cache.output([*program, node.address, prefix], within_s=PATIENCE_S).splitlines():
+    for line in processes.output([*program, node.address, prefix], within_s=PATIENCE_S).splitlines():
         topic, key, value, headers = json.loads(line)
         topics.setdefault(topic, []).append(Record(json.loads(key or "null"), json.loads(value or "null"), headers))
     return topics
@@ -86,7 +68,7 @@ def final_topics(node: Node, prefix: str, is_complete: Callable[[Topics], object
     """Returns all that was written before the records that satisfy `is_complete`."""
     wait_for_topics(node, prefix, is_complete, found)
     # Topics are read one after the other, and a commit reaches them one after the other.
-    until("the commits have reached all topics", lambda: "PrepareCommit" not in tool(node, "transactions", "list"))
+    until("the commits have reached all topics", lambda: "PrepareCommit" not in node.tool("transactions", "list"))
     return read_topics(node, prefix)
 
 

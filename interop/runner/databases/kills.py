@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from ..connect import Checks
 from ..connect.kills import SHORTEST_SESSION
-from ..connect.worker import Settings, tool
+from ..connect.worker import Settings
 from ..servers import Node
 from ..waiting import until
 from .debezium import ChangesWorker
@@ -75,8 +75,8 @@ class Trial:
         print(f"     {self.writers.ids // 2 * len(TABLES)} rows, {len(self.writers.committed)} changes; kills: {self.kills}")
 
     def _last_records(self, topic: str) -> str:
-        end = int(tool(self.node, "get-offsets", "--topic", topic).strip().rpartition(":")[2])
-        return tool(self.node, "console-consumer", "--topic", topic, "--partition", "0", "--offset", str(max(end - 10, 0)),
+        end = int(self.node.tool("get-offsets", "--topic", topic).strip().rpartition(":")[2])
+        return self.node.tool("console-consumer", "--topic", topic, "--partition", "0", "--offset", str(max(end - 10, 0)),
                     "--isolation-level", "read_committed", "--timeout-ms", "1000")
 
     def _has_left(self, place: object) -> bool:

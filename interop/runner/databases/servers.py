@@ -5,14 +5,13 @@ import os
 import pathlib
 import shutil
 import signal
-import subprocess
 import tempfile
 from typing import Any, ClassVar, Self
 
-from .. import cache
-from ..connect.worker import PATIENCE_S, Settings
+from .. import cache, processes
+from ..connect.worker import Settings
+from ..processes import Process
 from ..servers import free_ports
-from ..waiting import until
 
 IS_ROOT = os.geteuid() == 0
 
@@ -36,7 +35,7 @@ class Database(abc.ABC):
         self.url = f"jdbc:{self.SCHEME}://127.0.0.1:{self.port}/{self.DATABASE}"
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix=f"ottla-{self.SCHEME}-"))
         self.data = self.folder / "data"
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: Process | None = None
         self._connection: Any = None
         if self.OWNER:
             shutil.chown(self.folder, self.OWNER)
@@ -57,19 +56,14 @@ class Database(abc.ABC):
 
     def start(self) -> None:
         """Returns when the server accepts logins."""
-        with self.log.open("ab") as log:
-            process = subprocess.Popen(self._command(), stdout=log, stderr=log, cwd=self.folder, user=self.OWNER,
-                                       env=self._environment())
-        self.process = process
+        self.process = Process(self._command(), self.log, cwd=self.folder, user=self.OWNER, env=self._environment())
 
         def is_ready() -> bool:
-            if process.poll() is not None:
-                raise RuntimeError(f"the database has ended: {self.log.read_text()[-2000:]}")
             with contextlib.suppress(self.driver().Error):
                 return bool(self.sql("select 1"))
             return False
 
-        until("the database accepts logins", is_ready, pause_s=0.2)
+        self.process.until("the database accepts logins", is_ready, pause_s=0.2)
 
     def stop(self) -> None:
         self._end(self.STOP)
@@ -111,11 +105,7 @@ class Database(abc.ABC):
         return dict(os.environ)
 
     def _run(self, command: list[str], input_text: str = "") -> str:
-        done = subprocess.run(command, input=input_text, capture_output=True, text=True, cwd=self.folder, user=self.OWNER,
-                              env=self._environment(), timeout=PATIENCE_S, check=False)
-        if done.returncode != 0:
-            raise RuntimeError(f"{command[0]} has failed: {(done.stdout + done.stderr)[-2000:]}")
-        return done.stdout
+        return processes.output(command, input_text, cwd=self.folder, user=self.OWNER, env=self._environment())
 
     def _end(self, how: signal.Signals) -> None:
         if self._connection:
@@ -123,8 +113,7 @@ class Database(abc.ABC):
                 self._connection.close()
         self._connection = None
         if self.process:
-            self.process.send_signal(how)
-            self.process.wait(PATIENCE_S)
+            self.process.stop(how)
         self.process = None
 
 

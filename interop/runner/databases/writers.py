@@ -5,13 +5,14 @@ import contextlib
 import itertools
 import json
 import random
-import subprocess
 import threading
 from collections.abc import Iterator
+from subprocess import PIPE
 from typing import Any
 
 from .. import cache
 from ..connect.worker import Settings
+from ..processes import Process
 from ..servers import Node
 from .servers import Database, Postgres
 
@@ -141,11 +142,11 @@ class Replay:
         self._copied: set[tuple[str, int]] = set()
         self._changed: set[str] = set()
         program = cache.python_program("librdkafka", cache.INTEROP / "lanes" / "databases" / "topics.py")
-        with subprocess.Popen([*program, node.address, prefix], stdout=subprocess.PIPE) as reader:
+        with Process([*program, node.address, prefix], stdout=PIPE) as reader:
             for topic, _, value, _ in map(json.loads, reader.stdout or ()):
                 if value:
                     self._take(topic.removeprefix(prefix), json.loads(value))
-        assert reader.returncode == 0, f"the topics of {prefix} cannot be read"
+            assert reader.wait() == 0, f"the topics of {prefix} cannot be read"
 
     def _take(self, table: str, value: dict[str, Any]) -> None:
         operation, rows = value["op"], self.rows[table]

@@ -4,12 +4,12 @@ import hashlib
 import json
 import os
 import pathlib
-import subprocess
 import tarfile
 from collections.abc import Sequence
 from typing import Any
 
-from .. import cache, servers
+from .. import cache, processes
+from ..programs import REPOSITORY, xtask
 
 PACKAGES = ("bash-static", "busybox-static", "ca-certificates", "tzdata", "base-files")
 
@@ -37,8 +37,8 @@ def build(folder: pathlib.Path, umask: int = 0o022, words: Sequence[str] = ()) -
     cache.debian_program("zstd", "zstd")
     binary = ["--binary", os.environ["OTTLA_BIN"]] if os.environ.get("OTTLA_BIN") else []
     environment = os.environ | {"OTTLA_IMAGE_SYSTEM": str(cache.debian_packages(*PACKAGES))}
-    command = [*servers.xtask(), "image", *words, *binary, "--out", str(folder)]
-    subprocess.run(command, env=environment, umask=umask, stdout=subprocess.DEVNULL, check=True)
+    command = [*xtask(), "image", *words, *binary, "--out", str(folder)]
+    processes.output(command, env=environment, umask=umask, within_s=processes.BUILD_S)
     [archive] = folder.glob("*.tar")
     return archive
 
@@ -51,19 +51,21 @@ def unpack(archive: pathlib.Path, folder: pathlib.Path) -> Image:
     manifest = json.loads((copy / "manifest.json").read_text())
     config, layer = (copy / blob["digest"].removeprefix("sha256:") for blob in (manifest["config"], *manifest["layers"]))
     entries = []
-    with (subprocess.Popen(["zstd", "--decompress", "--stdout", str(layer)], stdout=subprocess.PIPE) as zstd,
-          tarfile.open(fileobj=zstd.stdout, mode="r|") as stream):
+    plain = folder / "layer.tar"
+    processes.output(["zstd", "--decompress", layer, "-o", plain])
+    with tarfile.open(plain) as stream:
         for entry in stream:
             entries.append(entry)
             if entry.isfile() and (content := stream.extractfile(entry)):
                 (files / entry.name).parent.mkdir(parents=True, exist_ok=True)
                 (files / entry.name).write_bytes(content.read())
+    plain.unlink()
     return Image(archive, json.loads(config.read_text())["config"], entries, files)
 
 
 def _skopeo(*arguments: str) -> str:
     # The archive has no signature.
-    return cache.output([tool("skopeo=1.22", "skopeo"), "--insecure-policy", *arguments], within_s=600)
+    return processes.output([tool("skopeo=1.22", "skopeo"), "--insecure-policy", *arguments], within_s=600)
 
 
 def _both_formats_are_one_image(image: Image, folder: pathlib.Path) -> None:
@@ -73,7 +75,7 @@ def _both_formats_are_one_image(image: Image, folder: pathlib.Path) -> None:
     _skopeo("copy", f"docker-archive:{image.archive}", f"dir:{folder / 'copy'}")
     [tag] = json.loads(_skopeo("list-tags", f"docker-archive:{image.archive}"))["Tags"]
     # The chart pulls the image by its appVersion.
-    chart = (servers.REPOSITORY / "packaging/helm/ottla/Chart.yaml").read_text()
+    chart = (REPOSITORY / "packaging/helm/ottla/Chart.yaml").read_text()
     assert f'appVersion: "{tag.removeprefix("ottla:")}"' in chart, tag
 
 

@@ -14,14 +14,15 @@ import signal
 import subprocess
 from typing import Any
 
-from .. import cache, servers
+from .. import cache, processes
+from ..programs import REPOSITORY
 from ..waiting import until
 from . import clients
 from .archive import Image, tool
 from .compose import yaml
 from .engine import Container, Engine, Spec, engine
 
-CHART = servers.REPOSITORY / "packaging" / "helm" / "ottla"
+CHART = REPOSITORY / "packaging" / "helm" / "ottla"
 NAME, DOMAIN = "shop-ottla", "shop-ottla-nodes.data.svc.cluster.local"
 SAFE_TO_STOP = ["ottla", "safe-to-stop", "--server-config=/opt/kafka/config/server.properties"]
 Manifest = dict[str, Any]
@@ -66,7 +67,7 @@ WRONG: list[tuple[Manifest, str]] = [
 def _helm(folder: pathlib.Path, values: Manifest, *arguments: str) -> subprocess.CompletedProcess[str]:
     (folder / "values.json").write_text(json.dumps(values))
     words = [tool("kubernetes-helm=4.2", "helm"), *arguments, str(CHART), "--namespace=data", f"--values={folder / 'values.json'}"]
-    return subprocess.run(words, capture_output=True, text=True, check=False, env=_offline(folder))
+    return processes.run(words, env=_offline(folder))
 
 
 def _offline(folder: pathlib.Path) -> dict[str, str]:
@@ -93,8 +94,7 @@ def _manifests_are_valid(_image: Image, folder: pathlib.Path) -> None:
             validator.validate(manifest, "1.34", strict=True)
         _selectors_find_the_pods(manifests)
         (folder / "kustomization.yaml").write_text("resources: [manifests.yaml]\n")
-        read = subprocess.run([tool("kubernetes-client=1.34", "kubectl"), "kustomize", str(folder)], capture_output=True, text=True,
-                              check=False, env=_offline(folder))
+        read = processes.run([tool("kubernetes-client=1.34", "kubectl"), "kustomize", str(folder)], env=_offline(folder))
         assert len(list(yaml().safe_load_all(read.stdout))) == len(manifests), read.stderr
     render(folder, UNUSUAL)
     for values, words in WRONG:
@@ -111,7 +111,7 @@ def _values_keep_the_cluster_whole(_image: Image, folder: pathlib.Path) -> None:
     settings = manifests["ConfigMap", NAME]["data"]["server.properties"]
     assert re.findall("super.users=(.*)", settings)[-1] == f"User:CN={NAME};User:admin", settings
     authority = base64.b64decode(manifests["Secret", f"{NAME}-tls"]["data"]["ca.crt"]).decode()
-    cache.output(["openssl", "x509", "-noout", "-checkend", str(3000 * 86400)], authority)
+    processes.output(["openssl", "x509", "-noout", "-checkend", str(3000 * 86400)], authority)
 
 
 def _tier_has_its_settings_and_keys(_image: Image, folder: pathlib.Path) -> None:

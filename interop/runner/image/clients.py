@@ -1,19 +1,14 @@
 """What a user outside of the containers has: librdkafka as a client, and certificates."""
 import pathlib
-import subprocess
 from typing import Any
 
-from .. import cache
+from .. import processes
+from ..site import kafka
 from ..waiting import until
 from .engine import WITHIN_S
 
 STORE_PASSWORD = "store-secret"
 Settings = dict[str, str]
-
-
-def _kafka() -> Any:
-    [requirement] = cache.PYTHON_CLIENTS["librdkafka"]
-    return cache.python_module("confluent_kafka", requirement)
 
 
 def _config(port: int, settings: Settings | None) -> dict[str, Any]:
@@ -24,7 +19,7 @@ def _config(port: int, settings: Settings | None) -> dict[str, Any]:
 def send(port: int, value: str, settings: Settings | None = None, topic: str = "greetings") -> None:
     """Sends a record, and waits for its acknowledgement."""
     outcomes: list[object] = []
-    producer = _kafka().Producer(_config(port, settings) | {"enable.idempotence": True})
+    producer = kafka().Producer(_config(port, settings) | {"enable.idempotence": True})
     producer.produce(topic, value.encode(), partition=0, on_delivery=lambda error, _record: outcomes.append(error))
     producer.flush(WITHIN_S)
     assert outcomes == [None], outcomes
@@ -32,8 +27,8 @@ def send(port: int, value: str, settings: Settings | None = None, topic: str = "
 
 def read(port: int, count: int, settings: Settings | None = None, topic: str = "greetings") -> list[str]:
     """Returns the first records of a topic. Its offsets are committed, so the group coordinator has to work too."""
-    kafka, values = _kafka(), list[str]()
-    consumer = kafka.Consumer(_config(port, settings) | {"group.id": "readers", "enable.auto.commit": False, "fetch.wait.max.ms": 50})
+    values = list[str]()
+    consumer = kafka().Consumer(_config(port, settings) | {"group.id": "readers", "enable.auto.commit": False, "fetch.wait.max.ms": 50})
 
     def has_all() -> bool:
         record = consumer.poll(1)
@@ -41,7 +36,7 @@ def read(port: int, count: int, settings: Settings | None = None, topic: str = "
         return len(values) == count
 
     try:
-        consumer.assign([kafka.TopicPartition(topic, 0, 0)])
+        consumer.assign([kafka().TopicPartition(topic, 0, 0)])
         until(f"{count} records", has_all)
         until("a commit", lambda: _commits(consumer))
     finally:
@@ -50,10 +45,9 @@ def read(port: int, count: int, settings: Settings | None = None, topic: str = "
 
 
 def _commits(consumer: Any) -> bool:
-    kafka = _kafka()
     try:
         return all(partition.error is None for partition in consumer.commit(asynchronous=False))
-    except kafka.KafkaException as failure:
+    except kafka().KafkaException as failure:
         # The coordinator begins to work after the first request for it.
         if "COORD" in failure.args[0].name():
             return False
@@ -66,18 +60,18 @@ def round_trip(port: int, settings: Settings | None = None) -> None:
 
 
 def metadata(port: int, settings: Settings | None = None) -> Any:
-    return _kafka().Producer(_config(port, settings)).list_topics(timeout=WITHIN_S)
+    return kafka().Producer(_config(port, settings)).list_topics(timeout=WITHIN_S)
 
 
 def is_refused(port: int, settings: Settings) -> bool:
     """Returns whether the broker turns a client away before it has sent it any metadata."""
-    kafka, errors = _kafka(), list[Any]()
-    producer = kafka.Producer(_config(port, settings) | {"error_cb": errors.append})
+    errors = list[Any]()
+    producer = kafka().Producer(_config(port, settings) | {"error_cb": errors.append})
 
     def is_served() -> bool:
         try:
             return bool(producer.list_topics(timeout=0.3))
-        except kafka.KafkaException:
+        except kafka().KafkaException:
             producer.poll(0)
             return False
 
@@ -88,7 +82,7 @@ def is_refused(port: int, settings: Settings) -> bool:
 def certificates(folder: pathlib.Path, hosts: list[str]) -> None:
     """Writes an authority and a certificate for these hosts: ca.pem, node.pem, node.key, keystore.p12 and password."""
     def run(line: str) -> None:
-        subprocess.run(["openssl", *line.split()], cwd=folder, capture_output=True, check=True)
+        processes.output(["openssl", *line.split()], cwd=folder)
 
     folder.mkdir(exist_ok=True)
     new = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
@@ -103,4 +97,4 @@ def certificates(folder: pathlib.Path, hosts: list[str]) -> None:
 def java_truststore(folder: pathlib.Path) -> None:
     """Adds truststore.jks to the certificates of a folder."""
     words = f"keytool -importcert -noprompt -file ca.pem -storetype JKS -keystore truststore.jks -storepass {STORE_PASSWORD}"
-    subprocess.run(words.split(), cwd=folder, capture_output=True, check=True)
+    processes.output(words.split(), cwd=folder)

@@ -15,6 +15,8 @@ import subprocess
 import tarfile
 from collections.abc import Callable, Iterator
 
+from .. import processes
+from ..processes import Process
 from ..waiting import until
 from .archive import Image, tool
 from .network import Network, program
@@ -45,7 +47,7 @@ class Container:
         self.image, self.network, self.spec = image, network, spec
         self.root, self._out, self._err = folder / "root", folder / "stdout", folder / "stderr"
         self._user = spec.user or (int(image.config["User"]),) * 2
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: Process | None = None
         self._pid = 0
         self._environment = dict(pair.split("=", 1) for pair in image.config["Env"])
         self._environment |= {"HOSTNAME": spec.name.split(".")[0], "HOME": "/home/appuser"} | spec.environment
@@ -57,9 +59,9 @@ class Container:
         words = [*self.network.entered(), tool("bubblewrap=0.11", "bwrap"), *self._sandbox(), "--info-fd", str(writer)]
         words += [] if gate is None else ["--block-fd", str(gate)]
         with self._out.open("wb") as out, self._err.open("wb") as err:
-            self._process = subprocess.Popen(
+            self._process = Process(
                 [*words, "--", *(self.spec.command or self.image.config["Cmd"])], env=self._environment,
-                stdin=subprocess.DEVNULL, stdout=out, stderr=err, pass_fds=[writer] + ([] if gate is None else [gate]))
+                stdout=out, stderr=err, pass_fds=[writer] + ([] if gate is None else [gate]))
         os.close(writer)
         with os.fdopen(reader) as info:
             text = info.read()
@@ -86,7 +88,7 @@ class Container:
         """Runs a command in the container, as `docker exec` does, with `text` as its input."""
         inside = [f"--target={self._pid}", "--user", "--mount", "--pid", "--uts", "--ipc", "--root", "--wd", "--preserve-credentials"]
         words = [*self.network.entered(), program("nsenter"), *inside, *command]
-        return subprocess.run(words, env=self._environment, input=text, capture_output=True, text=True, timeout=WITHIN_S, check=False)
+        return processes.run(words, text, env=self._environment)
 
     def until_succeeds(self, *command: str) -> None:
         """Repeats a command in the container, as a health check does."""

@@ -3,9 +3,10 @@ import contextlib
 import pathlib
 import shutil
 import socket
-import subprocess
 import sys
 import threading
+
+from ..processes import Process
 
 
 class Network:
@@ -18,7 +19,7 @@ class Network:
         self._holder, theirs = socket.socketpair()
         with theirs:
             holder = [sys.executable, "-I", str(pathlib.Path(__file__).with_name("holder.py")), str(theirs.fileno())]
-            self._process = subprocess.Popen(["unshare", "--user", "--map-root-user", "--net", *holder], pass_fds=[theirs.fileno()])
+            self._process = Process(["unshare", "--user", "--map-root-user", "--net", *holder], pass_fds=[theirs.fileno()])
         self._socket().close()
 
     def entered(self) -> list[str]:

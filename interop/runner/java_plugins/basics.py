@@ -1,19 +1,12 @@
 """Plug-ins of each kind on one worker, and so in one JVM."""
 import json
 
-from .. import cache
-from ..connect.worker import Settings, append, sink, source, tool, wait_for_copy
-from ..servers import Node, ottla_binary, xtask
+from .. import cache, processes
+from ..connect.worker import Settings, append, sink, source, wait_for_copy
+from ..programs import ottla_binary, xtask
+from ..servers import Node
 from ..waiting import until
-from .site import (
-    IN_JAVA,
-    NUMBERS,
-    QUICK_RESTARTS,
-    JavaWorker,
-    numbers,
-    records,
-    wait_for_values,
-)
+from .site import IN_JAVA, NUMBERS, QUICK_RESTARTS, JavaWorker, numbers, records, wait_for_values
 
 SAFE = {"config.providers": "safe", "config.providers.safe.class": "samples.Samples$Safe"}
 SUFFIX = {"transforms": "s", "transforms.s.type": "samples.Samples$Suffix", "transforms.s.suffix": "!"}
@@ -21,7 +14,7 @@ BACKWARDS = {"value.converter": "samples.Samples$Backwards"}
 
 
 def jar_equals_source() -> None:
-    cache.output([*xtask(), "java", "--check"], within_s=900)
+    processes.output([*xtask(), "java", "--check"], within_s=900)
 
 
 def connector(node: Node, worker: JavaWorker) -> None:
@@ -61,7 +54,7 @@ def steps(node: Node, worker: JavaWorker) -> None:
     only_short = {"predicates": "p", "predicates.p.type": "samples.Samples$IsShort", "transforms.s.predicate": "p"}
     worker.configure("steps", source(lines, "steps") | SUFFIX | only_short | BACKWARDS)
     assert wait_for_values(node, "steps", 4) == ["ba", "!c", "dab", "ed"]
-    cache.output([ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", "steps"], "plain\n")
+    processes.output([ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", "steps"], "plain\n")
     outage = worker.folder / "outage"
     outage.write_text("away")
     letters = {"errors.tolerance": "all", "errors.deadletterqueue.topic.name": "letters", "transforms.s.outage": str(outage),
@@ -98,7 +91,7 @@ def providers(node: Node, worker: JavaWorker) -> None:
 
     def has_moved() -> bool:
         append(lines, range(1))
-        return "brief-two" in tool(node, "topics", "--list")
+        return "brief-two" in node.tool("topics", "--list")
 
     until("the connector has the new value", has_moved, pause_s=0.5)
     worker.delete("brief")

@@ -4,7 +4,8 @@ import re
 from typing import Any, NamedTuple
 
 from ..connect.worker import Settings
-from ..servers import REPOSITORY, Node
+from ..programs import REPOSITORY
+from ..servers import Node
 from ..waiting import until
 from .site import JSON, SAMPLES, JavaWorker, Record, records
 

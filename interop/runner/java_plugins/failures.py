@@ -4,19 +4,10 @@ import random
 import signal
 
 from .. import cache
-from ..connect.worker import append, source, write_properties
-from ..servers import Node
+from ..connect.worker import append, source
+from ..servers import Node, write_properties
 from ..waiting import until
-from .site import (
-    IN_JAVA,
-    QUICK_RESTARTS,
-    JavaWorker,
-    is_alive,
-    jars,
-    numbers,
-    records,
-    wait_for_values,
-)
+from .site import IN_JAVA, QUICK_RESTARTS, JavaWorker, is_alive, jars, numbers, records, wait_for_values
 
 ENDLESS = 10**9
 

@@ -1,11 +1,10 @@
 """Measures Java connectors beside Apache's worker, and a Java step. The figures need a release build on a quiet machine."""
-import os
 import pathlib
-import subprocess
 
-from .. import cache
+from .. import cache, processes
 from ..connect.figures import SETTINGS
 from ..connect.worker import Settings, append, sink, size, source
+from ..processes import Process
 from ..servers import Node
 from ..waiting import until
 from .site import IN_JAVA, JavaWorker
@@ -48,8 +47,7 @@ def _worker(node: Node, name: str) -> JavaWorker:
 def _launch_apache(worker: JavaWorker) -> None:
     log4j = f"-Dlog4j2.configurationFile={cache.INTEROP / 'kafka' / 'log4j2.properties'}"
     command = ["java", HEAP, log4j, "-cp", cache.jars("connect"), "org.apache.kafka.connect.cli.ConnectDistributed", str(worker.properties)]
-    with worker.log.open("ab") as log:
-        worker.process = subprocess.Popen(command, stdout=log, stderr=log)
+    worker.process = Process(command, worker.log)
 
 
 def _measure(worker: JavaWorker, name: str, file: pathlib.Path, settings: Settings) -> float:
@@ -72,5 +70,4 @@ def _measure(worker: JavaWorker, name: str, file: pathlib.Path, settings: Settin
 
 
 def _cpu_s(worker: JavaWorker) -> float:
-    stats = [pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split() for pid in (worker.running().pid, worker.jvm()) if pid]
-    return sum(int(fields[11]) + int(fields[12]) for fields in stats) / os.sysconf("SC_CLK_TCK")
+    return sum(processes.cpu_s(pid) for pid in (worker.running().pid, worker.jvm()) if pid)

@@ -2,12 +2,12 @@
 import json
 import pathlib
 
-from .. import cache
-from ..connect.worker import tool
+from .. import processes
 from ..databases.postgres import configs
 from ..databases.servers import Postgres
 from ..mongodb.mongod import Mongod, original_plugin
-from ..servers import Node, ottla_binary
+from ..programs import ottla_binary
+from ..servers import Node
 from ..waiting import until
 from .site import IN_JAVA, JSON, JavaWorker, plugin, records, wait_for_values
 
@@ -62,7 +62,7 @@ def iceberg(node: Node) -> None:
     with JavaWorker(node, "iceberg", None, plugin("iceberg", "*.jar")) as worker:
         warehouse = worker.folder / "warehouse"
         _produce(node, "to-lake", [json.dumps({"id": number}) for number in range(100)])
-        tool(node, "topics", "--create", "--topic", "control-iceberg")
+        node.tool("topics", "--create", "--topic", "control-iceberg")
         worker.start()
         worker.configure("lake", PLAIN_JSON | {
             "connector.class": "org.apache.iceberg.connect.IcebergSinkConnector", "topics": "to-lake", "iceberg.tables": "shop.orders",
@@ -86,7 +86,7 @@ def mirror(node: Node) -> None:
 
 
 def _produce(node: Node, topic: str, values: list[str]) -> None:
-    cache.output([ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", topic], "\n".join(values) + "\n")
+    processes.output([ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", topic], "\n".join(values) + "\n")
 
 
 def _rows(warehouse: pathlib.Path) -> int:

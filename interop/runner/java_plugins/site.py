@@ -5,10 +5,10 @@ import shutil
 import zipfile
 from typing import Any, NamedTuple
 
-from .. import cache
-from ..connect.worker import PATIENCE_S, Settings, Worker
+from .. import cache, processes
+from ..connect.worker import Settings, Worker
 from ..servers import Node
-from ..waiting import until
+from ..waiting import PATIENCE_S, until
 
 SAMPLES = cache.INTEROP / "lanes" / "plugins"
 SERVICES = {
@@ -61,10 +61,6 @@ class JavaWorker(Worker):
     def put(self, name: str, settings: Settings) -> Any:
         return self.call("PUT", f"/connectors/{name}/config", json.dumps(settings))
 
-    def trace(self, name: str) -> str:
-        status, body, _ = self.call("GET", f"/connectors/{name}/status")
-        return "".join(part.get("trace") or "" for part in (body["connector"], *body["tasks"])) if status == 200 else ""
-
     def delete(self, *names: str) -> None:
         for name in names:
             assert self.call("DELETE", f"/connectors/{name}").status == 204
@@ -115,7 +111,7 @@ def numbers(topic: str, end: int, settings: Settings | None = None) -> Settings:
 def records(node: Node, prefix: str) -> list[Record]:
     """Returns the committed records of all topics whose names begin with `prefix`."""
     program = cache.python_program("librdkafka", cache.INTEROP / "lanes" / "databases" / "topics.py")
-    return [Record(*json.loads(line)) for line in cache.output([*program, node.address, prefix], within_s=PATIENCE_S).splitlines()]
+    return [Record(*json.loads(line)) for line in processes.output([*program, node.address, prefix], within_s=PATIENCE_S).splitlines()]
 
 
 def wait_for_values(node: Node, topic: str, count: int) -> list[str | None]:

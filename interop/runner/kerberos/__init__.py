@@ -4,11 +4,12 @@ import functools
 import pathlib
 from collections.abc import Callable, Mapping
 
+from .. import processes
 from ..tally import Tally
 from . import lasting, logins, peers
-from .site import Site
+from .domain import Domain
 
-Checks = Mapping[str, Callable[[Site], None]]
+Checks = Mapping[str, Callable[[Domain], None]]
 
 
 def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -21,12 +22,10 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     return _run(options, folder, tally, logins.CHECKS | peers.CHECKS | lasting.CHECKS)
 
 
+@processes.scope()
 def _run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally, checks: Checks) -> bool:
-    site = Site(folder)
-    try:
-        site.start()
-        chosen = {name: check for name, check in checks.items() if (options.only or "") in name}
-        outcomes = [tally.check(name, functools.partial(check, site)) for name, check in chosen.items()]
-        return all(outcomes)
-    finally:
-        site.stop()
+    domain = Domain(folder)
+    domain.start()
+    chosen = {name: check for name, check in checks.items() if (options.only or "") in name}
+    outcomes = [tally.check(name, functools.partial(check, domain)) for name, check in chosen.items()]
+    return all(outcomes)

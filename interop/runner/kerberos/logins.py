@@ -2,142 +2,142 @@
 import socket
 import sys
 
-from .. import cache
-from ..servers import ottla_binary
+from .. import cache, processes
+from ..programs import ottla_binary
+from .domain import SERVICE, Domain, Settings, fails, logs
 from .realm import CIPHERS, MODULE, Realm
-from .site import SERVICE, Settings, Site, fails, logs
 
 
-def tools_log_in(site: Site) -> None:
-    site.write_and_read(site.node, site.alice, site.create(site.node, site.alice))
-    site.create(site.node, {"sasl.kerberos.keytab": site.alice_keytab, "sasl.kerberos.principal": "alice"})
-    jaas = site.write(f"KafkaClient {{ {site.alice['sasl.jaas.config']} }};")
-    site.create(site.node, {}, variables=(f"KAFKA_OPTS=-Djava.security.auth.login.config={jaas}",))
-    tickets = site.kinit("alice", site.alice_keytab)
-    site.create(site.node, {}, variables=(tickets,))
-    site.create(site.node, {"sasl.jaas.config": f'{MODULE} useTicketCache=true ticketCache="{tickets.split("=")[1]}";'})
-    site.create(site.node, {"sasl.jaas.config": site.realm.login("alice", site.alice_keytab).replace("storeKey", "useTicketCache")})
+def tools_log_in(domain: Domain) -> None:
+    domain.write_and_read(domain.node, domain.alice, domain.create(domain.node, domain.alice))
+    domain.create(domain.node, {"sasl.kerberos.keytab": domain.alice_keytab, "sasl.kerberos.principal": "alice"})
+    jaas = domain.write(f"KafkaClient {{ {domain.alice['sasl.jaas.config']} }};")
+    domain.create(domain.node, {}, variables=(f"KAFKA_OPTS=-Djava.security.auth.login.config={jaas}",))
+    tickets = domain.kinit("alice", domain.alice_keytab)
+    domain.create(domain.node, {}, variables=(tickets,))
+    domain.create(domain.node, {"sasl.jaas.config": f'{MODULE} useTicketCache=true ticketCache="{tickets.split("=")[1]}";'})
+    domain.create(domain.node, {"sasl.jaas.config": domain.realm.login("alice", domain.alice_keytab).replace("storeKey", "useTicketCache")})
 
 
-def each_cipher_works(site: Site) -> None:
+def each_cipher_works(domain: Domain) -> None:
     for cipher in CIPHERS:
-        profile = site.write(site.realm.profile(f"permitted_enctypes = {cipher}"))
-        site.create(site.node, site.alice, variables=(f"KRB5_CONFIG={profile}",))
+        profile = domain.write(domain.realm.profile(f"permitted_enctypes = {cipher}"))
+        domain.create(domain.node, domain.alice, variables=(f"KRB5_CONFIG={profile}",))
 
 
-def kdc_is_found(site: Site) -> None:
-    folder = site.folder / "included"
+def kdc_is_found(domain: Domain) -> None:
+    folder = domain.folder / "included"
     folder.mkdir()
-    (folder / "realm.conf").write_text(site.realm.profile())
+    (folder / "realm.conf").write_text(domain.realm.profile())
     (folder / "realm.conf~").write_text("[broken")
     # The node's own listener is no KDC, so the next one is tried.
-    first = site.write(f"[realms]\nEXAMPLE.COM = {{\nkdc = {site.node.address}\n}}\nincludedir {folder}\n")
-    site.create(site.node, site.alice, variables=(f"KRB5_CONFIG={first}",))
-    properties = f"KAFKA_OPTS=-Djava.security.krb5.realm=EXAMPLE.COM -Djava.security.krb5.kdc=127.0.0.1:{site.realm.port}"
-    site.create(site.node, site.alice, variables=(f"KRB5_CONFIG={site.write('')}", properties))
+    first = domain.write(f"[realms]\nEXAMPLE.COM = {{\nkdc = {domain.node.address}\n}}\nincludedir {folder}\n")
+    domain.create(domain.node, domain.alice, variables=(f"KRB5_CONFIG={first}",))
+    properties = f"KAFKA_OPTS=-Djava.security.krb5.realm=EXAMPLE.COM -Djava.security.krb5.kdc=127.0.0.1:{domain.realm.port}"
+    domain.create(domain.node, domain.alice, variables=(f"KRB5_CONFIG={domain.write('')}", properties))
 
 
-def silent_kdc_is_passed_over(site: Site) -> None:
+def silent_kdc_is_passed_over(domain: Domain) -> None:
     """The connection's own deadline ends the wait for the first KDC."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        first = site.write(f"[realms]\nEXAMPLE.COM = {{\nkdc = 127.0.0.1:{silent.getsockname()[1]}\n}}\n")
-        impatient = site.alice | {"socket.connection.setup.timeout.ms": 1500}
-        site.create(site.node, impatient, variables=(f"KRB5_CONFIG={first}:{site.realm.config}",))
+        first = domain.write(f"[realms]\nEXAMPLE.COM = {{\nkdc = 127.0.0.1:{silent.getsockname()[1]}\n}}\n")
+        impatient = domain.alice | {"socket.connection.setup.timeout.ms": 1500}
+        domain.create(domain.node, impatient, variables=(f"KRB5_CONFIG={first}:{domain.realm.config}",))
 
 
-def librdkafka_logs_in(site: Site) -> None:
-    topic = site.create(site.node, site.alice)
-    tickets = site.kinit("alice", site.alice_keytab)
-    cache.output(site.kcat(tickets, "-P", "-t", topic), "one\n")
-    assert cache.output(site.kcat(tickets, "-C", "-t", topic, "-c", "1")) == "one\n"
+def librdkafka_logs_in(domain: Domain) -> None:
+    topic = domain.create(domain.node, domain.alice)
+    tickets = domain.kinit("alice", domain.alice_keytab)
+    processes.output(domain.kcat(tickets, "-P", "-t", topic), "one\n")
+    assert processes.output(domain.kcat(tickets, "-C", "-t", topic, "-c", "1")) == "one\n"
 
 
-def java_logs_in(site: Site) -> None:
-    cache.output(site.java("of-java", 3))
+def java_logs_in(domain: Domain) -> None:
+    processes.output(domain.java("of-java", 3))
 
 
-def replay_is_refused(site: Site) -> None:
+def replay_is_refused(domain: Domain) -> None:
     program = cache.INTEROP / "lanes" / "kerberos" / "raw.py"
-    site.realm.run("env", site.kinit("alice", site.alice_keytab), sys.executable, "-B", program, site.node.port)
-    logs(site.node, "the login of alice@EXAMPLE.COM is a replay")
+    domain.realm.run("env", domain.kinit("alice", domain.alice_keytab), sys.executable, "-B", program, domain.node.port)
+    logs(domain.node, "the login of alice@EXAMPLE.COM is a replay")
 
 
-def rights_are_those_of_the_short_name(site: Site) -> None:
-    bob: Settings = {"sasl.jaas.config": site.realm.login("bob/laptop", site.realm.add("bob/laptop"))}
-    fails(site.tool(site.node, bob, "topics", "--create", "--topic", "of-bob"), "uthoriz")
-    cache.output(site.tool(site.node, site.alice, "acls", "--add", "--allow-principal", "User:bob", "--operation", "Create", "--cluster"))
-    site.create(site.node, bob)
+def rights_are_those_of_the_short_name(domain: Domain) -> None:
+    bob: Settings = {"sasl.jaas.config": domain.realm.login("bob/laptop", domain.realm.add("bob/laptop"))}
+    fails(domain.tool(domain.node, bob, "topics", "--create", "--topic", "of-bob"), "uthoriz")
+    processes.output(domain.tool(domain.node, domain.alice, "acls", "--add", "--allow-principal", "User:bob", "--operation", "Create", "--cluster"))
+    domain.create(domain.node, bob)
 
 
-def other_realms_are_crossed(site: Site) -> None:
+def other_realms_are_crossed(domain: Domain) -> None:
     for name, user in (("PARTNER.COM", "carol"), ("STRANGER.COM", "alice")):
-        other = Realm(site.folder / name, name)
-        for realm in (site.realm, other):
+        other = Realm(domain.folder / name, name)
+        for realm in (domain.realm, other):
             realm.admin("addprinc", "-pw", "trust", f"krbtgt/EXAMPLE.COM@{name}")
         login: Settings = {"sasl.jaas.config": other.login(user, other.add(user))}
-        profile = site.write(other.profile(others=(site.realm,)) + "[domain_realm]\nlocalhost = EXAMPLE.COM\n")
+        profile = domain.write(other.profile(others=(domain.realm,)) + "[domain_realm]\nlocalhost = EXAMPLE.COM\n")
         variables = (f"KRB5_CONFIG={profile}",)
         other.start()
         try:
             if user == "carol":
-                site.create(site.node, login, variables=variables)
+                domain.create(domain.node, login, variables=variables)
             else:
-                fails(site.tool(site.node, login, "topics", "--list", variables=variables), "invalid credentials")
-                logs(site.node, "No rules apply to alice@STRANGER.COM")
+                fails(domain.tool(domain.node, login, "topics", "--list", variables=variables), "invalid credentials")
+                logs(domain.node, "No rules apply to alice@STRANGER.COM")
         finally:
             other.stop()
 
 
-def mistakes_of_clients_are_named(site: Site) -> None:
+def mistakes_of_clients_are_named(domain: Domain) -> None:
     def refused(login: Settings, reason: str, *variables: str) -> None:
-        fails(site.tool(site.node, login, "topics", "--list", variables=variables), reason)
+        fails(domain.tool(domain.node, login, "topics", "--list", variables=variables), reason)
 
     refused({}, "does not exist: run `kinit -c FILE:")
     refused({}, "the ticket cache KEYRING:persistent:0 is not a file", "KRB5CCNAME=KEYRING:persistent:0")
     refused({"sasl.jaas.config": f"{MODULE} useTicketCache=true principal=eve;"}, "belongs to alice@EXAMPLE.COM, not to eve",
-            site.kinit("alice", site.alice_keytab))
-    refused({"sasl.jaas.config": site.realm.login("eve", site.alice_keytab)}, "has no key for eve@EXAMPLE.COM; it has alice@")
-    refused(site.alice, "KDCs are not looked up in DNS", f"KRB5_CONFIG={site.write('')}")
-    refused(site.alice | {"sasl.kerberos.service.name": "none"}, "no ticket for none/localhost@EXAMPLE.COM: it does not know the service")
-    stale: Settings = {"sasl.kerberos.keytab": site.realm.add("stale", "+requires_preauth")}
-    site.realm.admin("cpw", "-randkey", "stale")
+            domain.kinit("alice", domain.alice_keytab))
+    refused({"sasl.jaas.config": domain.realm.login("eve", domain.alice_keytab)}, "has no key for eve@EXAMPLE.COM; it has alice@")
+    refused(domain.alice, "KDCs are not looked up in DNS", f"KRB5_CONFIG={domain.write('')}")
+    refused(domain.alice | {"sasl.kerberos.service.name": "none"}, "no ticket for none/localhost@EXAMPLE.COM: it does not know the service")
+    stale: Settings = {"sasl.kerberos.keytab": domain.realm.add("stale", "+requires_preauth")}
+    domain.realm.admin("cpw", "-randkey", "stale")
     refused(stale, "the client's key is wrong")
-    site.realm.add("http/localhost")
-    refused(site.alice | {"sasl.kerberos.service.name": "http"}, "the broker's log has the cause")
-    logs(site.node, "the ticket is for the service http/localhost@EXAMPLE.COM")
+    domain.realm.add("http/localhost")
+    refused(domain.alice | {"sasl.kerberos.service.name": "http"}, "the broker's log has the cause")
+    logs(domain.node, "the ticket is for the service http/localhost@EXAMPLE.COM")
 
 
-def mistakes_stop_the_start(site: Site) -> None:
-    node = site.new_node("mistaken", {})
+def mistakes_stop_the_start(domain: Domain) -> None:
+    node = domain.new_node("mistaken", {})
     node.format("ottla")
     jaas = "listener.name.clients.gssapi.sasl.jaas.config"
     mistakes: list[tuple[Settings, str]] = [
         ({jaas: None}, f"{jaas} is missing"),
-        ({jaas: site.realm.login(SERVICE, site.folder / "none")}, "none does not exist"),
-        ({jaas: site.realm.login(SERVICE, site.realm.config)}, "is damaged or no keytab"),
-        ({jaas: site.realm.login("kafka/other", site.keytab)}, f"it has {SERVICE}@EXAMPLE.COM"),
+        ({jaas: domain.realm.login(SERVICE, domain.folder / "none")}, "none does not exist"),
+        ({jaas: domain.realm.login(SERVICE, domain.realm.config)}, "is damaged or no keytab"),
+        ({jaas: domain.realm.login("kafka/other", domain.keytab)}, f"it has {SERVICE}@EXAMPLE.COM"),
         ({jaas: f"{MODULE} useTicketCache=true;"}, "needs useKeyTab=true"),
         ({"sasl.kerberos.principal.to.local.rules": "RULE:[1]"}, "Invalid rule: `RULE:[1]`"),
     ]
     for settings, reason in mistakes:
-        site.configure(node, settings)
+        domain.configure(node, settings)
         fails([*node.prefix, ottla_binary(), "server", "--config", str(node.properties)], reason)
 
 
-def keytab_is_read_again(site: Site) -> None:
-    former = site.kinit("alice", site.alice_keytab)
-    cache.output(site.kcat(former, "-L"))
-    site.realm.admin("ktadd", "-k", site.keytab, SERVICE)
-    site.create(site.node, site.alice)
-    cache.output(site.kcat(former, "-L"))
-    site.realm.admin("ktremove", "-k", site.keytab, SERVICE, "old")
-    fails(site.kcat(former, "-L", "-m", "1"), "invalid credentials")
-    logs(site.node, "the keytab has no key of version 1")
-    keys = site.keytab.read_bytes()
-    site.keytab.write_bytes(keys[:20])
-    site.create(site.node, site.alice)
-    site.keytab.write_bytes(keys)
-    logs(site.node, "the former keys stay")
+def keytab_is_read_again(domain: Domain) -> None:
+    former = domain.kinit("alice", domain.alice_keytab)
+    processes.output(domain.kcat(former, "-L"))
+    domain.realm.admin("ktadd", "-k", domain.keytab, SERVICE)
+    domain.create(domain.node, domain.alice)
+    processes.output(domain.kcat(former, "-L"))
+    domain.realm.admin("ktremove", "-k", domain.keytab, SERVICE, "old")
+    fails(domain.kcat(former, "-L", "-m", "1"), "invalid credentials")
+    logs(domain.node, "the keytab has no key of version 1")
+    keys = domain.keytab.read_bytes()
+    domain.keytab.write_bytes(keys[:20])
+    domain.create(domain.node, domain.alice)
+    domain.keytab.write_bytes(keys)
+    logs(domain.node, "the former keys stay")
 
 
 CHECKS = {

@@ -1,12 +1,10 @@
 """MIT's KDC on the loopback interface, with files of its own and without DNS."""
 import os
 import pathlib
-import socket
-import subprocess
 
-from .. import cache
-from ..servers import free_ports
-from ..waiting import PATIENCE_S, until
+from .. import cache, processes
+from ..processes import Process
+from ..servers import free_ports, listens
 
 # The KDC with its tools, and kcat on a librdkafka that has GSSAPI, each with its libraries.
 PACKAGES = ("krb5-kdc", "krb5-admin-server", "krb5-user", "libkrb5-3", "libk5crypto3", "libkrb5support0", "libgssapi-krb5-2",
@@ -27,7 +25,7 @@ class Realm:
         self.config = folder / "krb5.conf"
         self.log = folder / "kdc.log"
         self._root = cache.debian_packages(*PACKAGES)
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: Process | None = None
         folder.mkdir(parents=True)
         self.config.write_text(self.profile())
         (folder / "kdc.conf").write_text(self._kdc_profile())
@@ -63,7 +61,7 @@ class Realm:
                 f"KRB5_KDC_PROFILE={self.folder}/kdc.conf", program, *map(str, arguments)]
 
     def run(self, program: str, *arguments: object) -> str:
-        return cache.output(self.command(program, *arguments))
+        return processes.output(self.command(program, *arguments))
 
     def admin(self, *words: object) -> None:
         self.run("kadmin.local", "-p", "admin", *words)
@@ -80,16 +78,10 @@ class Realm:
         return f'{MODULE} useKeyTab=true storeKey=true keyTab="{keytab}" principal="{principal}@{self.name}";'
 
     def start(self) -> None:
-        with self.log.open("ab") as log:
-            self._process = subprocess.Popen(self.command("krb5kdc", "-n"), stdout=log, stderr=log)
-        until("the KDC listens", self._listens, self.log.read_text, within_s=30)
+        self._process = Process(self.command("krb5kdc", "-n"), self.log)
+        self._process.until("the KDC listens", lambda: listens(self.port))
 
     def stop(self) -> None:
         if self._process is not None:
-            self._process.terminate()
-            self._process.wait(PATIENCE_S)
+            self._process.stop()
             self._process = None
-
-    def _listens(self) -> bool:
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", self.port)) == 0

@@ -2,22 +2,24 @@
 import argparse
 import functools
 import pathlib
-import subprocess
 import urllib.request
 
-from ..monitoring.world import scrape, tool
-from ..servers import free_ports, ottla_binary
+from .. import processes
+from ..monitoring.world import scrape
+from ..processes import Process
+from ..programs import ottla_binary
+from ..servers import free_ports
 from ..tally import Tally
 from ..tier import stores
 from ..waiting import until
 from . import figures, jvm, kills, postgres, signed, stories
-from .site import Site, running
+from .site import LakeSite, running
 
 CONVERTERS = {"JSON": "org.apache.kafka.connect.json.JsonConverter", "Avro": "io.confluent.connect.avro.AvroConverter"}
 run_figures = figures.run
 
 
-def _tell(site: Site, options: argparse.Namespace, tally: Tally) -> bool:
+def _tell(site: LakeSite, options: argparse.Namespace, tally: Tally) -> bool:
     chosen = [story for story in stories.ALL if (options.only or "") in story.__name__]
     results = [tally.check(f"lake: {story.__doc__}", functools.partial(story, site)) for story in chosen]
     return all(results)
@@ -31,35 +33,27 @@ def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `lake`: the stories on MinIO, nodes with different lakes, `ottla lake`, and the catalog of SeaweedFS."""
-    store = stores.Minio(folder / "minio")
-    try:
-        with running(folder / "bucket", store=store) as site:
-            results = [_tell(site, options, tally), tally.check("lake: `ottla lake` fills the tables of its pattern", lambda: _apart(site))]
-    finally:
-        store.end()
+    with processes.scope(), running(folder / "bucket", store=stores.Minio(folder / "minio")) as site:
+        results = [_tell(site, options, tally), tally.check("lake: `ottla lake` fills the tables of its pattern", lambda: _apart(site))]
     return all([*results, tally.check("lake: no table starts if the nodes have different directories", lambda: _unshared(folder / "unshared")),
                 tally.check("lake: a table needs the right Read, and the console shows it", lambda: _guarded(folder / "guarded")),
                 tally.check("lake: a catalog takes the signatures of the right keys only", lambda: signed.run(folder / "signed"))])
 
 
-def _apart(site: Site) -> None:
-    tool(site.address, "topics", "--create", "--topic", "apart.a", "--config", "cleanup.policy=compact")
+@processes.scope()
+def _apart(site: LakeSite) -> None:
+    site.tool("topics", "--create", "--topic", "apart.a", "--config", "cleanup.policy=compact")
     site.send("apart.a", [("k", '{"n": 1}'), ("k", '{"n": 2}')])
     file = site.folder / "lake.properties"
     metrics = f"127.0.0.1:{free_ports(1)[0]}"
     file.write_text(f"ottla.http.listener={metrics}\nbootstrap.servers={site.address}\nottla.lake.topics=apart\\\\..*\nottla.lake.location={site.folder}/lake\n")
-    with (site.folder / "apart.log").open("w") as log:
-        process = subprocess.Popen([ottla_binary(), "lake", file], stdout=log, stderr=log)
-    try:
-        site.wait("apart.a")
-        assert [row["n"] for row in site.readers.rows(f"{site.folder}/lake/kafka/apart_a")] == [2]
-        assert 'ottla_lake_rows{topic="apart.a"} 1' in scrape(metrics)
-        site.cluster.kill()
-        until("the table waits for the broker", lambda: 'ottla_lake_state{topic="apart.a",writer="0"} 2' in scrape(metrics), lambda: scrape(metrics), pause_s=1)
-        process.terminate()
-        assert process.wait(30) == 0
-    finally:
-        process.kill()
+    process = Process([ottla_binary(), "lake", file], site.folder / "apart.log")
+    site.wait("apart.a")
+    assert [row["n"] for row in site.readers.rows(f"{site.folder}/lake/kafka/apart_a")] == [2]
+    assert 'ottla_lake_rows{topic="apart.a"} 1' in scrape(metrics)
+    site.cluster.kill()
+    until("the table waits for the broker", lambda: 'ottla_lake_state{topic="apart.a",writer="0"} 2' in scrape(metrics), lambda: scrape(metrics), pause_s=1)
+    assert process.stop(within_s=30) == 0
 
 
 def _guarded(folder: pathlib.Path) -> None:
@@ -68,18 +62,17 @@ def _guarded(folder: pathlib.Path) -> None:
                 "ottla.console.listeners": console}
     with running(folder, settings=settings) as site:
         denial = ("--topic", "secret", "--deny-principal", "User:*", "--operation", "Read")
-        tool(site.address, "acls", "--add", "--topic", "secret", "--allow-principal", "User:*", "--operation", "All")
-        tool(site.address, "acls", "--add", *denial)
+        site.tool("acls", "--add", "--topic", "secret", "--allow-principal", "User:*", "--operation", "All")
+        site.tool("acls", "--add", *denial)
 
         def is_refused(*words: str) -> bool:
-            command = [ottla_binary(), *words, "ottla.lake.enable=true", "--topic", "secret", "--bootstrap-server", site.address]
-            done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=120)
+            done = site.attempt(*words, "ottla.lake.enable=true", "--topic", "secret")
             return done.returncode == 1 and "also needs the right Read" in done.stdout + done.stderr
 
         assert is_refused("topics", "--create", "--config")
-        tool(site.address, "topics", "--create", "--topic", "secret")
+        site.tool("topics", "--create", "--topic", "secret")
         assert is_refused("configs", "--alter", "--add-config")
-        tool(site.address, "acls", "--remove", "--force", *denial)
+        site.tool("acls", "--remove", "--force", *denial)
         site.alter("secret", "enable=true")
         site.send("secret", ['{"n": 1}'])
         assert [row["n"] for row in site.rows("secret")] == [1]
@@ -91,29 +84,24 @@ def _guarded(folder: pathlib.Path) -> None:
         until("the console shows the table", lambda: "<td>kafka.secret</td><td>running</td>" in page(), page, pause_s=0.25)
 
 
+@processes.scope()
 def _unshared(folder: pathlib.Path) -> None:
-    site = Site(folder, 2, None, {})
+    site = LakeSite(folder, 2, None, {})
     with site.cluster.nodes[1].properties.open("a") as file:
         file.write(f"ottla.lake.location={folder}\n")
-    try:
-        site.cluster.start()
-        site.create("split")
-        until("the table stops", lambda: "do not see the same lake" in site.report("split"), lambda: site.report("split"), pause_s=0.25)
-    finally:
-        site.cluster.kill()
+    site.cluster.start()
+    site.create("split")
+    until("the table stops", lambda: "do not see the same lake" in site.report("split"), lambda: site.report("split"), pause_s=0.25)
 
 
 def run_kills(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `lake-kills`. `--only` takes words of the checks' names."""
+    @processes.scope()
     def story(nodes: int, place: str) -> None:
         store = stores.Minio(folder / f"minio-{nodes}") if place == "MinIO" else None
-        try:
-            with running(folder / f"kills-{nodes}-{place[-5:].lower()}", nodes, store) as site:
-                kills.kill(site, options.rounds)
-                kills.compare(site)
-        finally:
-            if store:
-                store.end()
+        with running(folder / f"kills-{nodes}-{place[-5:].lower()}", nodes, store) as site:
+            kills.kill(site, options.rounds)
+            kills.compare(site)
 
     checks = {f"{nodes} node(s) with {place}: each committed record is one row": functools.partial(story, nodes, place)
               for nodes in (1, 3) for place in ("a directory", "MinIO")}

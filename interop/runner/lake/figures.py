@@ -1,24 +1,21 @@
 """The lane `lake-figures`: the lake beside Iceberg's own sink connector, on the same topic in one run."""
 import argparse
-import contextlib
 import json
-import os
 import pathlib
 import random
-import re
-import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import NamedTuple
 
-from .. import cache
-from ..connect.worker import Worker, write_properties
-from ..monitoring.world import producer, tool
-from ..servers import ottla_binary
+from .. import cache, processes
+from ..connect.worker import Worker
+from ..processes import Process, cpu_s, memory_mib
+from ..programs import ottla_binary
+from ..servers import write_properties
 from ..tally import Tally
 from ..waiting import until
 from .jvm import SOURCES
-from .site import Site, running
+from .site import LakeSite, running
 
 RECORD_BYTES = 220
 INTERVAL_MS = 10_000
@@ -41,14 +38,14 @@ def _payloads(file: pathlib.Path) -> None:
     file.write_text("\n".join(lines))
 
 
-def _produce(site: Site, topic: str, count: int, *words: str) -> None:
-    tool(site.address, "producer-perf-test", "--topic", topic, "--num-records", str(count), "--throughput", "-1",
+def _produce(site: LakeSite, topic: str, count: int, *words: str) -> None:
+    site.tool("producer-perf-test", "--topic", topic, "--num-records", str(count), "--throughput", "-1",
          "--payload-file", str(site.folder / "payloads"), *words)
 
 
-def _p99_ms(site: Site, seconds: int) -> float:
+def _p99_ms(site: LakeSite, seconds: int) -> float:
     """Sends one record at a time, about a thousand in a second."""
-    client = producer(site.address, {"linger.ms": 0, "socket.nagle.disable": True})
+    client = site.producer({"linger.ms": 0, "socket.nagle.disable": True})
     times: list[float] = []
     end = time.monotonic() + seconds
     while time.monotonic() < end:
@@ -56,14 +53,6 @@ def _p99_ms(site: Site, seconds: int) -> float:
         client.flush(60)
         time.sleep(0.001)
     return sorted(times)[len(times) * 99 // 100] * 1000
-
-
-def _cpu_s(pid: int) -> float:
-    return sum(map(int, pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split()[11:13])) / os.sysconf("SC_CLK_TCK")
-
-
-def _peak_mb(pid: int) -> float:
-    return int(re.findall(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[0]) / 1024
 
 
 def _rows(table: pathlib.Path) -> int:
@@ -74,33 +63,29 @@ def _rows(table: pathlib.Path) -> int:
         return 0
 
 
-def _measure(site: Site, topic: str, count: int, table: pathlib.Path, start: Callable[[], "subprocess.Popen[bytes]"]) -> Measured:
+@processes.scope()
+def _measure(site: LakeSite, topic: str, count: int, table: pathlib.Path, start: Callable[[], Process]) -> Measured:
     """The first burst warms the process up."""
-    tool(site.address, "topics", "--create", "--topic", topic, "--partitions", "4")
+    site.create_topic(topic, 4)
     _produce(site, topic, count)
     process = start()
-    try:
-        until("the first burst is committed", lambda: _rows(table) >= count, lambda: _rows(table), pause_s=0.2, within_s=300)
-        before_s = _cpu_s(process.pid)
-        _produce(site, topic, count)
-        produced = time.monotonic()
-        until("the second burst is committed", lambda: _rows(table) >= 2 * count, lambda: _rows(table), pause_s=0.2, within_s=300)
-        return Measured((_cpu_s(process.pid) - before_s) / count * 1e6, _peak_mb(process.pid), time.monotonic() - produced)
-    finally:
-        process.kill()
-        process.wait()
+    until("the first burst is committed", lambda: _rows(table) >= count, lambda: _rows(table), pause_s=0.2, within_s=300)
+    before_s = cpu_s(process.pid)
+    _produce(site, topic, count)
+    produced = time.monotonic()
+    until("the second burst is committed", lambda: _rows(table) >= 2 * count, lambda: _rows(table), pause_s=0.2, within_s=300)
+    return Measured((cpu_s(process.pid) - before_s) / count * 1e6, memory_mib(process.pid), time.monotonic() - produced)
 
 
-def _start_ours(site: Site, topics: str = "ours", mode: str = "auto") -> "subprocess.Popen[bytes]":
+def _start_ours(site: LakeSite, topics: str = "ours", mode: str = "auto") -> Process:
     file = site.folder / "lake.properties"
     write_properties(file, {"bootstrap.servers": site.address, "ottla.lake.topics": topics, "ottla.lake.location": site.location,
                             "ottla.lake.mode": mode, "ottla.lake.state.dir": str(site.folder)})
-    with (site.folder / "ours.log").open("w") as log:
-        return subprocess.Popen([ottla_binary(), "lake", file], stdout=log, stderr=log)
+    return Process([ottla_binary(), "lake", file], site.folder / "ours.log")
 
 
-def _start_theirs(site: Site) -> "subprocess.Popen[bytes]":
-    tool(site.address, "topics", "--create", "--topic", "control-iceberg")
+def _start_theirs(site: LakeSite) -> Process:
+    site.tool("topics", "--create", "--topic", "control-iceberg")
     worker = Worker(site.cluster.nodes[0], "peer", {"offset.storage.file.filename": str(site.folder / "offsets"), "plugin.discovery": "only_scan"})
     file = site.folder / "sink.properties"
     write_properties(file, {
@@ -110,31 +95,21 @@ def _start_theirs(site: Site) -> "subprocess.Popen[bytes]":
         "iceberg.catalog.type": "hadoop", "iceberg.catalog.warehouse": site.location, "iceberg.kafka.bootstrap.servers": site.address,
         "iceberg.control.commit.interval-ms": str(INTERVAL_MS), "iceberg.control.commit.timeout-ms": "5000"})
     classes = f"{cache.jars('platform')}:{cache.project_classes(SOURCES / 'library')}"
-    with worker.log.open("w") as log:
-        return subprocess.Popen(["java", "-Xmx2g", "-cp", classes, "org.apache.kafka.connect.cli.ConnectStandalone", worker.properties, file], stdout=log, stderr=log)
+    return Process(["java", "-Xmx2g", "-cp", classes, "org.apache.kafka.connect.cli.ConnectStandalone", worker.properties, file], worker.log)
 
 
-@contextlib.contextmanager
-def _ours(site: Site, topics: str, mode: str = "auto") -> Iterator[int]:
-    with _start_ours(site, topics, mode) as process:
-        try:
-            yield process.pid
-        finally:
-            process.kill()
-
-
-def _wide(site: Site, name: str, tables: int, partitions: int, count: int) -> str:
+def _wide(site: LakeSite, name: str, tables: int, partitions: int, count: int) -> str:
     """Fills some tables from a backlog."""
     topics = [f"{name}_{number}" for number in range(tables)]
     for topic in topics:
-        tool(site.address, "topics", "--create", "--topic", topic, "--partitions", str(partitions))
+        site.create_topic(topic, partitions)
         _produce(site, topic, count // tables)
-    with _ours(site, f"{name}_.*") as pid:
+    with _start_ours(site, f"{name}_.*") as lake:
         until("all tables are filled", lambda: all(_rows(pathlib.Path(site.path(topic))) >= count // tables for topic in topics), pause_s=0.5)
-        return f"{tables} table(s) with {partitions} partition(s) each: {_cpu_s(pid) / count * 1e6:.1f} µs a record, {_peak_mb(pid):.0f} MB"
+        return f"{tables} table(s) with {partitions} partition(s) each: {cpu_s(lake.pid) / count * 1e6:.1f} µs a record, {memory_mib(lake.pid):.0f} MB"
 
 
-def _scan_s(site: Site, source: str) -> float:
+def _scan_s(site: LakeSite, source: str) -> float:
     def once() -> float:
         began = time.process_time()
         site.readers.sql(f"SELECT country, sum(price) FROM {source} GROUP BY country")
@@ -143,18 +118,18 @@ def _scan_s(site: Site, source: str) -> float:
     return min(once() for _ in range(3))
 
 
-def _upserts(site: Site, keys: int) -> str:
+def _upserts(site: LakeSite, keys: int) -> str:
     """Writes each key once, and then replaces random ones."""
-    tool(site.address, "topics", "--create", "--topic", "keyed", "--partitions", "4")
+    site.create_topic("keyed", 4)
     updates = keys // 10
     words = ("--command-property", "compression.type=lz4", "--record-key-range", str(keys), "--key-distribution")
     _produce(site, "keyed", keys, *words, "range")
-    with _ours(site, "keyed", "upsert") as pid:
+    with _start_ours(site, "keyed", "upsert") as lake:
         until("each key is a row", lambda: site.status("keyed").get("LAG") == "0", lambda: site.report("keyed"), pause_s=1, within_s=900)
-        filled_s = _cpu_s(pid)
+        filled_s = cpu_s(lake.pid)
         _produce(site, "keyed", updates, *words, "random")
         site.wait("keyed")
-        costs = f"{filled_s / keys * 1e6:.1f} µs a new key, {(_cpu_s(pid) - filled_s) / updates * 1e6:.1f} µs an update, {_peak_mb(pid):.0f} MB"
+        costs = f"{filled_s / keys * 1e6:.1f} µs a new key, {(cpu_s(lake.pid) - filled_s) / updates * 1e6:.1f} µs an update, {memory_mib(lake.pid):.0f} MB"
     table = f"iceberg_scan('{site.path('keyed')}')"
     assert site.readers.sql(f"SELECT count(*) AS rows FROM {table}") == [{"rows": keys}]
     site.readers.duckdb.sql(f"COPY (SELECT country, price FROM {table}) TO '{site.folder}/rewritten.parquet' (COMPRESSION zstd)")
@@ -162,9 +137,9 @@ def _upserts(site: Site, keys: int) -> str:
     return f"upserts into {keys} keys: {costs}; a scan takes {scans[0] / scans[1]:.1f} times that of one Parquet file with the same rows"
 
 
-def _latencies(site: Site, seconds: int) -> list[float]:
+def _latencies(site: LakeSite, seconds: int) -> list[float]:
     """Returns the p99 of a steady producer alone, and while the broker's own lake fills tables with the topic `ours`."""
-    tool(site.address, "topics", "--create", "--topic", "steady")
+    site.tool("topics", "--create", "--topic", "steady")
     alone = _p99_ms(site, seconds)
     for topic in "ours", "theirs":
         site.alter(topic, f"enable=true,ottla.lake.table=backfill.{topic},ottla.lake.commit.interval.ms={INTERVAL_MS}")

@@ -3,24 +3,25 @@ import contextlib
 import json
 import os
 import pathlib
-import subprocess
 import sys
 from collections.abc import Iterator
+from subprocess import PIPE
 from typing import Any
 
-from .. import cache
-from ..monitoring.world import repeated
-from ..servers import REPOSITORY, free_ports
+from .. import cache, processes
+from ..background import repeated
+from ..processes import Process
+from ..programs import REPOSITORY
+from ..servers import free_ports
 from .readers import ordered
-from .site import Site, running
+from .site import LakeSite, running
 
 SOURCES = REPOSITORY / "interop" / "lanes" / "lake"
-QUIET = ["-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:+UseSerialGC"]
 
 
 def spark_jar() -> str:
     """Returns Iceberg's runtime for Spark."""
-    folder = cache.prepared("iceberg-spark-1.12.0", lambda partial: cache.output(
+    folder = cache.prepared("iceberg-spark-1.12.0", lambda partial: processes.output(
         ["mvn", "-q", "-B", "-f", SOURCES / "spark" / "pom.xml", "dependency:copy-dependencies", f"-DoutputDirectory={partial}"], within_s=900))
     return str(next(pathlib.Path(folder).glob("iceberg-spark-runtime*.jar")))
 
@@ -33,18 +34,17 @@ class Judges:
         (folder / "warehouse").mkdir(parents=True)
         (port,) = free_ports(1)
         self.url = f"http://127.0.0.1:{port}"
-        command = ["java", *QUIET, "-cp", cache.project_classes(SOURCES / "library"), "Judge", str(port), str(folder / "warehouse")]
+        command = ["java", *cache.QUICK_START, "-cp", cache.project_classes(SOURCES / "library"), "Judge", str(port), str(folder / "warehouse")]
         self.spark = self._spark({"ottla": catalog, "other": self.url})
-        with (folder / "library.log").open("w") as log:
-            self.library = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
-        assert self._line() == "ready"
+        self.library = Process(command, folder / "library.log", stdin=PIPE, stdout=PIPE)
+        assert self.library.read_line() == "ready"
 
     def _spark(self, catalogs: dict[str, str]) -> Any:
         os.environ["SPARK_LOCAL_IP"] = "127.0.0.1"
         cache.python_module("pyspark", "pyspark==4.1.*")
         __import__("pyspark.sql")
         settings = {"spark.driver.extraClassPath": spark_jar(), "spark.ui.enabled": "false", "spark.ui.showConsoleProgress": "false",
-                    "spark.sql.shuffle.partitions": "1", "spark.log.level": "ERROR", "spark.driver.extraJavaOptions": " ".join(QUIET),
+                    "spark.sql.shuffle.partitions": "1", "spark.log.level": "ERROR", "spark.driver.extraJavaOptions": " ".join(cache.QUICK_START),
                     "spark.sql.warehouse.dir": str(self.folder / "spark"), "spark.sql.session.timeZone": "UTC",
                     "spark.sql.extensions": "org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions"}
         for name, url in catalogs.items():
@@ -52,20 +52,13 @@ class Judges:
             settings |= {f"spark.sql.catalog.{name}{suffix}": value for suffix, value in own.items()}
         return sys.modules["pyspark.sql"].SparkSession.builder.master("local[1]").config(map=settings).getOrCreate()
 
-    def _line(self) -> str:
-        assert self.library.stdout
-        line = self.library.stdout.readline()
-        assert line, (self.folder / "library.log").read_text()[-3000:]
-        return line.strip()
-
-    def agree(self, site: Site) -> None:
+    def agree(self, site: LakeSite) -> None:
         """The library has the rows that DuckDB and PyIceberg have, and Spark also has their values."""
         folders = sorted(pathlib.Path(site.location).glob("*/*/metadata"))
         assert folders
         for folder in (metadata.parent for metadata in folders if ".tables" not in str(metadata)):
             wanted = site.readers.rows(str(folder))
-            print(folder, file=self.library.stdin, flush=True)
-            places = sorted(tuple(map(int, place.split(":"))) for place in self._line().split())
+            places = sorted(tuple(map(int, place.split(":"))) for place in self.library.ask(str(folder)).split())
             assert places == [(row["_kafka_partition"], row["_kafka_offset"]) for row in wanted], f"the library differs in {folder}"
             found = ordered(self.spark.table(f"ottla.{folder.parent.name}.{folder.name}").toArrow().to_pylist())
             assert len(found) == len(wanted), f"Spark has {len(found)} of {len(wanted)} rows of {folder}"
@@ -90,7 +83,7 @@ class Judges:
             site.wait("shared")
             calls = ["rewrite_data_files(table => 'kafka.shared', options => map('rewrite-all', 'true'))", "rewrite_manifests('kafka.shared')",
                      "expire_snapshots(table => 'kafka.shared', older_than => TIMESTAMP '2999-01-01', retain_last => 2)"]
-            with repeated(write, 0.5):
+            with repeated(write, pause_s=0.5):
                 for call in calls:
                     # Spark gives a rewrite up if Ottla has deleted one of its rows or merged one of its files meanwhile.
                     with contextlib.suppress(Exception):

@@ -6,9 +6,10 @@ import random
 import time
 from typing import Any
 
-from ..monitoring.world import kafka, producer, repeated
+from ..background import repeated
+from ..site import Site, kafka
 from ..waiting import until
-from .site import Site
+from .site import LakeSite
 
 TOPICS = ("events", "keyed")
 PARTITIONS = 3
@@ -27,7 +28,7 @@ class Load:
         """Writes one transaction. After an error, a new producer takes over."""
         try:
             if self.client is None:
-                self.client = producer(self.address, {"transactional.id": "load", "reconnect.backoff.max.ms": 200, "retry.backoff.max.ms": 200})
+                self.client = Site(self.address).producer({"transactional.id": "load", "reconnect.backoff.max.ms": 200, "retry.backoff.max.ms": 200})
                 self.client.init_transactions(20)
             self.client.begin_transaction()
             is_aborted = random.random() < 0.2
@@ -42,7 +43,7 @@ class Load:
             self.client = None
 
 
-def kill(site: Site, rounds: int) -> None:
+def kill(site: LakeSite, rounds: int) -> None:
     """Kills a node at a random time after both tables have advanced, again and again."""
     nodes = site.cluster.nodes
     site.create("events", ".format=json", ".snapshot.retention.ms=20000", f".writers={min(len(nodes), 2)}", partitions=PARTITIONS)
@@ -55,7 +56,7 @@ def kill(site: Site, rounds: int) -> None:
             return [int(site.store.get(f"{site.folder.name}/{hint}") if site.store else (site.folder / "lake" / hint).read_text()) for hint in hints]
         return [0, 0]
 
-    with repeated(load.step, 0.02):
+    with repeated(load.step, pause_s=0.02):
         for _ in range(rounds):
             before = versions()
             until("both tables advance", lambda before=before: all(now > then for now, then in zip(versions(), before, strict=True)),  # type: ignore[misc]
@@ -85,7 +86,7 @@ def _committed(address: str, topic: str) -> list[Any]:
     return sorted(messages, key=lambda message: (message.partition(), message.offset()))
 
 
-def compare(site: Site) -> None:
+def compare(site: LakeSite) -> None:
     """Each committed record is one row or one error, and no aborted one is."""
     for topic in TOPICS:
         rows = site.rows(topic)

@@ -6,11 +6,11 @@ import random
 import time
 import urllib.request
 
+from ..background import repeated
 from ..databases.servers import Postgres
-from ..monitoring.world import repeated
 from ..servers import free_ports
 from ..waiting import until
-from .site import Site, running
+from .site import LakeSite, running
 
 TOPIC = "shop.public.items"
 TABLE = ("CREATE TABLE items (id int PRIMARY KEY, n int, price numeric(10, 2), at timestamptz, local timestamp, day date, uid uuid, "
@@ -37,7 +37,7 @@ def _connect(url: str, database: Postgres, converter: str) -> None:
     urllib.request.urlopen(request, timeout=120).close()
 
 
-def _compare(site: Site, database: Postgres) -> None:
+def _compare(site: LakeSite, database: Postgres) -> None:
     database.sql("INSERT INTO items (id) VALUES (1000)")
     path = site.path("shop_public_items")
     until("the last row arrives", lambda: site.readers.sql(f"SELECT 1 FROM iceberg_scan('{path}') WHERE _kafka_key = '{{\"id\":1000}}'"),
@@ -62,7 +62,7 @@ def run(folder: pathlib.Path, rounds: int, converter: str) -> None:
         until("the snapshot arrives", lambda: site.status(TOPIC).get("ROWS") == "1", lambda: site.report(TOPIC), pause_s=0.25)
         changes = {rounds * (number + 1) // (len(CHANGES) + 1): CHANGES[:number + 1] for number in range(len(CHANGES))}
         done = 0
-        with repeated(lambda: _change(database), 0.02), database.connect() as other:
+        with repeated(lambda: _change(database), pause_s=0.02), database.connect() as other:
             for number in range(rounds):
                 for statement in changes.get(number, [])[done:]:
                     other.execute(statement)

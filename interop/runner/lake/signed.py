@@ -6,11 +6,11 @@ import json
 import pathlib
 import re
 import sys
-import threading
 import urllib.parse
 from collections.abc import Iterator
 
-from .. import cache
+from .. import cache, processes
+from ..background import listening
 from ..tier import stores
 from ..waiting import until
 from .site import running
@@ -64,29 +64,23 @@ def _proxy(catalog_port: int) -> Iterator[str]:
     cache.python_module("botocore", "botocore==1.40.*")
     for name in "auth", "awsrequest", "credentials":
         __import__(f"botocore.{name}")
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), type("Proxy", (_Proxy,), {"catalog_port": catalog_port})) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        try:
-            yield f"http://127.0.0.1:{server.server_port}"
-        finally:
-            server.shutdown()
+    with listening(type("Proxy", (_Proxy,), {"catalog_port": catalog_port})) as address:
+        yield f"http://{address}"
 
 
+@processes.scope()
 def run(folder: pathlib.Path) -> None:
     """An upsert table gets columns and merges, and a wrong key stops the table with the remedy."""
     store = stores.Seaweed(folder / "seaweed", has_catalog=True)
-    try:
-        status, text = store.request("PUT", "/buckets", json.dumps({"name": TABLE_BUCKET}).encode(), service=SERVICE)
-        assert status == 200, text
-        with _proxy(store.catalog_port) as url:
-            settings = {"ottla.lake.catalog.uri": url, "ottla.lake.catalog.warehouse": WAREHOUSE, "ottla.lake.listeners": "", "ottla.lake.location": "",
-                        "ottla.lake.catalog.rest.sigv4-enabled": "true", "ottla.lake.catalog.rest.signing-name": SERVICE}
-            _upserts(folder / "right", store, settings)
-            with running(folder / "wrong", store=store, settings=settings | {"ottla.lake.s3.secret.access.key": "wrong"}) as site:
-                site.create("refused")
-                until("the table stops", lambda: "check the keys of ottla.lake.s3" in site.report("refused"), lambda: site.report("refused"), pause_s=0.25)
-    finally:
-        store.end()
+    status, text = store.request("PUT", "/buckets", json.dumps({"name": TABLE_BUCKET}).encode(), service=SERVICE)
+    assert status == 200, text
+    with _proxy(store.catalog_port) as url:
+        settings = {"ottla.lake.catalog.uri": url, "ottla.lake.catalog.warehouse": WAREHOUSE, "ottla.lake.listeners": "", "ottla.lake.location": "",
+                    "ottla.lake.catalog.rest.sigv4-enabled": "true", "ottla.lake.catalog.rest.signing-name": SERVICE}
+        _upserts(folder / "right", store, settings)
+        with running(folder / "wrong", store=store, settings=settings | {"ottla.lake.s3.secret.access.key": "wrong"}) as site:
+            site.create("refused")
+            until("the table stops", lambda: "check the keys of ottla.lake.s3" in site.report("refused"), lambda: site.report("refused"), pause_s=0.25)
 
 
 def _upserts(folder: pathlib.Path, store: stores.Seaweed, settings: dict[str, str]) -> None:

@@ -3,14 +3,15 @@ import contextlib
 import functools
 import json
 import pathlib
-import subprocess
 import urllib.request
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from ..monitoring.world import add_settings, producer, tool
+from .. import processes
+from ..monitoring.world import add_settings
 from ..nodes import Cluster
-from ..servers import free_ports, ottla_binary
+from ..servers import free_ports
+from ..site import Site
 from ..tier import stores
 from ..waiting import until
 from .readers import Readers, Row
@@ -25,7 +26,7 @@ def s3_settings(store: stores.Store) -> dict[str, str]:
             "ottla.lake.s3.secret.access.key": stores.SECRET_KEY}
 
 
-class Site:
+class LakeSite(Site):
     """The first node has the registry and the catalog. A setting with an empty value is left out."""
 
     def __init__(self, folder: pathlib.Path, nodes: int, store: stores.Store | None, settings: dict[str, str]) -> None:
@@ -37,7 +38,7 @@ class Site:
         self.metrics = f"127.0.0.1:{free_ports(1)[0]}"
         own = {"ottla.lake.location": self.location, "ottla.lake.state.dir": str(folder), "ottla.lake.schema.registry.url": self.registry}
         self.cluster = Cluster(folder, ["ottla"] * nodes, SETTINGS | own | (s3_settings(store) if store else {}) | settings)
-        self.address = self.cluster.address
+        super().__init__(self.cluster.address)
         first = {"schema.registry.listeners": self.registry, "ottla.lake.listeners": self.catalog, "ottla.http.listener": self.metrics}
         add_settings(self.cluster.nodes[0], first | settings)
 
@@ -48,20 +49,17 @@ class Site:
 
     def create(self, topic: str, *settings: str, partitions: int = 1) -> None:
         """Creates a topic with a table. A setting that begins with a dot is one of the lake."""
-        configs = [f"--config={'ottla.lake' * setting.startswith('.')}{setting}" for setting in (".enable=true", *settings)]
-        tool(self.address, "topics", "--create", "--topic", topic, "--partitions", str(partitions), *configs)
+        configs = ("ottla.lake" * setting.startswith(".") + setting for setting in (".enable=true", *settings))
+        self.create_topic(topic, partitions, *configs)
 
     def alter(self, topic: str, setting: str) -> None:
         """Changes a setting of the lake."""
-        tool(self.address, "configs", "--alter", "--topic", topic, "--add-config", f"ottla.lake.{setting}")
+        self.tool("configs", "--alter", "--topic", topic, "--add-config", f"ottla.lake.{setting}")
 
     def send(self, topic: str, records: Iterable[str | bytes | tuple[Any, Any]], **options: Any) -> None:
         """Writes values, or pairs of key and value."""
-        client = producer(self.address)
-        for record in records:
-            key, value = record if isinstance(record, tuple) else (None, record)
-            client.produce(topic, value, key, **options)
-        assert client.flush(60) == 0
+        pairs = (record if isinstance(record, tuple) else (None, record) for record in records)
+        self.produce(topic, ({"key": key, "value": value} | options for key, value in pairs))
 
     def register(self, subject: str, kind: str, schema: str) -> bytes:
         """Registers a schema, and returns the bytes that stand before its payloads."""
@@ -72,8 +70,7 @@ class Site:
 
     def report(self, topic: str) -> str:
         """Returns what `ottla tables` prints."""
-        done = subprocess.run([ottla_binary(), "tables", "--bootstrap-server", self.address, "--topic", topic],
-                              capture_output=True, text=True, check=False, timeout=120)
+        done = self.attempt("tables", "--topic", topic)
         return done.stdout + done.stderr
 
     def status(self, topic: str) -> dict[str, str]:
@@ -97,11 +94,9 @@ class Site:
 
 
 @contextlib.contextmanager
-def running(folder: pathlib.Path, nodes: int = 1, store: stores.Store | None = None, settings: dict[str, str] | None = None) -> Iterator[Site]:
+def running(folder: pathlib.Path, nodes: int = 1, store: stores.Store | None = None, settings: dict[str, str] | None = None) -> Iterator[LakeSite]:
     """Runs a site during the block."""
-    site = Site(folder, nodes, store, settings or {})
-    try:
+    site = LakeSite(folder, nodes, store, settings or {})
+    with processes.scope():
         site.cluster.start()
         yield site
-    finally:
-        site.cluster.kill()

@@ -9,10 +9,10 @@ import urllib.request
 import uuid
 from typing import Any
 
-from ..monitoring.world import producer, scrape, tool
+from ..monitoring.world import scrape
 from ..waiting import until
 from .readers import values
-from .site import Site
+from .site import LakeSite
 
 DEEP = "[" * 40 + "1" + "]" * 40
 # Each record is its own commit, with the row that it must become.
@@ -29,7 +29,7 @@ WILD: list[tuple[str, dict[str, Any]]] = [
 ]
 
 
-def wild_json(site: Site) -> None:
+def wild_json(site: LakeSite) -> None:
     """JSON as people write it changes no value, also after a merge, and a bad record is in the errors table once"""
     site.create("wild")
     for text, _ in WILD:
@@ -46,10 +46,10 @@ def wild_json(site: Site) -> None:
     assert re.search(r'ottla_lake_bad_records_total\{topic="wild"} 2\b', scrape(site.metrics))
 
 
-def transactions(site: Site) -> None:
+def transactions(site: LakeSite) -> None:
     """a table gets the earlier records of its topic as bytes, and no aborted ones"""
     site.create("plain", ".enable=false")
-    client = producer(site.address, {"transactional.id": "plain"})
+    client = site.producer({"transactional.id": "plain"})
     client.init_transactions()
     for value, end in (b"kept", client.commit_transaction), (b"aborted", client.abort_transaction), (None, client.commit_transaction):
         client.begin_transaction()
@@ -76,7 +76,7 @@ def _record(**fields: Any) -> str:
     return json.dumps({"type": "record", "name": "R", "fields": described})
 
 
-def avro(site: Site) -> None:
+def avro(site: LakeSite) -> None:
     """Avro keeps each type, a new schema widens and adds columns, and a key with a new schema stays the same key"""
     site.create("avro", "cleanup.policy=compact")
     common = {"day": {"type": "int", "logicalType": "date"}, "at": {"type": "long", "logicalType": "timestamp-millis"},
@@ -104,7 +104,7 @@ def avro(site: Site) -> None:
     assert len(site.readers.rows(site.path("avro_errors"))) == 1
 
 
-def other_schemas(site: Site) -> None:
+def other_schemas(site: LakeSite) -> None:
     """Protobuf and JSON Schema become columns without defaults or losses, and a recursive schema gives errors"""
     site.create("mixed")
     message = site.register("one", "PROTOBUF", 'syntax = "proto3"; message M { int64 id = 1; repeated string tags = 2; }')
@@ -117,7 +117,7 @@ def other_schemas(site: Site) -> None:
     assert site.rows("recursive") == [] and len(site.readers.rows(site.path("recursive_errors"))) == 1
 
 
-def exact_types(site: Site) -> None:
+def exact_types(site: LakeSite) -> None:
     """times keep their microseconds, and an unsigned number its value"""
     site.create("exact", ".partition.by=bucket(16, hash)")
     proto = 'syntax = "proto3"; import "google/protobuf/timestamp.proto"; message E { uint64 hash = 1; google.protobuf.Timestamp at = 2; }'
@@ -133,7 +133,7 @@ def exact_types(site: Site) -> None:
     assert len(site.readers.table(site.path("exact")).scan(row_filter=f"hash = '{2**64 - 1}'").to_arrow()) == 1, "the row is in its bucket"
 
 
-def partitions(site: Site) -> None:
+def partitions(site: LakeSite) -> None:
     """readers find each row of a partitioned upsert table by its filters, also after the partitioning has changed"""
     site.create("parts", "cleanup.policy=compact", ".partition.by=bucket(3, id), truncate(2, name), month(_kafka_timestamp), even", partitions=2)
     site.send("parts", [(str(n), json.dumps({"id": n, "name": f"ä{n}x", "even": n % 2 == 0})) for n in range(6)], timestamp=1_700_000_000_000)
@@ -156,7 +156,7 @@ def _status(url: str, method: str = "GET", **headers: str) -> int:
         return error.code
 
 
-def catalog(site: Site) -> None:
+def catalog(site: LakeSite) -> None:
     """DuckDB and PyIceberg attach the catalog, which refuses writes, other sites and other paths"""
     site.create("listed", ".table=shop.listed")
     site.send("listed", ['{"id": 1}'])
@@ -172,23 +172,23 @@ def catalog(site: Site) -> None:
     assert _status(f"{site.catalog}/v1/namespaces/..%2Flake%2Fshop/tables/listed") == 404
 
 
-def troubles(site: Site) -> None:
+def troubles(site: LakeSite) -> None:
     """`ottla tables` says why a table has stopped and what it has missed, and a topic that is created anew keeps the rows"""
     site.create("strict", ".errors=stop", ".format=json")
     site.send("strict", ['{"n": 0}', "bad", '{"n": 2}', '{"n": 3}'])
     until("the table stops", lambda: "offset 1 of strict-0 is bad" in site.report("strict"), lambda: site.report("strict"), pause_s=0.25)
     assert site.status("strict").items() >= {"STATE": "stopped", "ROWS": "1", "LAG": "3"}.items(), site.report("strict")
     (site.folder / "cut.json").write_text('{"version": 1, "partitions": [{"topic": "strict", "partition": 0, "offset": 3}]}')
-    tool(site.address, "delete-records", "--offset-json-file", str(site.folder / "cut.json"))
+    site.tool("delete-records", "--offset-json-file", str(site.folder / "cut.json"))
     site.alter("strict", "errors=skip")
     assert [row["n"] for row in site.rows("strict")] == [0, 3] and "lacks 2 offsets" in site.report("strict")
-    tool(site.address, "topics", "--delete", "--topic", "strict")
+    site.tool("topics", "--delete", "--topic", "strict")
     site.create("strict")
     site.send("strict", ['{"n": 4}'])
     until("the new topic is read", lambda: site.status("strict").get("ROWS") == "3", lambda: site.report("strict"), pause_s=0.25)
 
 
-def token(site: Site) -> None:
+def token(site: LakeSite) -> None:
     """with a token, the catalog serves no route without it"""
     for path in "config", "namespaces", "namespaces/a", "namespaces/a/tables", "namespaces/a/tables/b":
         assert [_status(f"{site.catalog}/v1/{path}", **header) for header in ({}, {"Authorization": "Bearer secre"})] == [401, 401], path

@@ -4,11 +4,10 @@ import functools
 import html.parser
 import pathlib
 import re
-import subprocess
 import urllib.parse
 
-from .. import cache
-from ..servers import REPOSITORY
+from .. import cache, processes
+from ..programs import REPOSITORY
 from ..tally import Tally
 
 MDBOOK = "mdbook=0.5"
@@ -47,7 +46,7 @@ def _check_summary() -> None:
 
 def _build(book: pathlib.Path) -> None:
     command = [str(cache.conda_package(MDBOOK) / "bin" / "mdbook"), "build", "--dest-dir", str(book), str(REPOSITORY)]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    done = processes.run(command)
     assert done.returncode == 0 and not re.search("WARN|ERROR", done.stderr), done.stderr
 
 

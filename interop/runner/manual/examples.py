@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Callable
 
 from .. import cache
-from ..servers import REPOSITORY, cargo_profile, ottla_binary
+from ..programs import REPOSITORY, built
 from ..tally import Tally
 from .terminal import Terminal, expect, terminal
 
@@ -61,12 +61,8 @@ def _count_words(user: Terminal, rust: Language, send_line: str, read_counts: st
 
 
 def _rust() -> Language:
-    """The gate has built the examples beside `OTTLA_BIN`."""
-    built = pathlib.Path(ottla_binary()).absolute().with_name("ottla-examples")
-    if not built.is_file() or cargo_profile(ottla_binary()) == "release":
-        cache.output(["cargo", "build", "--quiet", "--profile", cargo_profile(ottla_binary()),
-                      "--manifest-path", str(EXAMPLES / "rust/Cargo.toml")], within_s=3600)
-    return lambda task: [str(built), task]
+    program = built("ottla-examples")
+    return lambda task: [program, task]
 
 
 def _java() -> Language:

@@ -7,7 +7,7 @@ import time
 from .. import cache
 from ..console.browser import chromium
 from ..console.pictures import PILLOW
-from ..servers import REPOSITORY
+from ..programs import REPOSITORY
 from ..tally import Tally
 from .terminal import terminal
 

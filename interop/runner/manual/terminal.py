@@ -4,11 +4,12 @@ import dataclasses
 import os
 import pathlib
 import re
-import subprocess
 from collections.abc import Iterator
+from subprocess import PIPE
 
 from ..image.network import Network
-from ..servers import ottla_binary
+from ..processes import Process
+from ..programs import ottla_binary
 from ..waiting import until
 
 WITHIN_S = 180
@@ -24,15 +25,12 @@ class Terminal:
 
     folder: pathlib.Path
     network: Network
-    shell: "subprocess.Popen[str]"
+    shell: Process
 
     def run(self, commands: str) -> str:
         """Types commands, and returns their standard output. Fails if one of them fails."""
-        assert self.shell.stdin and self.shell.stdout
         (self.folder / "typed.sh").write_text(commands)
-        print(f"timeout --foreground {WITHIN_S} bash -eo pipefail typed.sh </dev/null >typed.out 2>typed.err; echo $?",
-              file=self.shell.stdin, flush=True)
-        code = self.shell.stdout.readline().strip()
+        code = self.shell.ask(f"timeout --foreground {WITHIN_S} bash -eo pipefail typed.sh </dev/null >typed.out 2>typed.err; echo $?")
         printed = self.read("typed.out")
         assert code == "0", f"{commands.strip()} has ended with {code}: {printed}{self.read('typed.err')[-3000:]}"
         return printed
@@ -60,10 +58,10 @@ def terminal(folder: pathlib.Path, *paths: pathlib.Path) -> Iterator[Terminal]:
     (folder / "bin" / "ottla").symlink_to(pathlib.Path(ottla_binary()).absolute())
     path = os.pathsep.join([str(folder / "bin"), *map(str, paths), os.environ["PATH"]])
     environment = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")} | {"PATH": path}
-    with contextlib.closing(Network([])) as network, subprocess.Popen(
-            [*network.entered(), *AS_NOBODY, "bash"], cwd=folder, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            text=True) as shell:
+    with (contextlib.closing(Network([])) as network,
+          Process([*network.entered(), *AS_NOBODY, "bash"], cwd=folder, env=environment, stdin=PIPE, stdout=PIPE) as shell):
         yield Terminal(folder, network, shell)
+        shell.finish()
 
 
 def missing_lines(expected: str, printed: str) -> list[str]:

@@ -9,7 +9,7 @@ import re
 from .. import cache
 from ..databases.servers import Postgres
 from ..lake.readers import duckdb_program
-from ..servers import REPOSITORY
+from ..programs import REPOSITORY
 from ..tally import Tally
 from ..waiting import until
 from .terminal import Terminal, expect, missing_lines, terminal

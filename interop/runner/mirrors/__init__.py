@@ -1,16 +1,16 @@
 """Mirrors: `ottla migrate` and `ottla cluster-mirrors`, with Apache Kafka and Ottla as sources."""
 import argparse
-import contextlib
 import functools
 import pathlib
 from collections.abc import Callable
 
+from .. import processes
 from ..tally import Tally
 from . import belongings, failback, figures, interrupts, stories
 
-# A story gets its folder, a stack that ends its servers, and the number of rounds. It returns its checks in their order.
+# A story gets its folder and the number of rounds. It returns its checks in their order.
 Checks = dict[str, Callable[[], None]]
-Story = Callable[[pathlib.Path, contextlib.ExitStack, int], Checks]
+Story = Callable[[pathlib.Path, int], Checks]
 
 PARTS: dict[str, Story] = {
     "belongings": belongings.story,
@@ -44,5 +44,5 @@ def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally)
 
 def _tell(part: str, story: Story, rounds: int, folder: pathlib.Path, tally: Tally) -> bool:
     folder.mkdir(parents=True)
-    with contextlib.ExitStack() as stack:
-        return all(tally.check(f"{part}: {name}", check) for name, check in story(folder, stack, rounds).items())
+    with processes.scope():
+        return all(tally.check(f"{part}: {name}", check) for name, check in story(folder, rounds).items())

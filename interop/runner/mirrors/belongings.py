@@ -1,5 +1,4 @@
 """What a mirror copies beside the records, what stands in its way, and what the console shows of it."""
-import contextlib
 import json
 import pathlib
 import urllib.error
@@ -8,8 +7,8 @@ import urllib.request
 from collections.abc import Callable
 from typing import Any
 
-from ..monitoring.world import kafka, producer
 from ..servers import free_ports
+from ..site import kafka
 from ..waiting import PATIENCE_S, until
 from . import records, sites
 from .sites import AUTHORIZER
@@ -17,9 +16,9 @@ from .sites import AUTHORIZER
 SHARES = {"share.coordinator.state.topic.num.partitions": "1"}
 
 
-def story(folder: pathlib.Path, stack: contextlib.ExitStack, _rounds: int) -> dict[str, Callable[[], None]]:
+def story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
     """The part `belongings`."""
-    move = Move(folder, stack)
+    move = Move(folder)
     return {
         "wrong addresses and files create no mirror": move.mistakes,
         "each obstacle is named, and the rest is copied": move.obstacles,
@@ -49,10 +48,10 @@ def _record(name: str, field: str = "int") -> str:
 class Move:
     """Two single nodes with authorizers and schema registries."""
 
-    def __init__(self, folder: pathlib.Path, stack: contextlib.ExitStack) -> None:
+    def __init__(self, folder: pathlib.Path) -> None:
         self.old, self.new, self.page = (f"http://127.0.0.1:{port}" for port in free_ports(3))
-        self.source = sites.ottla(folder / "source", stack, 1, AUTHORIZER | SHARES | {"schema.registry.listeners": self.old, "log.retention.ms": "-1"})
-        self.target = sites.ottla(folder / "target", stack, 1,
+        self.source = sites.ottla(folder / "source", 1, AUTHORIZER | SHARES | {"schema.registry.listeners": self.old, "log.retention.ms": "-1"})
+        self.target = sites.ottla(folder / "target", 1,
                                   AUTHORIZER | SHARES | {"schema.registry.listeners": self.new, "ottla.console.listeners": self.page})
         self.file = folder / "from.properties"
         self.file.write_text(f"schema.registry.url={self.old}\ntarget.schema.registry.url={self.new}\n")
@@ -126,7 +125,7 @@ class Move:
         assert old == new and _call(self.new, "/config/part") == {"compatibilityLevel": "FULL"}, new
         assert "error_code" in _call(self.new, "/subjects/own/versions", {"schema": '"bytes"'}), "the registry imports"
         errors: list[Any] = []
-        client = producer(target.address)
+        client = target.producer()
         client.produce("orders", "for a copy", on_delivery=lambda error, _: errors.append(error and error.code()))
         client.flush(PATIENCE_S)
         assert errors == [kafka().KafkaError.POLICY_VIOLATION], errors

@@ -1,21 +1,19 @@
 """Round trips between two clusters: a failover that loses a tail, and a failback by a planned switch."""
-import contextlib
 import pathlib
 from collections.abc import Callable
 
-from ..monitoring.world import producer
 from ..waiting import PATIENCE_S, until
 from . import records, sites
 from .records import PARTITIONS
-from .sites import Site
+from .sites import MirrorSite
 
 TOPIC = "orders"
 ALL = ("--topics", ".*")
 
 
-def story(folder: pathlib.Path, stack: contextlib.ExitStack, rounds: int) -> dict[str, Callable[[], None]]:
+def story(folder: pathlib.Path, rounds: int) -> dict[str, Callable[[], None]]:
     """The part `failback`. It makes a round trip for every tenth round, and at least two."""
-    trips = Trips(sites.ottla(folder / "east", stack, 3), sites.ottla(folder / "west", stack, 3))
+    trips = Trips(sites.ottla(folder / "east", 3), sites.ottla(folder / "west", 3))
     count = max(2, rounds // 10)
     return {f"round trip {number} of {count}: only the tail is lost, and no group skips a record": trips.one for number in range(1, count + 1)}
 
@@ -23,7 +21,7 @@ def story(folder: pathlib.Path, stack: contextlib.ExitStack, rounds: int) -> dic
 class Trips:
     """`east` is the primary at the start and at the end of each trip."""
 
-    def __init__(self, east: Site, west: Site) -> None:
+    def __init__(self, east: MirrorSite, west: MirrorSite) -> None:
         self.east = east
         self.west = west
         self.kept: list[str] = []
@@ -32,13 +30,13 @@ class Trips:
         west.mirror("east", east)
         east.mirror("west", west)
 
-    def _write(self, site: Site, name: str, count: int) -> list[str]:
+    def _write(self, site: MirrorSite, name: str, count: int) -> list[str]:
         values = records.numbered(f"trip {self.number} {name}", count)
         records.write(site, TOPIC, values)
         return values
 
     @staticmethod
-    def _read_all(site: Site, group: str) -> list[int]:
+    def _read_all(site: MirrorSite, group: str) -> list[int]:
         site.tool("consumer-groups", "--group", group, "--topic", TOPIC, "--reset-offsets", "--to-latest", "--execute")
         return site.committed(group, TOPIC, PARTITIONS)
 
@@ -55,7 +53,7 @@ class Trips:
         assert "Started 1 topic (orders)." in west.mirrors("east", "--start", *ALL)
         self.kept += self._write(east, "copied", 20)
         offsets = self._read_all(east, "both")
-        unfinished = producer(east.address, {"transactional.id": f"unfinished-{self.number}"})
+        unfinished = east.producer({"transactional.id": f"unfinished-{self.number}"})
         unfinished.init_transactions(PATIENCE_S)
         unfinished.begin_transaction()
         unfinished.produce(TOPIC, "never committed on west", partition=0)

@@ -1,16 +1,15 @@
 """`migrate` is killed at each step, and then repeated or aborted."""
-import contextlib
 import functools
 import os
 import pathlib
 import pty
 import signal
-import subprocess
 from collections.abc import Callable
 
+from .. import processes
 from ..waiting import PATIENCE_S, until
 from . import records, sites
-from .sites import Site
+from .sites import MirrorSite, Running
 from .switch import is_closed
 
 STEPS = ["Until step 5", "Step 1", "Step 2", "Step 3", "Step 4"]
@@ -18,10 +17,10 @@ STEPS = ["Until step 5", "Step 1", "Step 2", "Step 3", "Step 4"]
 SETTINGS = ("max.message.bytes=2000000", "retention.ms=999999999")
 
 
-def story(folder: pathlib.Path, stack: contextlib.ExitStack, _rounds: int) -> dict[str, Callable[[], None]]:
+def story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
     """The part `interrupts`."""
-    source = sites.ottla(folder / "source", stack)
-    target = sites.ottla(folder / "target", stack)
+    source = sites.ottla(folder / "source")
+    target = sites.ottla(folder / "target")
     return {
         "a first copy that is killed is repeated, and shows its progress": functools.partial(first_copy, source, target),
         "after a kill at each step, an abort leaves the source as it was": functools.partial(aborted, source, target, STEPS),
@@ -31,7 +30,7 @@ def story(folder: pathlib.Path, stack: contextlib.ExitStack, _rounds: int) -> di
     }
 
 
-def _copied(source: Site, target: Site, topics: dict[str, tuple[str, ...]]) -> list[str]:
+def _copied(source: MirrorSite, target: MirrorSite, topics: dict[str, tuple[str, ...]]) -> list[str]:
     """Creates topics with their settings, copies them, and returns the options of `migrate` for them."""
     for topic, settings in topics.items():
         source.create(topic, records.PARTITIONS, *settings)
@@ -41,12 +40,12 @@ def _copied(source: Site, target: Site, topics: dict[str, tuple[str, ...]]) -> l
     return options
 
 
-def _kill_at(target: Site, words: str, *options: str) -> None:
-    with target.running("migrate", *options) as tool:
-        tool.until(words)
+def _kill_at(target: MirrorSite, words: str, *options: str) -> None:
+    with Running(target, "migrate", *options) as tool:
+        tool.until_said(words)
 
 
-def first_copy(source: Site, target: Site) -> None:
+def first_copy(source: MirrorSite, target: MirrorSite) -> None:
     """A throttle keeps the copy from ending."""
     source.create("large", 1)
     source.tool("producer-perf-test", "--topic", "large", "--num-records", "20000", "--record-size", "1000", "--throughput", "-1")
@@ -60,7 +59,7 @@ def first_copy(source: Site, target: Site) -> None:
     records.check_bytes(source, target, "large")
 
 
-def aborted(source: Site, target: Site, steps: list[str]) -> None:
+def aborted(source: MirrorSite, target: MirrorSite, steps: list[str]) -> None:
     """The copy goes on after each abort."""
     topics: dict[str, tuple[str, ...]] = {"own": SETTINGS, "default": ()}
     options = _copied(source, target, topics)
@@ -79,29 +78,29 @@ def aborted(source: Site, target: Site, steps: list[str]) -> None:
     assert target.overrides("own")["max.message.bytes"] == "2000000"
 
 
-def _is_mirroring(target: Site, topic: str) -> bool:
+def _is_mirroring(target: MirrorSite, topic: str) -> bool:
     return target.states("source", topic) == {"MIRRORING"}
 
 
-def asked(source: Site, target: Site) -> None:
+def asked(source: MirrorSite, target: MirrorSite) -> None:
     """A refusal changes nothing."""
     options = _copied(source, target, {"asked": ()})
     ours, theirs = pty.openpty()
     os.write(ours, b"n\n")
-    refused = subprocess.run(target.command("migrate", *options, "--switch"), stdin=theirs, capture_output=True, text=True, check=False)
+    refused = processes.run(target.command("migrate", *options, "--switch"), stdin=theirs)
     for end in (ours, theirs):
         os.close(end)
     assert refused.returncode == 1 and "Switch now?" in refused.stderr and "--delete-config max.message.bytes" in refused.stdout, refused
     assert _is_mirroring(target, "asked")
-    with target.running("migrate", *options, "--switch") as tool:
-        tool.until("Step 2")
-        tool.process.send_signal(signal.SIGINT)
-        tool.until("--abort in place of --switch to undo it")
-        assert tool.process.wait(PATIENCE_S) == 1
+    with Running(target, "migrate", *options, "--switch") as tool:
+        tool.until_said("Step 2")
+        tool.send_signal(signal.SIGINT)
+        tool.until_said("--abort in place of --switch to undo it")
+        assert tool.wait(PATIENCE_S) == 1
     assert "Aborted." in target.tool("migrate", *options, "--abort")
 
 
-def repeated(source: Site, target: Site) -> None:
+def repeated(source: MirrorSite, target: MirrorSite) -> None:
     """The value from before the first attempt is what the last one would restore."""
     options = _copied(source, target, {"repeated": SETTINGS})
     for step in [*STEPS, "--topic repeated --add-config max.message.bytes=2000000", "Step 5"]:
@@ -115,7 +114,7 @@ def repeated(source: Site, target: Site) -> None:
     records.check_equal("repeated", records.values(target, "repeated"), [records.numbered("first", 10) + records.numbered("second", 10)] * 3)
 
 
-def unfenced(source: Site, target: Site) -> None:
+def unfenced(source: MirrorSite, target: MirrorSite) -> None:
     """Both the command and the mirror's task name the records."""
     options = _copied(source, target, {"open": ()})
     assert "Switched 1 topic" in target.tool("migrate", *options, "--switch", "--no-fence")
@@ -127,5 +126,5 @@ def unfenced(source: Site, target: Site) -> None:
         until("the task names them", functools.partial(_describes, target, words))
 
 
-def _describes(target: Site, words: str) -> bool:
+def _describes(target: MirrorSite, words: str) -> bool:
     return words in target.mirrors("source", "--describe")

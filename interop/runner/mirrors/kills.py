@@ -6,16 +6,17 @@ import random
 import struct
 
 from .. import replicas
+from ..background import repeated
 from ..waiting import until
 from . import records
 from .records import PARTITIONS, Mixed
-from .sites import Site
+from .sites import MirrorSite
 
 COMPACTION = ("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
 TOPICS = "mixed,compacting,compacted"
 
 
-def prepare(source: Site) -> None:
+def prepare(source: MirrorSite) -> None:
     """Creates the topics. One is compacted before the copy, so that it has gaps and stays as it is."""
     source.create("mixed", PARTITIONS)
     source.create("compacting", PARTITIONS, *COMPACTION, "segment.ms=3000")
@@ -29,7 +30,7 @@ def prepare(source: Site) -> None:
             return all(_has_gap(log) for log in logs)
         return False
 
-    with records.threads(load.write, load.transact, pause_s=0.3):
+    with repeated(load.write, load.transact, pause_s=0.3):
         until("the source has compacted", has_gaps, pause_s=0.5)
     load.finish()
     # Nothing is compacted from here on, on either side.
@@ -42,11 +43,11 @@ def _has_gap(log: pathlib.Path) -> bool:
     return any(base + delta + 1 < after for (base, delta), (after, _) in itertools.pairwise([(0, -1), *spans]))
 
 
-def check(source: Site, target: Site, rounds: int) -> None:
+def check(source: MirrorSite, target: MirrorSite, rounds: int) -> None:
     """Kills a random node in each round, on the two sides in turn."""
     prepare(source)
     load = Mixed(source, "mixed", "compacting")
-    with records.threads(load.write, load.transact, pause_s=0.3):
+    with repeated(load.write, load.transact, pause_s=0.3):
         assert "Safe to switch." in target.tool("migrate", *source.origin, "--topics", TOPICS)
         for number in range(rounds):
             site = (target, source)[number % 2]
@@ -63,7 +64,7 @@ def check(source: Site, target: Site, rounds: int) -> None:
     print(f"     {batches} batches are equal")
 
 
-def _until_more_is_copied(target: Site) -> None:
+def _until_more_is_copied(target: MirrorSite) -> None:
     """Each partition has to grow, so that a single one which stalls is found."""
     seen: list[list[int]] = []
 
@@ -76,6 +77,6 @@ def _until_more_is_copied(target: Site) -> None:
     until("the copy goes on", has_grown, lambda: f"{seen[:1]} {seen[-1:]}\n{target.tool('cluster-mirrors', '--describe')}")
 
 
-def _codecs(site: Site) -> set[int]:
+def _codecs(site: MirrorSite) -> set[int]:
     """Returns the codecs in the attributes of the stored batches."""
     return {batch[22] & 7 for batch in replicas.batches(site.nodes[0].data / "mixed-0", 0, 1 << 62)}

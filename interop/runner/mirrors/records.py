@@ -1,22 +1,20 @@
 """Writes numbered records, reads them back, and compares logs."""
 import contextlib
 import itertools
-import threading
-from collections.abc import Callable, Iterator
 from typing import Any
 
 from .. import replicas
-from ..monitoring.world import kafka, producer
+from ..site import kafka
 from ..waiting import PATIENCE_S, until
-from .sites import Site
+from .sites import MirrorSite
 
 PARTITIONS = 3
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 
 
-def write(site: Site, topic: str, values: list[str], partitions: int = PARTITIONS) -> None:
+def write(site: MirrorSite, topic: str, values: list[str], partitions: int = PARTITIONS) -> None:
     """Writes the values into each partition, and waits for their acknowledgements."""
-    client = producer(site.address, {"enable.idempotence": True})
+    client = site.producer({"enable.idempotence": True})
     errors: list[object] = []
     for value, partition in itertools.product(values, range(partitions)):
         client.produce(topic, value, key=b"key", partition=partition, on_delivery=lambda error, _: errors.append(error))
@@ -29,7 +27,7 @@ def numbered(name: str, count: int) -> list[str]:
     return [f"{name} record number {number}" for number in range(count)]
 
 
-def read(site: Site, topic: str, partitions: int = PARTITIONS) -> list[list[Any]]:
+def read(site: MirrorSite, topic: str, partitions: int = PARTITIONS) -> list[list[Any]]:
     """Returns the committed messages of each partition."""
     settings = {"bootstrap.servers": site.address, "group.id": "none", "enable.auto.commit": False, "enable.partition.eof": True, "log_level": 0}
     found: list[list[Any]] = [[] for _ in range(partitions)]
@@ -49,7 +47,7 @@ def read(site: Site, topic: str, partitions: int = PARTITIONS) -> list[list[Any]
     return found
 
 
-def values(site: Site, topic: str, partitions: int = PARTITIONS) -> list[list[str]]:
+def values(site: MirrorSite, topic: str, partitions: int = PARTITIONS) -> list[list[str]]:
     """Returns the committed values of each partition."""
     return [[message.value().decode() for message in messages] for messages in read(site, topic, partitions)]
 
@@ -61,7 +59,7 @@ def check_equal(what: str, found: list[list[str]], wanted: list[list[str]]) -> N
             assert one == other, f"{what}: record {index} of partition {partition} is {one!r} instead of {other!r}"
 
 
-def check_bytes(source: Site, target: Site, topic: str) -> int:
+def check_bytes(source: MirrorSite, target: MirrorSite, topic: str) -> int:
     """Compares every replica on both sides up to the source's high watermarks. Returns the number of batches."""
     target.until_copied(source, topic)
     target.cluster.wait_until_whole()
@@ -78,39 +76,13 @@ def check_bytes(source: Site, target: Site, topic: str) -> int:
     return compared
 
 
-@contextlib.contextmanager
-def threads(*steps: Callable[[], None], pause_s: float) -> Iterator[None]:
-    """Repeats each step on a thread while the block runs. An exception of a step fails the block."""
-    done = threading.Event()
-    errors: list[Exception] = []
-
-    def repeat(step: Callable[[], None]) -> None:
-        try:
-            while not done.wait(pause_s):
-                step()
-        except Exception as error:  # noqa: BLE001 - it is raised on the lane's thread
-            errors.append(error)
-
-    running = [threading.Thread(target=repeat, args=(step,)) for step in steps]
-    for thread in running:
-        thread.start()
-    try:
-        yield
-    finally:
-        done.set()
-        for thread in running:
-            thread.join()
-    if errors:
-        raise errors[0]
-
-
 class Mixed:
     """Batches of all codecs, and transactions of which every third is aborted. Errors of a killed broker are expected."""
 
-    def __init__(self, site: Site, topic: str, compacted: str) -> None:
+    def __init__(self, site: MirrorSite, topic: str, compacted: str) -> None:
         self.site = site
         self.topics = (topic, compacted)
-        self.plain = [producer(site.address, {"compression.type": codec, "enable.idempotence": True}) for codec in CODECS]
+        self.plain = [site.producer({"compression.type": codec, "enable.idempotence": True}) for codec in CODECS]
         self.transactional: Any = None
         self.numbers = itertools.count()
 
@@ -131,7 +103,7 @@ class Mixed:
         """Runs one transaction."""
         try:
             if self.transactional is None:
-                self.transactional = producer(self.site.address, {"transactional.id": "mixed", "compression.type": "lz4"})
+                self.transactional = self.site.producer({"transactional.id": "mixed", "compression.type": "lz4"})
                 self.transactional.init_transactions(30)
             self.transactional.begin_transaction()
             for topic in self.topics:
@@ -145,4 +117,4 @@ class Mixed:
         """Waits for the last records, and ends the transaction that a failure has left open."""
         for client in self.plain:
             client.flush(PATIENCE_S)
-        producer(self.site.address, {"transactional.id": "mixed"}).init_transactions(PATIENCE_S)
+        self.site.producer({"transactional.id": "mixed"}).init_transactions(PATIENCE_S)

@@ -1,41 +1,39 @@
 """The parts of the lane that differ in their source."""
-import contextlib
 import functools
 import pathlib
 from collections.abc import Callable
 from typing import Any
 
-from ..monitoring.world import producer
 from ..waiting import PATIENCE_S, until
 from . import interrupts, kills, records, sites, switch
-from .sites import AUTHORIZER, Site
+from .sites import AUTHORIZER, MirrorSite
 
 Checks = dict[str, Callable[[], None]]
 EQUAL = "all codecs, transactions and compaction are equal byte for byte after {} kills"
 SWITCHED = "a switch under load has each acknowledged record once, for the log and for each group"
 
 
-def from_ottla(folder: pathlib.Path, stack: contextlib.ExitStack, rounds: int) -> Checks:
+def from_ottla(folder: pathlib.Path, rounds: int) -> Checks:
     """Three nodes of Ottla on each side."""
-    source = sites.ottla(folder / "source", stack, 3)
-    target = sites.ottla(folder / "target", stack, 3)
+    source = sites.ottla(folder / "source", 3)
+    target = sites.ottla(folder / "target", 3)
     return {EQUAL.format(rounds): functools.partial(kills.check, source, target, rounds),
             SWITCHED: functools.partial(switch.check, source, target, has_copier=False)}
 
 
-def from_oldest_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, rounds: int) -> Checks:
+def from_oldest_kafka(folder: pathlib.Path, rounds: int) -> Checks:
     """Kafka 2.1 has no topic ids, and replaces all settings of a topic at once."""
-    source = sites.OldestKafka(folder / "source", stack).start()
-    target = sites.ottla(folder / "target", stack, 3)
+    source = sites.OldestKafka(folder / "source").start()
+    target = sites.ottla(folder / "target", 3)
     return {EQUAL.format(rounds): functools.partial(kills.check, source, target, rounds),
             "an abort leaves the source as it was": functools.partial(interrupts.aborted, source, target, ["Step 4"]),
             SWITCHED: functools.partial(switch.check, source, target, "classic", has_copier=False)}
 
 
-def from_secured_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, rounds: int, nodes: int = 3) -> Checks:
+def from_secured_kafka(folder: pathlib.Path, rounds: int, nodes: int = 3) -> Checks:
     """The mirror has only the rights that the manual names."""
-    source = sites.secured_kafka(folder / "source", stack, nodes)
-    target = sites.ottla(folder / "target", stack, nodes, AUTHORIZER)
+    source = sites.secured_kafka(folder / "source", nodes)
+    target = sites.ottla(folder / "target", nodes, AUTHORIZER)
 
     def lacks_right() -> None:
         said = target.tool("migrate", *source.origin, "--switch", code=1)
@@ -49,20 +47,20 @@ def from_secured_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, rounds
             f"{SWITCHED}, and for Kafka's transactional copier": functools.partial(switch.check, source, target)}
 
 
-def from_one_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, _rounds: int) -> Checks:
+def from_one_kafka(folder: pathlib.Path, _rounds: int) -> Checks:
     """The short story of the gate."""
-    source = Site(folder / "source", stack, ["kafka"]).start()
-    target = sites.ottla(folder / "target", stack)
+    source = MirrorSite(folder / "source", ["kafka"]).start()
+    target = sites.ottla(folder / "target")
     return {SWITCHED: functools.partial(switch.check, source, target, has_copier=False)}
 
 
-def back_to_kafka(folder: pathlib.Path, stack: contextlib.ExitStack, _rounds: int) -> Checks:
+def back_to_kafka(folder: pathlib.Path, _rounds: int) -> Checks:
     """Apache Kafka opens the directory of a stopped mirror."""
-    source = sites.ottla(folder / "source", stack)
-    target = sites.ottla(folder / "target", stack)
+    source = sites.ottla(folder / "source")
+    target = sites.ottla(folder / "target")
 
-    def transact(site: Site, name: str) -> Any:
-        client = producer(site.address, {"transactional.id": name})
+    def transact(site: MirrorSite, name: str) -> Any:
+        client = site.producer({"transactional.id": name})
         client.init_transactions(PATIENCE_S)
         client.begin_transaction()
         client.produce("orders", name, partition=0)

@@ -3,17 +3,18 @@ import contextlib
 import itertools
 import socket
 import struct
-import subprocess
 from collections.abc import Iterator
 from typing import Any
 
 from .. import cache, replicas
-from ..monitoring.world import kafka, producer
+from ..background import repeated
+from ..processes import Process
+from ..site import kafka
 from ..transactions import TOOL
 from ..waiting import PATIENCE_S, until
 from . import records
 from .records import PARTITIONS
-from .sites import Site
+from .sites import MirrorSite, Running
 
 TOPICS = "input,output,reused"
 BACKLOG = 400
@@ -41,12 +42,12 @@ class Feeder:
         client.poll(0)
 
     @contextlib.contextmanager
-    def at(self, site: Site, backlog: int = 0) -> Iterator[None]:
+    def at(self, site: MirrorSite, backlog: int = 0) -> Iterator[None]:
         """Writes to a site while the block runs, and then waits for the acknowledgements."""
-        client = producer(site.address, {"enable.idempotence": True})
+        client = site.producer({"enable.idempotence": True})
         for _ in range(backlog):
             self.send(client)
-        with records.threads(lambda: self.send(client), pause_s=0.1):
+        with repeated(lambda: self.send(client), pause_s=0.1):
             yield
         assert client.flush(PATIENCE_S) == 0 and not self.errors, self.errors[:3]
 
@@ -71,36 +72,35 @@ class Reader:
             consumer.commit(asynchronous=False)
 
     @contextlib.contextmanager
-    def at(self, site: Site) -> Iterator[None]:
+    def at(self, site: MirrorSite) -> Iterator[None]:
         """Reads from a site while the block runs."""
         with contextlib.closing(kafka().Consumer(self.settings | {"bootstrap.servers": site.address})) as consumer:
             consumer.subscribe([self.topic])
-            with records.threads(lambda: self._step(consumer), pause_s=0.1):
+            with repeated(lambda: self._step(consumer), pause_s=0.1):
                 yield
 
 
 @contextlib.contextmanager
-def _copier(site: Site) -> Iterator[None]:
+def _copier(site: MirrorSite) -> Iterator[None]:
     """Runs Kafka's copier, which ends when it has caught up and is then started again. It ends by SIGKILL, often in a transaction."""
     command = cache.java("tools", TOOL, "--broker-list", site.address, "--transactional-id", "copier", "--consumer-group", "copier",
                          "--input-topic", "input", "--output-topic", "output", "--input-partition", "0", "--transaction-size", "20",
                          "--transaction-timeout", "15000", "--enable-random-aborts", "--group-mode", "--use-group-metadata")
-    with (site.folder / "copier.log").open("ab") as log:
-        running = [subprocess.Popen(command, stdout=log, stderr=log)]
+    log = site.folder / "copier.log"
 
-        def revive() -> None:
-            if running[-1].poll() is not None:
-                running.append(subprocess.Popen(command, stdout=log, stderr=log))
+    def revive() -> None:
+        if running[-1].poll() is not None:
+            running.append(Process(command, log))
 
-        try:
-            with records.threads(revive, pause_s=1):
-                yield
-        finally:
-            running[-1].kill()
-            running[-1].wait()
+    running = [Process(command, log)]
+    try:
+        with repeated(revive, pause_s=1):
+            yield
+    finally:
+        running[-1].kill()
 
 
-def check(source: Site, target: Site, protocol: str = "consumer", has_copier: bool = True) -> None:
+def check(source: MirrorSite, target: MirrorSite, protocol: str = "consumer", has_copier: bool = True) -> None:
     """The applications move when the command says so. `protocol` is that of the second group."""
     for topic in TOPICS.split(","):
         source.create(topic, PARTITIONS)
@@ -108,7 +108,7 @@ def check(source: Site, target: Site, protocol: str = "consumer", has_copier: bo
     feeder = Feeder()
     readers = [Reader("first", "input", "classic"), Reader("second", "output" if has_copier else "input", protocol)]
 
-    def applications(stack: contextlib.ExitStack, site: Site) -> None:
+    def applications(stack: contextlib.ExitStack, site: MirrorSite) -> None:
         for reader in readers:
             stack.enter_context(reader.at(site))
         if has_copier:
@@ -119,13 +119,13 @@ def check(source: Site, target: Site, protocol: str = "consumer", has_copier: bo
         applications(before, source)
         assert "Safe to switch." in target.tool("migrate", *source.origin, "--topics", TOPICS)
         until("both groups read", lambda: all(reader.count() for reader in readers))
-        with target.running("migrate", *source.origin, "--topics", TOPICS, "--switch", "--timeout", "4min") as switch:
-            switch.until("Topic input still gets records")
+        with Running(target, "migrate", *source.origin, "--topics", TOPICS, "--switch", "--timeout", "4min") as switch:
+            switch.until_said("Topic input still gets records")
             before.close()
             with feeder.at(target):
                 applications(after, target)
-                switch.until("Switched 3 topics")
-                assert switch.process.wait(PATIENCE_S) == 0, switch.said
+                switch.until_said("Switched 3 topics")
+                assert switch.wait(PATIENCE_S) == 0, switch.said
                 until("new records are acknowledged", lambda: sum(target.ends("input")) > sum(source.ends("input")))
         assert "Group first still has members" in switch.said and "sets max.message.bytes=78" in switch.said, switch.said
         total = sum(map(len, feeder.acknowledged))
@@ -136,28 +136,28 @@ def check(source: Site, target: Site, protocol: str = "consumer", has_copier: bo
         records.check_equal(f"group {reader.settings['group.id']}", reader.handled, feeder.acknowledged)
     if has_copier:
         records.check_equal("output", records.values(target, "output"), feeder.acknowledged)
-        producer(target.address, {"transactional.id": "copier"}).init_transactions(PATIENCE_S)
+        target.producer({"transactional.id": "copier"}).init_transactions(PATIENCE_S)
         until("no transaction is open", lambda: not _open_transactions(target), lambda: _open_transactions(target))
     _check_reused_id(target)
     assert is_closed(source, "input"), "the source takes a record"
 
 
-def _open_transactions(site: Site) -> list[str]:
+def _open_transactions(site: MirrorSite) -> list[str]:
     tables = [site.tool("transactions", "describe-producers", "--topic", "output", "--partition", str(partition)) for partition in range(PARTITIONS)]
     return [row for table in tables for row in table.splitlines()[1:] if row.split()[-1] != "None"]
 
 
-def is_closed(source: Site, topic: str) -> bool:
+def is_closed(source: MirrorSite, topic: str) -> bool:
     """Returns whether the source refuses a record."""
     errors: list[Any] = []
-    client = producer(source.address)
+    client = source.producer()
     client.produce(topic, "a record for the closed source", on_delivery=lambda error, _: errors.append(error))
     client.flush(PATIENCE_S)
     assert not errors[0] or errors[0].code() == kafka().KafkaError.MSG_SIZE_TOO_LARGE, errors
     return bool(errors[0])
 
 
-def _check_reused_id(site: Site) -> None:
+def _check_reused_id(site: MirrorSite) -> None:
     """Sends the source's only batch again, as a new producer with the same id and sequence would. It must not count as a duplicate."""
     leader = site.cluster.leader("reused")
     [batch] = replicas.batches(leader.data / "reused-0", 0, 1)

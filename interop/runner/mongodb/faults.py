@@ -3,7 +3,7 @@ import json
 import signal
 
 from ..connect.worker import Worker
-from ..sinks.topics import SinkWorker, create, dead_letters
+from ..sinks.topics import SinkWorker, dead_letters
 from ..waiting import until
 from .mongod import Mongod
 from .rig import Rig, Text, running, wait_for_token
@@ -63,7 +63,7 @@ def texts_stay_texts(rig: Rig) -> None:
 def away(rig: Rig) -> None:
     server = rig.server
     with SinkWorker(rig.node, "away") as worker:
-        create(rig.node, "idle", 1)
+        rig.node.create_topic("idle", 1)
         running(worker, "away-in", rig.sink("away", "away", dead_letters("away.dead")))
         running(worker, "away-out", rig.source("away", "away", DOCUMENTS))
         wait_for_token(worker, "away-out")

@@ -3,11 +3,12 @@ import json
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from ..connect.figures import cpu_s, peak_mb
 from ..connect.worker import Settings, Worker
+from ..processes import cpu_s, memory_mib
 from ..sinks.topics import JSON
+from ..site import kafka
 from ..waiting import until
-from .rig import Rig, kafka, with_original
+from .rig import Rig, with_original
 
 RECORDS_PER_ROUND = 20_000
 SPEED_GOAL = 5
@@ -59,9 +60,9 @@ def measure(rig: Rig, side: str, count: int, start: str) -> Measured:
         worker.start(side)
         rates = {}
         for number, (work, (settings, is_done)) in enumerate(works.items()):
-            before = cpu_s(worker)
+            before = cpu_s(worker.running().pid)
             worker.configure(f"{side}-{number}", settings)
             until(f"{side} has finished {work}", is_done, pause_s=0.2)
-            rates[work] = count / max(cpu_s(worker) - before, 0.01)
+            rates[work] = count / max(cpu_s(worker.running().pid) - before, 0.01)
             worker.call("DELETE", f"/connectors/{side}-{number}")
-        return Measured(rates, peak_mb(worker))
+        return Measured(rates, memory_mib(worker.running().pid))

@@ -3,7 +3,7 @@ import json
 import random
 import time
 
-from ..connect.worker import Worker, tool
+from ..connect.worker import Worker
 from ..waiting import until
 from .rig import Rig, running, wait_for_token
 from .sink_cases import ids
@@ -21,7 +21,7 @@ def check(rounds: int, rig: Rig) -> None:
     database = rig.client.kills
     # The ids have three types, which a copy must pass in their order.
     database.old.insert_many([{"_id": (n, f"{n}", {"n": n})[n % 3], "n": n} for n in range(EXISTING * rounds)])
-    tool(rig.node, "topics", "--create", "--topic", "keyed", "--partitions", "3")
+    rig.node.create_topic("keyed", 3)
     generated = ids("Uuid") | {"document.id.strategy.overwrite.existing": "true", "max.batch.size": "10"}
     with Worker(rig.node, "kills", SESSION) as worker:
         worker.start()

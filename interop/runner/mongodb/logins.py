@@ -2,7 +2,7 @@
 import json
 import pathlib
 
-from .. import cache
+from .. import processes
 from ..sinks.topics import SinkWorker
 from .faults import numbered, numbers
 from .mongod import Mongod, driver
@@ -43,14 +43,14 @@ def check(plain: Rig) -> None:
 
 def write_keys(folder: pathlib.Path) -> None:
     def certify(name: str, *more: str) -> None:
-        cache.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/O={name}", "-keyout", f"{folder}/{name}.key",
+        processes.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/O={name}", "-keyout", f"{folder}/{name}.key",
                       "-out", f"{folder}/{name}.crt", *more])
         (folder / f"{name}.pem").write_text((folder / f"{name}.crt").read_text() + (folder / f"{name}.key").read_text())
 
     certify("ca")
     for name in ("server", "client"):
         certify(name, "-CA", f"{folder}/ca.pem", "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE")
-    cache.output(["openssl", "pkcs12", "-export", "-in", f"{folder}/client.pem", "-out", f"{folder}/client.p12", "-passout", f"pass:{PASSWORD}"])
+    processes.output(["openssl", "pkcs12", "-export", "-in", f"{folder}/client.pem", "-out", f"{folder}/client.p12", "-passout", f"pass:{PASSWORD}"])
     (folder / "members").write_text("secretofthemembers")
     (folder / "members").chmod(0o600)
 

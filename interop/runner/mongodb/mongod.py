@@ -3,14 +3,13 @@ import contextlib
 import pathlib
 import shutil
 import signal
-import subprocess
 import tempfile
 from collections.abc import Sequence
 from typing import Any, Self
 
-from .. import cache
+from .. import cache, processes
+from ..processes import Process
 from ..servers import free_ports
-from ..waiting import PATIENCE_S, until
 
 PACKAGE = "mongodb=8.0"
 ORIGINAL = "2.0.1"
@@ -19,7 +18,7 @@ ORIGINAL = "2.0.1"
 def original_plugin() -> pathlib.Path:
     """Returns a folder for `plugin.path` with `mongo-kafka-connect` and its libraries."""
     artifact = f"org.mongodb.kafka:mongo-kafka-connect:{ORIGINAL}:jar:all"
-    return pathlib.Path(cache.prepared(f"plugin-mongodb-{ORIGINAL}", lambda partial: cache.output(
+    return pathlib.Path(cache.prepared(f"plugin-mongodb-{ORIGINAL}", lambda partial: processes.output(
         ["mvn", "-q", "-B", "dependency:copy", f"-Dartifact={artifact}", f"-DoutputDirectory={partial}/mongodb"], within_s=600)))
 
 
@@ -39,7 +38,7 @@ class Mongod:
         self.flags = [*flags, *(["--replSet", replica_set] if replica_set else [])]
         self.log = logs / f"mongod-{self.port}.log"
         self.data = pathlib.Path(tempfile.mkdtemp(prefix="ottla-mongod-"))
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: Process | None = None
         self.client: Any = self._connect()
 
     def __enter__(self) -> Self:
@@ -63,9 +62,8 @@ class Mongod:
         command = [str(cache.conda_package(PACKAGE) / "bin" / "mongod"), "--dbpath", str(self.data), "--bind_ip", "127.0.0.1",
                    "--port", str(self.port), "--nounixsocket", "--quiet", "--wiredTigerCacheSizeGB", "0.25",
                    "--setParameter", "diagnosticDataCollectionEnabled=false", *self.flags]
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
-        until("MongoDB accepts writes", self._is_writable, pause_s=0.2)
+        self.process = Process(command, self.log)
+        self.process.until("MongoDB accepts writes", self._is_writable, pause_s=0.2)
 
     def stop(self) -> None:
         self._end(signal.SIGTERM)
@@ -77,8 +75,6 @@ class Mongod:
         return driver().MongoClient(self.uri, directConnection=True, serverSelectionTimeoutMS=2000, connect=False)
 
     def _is_writable(self) -> bool:
-        if self.process is None or self.process.poll() is not None:
-            raise RuntimeError(f"MongoDB has ended: {self.log.read_text()[-2000:]}")
         with contextlib.suppress(driver().errors.PyMongoError):
             hello = self.client.admin.command("hello")
             if self.replica_set and "setName" not in hello:
@@ -88,6 +84,5 @@ class Mongod:
 
     def _end(self, how: signal.Signals) -> None:
         if self.process:
-            self.process.send_signal(how)
-            self.process.wait(PATIENCE_S)
+            self.process.stop(how)
         self.process = None

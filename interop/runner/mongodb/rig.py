@@ -1,12 +1,11 @@
 """A broker and a MongoDB server, with the configs of connectors and the clients that fill and read topics."""
 import functools
-import importlib
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .. import cache
 from ..connect.worker import Settings, Worker
 from ..servers import Node
+from ..site import kafka
 from ..waiting import PATIENCE_S, until
 from .mongod import Mongod, original_plugin
 
@@ -21,10 +20,6 @@ class Consumed(NamedTuple):
     key: bytes | None
     value: bytes | None
     headers: dict[str, bytes]
-
-
-def kafka() -> Any:
-    return cache.python_module("confluent_kafka", cache.PYTHON_CLIENTS["librdkafka"][0])
 
 
 def with_original() -> Settings:
@@ -66,8 +61,7 @@ class Rig:
                                  "queue.buffering.max.messages": 0})
 
     def admin(self) -> Any:
-        kafka()
-        return importlib.import_module("confluent_kafka.admin").AdminClient({"bootstrap.servers": self.node.address})
+        return kafka().admin.AdminClient(self.node.client)
 
     def produce(self, topic: str, records: Iterable[tuple[Text, Text]]) -> None:
         errors: list[object] = []

@@ -1,8 +1,8 @@
 """A router with two shards, of which one is also the config server."""
 import json
-import subprocess
 
 from .. import cache
+from ..processes import Process
 from ..servers import free_ports
 from ..sinks.topics import SinkWorker, dead_letters
 from ..waiting import until
@@ -19,14 +19,10 @@ def check(rig: Rig) -> None:
     # A shard is quiet for this long before it lets the events of the others pass.
     quick = ["--setParameter", "periodicNoopIntervalSecs=1"]
     with (Mongod(folder, replica_set="config", flags=["--configsvr", *quick]) as config,
-          Mongod(folder, replica_set="second", flags=["--shardsvr", *quick]) as second, (folder / "mongos.log").open("ab") as log):
-        router = subprocess.Popen([cache.conda_package(PACKAGE) / "bin" / "mongos", "--configdb", f"config/{config.address}", "--bind_ip", "127.0.0.1",
-                                   "--port", str(port), "--nounixsocket", "--quiet"], stdout=log, stderr=log)
-        try:
-            through_router(rig, f"mongodb://127.0.0.1:{port}", second)
-        finally:
-            router.kill()
-            router.wait()
+          Mongod(folder, replica_set="second", flags=["--shardsvr", *quick]) as second,
+          Process([cache.conda_package(PACKAGE) / "bin" / "mongos", "--configdb", f"config/{config.address}", "--bind_ip", "127.0.0.1",
+                   "--port", str(port), "--nounixsocket", "--quiet"], folder / "mongos.log")):
+        through_router(rig, f"mongodb://127.0.0.1:{port}", second)
 
 
 def through_router(rig: Rig, uri: str, second: Mongod) -> None:

@@ -12,22 +12,16 @@ import socket
 import time
 from collections.abc import Callable, Iterator
 
-from .. import cache
+from .. import processes
+from ..background import repeated
 from ..network import SmallDisk
-from ..servers import REPOSITORY, Node, free_ports, ottla_binary
+from ..programs import REPOSITORY, ottla_binary
+from ..servers import Node, free_ports
+from ..site import kafka
 from ..tally import Tally
 from ..waiting import until
 from .prometheus import Prometheus, alert_names, queries
-from .world import (
-    Watched,
-    add_settings,
-    kafka,
-    load,
-    producer,
-    repeated,
-    scrape,
-    tool,
-)
+from .world import Watched, add_settings, load, scrape
 
 SETTINGS = {
     "auto.leader.rebalance.enable": "false",
@@ -126,11 +120,11 @@ class Story:
     def healthy(self) -> None:
         """Producers, a group and a quota are at work for eight scrapes."""
         quota = "producer_byte_rate=1000000,consumer_byte_rate=1000000,request_percentage=200"
-        tool(self.address, "configs", "--alter", "--entity-type", "clients", "--entity-name", "shop", "--add-config", quota)
+        self.cluster.tool("configs", "--alter", "--entity-type", "clients", "--entity-name", "shop", "--add-config", quota)
         consumer = kafka().Consumer({"bootstrap.servers": self.address, "group.id": "billing", "client.id": "shop",
                                      "auto.offset.reset": "earliest", "auto.commit.interval.ms": 1000, "log_level": 0})
         consumer.subscribe(["orders"])
-        with load(self.address, "orders", ORDERS), repeated(lambda: consumer.consume(1000, 0.1), 0.2):
+        with load(self.address, "orders", ORDERS), repeated(lambda: consumer.consume(1000, 0.1), pause_s=0.2):
             self.prometheus.wait_for("count(count_over_time(kafka_brokers[5m]) >= 8) == 4 and count(kafka_consumergroup_lag)")
         consumer.close()
         fired = {series["metric"]["alertname"] for series in self.prometheus.query('last_over_time(ALERTS{alertstate="firing"}[5m])')}
@@ -144,10 +138,10 @@ class Story:
         """Runs while the quota's use is still recent."""
         manual = MANUAL.read_text().split("## Names that do not exist")[1].split("\n## ")[0]
         absent = re.findall(r"`(\w[\w*]+)`", "".join(line.split("|")[1] for line in manual.splitlines() if line.startswith("|")))
-        client = producer(self.address, {"message.max.bytes": 4 << 20})
+        client = self.cluster.producer({"message.max.bytes": 4 << 20})
         client.produce("moved", bytes(2 << 20))
         client.flush(30)
-        tool(self.address, "console-consumer", "--topic", "orders", "--partition", "0", "--offset", "0", "--max-messages", "1",
+        self.cluster.tool("console-consumer", "--topic", "orders", "--partition", "0", "--offset", "0", "--max-messages", "1",
              "--command-property", "client.id=shop")
         for path, *wanted in map(str.split, pathlib.Path(__file__).with_name("dashboards.txt").read_text().split("\n\n")[1:]):
             shown = set(re.findall(r"^\w+", "".join(scrape(port, path) for port in self.cluster.ports.values()), re.MULTILINE))
@@ -170,10 +164,10 @@ class Story:
     def clients(self) -> Iterator[None]:
         """An hour-old transaction stays open, a group has not read an hour-old record, and strangers knock."""
         old = int(time.time() * 1000) - HOUR_MS
-        plain, open_one = producer(self.address), producer(self.address, {"transactional.id": "forgotten", "transaction.timeout.ms": 600_000})
+        plain, open_one = self.cluster.producer(), self.cluster.producer({"transactional.id": "forgotten", "transaction.timeout.ms": 600_000})
         plain.produce("strict", b"old", timestamp=old)
         plain.flush(60)
-        tool(self.address, "consumer-groups", "--group", "late", "--topic", "strict", "--reset-offsets", "--to-earliest", "--execute")
+        self.cluster.tool("consumer-groups", "--group", "late", "--topic", "strict", "--reset-offsets", "--to-earliest", "--execute")
         open_one.init_transactions(60)
         open_one.begin_transaction()
         open_one.produce("strict", b"open", timestamp=old)
@@ -184,7 +178,7 @@ class Story:
                 connection.sendall(b"GET / HTTP/1.1\r\n\r\n")
                 connection.recv(1)
 
-        with repeated(knock, 0.1):
+        with repeated(knock, pause_s=0.1):
             yield
         open_one.abort_transaction(60)
 
@@ -192,26 +186,25 @@ class Story:
     def mirror(self) -> Iterator[None]:
         """While their copies rest, one topic is deleted and another loses records. A third gets a leader that has never fetched."""
         source = Node(self.folder / "source", {"ottla.http.listener": ""})
-        source.format("ottla")
-        source.start("ottla")
-        mirror = functools.partial(tool, self.address, "cluster-mirrors", "--mirror", "source")
+        source.start_new("ottla")
+        mirror = functools.partial(self.cluster.tool, "cluster-mirrors", "--mirror", "source")
         try:
             for topic in ("deleted", "trimmed", "resting"):
-                tool(source.address, "topics", "--create", "--topic", topic)
-                cache.output([ottla_binary(), "console-producer", "--bootstrap-server", source.address, "--topic", topic], "first\n")
-            tool(self.address, "migrate", "--from", source.address)
+                source.tool("topics", "--create", "--topic", topic)
+                processes.output([ottla_binary(), "console-producer", "--bootstrap-server", source.address, "--topic", topic], "first\n")
+            self.cluster.tool("migrate", "--from", source.address)
             mirror("--pause", "--topics", ".*")
             self.prometheus.wait_for("count(ottla_mirror_lost_offsets_total) == 3")
-            cache.output([ottla_binary(), "console-producer", "--bootstrap-server", source.address, "--topic", "trimmed"], "a\nb\n")
+            processes.output([ottla_binary(), "console-producer", "--bootstrap-server", source.address, "--topic", "trimmed"], "a\nb\n")
             cut = self.folder / "cut.json"
             cut.write_text(json.dumps({"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 3}]}))
-            tool(source.address, "delete-records", "--offset-json-file", str(cut))
-            tool(source.address, "topics", "--delete", "--topic", "deleted")
+            source.tool("delete-records", "--offset-json-file", str(cut))
+            source.tool("topics", "--delete", "--topic", "deleted")
             mirror("--resume", "--topics", "deleted,trimmed")
             leader = self.cluster.leader("resting").number
             moves = [{"topic": "resting", "partition": 0, "replicas": [number for number in (2, 3, 4) if number != leader]}]
             cut.write_text(json.dumps({"version": 1, "partitions": moves}))
-            tool(self.address, "reassign-partitions", "--execute", "--reassignment-json-file", str(cut))
+            self.cluster.tool("reassign-partitions", "--execute", "--reassignment-json-file", str(cut))
             yield
             mirror("--stop", "--topics", ".*")
             mirror("--delete")
@@ -221,15 +214,15 @@ class Story:
     @contextlib.contextmanager
     def damage(self) -> Iterator[None]:
         """A byte of a closed segment changes before its first compaction, and the controller's limit of files shrinks."""
-        client = producer(self.address)
+        client = self.cluster.producer()
         for age in (3000, 2000, 1000):
             client.produce("keys", b"v" * 100, key=b"k", timestamp=int(time.time() * 1000) - age)
             client.flush(60)
         with min((self.cluster.node(2).data / "keys-0").glob("*.log")).open("r+b") as segment:
             segment.seek(100)
             segment.write(b"damage")
-        tool(self.address, "configs", "--alter", "--topic", "keys", "--add-config", "cleanup.policy=compact")
-        pid = self.cluster.node(1).process.pid
+        self.cluster.tool("configs", "--alter", "--topic", "keys", "--add-config", "cleanup.policy=compact")
+        pid = self.cluster.node(1).running().pid
         before, in_use = resource.prlimit(pid, resource.RLIMIT_NOFILE), len(os.listdir(f"/proc/{pid}/fd"))
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (int(in_use / 0.85), before[1]))
         yield
@@ -240,7 +233,7 @@ class Story:
         """The directory of remote segments is gone, while a tiered topic closes segments."""
         away = self.store.rename(self.folder / "away")
         self.cluster.create("tiered", "2", "remote.storage.enable=true", "segment.ms=1")
-        client = producer(self.address)
+        client = self.cluster.producer()
         for age in (2000, 1000):
             client.produce("tiered", b"old", timestamp=int(time.time() * 1000) - age)
             client.flush(60)
@@ -265,7 +258,7 @@ class Story:
         self.cluster.node(4).kill()
         plan = self.folder / "plan.json"
         plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "moved", "partition": 0, "replicas": [4]}]}))
-        tool(self.address, "reassign-partitions", "--execute", "--reassignment-json-file", str(plan))
+        self.cluster.tool("reassign-partitions", "--execute", "--reassignment-json-file", str(plan))
         yield
 
     @contextlib.contextmanager
@@ -274,7 +267,7 @@ class Story:
         self.cluster.node(3).kill()
         self.prometheus.wait_for("max(kafka_controller_kafkacontroller_fencedbrokercount) == 2")
         self.cluster.start_again([self.cluster.node(4)])
-        tool(self.address, "leader-election", "--election-type", "unclean", "--topic", "risky", "--partition", "0")
+        self.cluster.tool("leader-election", "--election-type", "unclean", "--topic", "risky", "--partition", "0")
         self.cluster.start_again([self.cluster.node(3)])
         yield
 
@@ -282,14 +275,14 @@ class Story:
     def slow(self) -> Iterator[None]:
         """Broker 3 comes back with a slow disk, and with a listener whose certificate is valid for five days."""
         node, key, certificate = self.cluster.node(3), self.folder / "key.pem", self.folder / "certificate.pem"
-        cache.output(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+        processes.output(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
                       "-keyout", str(key), "-out", str(certificate), "-days", "5", "-subj", "/CN=localhost"])
         key.write_text(key.read_text() + certificate.read_text())
         listeners = f"PLAINTEXT://{node.address},SSL://127.0.0.1:{free_ports(1)[0]}"
         add_settings(node, {"listeners": listeners, "advertised.listeners": listeners, "ssl.keystore.location": str(key),
                             "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL"})
         self.cluster.slow_down(3, "synced", 2)
-        tool(self.address, "leader-election", "--election-type", "preferred", "--all-topic-partitions")
+        self.cluster.tool("leader-election", "--election-type", "preferred", "--all-topic-partitions")
         with load(self.address, "synced", 2):
             yield
 

@@ -2,13 +2,14 @@
 import json
 import pathlib
 import re
-import subprocess
 import urllib.parse
 import urllib.request
 from typing import Any
 
-from .. import cache
-from ..servers import REPOSITORY, free_ports
+from .. import cache, processes
+from ..processes import Process
+from ..programs import REPOSITORY
+from ..servers import free_ports
 from ..tally import Tally
 from ..waiting import until
 
@@ -33,7 +34,7 @@ def queries() -> list[str]:
 
 def promtool(*words: str, text: str | None = None) -> str:
     """What promtool prints; raises if it fails."""
-    return str(cache.output([_program("promtool"), *words], text))
+    return str(processes.output([_program("promtool"), *words], text))
 
 
 def check_files(folder: pathlib.Path, tally: Tally) -> bool:
@@ -60,8 +61,7 @@ class Prometheus:
         }))
         command = [_program("prometheus"), "--config.file=prometheus.json", "--storage.tsdb.path=data",
                    f"--web.listen-address={self.address}"]
-        with (folder / "server.log").open("wb") as log:
-            self.process = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log)
+        self.process = Process(command, folder / "server.log", cwd=folder)
 
     def query(self, expression: str) -> list[Any]:
         """The series of an expression now."""
@@ -85,7 +85,6 @@ class Prometheus:
     def kill(self) -> None:
         """Ends the server."""
         self.process.kill()
-        self.process.wait()
 
     def _get(self, path: str) -> Any:
         with urllib.request.urlopen(f"http://{self.address}/api/v1/{path}", timeout=60) as response:

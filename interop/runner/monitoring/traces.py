@@ -8,11 +8,11 @@ import threading
 import time
 from typing import Any
 
-from .. import cache
+from .. import cache, processes
 from ..servers import Node, free_ports
 from ..tally import Tally
 from ..waiting import until
-from .world import load, producer, scrape, tool
+from .world import load, scrape
 
 SERVER, ERROR = 2, 2
 
@@ -57,25 +57,22 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         """Keeps the lane's output free of requests."""
 
 
+@processes.scope()
 def run(folder: pathlib.Path, tally: Tally) -> bool:
     """The part `traces`."""
     port, metrics_port = free_ports(2)
     metrics = f"127.0.0.1:{metrics_port}"
     node = Node(folder, {"ottla.http.listener": metrics, "ottla.traces.endpoint": f"http://127.0.0.1:{port}/v1/traces",
                          "ottla.traces.per.second": "1000", "ottla.traces.headers": "X-Team=a=b"})
-    node.format("ottla")
-    try:
-        node.start("ottla")
-        tool(node.address, "topics", "--create", "--topic", "orders", "--config", "max.message.bytes=1000")
-        if not tally.check("a broker serves while its collector is down, and warns once", lambda: _down(node, metrics)):
-            return False
-        with Collector(port) as collector:
-            return bool(tally.check("OpenTelemetry's messages decode the traces, whose stages fill their requests",
-                                    lambda: _decoded(node, collector))
-                        and tally.check("a broker serves and stops while its collector hangs",
-                                        lambda: _hanging(node, collector, metrics)))
-    finally:
-        node.kill()
+    node.start_new("ottla")
+    node.tool("topics", "--create", "--topic", "orders", "--config", "max.message.bytes=1000")
+    if not tally.check("a broker serves while its collector is down, and warns once", lambda: _down(node, metrics)):
+        return False
+    with Collector(port) as collector:
+        return bool(tally.check("OpenTelemetry's messages decode the traces, whose stages fill their requests",
+                                lambda: _decoded(node, collector))
+                    and tally.check("a broker serves and stops while its collector hangs",
+                                    lambda: _hanging(node, collector, metrics)))
 
 
 def _count(metrics: str, outcome: str) -> int:
@@ -96,7 +93,7 @@ def _decoded(node: Node, collector: Collector) -> None:
     def requests(code: int) -> list[Any]:
         return [span for span in collector.spans() if span.name == "Produce" and span.status.code == code]
 
-    client = producer(node.address)
+    client = node.producer()
 
     def write_both() -> bool:
         for size in (10, 2000):
@@ -122,7 +119,7 @@ def _decoded(node: Node, collector: Collector) -> None:
 def _hanging(node: Node, collector: Collector, metrics: str) -> None:
     collector.is_open.clear()
     failed = _count(metrics, "failed")
-    client = producer(node.address, {"linger.ms": 0})
+    client = node.producer({"linger.ms": 0})
     delivered: list[object] = []
 
     def write() -> bool:

@@ -3,14 +3,15 @@ import contextlib
 import os
 import pathlib
 import sysconfig
-import threading
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 from .. import cache
+from ..background import repeated
 from ..nodes import Cluster, Peer
-from ..servers import Node, free_ports, ottla_binary
+from ..servers import Node, free_ports
+from ..site import Site
 
 WITHIN_S = 120
 # The time that a sync of a slow disk takes.
@@ -34,12 +35,12 @@ class Watched(Cluster):
     def create(self, topic: str, replicas: str, *settings: str) -> None:
         """Creates a topic with an assignment of replicas, such as `2:3,3:4`."""
         configs = [word for setting in settings for word in ("--config", setting)]
-        tool(self.address, "topics", "--create", "--topic", topic, "--replica-assignment", replicas, *configs)
+        self.tool("topics", "--create", "--topic", topic, "--replica-assignment", replicas, *configs)
 
     def slow_down(self, number: int, topic: str, partitions: int) -> None:
         """Restarts a broker under strace, which delays each sync of the topic's segments."""
         # The first record creates a segment.
-        client = producer(self.address)
+        client = self.producer()
         for partition in range(partitions):
             client.produce(topic, b"first", partition=partition)
         client.flush(WITHIN_S)
@@ -71,49 +72,16 @@ def add_settings(node: Node, settings: dict[str, str]) -> None:
         file.writelines(f"{name}={value}\n" for name, value in settings.items())
 
 
-def tool(address: str, name: str, *words: str) -> str:
-    """What one of Ottla's tools prints."""
-    return str(cache.output([ottla_binary(), name, "--bootstrap-server", address, *words]))
-
-
-def kafka() -> Any:
-    """The module of librdkafka's client."""
-    return cache.python_module("confluent_kafka", cache.PYTHON_CLIENTS["librdkafka"][0])
-
-
-def producer(address: str, settings: dict[str, Any] | None = None) -> Any:
-    """A quiet producer with acks=all."""
-    return kafka().Producer({"bootstrap.servers": address, "client.id": "shop", "log_level": 0, **(settings or {})})
-
-
-@contextlib.contextmanager
-def repeated(step: Callable[[], object], pause_s: float) -> Iterator[None]:
-    """Repeats a step on a thread while the block runs."""
-    done = threading.Event()
-
-    def repeat() -> None:
-        while not done.wait(pause_s):
-            step()
-
-    thread = threading.Thread(target=repeat)
-    thread.start()
-    try:
-        yield
-    finally:
-        done.set()
-        thread.join()
-
-
 def load(address: str, topic: str, partitions: int) -> contextlib.AbstractContextManager[None]:
     """Writes a record to each partition and waits for the acknowledgements, again and again."""
-    client = producer(address)
+    client = Site(address).producer()
 
     def write() -> None:
         for partition in range(partitions):
             client.produce(topic, b"x" * 100, partition=partition)
         client.flush(5)
 
-    return repeated(write, 0.2)
+    return repeated(write, pause_s=0.2)
 
 
 def scrape(address: str, path: str = "/metrics") -> str:

@@ -1,8 +1,7 @@
 """Messages per second from a publisher through Mosquitto to their commit in Kafka."""
-import os
-import pathlib
 import time
 
+from ..processes import cpu_s
 from ..servers import Node
 from ..waiting import until
 from .mosquitto import Mosquitto
@@ -11,11 +10,6 @@ from .source import SourceWorker
 GOAL = 20_000
 MESSAGES = 200_000
 MESSAGE_BYTES = 100
-
-
-def cpu_s(pid: int) -> float:
-    fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def check(node: Node) -> None:

@@ -4,12 +4,12 @@ import random
 import select
 import socket
 import socketserver
-import threading
 import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ..servers import Node, free_ports
+from ..background import listening
+from ..servers import Node
 from ..waiting import until
 from .mosquitto import Mosquitto
 from .source import SESSION, SourceWorker
@@ -41,14 +41,8 @@ def old_front(server: Mosquitto) -> Iterator[str]:
                             return
                         (self.request if end is inner else inner).sendall(piece)
 
-    (port,) = free_ports(1)
-    with socketserver.ThreadingTCPServer(("127.0.0.1", port), Relay) as front:
-        front.daemon_threads = True
-        threading.Thread(target=front.serve_forever, daemon=True).start()
-        try:
-            yield f"tcp://127.0.0.1:{port}"
-        finally:
-            front.shutdown()
+    with listening(Relay) as address:
+        yield f"tcp://{address}"
 
 
 def check(trial: Trial, node: Node) -> None:

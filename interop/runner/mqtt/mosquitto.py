@@ -4,13 +4,13 @@ import os
 import pathlib
 import socket
 import struct
-import subprocess
 from collections.abc import Sequence
 from typing import Self
 
-from .. import cache
+from .. import cache, processes
+from ..processes import Process
 from ..servers import free_ports
-from ..waiting import PATIENCE_S, until
+from ..waiting import PATIENCE_S
 
 PACKAGES = ("mosquitto", "mosquitto-clients", "libmosquitto1", "libdlt2", "libwebsockets17", "libwrap0", "libcjson1", "libev4", "libuv1")
 # The messages that a publisher sends before it reads their acknowledgements.
@@ -39,22 +39,18 @@ class Mosquitto:
 
     def __exit__(self, *_: object) -> None:
         self.process.kill()
-        self.process.wait()
 
     def start(self) -> None:
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen([self.root / "usr/sbin/mosquitto", "-c", self.directory / "mosquitto.conf"],
-                                            stdout=log, stderr=log, env=self.environment)
-        until("Mosquitto has started", lambda: " running" in self.log.read_text() or self.process.poll() is not None)
-        assert self.process.poll() is None, self.log.read_text()
+        self.log.unlink(missing_ok=True)
+        self.process = Process([self.root / "usr/sbin/mosquitto", "-c", self.directory / "mosquitto.conf"], self.log, env=self.environment)
+        self.process.until_logged(" running")
 
     def stop(self) -> None:
         """Mosquitto saves its sessions when it stops."""
-        self.process.terminate()
-        self.process.wait()
+        self.process.stop()
 
     def add_user(self, file: pathlib.Path, user: str, password: str) -> None:
-        subprocess.run([self.root / "usr/bin/mosquitto_passwd", "-b", "-c", file, user, password], env=self.environment, check=True)
+        processes.output([self.root / "usr/bin/mosquitto_passwd", "-b", "-c", file, user, password], env=self.environment)
 
     def publish(self, topic: str, payloads: Sequence[bytes], qos: int = 1) -> None:
         """Returns when the server has taken each message over, with QoS 1 or 2."""

@@ -1,7 +1,7 @@
 """Logins, a server that is away, and a message that Kafka refuses."""
 import json
 
-from .. import cache
+from .. import processes
 from ..servers import Node
 from ..waiting import until
 from .mosquitto import Mosquitto
@@ -15,9 +15,9 @@ STORE_PASSWORD = "store-secret"
 def encrypted(node: Node) -> None:
     """One certificate serves both ends."""
     key, certificate, store, users = (node.directory / name for name in ("mqtt.key", "mqtt.pem", "mqtt.p12", "users"))
-    cache.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=mqtt", "-keyout", str(key), "-out", str(certificate),
+    processes.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=mqtt", "-keyout", str(key), "-out", str(certificate),
                   "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"])
-    cache.output(["openssl", "pkcs12", "-export", "-inkey", str(key), "-in", str(certificate), "-out", str(store), "-passout", f"pass:{STORE_PASSWORD}"])
+    processes.output(["openssl", "pkcs12", "-export", "-inkey", str(key), "-in", str(certificate), "-out", str(store), "-passout", f"pass:{STORE_PASSWORD}"])
     server = Mosquitto(node.directory / "encrypted",
                        f"cafile {certificate}\ncertfile {certificate}\nkeyfile {key}\nrequire_certificate true\npassword_file {users}")
     server.add_user(users, "ann", PASSWORD)

@@ -2,7 +2,7 @@
 from typing import Any, Self
 
 from ..connect.kills import SHORTEST_SESSION
-from ..connect.worker import Settings, Worker, tool
+from ..connect.worker import Settings, Worker
 from ..servers import Node
 from ..waiting import until
 
@@ -49,7 +49,7 @@ class SourceWorker(Worker):
 
     def values(self) -> list[str]:
         """Returns the committed values of the topic."""
-        return tool(self.node, "console-consumer", "--topic", self.name, "--partition", "0", "--offset", "earliest",
+        return self.node.tool("console-consumer", "--topic", self.name, "--partition", "0", "--offset", "earliest",
                     "--isolation-level", "read_committed", "--timeout-ms", "1500").splitlines()
 
     def wait_for_values(self, expected: list[str]) -> list[str]:

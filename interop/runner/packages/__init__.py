@@ -4,7 +4,7 @@ import os
 import pathlib
 from collections.abc import Callable
 
-from .. import cache
+from .. import cache, processes
 from ..tally import Tally
 from . import machine, secured, single
 from .files import Packages
@@ -41,7 +41,7 @@ def _built(folder: pathlib.Path) -> Packages:
     if os.geteuid() != 0:
         raise SystemExit("the lanes for packages need root, because they install into systems of their own")
     packages = Packages.build(folder / "package")
-    cache.output(["sh", "-c", f"cd '{packages.folder}' && sha256sum --check SHA256SUMS"])
+    processes.output(["sh", "-c", f"cd '{packages.folder}' && sha256sum --check SHA256SUMS"])
     return packages
 
 

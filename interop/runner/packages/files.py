@@ -3,9 +3,9 @@ import dataclasses
 import os
 import pathlib
 import re
-import subprocess
 
-from .. import cache, servers
+from .. import cache, processes
+from ..programs import REPOSITORY, xtask
 from . import machine
 
 
@@ -20,7 +20,7 @@ class Packages:
         """Packs `OTTLA_BIN`, or builds the program that is shipped."""
         cache.debian_program("rpmbuild", "rpm")
         given = ["--binary", os.environ["OTTLA_BIN"]] if "OTTLA_BIN" in os.environ else []
-        subprocess.run([*servers.xtask(), "package", "--out", str(folder), *given], check=True, stdout=subprocess.DEVNULL, umask=umask)
+        processes.output([*xtask(), "package", "--out", str(folder), *given], umask=umask, within_s=processes.BUILD_S)
         return Packages(folder)
 
     def one(self, ending: str) -> pathlib.Path:
@@ -29,8 +29,7 @@ class Packages:
 
     def is_static(self) -> bool:
         """Whether the program needs no loader."""
-        headers = subprocess.run(["readelf", "--program-headers", "--wide", str(self.one(".debug"))], capture_output=True, check=True)
-        return b"INTERP" not in headers.stdout
+        return "INTERP" not in processes.output(["readelf", "--program-headers", "--wide", self.one(".debug")])
 
     def suite(self) -> str:
         """The oldest Debian that runs the program."""
@@ -41,16 +40,16 @@ class Packages:
         if "OTTLA_EARLIER_DEB" in os.environ:
             return pathlib.Path(os.environ["OTTLA_EARLIER_DEB"])
         tree, earlier = self.folder.with_name("earlier"), self.folder.with_name("earlier.deb")
-        cache.output(["dpkg-deb", "--raw-extract", str(self.one(".deb")), str(tree)])
+        processes.output(["dpkg-deb", "--raw-extract", str(self.one(".deb")), str(tree)])
         control = tree / "DEBIAN/control"
         control.write_text(re.sub("Version: .*", "Version: 0.0.1-1", control.read_text()))
         with (tree / "etc/kafka/server.properties").open("a") as settings:
             settings.write("# An earlier release.\n")
-        cache.output(["dpkg-deb", "-Znone", "--build", str(tree), str(earlier)])
+        processes.output(["dpkg-deb", "-Znone", "--build", str(tree), str(earlier)])
         return earlier
 
 
 def commands(page: str, heading: str) -> list[str]:
     """The lines of the first block of commands below a heading of a page in docs."""
-    section = (servers.REPOSITORY / "docs" / page).read_text().partition(f"# {heading}\n")[2]
+    section = (REPOSITORY / "docs" / page).read_text().partition(f"# {heading}\n")[2]
     return section.split("```\n")[1].replace("\\\n", "").splitlines()

@@ -7,7 +7,8 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 
-from .. import cache
+from .. import cache, processes
+from ..processes import Process
 from ..waiting import until
 
 BOOT = pathlib.Path(__file__).with_name("boot.sh")
@@ -23,7 +24,7 @@ def debian(suite: str, *packages: str) -> pathlib.Path:
     def make(partial: pathlib.Path) -> None:
         cache.debian_program("debootstrap", "debootstrap")
         included = [f"--include={','.join(packages)}"] if packages else []
-        cache.output(["unshare", "--mount", "--pid", "--kill-child", "debootstrap", "--variant=minbase", *included, suite, str(partial)], within_s=1800)
+        processes.output(["unshare", "--mount", "--pid", "--kill-child", "debootstrap", "--variant=minbase", *included, suite, str(partial)], within_s=1800)
         shutil.rmtree(partial / "var/cache/apt/archives")
         (partial / "var/cache/apt/archives/partial").mkdir(parents=True)
 
@@ -37,7 +38,7 @@ class Machine:
         self.root = root
         self.pid = 0
         root.parent.mkdir(parents=True, exist_ok=True)
-        cache.output(["cp", "-a", str(system), str(root)], within_s=600)
+        processes.output(["cp", "-a", str(system), str(root)], within_s=600)
         (root / "etc/hosts").write_text("127.0.0.1 localhost\n")
         # No name is looked up outside of the machine.
         (root / "etc/resolv.conf").write_text("nameserver 127.0.0.1\n")
@@ -53,20 +54,14 @@ class Machine:
         with _control_group(self.root.name) if has_systemd else contextlib.nullcontext("/dev/null") as members:
             command = [*network, "sh", "-c", f'ip link set lo up && echo 0 >{members} && exec "$@"', "-", "unshare", "--mount",
                        "--pid", "--uts", "--ipc", "--cgroup", "--kill-child", str(BOOT), str(self.root), self.root.name, *first]
-            process = subprocess.Popen(command, stdin=subprocess.DEVNULL)
-            try:
-                until(f"{self.root.name} has its root", lambda: self._find(process, pathlib.Path(first[0]).name))
+            # The end of PID 1 kills all processes of the machine, as a power loss does.
+            with Process(command) as process:
+                process.until(f"{self.root.name} has its root", lambda: self._find(process, pathlib.Path(first[0]).name))
                 if has_systemd:
                     until(f"{self.root.name} has booted", lambda: self.tried("systemctl is-active multi-user.target").returncode == 0)
                 yield self
-            finally:
-                # The end of PID 1 kills all processes of the machine, as a power loss does.
-                process.kill()
-                process.wait()
 
-    def _find(self, process: subprocess.Popen[bytes], name: str) -> bool:
-        if process.poll() is not None:
-            raise RuntimeError(f"{self.root.name} cannot be started: exit code {process.returncode}")
+    def _find(self, process: Process, name: str) -> bool:
         for entry in [pathlib.Path("/proc", number, "stat") for number in os.listdir("/proc") if number.isdigit()]:
             with contextlib.suppress(OSError):
                 head, _, fields = entry.read_text().rpartition(") ")
@@ -82,15 +77,11 @@ class Machine:
 
     def tried(self, line: str) -> subprocess.CompletedProcess[str]:
         """Runs a line of shell that may fail."""
-        return subprocess.run(self.command(line), stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=2 * PATIENCE_S, check=False)
+        return processes.run(self.command(line), within_s=2 * PATIENCE_S)
 
     def run(self, line: str) -> str:
         """Runs a line of shell that must succeed, and returns its output."""
-        done = self.tried(line)
-        if done.returncode != 0:
-            raise RuntimeError(f"{line}: exit code {done.returncode}: {(done.stdout + done.stderr)[-2000:]}")
-        return done.stdout
+        return processes.output(self.command(line), within_s=2 * PATIENCE_S)
 
     def receive(self, file: pathlib.Path) -> str:
         """Copies a file to root's home, and returns its path from there."""

@@ -2,9 +2,9 @@
 import configparser
 import pathlib
 import socket
-import subprocess
 
-from .. import cache
+from .. import processes
+from ..processes import Process
 from ..waiting import until
 from .files import Packages, commands
 from .machine import PATIENCE_S, Machine
@@ -27,7 +27,7 @@ class Unit:
         path.chmod(0o666)
         self.socket.settimeout(PATIENCE_S)
         line = f"echo $$ >/run/main.pid; export NOTIFY_SOCKET=/run/notify; {self._as_user('ExecStart')} 2>>/root/log"
-        self.process = subprocess.Popen(machine.command(line))
+        self.process = Process(machine.command(line))
         expect("the first message to systemd", self.socket.recv(64), b"READY=1")
 
     def stop(self) -> None:
@@ -74,9 +74,9 @@ def deb(packages: Packages, machine: Machine) -> None:
 def rpm(packages: Packages, machine: Machine) -> None:
     """The same for the rpm, which this machine's rpm installs into the other."""
     command = ["rpm", "--root", str(machine.root), "--nodeps"]
-    cache.output([*command, "--install", str(packages.one(".rpm"))])
+    processes.output([*command, "--install", str(packages.one(".rpm"))])
     _first_record(machine)
-    cache.output([*command, "--erase", "ottla"])
+    processes.output([*command, "--erase", "ottla"])
     _only_data_is_left(machine)
 
 
@@ -96,7 +96,7 @@ def tarball(packages: Packages, machine: Machine) -> None:
 def without_libraries(packages: Packages, folder: pathlib.Path) -> None:
     """The static program serves by a host name in a root without any library, whatever plugins nsswitch.conf names."""
     (folder / "etc").mkdir(parents=True)
-    cache.output(["tar", "-xf", str(packages.one(".tar.gz")), "-C", str(folder), "--strip-components=1"])
+    processes.output(["tar", "-xf", str(packages.one(".tar.gz")), "-C", str(folder), "--strip-components=1"])
     (folder / "etc/hosts").write_text("127.0.0.1 broker\n")
     (folder / "etc/nsswitch.conf").write_text("hosts: myhostname [NOTFOUND=return] resolve [UNAVAIL=return]\n")
     (folder / "proc").mkdir()
@@ -106,7 +106,7 @@ def without_libraries(packages: Packages, folder: pathlib.Path) -> None:
             f"{tool} --listen broker:9092 >/dev/null & "
             f"echo first | {tool} console-producer --bootstrap-server broker:9092 --topic hello; "
             f"{tool} {READ.removeprefix('ottla ')} 1 --bootstrap-server broker:9092")
-    expect("the record", cache.output(["unshare", "--net", "--mount", "--pid", "--kill-child", "sh", "-ec", line]), "first\n")
+    expect("the record", processes.output(["unshare", "--net", "--mount", "--pid", "--kill-child", "sh", "-ec", line]), "first\n")
 
 
 def with_systemd(packages: Packages, machine: Machine) -> None:

@@ -2,10 +2,9 @@
 import argparse
 import json
 import pathlib
-import subprocess
 from typing import Any
 
-from .. import cache
+from .. import cache, processes
 from ..registry import call
 from ..tally import Tally
 from .proxy import Platform, platform
@@ -29,11 +28,11 @@ def _fuzz(python: pathlib.Path, started: Platform, rounds: int) -> None:
     assert call(started.port, "/consumers/g", {"name": "i"})[0] == 200
     file = started.log.with_name("openapi.json")
     file.write_text(json.dumps(_aimed(call(started.port, "/openapi.json")[1], cluster)))
-    done = subprocess.run(
+    done = processes.run(
         [python, "-c", "from schemathesis.cli import schemathesis; schemathesis()", "run", file, "--url", started.url, "--mode", "all",
          "--phases", "fuzzing", "--max-examples", str(rounds * EXAMPLES_PER_ROUND), "--request-timeout", "90",
          "--checks", "not_a_server_error,content_type_conformance,response_schema_conformance", "--no-shrink", "--suppress-health-check", "all", "--no-color"],
-        cwd=file.parent, capture_output=True, text=True, check=False)
+        cwd=file.parent, within_s=3600)
     file.with_name("schemathesis.log").write_text(done.stdout + done.stderr)
     assert done.returncode == 0, (done.stdout + done.stderr)[-6000:]
 

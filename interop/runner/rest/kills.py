@@ -6,13 +6,13 @@ import http.client
 import itertools
 import json
 import pathlib
-import subprocess
 import threading
 from collections.abc import Iterator
 
+from .. import processes
 from ..nodes import Cluster
 from ..registry import PATIENCE_S, call
-from ..servers import free_ports, ottla_binary
+from ..servers import free_ports
 from ..tally import Tally
 from ..waiting import until
 
@@ -23,17 +23,15 @@ COMMENT_INTERVAL_S = 3
 Record = tuple[int, int, int]
 
 
+@processes.scope()
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     cluster, ports = Cluster(folder, ["ottla"] * 3), free_ports(3)
     for node, port in zip(cluster.nodes, ports):
         node.properties.write_text(f"{node.properties.read_text()}ottla.rest.listeners=http://127.0.0.1:{port}\n")
-    try:
-        cluster.start()
-        story = Story(cluster, ports)
-        return bool(tally.check(f"kills: a stream has each record once and in order after {options.rounds} kills", lambda: story.tell(options.rounds))
-                    and tally.check("kills: a reassignment to a dead broker is listed", story.reassign))
-    finally:
-        cluster.kill()
+    cluster.start()
+    story = Story(cluster, ports)
+    return bool(tally.check(f"kills: a stream has each record once and in order after {options.rounds} kills", lambda: story.tell(options.rounds))
+                and tally.check("kills: a reassignment to a dead broker is listed", story.reassign))
 
 
 class Story:
@@ -70,8 +68,7 @@ class Story:
         self.cluster.nodes[2].kill()
         plan = self.cluster.nodes[0].directory / "plan.json"
         plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "moved", "partition": 0, "replicas": [3]}]}))
-        tool = [ottla_binary(), "reassign-partitions", "--bootstrap-server", self.cluster.nodes[0].address]
-        subprocess.run([*tool, "--reassignment-json-file", plan, "--execute"], check=True, capture_output=True)
+        self.cluster.nodes[0].tool("reassign-partitions", "--reassignment-json-file", str(plan), "--execute")
         moved = call(self.ports[0], f"{self.topics}/moved/partitions/0/reassignment")[1]
         assert (moved.get("adding_replicas"), moved.get("removing_replicas")) == ([3], [1]), moved
         assert call(self.ports[1], f"{self.topics}/-/partitions/-/reassignment")[1]["data"][0]["topic_name"] == "moved"

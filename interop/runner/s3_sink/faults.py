@@ -2,15 +2,14 @@
 import gzip
 import json
 import os
-import pathlib
 import random
-import re
-import subprocess
 import time
+from subprocess import PIPE
 
+from ..processes import Process, cpu_s, memory_mib
 from ..servers import Node
 from ..sinks.kills import SESSION
-from ..sinks.topics import SinkWorker, create, lines, produce, producer
+from ..sinks.topics import SinkWorker, lines, produce, producer
 from ..tier.proxy import Faults, Proxy
 from ..waiting import until
 from .bucket import PARTITIONERS, S3_SINK, Bucket, worker
@@ -20,7 +19,7 @@ MEMORY_MAX = 200_000_000
 
 
 def outage(bucket: Bucket, node: Node) -> None:
-    create(node, "away", 1)
+    node.create_topic("away", 1)
     proxy = Proxy(bucket.port)
     try:
         with worker(node, "away", SESSION) as running:
@@ -40,7 +39,7 @@ def outage(bucket: Bucket, node: Node) -> None:
 
 
 def kills(bucket: Bucket, rounds: int, node: Node) -> None:
-    create(node, "killed", 3)
+    node.create_topic("killed", 3)
     proxy = Proxy(bucket.port)
     proxy.faults = Faults(busy=0.02, lost=0.02, delay_s=0.03)
     sinks = {
@@ -71,12 +70,10 @@ def kills(bucket: Bucket, rounds: int, node: Node) -> None:
 def _kill_rounds(node: Node, running: SinkWorker, names: list[str], rounds: int) -> int:
     """Kills the worker while records come and uploads run. Returns the number of records."""
     count = 0
-    with subprocess.Popen([*producer(node, "killed"), "--timeout", "5"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as feeder:
+    with Process([*producer(node, "killed"), "--timeout", "5"], stdin=PIPE) as feeder:
         def feed() -> None:
             nonlocal count
-            assert feeder.stdin
-            feeder.stdin.write(lines((f"k{n}", {"n": n, "f": n % 2}) for n in range(count, count + 6)))
-            feeder.stdin.flush()
+            feeder.write(lines((f"k{n}", {"n": n, "f": n % 2}) for n in range(count, count + 6)))
             count += 6
 
         for _ in range(rounds):
@@ -93,6 +90,7 @@ def _kill_rounds(node: Node, running: SinkWorker, names: list[str], rounds: int)
                 time.sleep(random.uniform(0, 0.1))
             running.kill()
             running.start()
+        feeder.finish()
     return count
 
 
@@ -112,18 +110,17 @@ def memory(bucket: Bucket, kind: str, node: Node) -> None:
         while committed < count:
             until("the sink goes on", lambda: running.committed(name) > committed, lambda: running.task(name), pause_s=0.5)  # noqa: B023
             committed = running.committed(name)
-        assert running.process
-        process = pathlib.Path(f"/proc/{running.process.pid}")
-        peak = int(re.findall(r"VmHWM:\s*(\d+)", (process / "status").read_text())[0]) * 1024
-        ticks = sum(map(int, (process / "stat").read_text().split()[13:15]))
-    print(f"     {count} records in {time.monotonic() - started:.0f} s, {ticks * 10_000 / count:.1f} µs of CPU each, peak {peak / 1e6:.0f} MB")
+        peak = memory_mib(running.running().pid) * 2**20
+        used_s = cpu_s(running.running().pid)
+    print(f"     {count} records in {time.monotonic() - started:.0f} s, {used_s * 1e6 / count:.1f} µs of CPU each, peak {peak / 1e6:.0f} MB")
     assert peak < MEMORY_MAX, f"{peak} bytes"
 
 
 def _fill(node: Node, count: int) -> None:
-    create(node, "wide", 200)
+    node.create_topic("wide", 200)
     schema = json.dumps({"type": "struct", "fields": [{"field": "n", "type": "int64"}, {"field": "text", "type": "string"}]}, separators=(",", ":"))
-    with subprocess.Popen(producer(node, "wide"), stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as feeder:
+    with Process(producer(node, "wide"), stdin=PIPE) as feeder:
         assert feeder.stdin
         for n in range(count):
             feeder.stdin.write(f'{n}\t{{"schema":{schema},"payload":{{"n":{n},"text":"{random.randbytes(440).hex()}"}}}}\n')
+        feeder.finish()

@@ -8,10 +8,10 @@ import io
 import json
 from typing import Any
 
-from .. import cache
+from .. import cache, processes
 from ..connect.worker import Settings
 from ..servers import Node
-from ..sinks.topics import consume, create, dead_letters, produce, producer
+from ..sinks.topics import consume, dead_letters, produce, producer
 from .bucket import PARTITIONERS, S3_SINK, Bucket, worker
 
 ROWS = 300
@@ -71,7 +71,7 @@ def _typed(n: int, choices: list[Any]) -> dict[str, Any]:
 
 
 def types(bucket: Bucket, node: Node) -> None:
-    create(node, "typed", 1)
+    node.create_topic("typed", 1)
     produce(node, "typed", (("k", {"schema": SCHEMA, "payload": _payload(n)}) for n in range(ROWS)))
     sinks: dict[str, Settings] = {"json": bucket.settings("json") | {"s3.compression.type": "gzip", "json.decimal.format": "NUMERIC"}}
     sinks |= {f"avro-{codec}": bucket.settings(f"avro-{codec}", "AvroFormat") | {"avro.codec": codec} for codec in AVRO_CODECS}
@@ -92,9 +92,9 @@ def types(bucket: Bucket, node: Node) -> None:
 
 
 def companions(bucket: Bucket, node: Node) -> None:
-    create(node, "parts", 1)
+    node.create_topic("parts", 1)
     records = 'h:1\ta\t{"f":"x/../y"}\nh:2\tb\t{"f":[]}\nh:3\tc\tnull\n'
-    cache.output([*producer(node, "parts"), "--reader-property", "parse.headers=true"], records)
+    processes.output([*producer(node, "parts"), "--reader-property", "parse.headers=true"], records)
     with worker(node, "parts") as running:
         running.sink("parts", S3_SINK, bucket.settings("parts") | dead_letters("parts-dead") | {
             "flush.size": "100", "rotate.interval.ms": "1000", "partitioner.class": PARTITIONERS + "FieldPartitioner",

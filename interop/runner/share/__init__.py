@@ -2,14 +2,14 @@
 import argparse
 import pathlib
 
-from .. import cache
+from .. import cache, processes
 from ..nodes import Cluster
 from ..servers import Node
 from ..tally import Tally
 from . import kills, operator, tools, turns
 from .figures import run as run_figures
 from .members import LANES
-from .queue import ALONE, SETTINGS, ottla
+from .queue import ALONE, SETTINGS
 
 __all__ = ["run", "run_figures", "turns"]
 
@@ -22,6 +22,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     return part not in ("", "kills") or _on_a_cluster(options, folder, tally)
 
 
+@processes.scope()
 def _on_one_node(options: argparse.Namespace, folder: pathlib.Path, tally: Tally, only: tuple[str, str]) -> bool:
     node = Node(folder, SETTINGS | ALONE)
     parts = {
@@ -34,21 +35,15 @@ def _on_one_node(options: argparse.Namespace, folder: pathlib.Path, tally: Tally
     }
     if only[0] and only[0] not in parts:
         raise SystemExit(f"the lane share has no part {only[0]}; there are {', '.join(parts)} and kills")
-    node.format(options.server)
-    node.start(options.server)
-    try:
-        return all(part() for name, part in parts.items() if only[0] in ("", name))
-    finally:
-        node.kill()
+    node.start_new(options.server)
+    return all(part() for name, part in parts.items() if only[0] in ("", name))
 
 
+@processes.scope()
 def _on_a_cluster(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     kinds = options.nodes.split(",") if options.nodes else [options.server] * 3
     cluster = Cluster(folder, kinds, SETTINGS | (ALONE if len(kinds) < 3 else {}))
-    try:
-        cluster.start()
-        ottla(cluster.address, "features", "upgrade", "--feature", "share.version=2")
-        return tally.check(f"Java, franz-go, librdkafka and Rust in one group; members and brokers killed {options.rounds} times",
-                           lambda: kills.members_and_brokers(cluster, options.rounds))
-    finally:
-        cluster.kill()
+    cluster.start()
+    cluster.tool("features", "upgrade", "--feature", "share.version=2")
+    return tally.check(f"Java, franz-go, librdkafka and Rust in one group; members and brokers killed {options.rounds} times",
+                       lambda: kills.members_and_brokers(cluster, options.rounds))

@@ -1,16 +1,16 @@
 """The lane `share-figures`: speed, CPU and memory of share groups at each server, with Kafka's Java clients as the load."""
 import argparse
-import os
 import pathlib
-import re
 import subprocess
+from subprocess import PIPE
 
-from .. import cache
+from .. import cache, processes
+from ..processes import Process, cpu_s, memory_mib
 from ..servers import Node
 from ..tally import Tally
 from ..waiting import until
 from .members import LANES, Member
-from .queue import ALONE, SETTINGS, WITHIN_S, Queue, ottla
+from .queue import ALONE, SETTINGS, Queue
 
 # Sizes for each of --rounds.
 RECORDS = 200_000
@@ -36,9 +36,9 @@ class Measured:
         self.node = Node(folder, SETTINGS | ALONE)
         self.node.JAVA = {"heap": "1g"}
 
+    @processes.scope()
     def run(self, tally: Tally) -> bool:
-        self.node.format(self.server)
-        self.node.start(self.server)
+        self.node.start_new(self.server)
         try:
             for measure in [self._rate, self._latency, self._single, self._memory] + [self._order] * (self.server == "ottla"):
                 tally.ok(f"{self.server}: {measure()}")
@@ -46,13 +46,11 @@ class Measured:
         except (AssertionError, RuntimeError, subprocess.SubprocessError) as error:
             tally.fail(self.server, error)
             return False
-        finally:
-            self.node.kill()
 
     def _rate(self) -> str:
         count = int(RECORDS * self.scale)
         queue = Queue(self.node.address, "rate", 1)
-        ottla(queue.address, "producer-perf-test", "--topic", queue.name, "--num-records", str(count), "--record-size", "1024",
+        queue.site.tool("producer-perf-test", "--topic", queue.name, "--num-records", str(count), "--record-size", "1024",
               "--throughput", "-1", "--command-property", "batch.size=65536")
         self._read(queue, "warm-up", count // 4)
         rate, cpu = self._read(queue, "measured", count)
@@ -61,7 +59,7 @@ class Measured:
     def _order(self) -> str:
         count = int(RECORDS * self.scale / 2)
         queue = Queue(self.node.address, "keyed", 1)
-        ottla(queue.address, "console-producer", "--topic", queue.name, "--reader-property", "parse.key=true", "--command-property",
+        queue.site.tool("console-producer", "--topic", queue.name, "--reader-property", "parse.key=true", "--command-property",
               "batch.size=65536", input_text="".join(f"{number % KEYS}\t{'x' * 100}\n" for number in range(count)))
         plain, _ = self._read(queue, "unordered", count)
         ordered, _ = self._read(queue, "ordered", count, "ottla.share.ordering=key")
@@ -69,14 +67,14 @@ class Measured:
 
     def _read(self, queue: Queue, group: str, count: int, *settings: str) -> tuple[float, float]:
         """Returns the rate that Kafka's tool reports, and the broker's µs of CPU per record."""
-        ottla(queue.address, "configs", "--alter", "--entity-type", "groups", "--entity-name", group,
+        queue.site.tool("configs", "--alter", "--entity-type", "groups", "--entity-name", group,
               "--add-config", ",".join(["share.auto.offset.reset=earliest", *settings]))
-        before = self._cpu()
-        said = cache.output(cache.java("tools", "org.apache.kafka.tools.ShareConsumerPerformance", "--bootstrap-server", queue.address,
+        before = cpu_s(self.node.running().pid)
+        said = processes.output(cache.java("tools", "org.apache.kafka.tools.ShareConsumerPerformance", "--bootstrap-server", queue.address,
                                        "--topic", queue.name, "--group", group, "--num-records", str(count), "--threads", "16",
                                        "--timeout", "100000", heap="1g"))
         *_, rate, read, _ = said.splitlines()[-1].split(", ")
-        return float(rate), (self._cpu() - before) * 1e6 / int(read)
+        return float(rate), (cpu_s(self.node.running().pid) - before) * 1e6 / int(read)
 
     def _latency(self) -> str:
         p99, _ = self._java("latency", int(ROUND_TRIPS * self.scale))
@@ -89,13 +87,13 @@ class Measured:
     def _java(self, load: str, count: int) -> tuple[int, float]:
         """Returns the number that a load prints, and the broker's seconds of CPU after the load was ready."""
         command = [*cache.java_program(LANES / "java", "Figures"), self.node.address, load, load, str(count)]
-        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
-            assert process.stdout is not None
-            process.stdout.readline()
-            before = self._cpu()
-            said, _ = process.communicate("go\n", WITHIN_S)
-        return int(said), self._cpu() - before
+        with Process(command, stdin=PIPE, stdout=PIPE) as process:
+            process.read_line()
+            before = cpu_s(self.node.running().pid)
+            said = process.finish("go\n")
+        return int(said), cpu_s(self.node.running().pid) - before
 
+    @processes.scope()
     def _memory(self) -> str:
         """Each group has one member that has accepted a few records of every partition."""
         groups = max(1, int(IDLE_GROUPS * self.scale))
@@ -104,24 +102,16 @@ class Measured:
         queue.ends()  # Apache Kafka needs a while until it leads so many new partitions.
         queue.send(records)
         before, members = self._bytes(), []
-        try:
-            for number in range(groups):
-                ottla(queue.address, "share-groups", "--group", f"idle-{number}", "--reset-offsets", "--topic", "idle", "--to-earliest", "--execute")
-                members.append(Member("rust", queue, group=f"idle-{number}"))
-            until("every record in every group", lambda: all(len(each.accepted) == len(records) for each in members))
-            grown = self._bytes() - before
-        finally:
-            for member in members:
-                member.kill()
+        for number in range(groups):
+            queue.site.tool("share-groups", "--group", f"idle-{number}", "--reset-offsets", "--topic", "idle", "--to-earliest", "--execute")
+            members.append(Member("rust", queue, group=f"idle-{number}"))
+        until("every record in every group", lambda: all(len(each.accepted) == len(records) for each in members))
+        grown = self._bytes() - before
         kind = "resident memory" if self.server == "ottla" else "live heap"
         return f"{groups * PARTITIONS_OF_IDLE_GROUPS:,} idle share partitions: {grown / 1e6:.1f} MB of {kind}"
 
     def _bytes(self) -> int:
-        pid = str(self.node.process.pid)
+        pid = str(self.node.running().pid)
         if self.server == "kafka":
-            return int(cache.output(["jcmd", pid, "GC.class_histogram"]).split()[-1])
-        return int(re.findall(r"RssAnon:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[0]) * 1024
-
-    def _cpu(self) -> float:
-        fields = pathlib.Path(f"/proc/{self.node.process.pid}/stat").read_text().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+            return int(processes.output(["jcmd", pid, "GC.class_histogram"]).split()[-1])
+        return int(memory_mib(self.node.running().pid, "RssAnon") * 2**20)

@@ -3,10 +3,12 @@ import collections
 import itertools
 import random
 
+from ..expect import contains, equal
 from ..nodes import Cluster
+from ..site import Site
 from ..waiting import until
 from .members import CLIENTS, Delivery, Member
-from .queue import Place, Queue, contains, equal, ottla
+from .queue import Place, Queue
 
 PATTERN = ["accept"] * 7 + ["retry", "reject"] + ["accept"] * 31 + ["release"]
 RECORDS_OF_A_ROUND = 800
@@ -101,10 +103,10 @@ def members_and_brokers(cluster: Cluster, rounds: int) -> None:
 def _inspect_after_a_reset(address: str) -> None:
     """The leader epochs have risen, and a reset hides the stored ones from the summary of a state."""
     reset = ("share-groups", "--group", "audit", "--reset-offsets", "--topic", "jobs", "--to-earliest", "--execute")
-    ottla(address, *reset)
-    ottla(address, "console-share-consumer", "--topic", "jobs", "--group", "audit", "--max-messages", "1")
-    contains(ottla(address, *reset), "NEW-OFFSET")
-    contains(ottla(address, "share-groups", "--group", "audit", "--inspect"), "jobs-3: the group has no members")
+    Site(address).tool(*reset)
+    Site(address).tool("console-share-consumer", "--topic", "jobs", "--group", "audit", "--max-messages", "1")
+    contains(Site(address).tool(*reset), "NEW-OFFSET")
+    contains(Site(address).tool("share-groups", "--group", "audit", "--inspect"), "jobs-3: the group has no members")
 
 
 def _check_fates(crew: Crew) -> None:

@@ -8,13 +8,14 @@ for what the broker has confirmed. SIGTERM makes it leave. The Rust member is `o
 import collections
 import json
 import signal
-import subprocess
 import threading
 from collections.abc import Iterable
+from subprocess import PIPE
 from typing import NamedTuple
 
 from .. import cache
-from ..servers import ottla_binary
+from ..processes import Process
+from ..programs import ottla_binary
 from .queue import WITHIN_S, Place, Queue
 
 LANES = cache.INTEROP / "lanes" / "share"
@@ -41,7 +42,7 @@ class Member:
         # When the acceptance of a record was confirmed.
         self.accepted: dict[Place, int] = {}
         self.complaints: collections.deque[str] = collections.deque(maxlen=5)
-        self.process = subprocess.Popen(self._command(queue, pattern), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.process = Process(self._command(queue, pattern), stdout=PIPE, stderr=PIPE)
         self.readers = [threading.Thread(target=self._hear, args=[self.process.stdout], daemon=True),
                         threading.Thread(target=self.complaints.extend, args=[self.process.stderr], daemon=True)]
         for reader in self.readers:

@@ -1,13 +1,18 @@
 """What Kafka's tool lacks: `share-groups --inspect` and `--redrive`. Both work on either server."""
 import collections
 import select
-import subprocess
+import time
+from subprocess import DEVNULL, PIPE
 
-from ..servers import ottla_binary
+from .. import processes
+from ..expect import contains, equal
+from ..processes import Process
+from ..programs import ottla_binary
+from ..site import Site
 from ..tally import Tally
-from ..waiting import until
+from ..waiting import PATIENCE_S, until
 from .members import Member
-from .queue import Queue, contains, equal, ottla
+from .queue import Queue
 
 LETTERS_OF_A_KILL = 300
 # Keys that reach every partition.
@@ -35,11 +40,9 @@ def _inspect(address: str) -> None:
     contains(said, "offset 0, key customer-7, delivered 3 of 5 times")
     contains(said, "stuck-0: the group has no members")
     holder = Member("go", queue, work_ms=600_000)
-    try:
+    with holder.process:
         until("a delivery", lambda: holder.deliveries, lambda: holder)
         contains(queue.groups("--inspect"), "offset 0 was released or timed out 3 times; after 2 more failures it goes to dlq.stuck.")
-    finally:
-        holder.kill()
     equal(queue.consume(1), ["poison"])
     contains(queue.groups("--inspect"), "Every record is finished.")
 
@@ -50,12 +53,12 @@ def _redrive(address: str) -> None:
     _reject(queue, 1)
     queue.set("errors.deadletterqueue.copy.record.enable=true")
     queue.send([("copied", 1)])
-    ottla(address, "console-producer", "--topic", queue.name, "--reader-property", "parse.key=true", "--reader-property",
+    Site(address).tool("console-producer", "--topic", queue.name, "--reader-property", "parse.key=true", "--reader-property",
           "parse.headers=true", input_text="trace:7\twhole\t2\n")
     _reject(queue, 2)
-    ottla(address, "delete-records", "--offset-json-file", "/dev/stdin",
+    Site(address).tool("delete-records", "--offset-json-file", "/dev/stdin",
           input_text='{"version":1,"partitions":[{"topic":"redriven","partition":0,"offset":2}]}')
-    ottla(address, "consumer-groups", "--group", "audit", "--reset-offsets", "--topic", queue.name, "--to-latest", "--execute")
+    Site(address).tool("consumer-groups", "--group", "audit", "--reset-offsets", "--topic", queue.name, "--to-latest", "--execute")
     gone = "Not sent: offset 0 of redriven-0 (letter dlq.redriven-0@0): the record is gone, and the letter holds no copy.\n"
     equal(queue.groups("--redrive", "--dry-run"),
           gone + "2 dead letters would go back to redriven. The group audit also reads redriven and would see them again.\n")
@@ -77,6 +80,7 @@ def _reject(queue: Queue, count: int) -> list[str]:
     return lines
 
 
+@processes.scope()
 def _redrive_killed(address: str, isolation: str, rounds: int) -> None:
     queue = Queue(address, isolation, 3, f"share.isolation.level={isolation}")
     count = LETTERS_OF_A_KILL * (rounds + 1)
@@ -86,13 +90,10 @@ def _redrive_killed(address: str, isolation: str, rounds: int) -> None:
         _kill_while_it_writes(queue)
     queue.groups("--redrive", "--execute")
     member = Member("rust", queue)
-    try:
-        until("all records", lambda: len(member.deliveries) >= count, lambda: member)
-        # Each partition is delivered in order, so a second copy would come before these last records.
-        queue.send((f"last-{number}", 0) for number in range(LAST))
-        until("the last records", lambda: sum(each.key.startswith("last") for each in member.deliveries) >= LAST, lambda: member)
-    finally:
-        member.kill()
+    until("all records", lambda: len(member.deliveries) >= count, lambda: member)
+    # Each partition is delivered in order, so a second copy would come before these last records.
+    queue.send((f"last-{number}", 0) for number in range(LAST))
+    until("the last records", lambda: sum(each.key.startswith("last") for each in member.deliveries) >= LAST, lambda: member)
     times = collections.Counter(delivery.key for delivery in member.deliveries)
     equal((len(times), [key for key, seen in times.items() if seen != 1]), (count + LAST, []))
 
@@ -101,12 +102,9 @@ def _kill_while_it_writes(queue: Queue) -> None:
     """Kills a redrive when its first records are in the log."""
     command = [ottla_binary(), "console-consumer", "--bootstrap-server", queue.address, "--topic", queue.name, "--partition", "0",
                "--offset", str(queue.ends()[0]), "--max-messages", "1"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as witness:
-        redrive = subprocess.Popen([ottla_binary(), "share-groups", "--bootstrap-server", queue.address, "--group", queue.name,
-                                    "--redrive", "--execute"], stdout=subprocess.DEVNULL)
-        assert witness.stdout is not None
+    with (Process(command, stdout=PIPE, stderr=DEVNULL) as witness,
+          Process(queue.site.command("share-groups", "--group", queue.name, "--redrive", "--execute")) as redrive):
+        assert witness.stdout
+        deadline = time.monotonic() + PATIENCE_S
         while redrive.poll() is None and not select.select([witness.stdout], [], [], 0.1)[0]:
-            pass
-        redrive.kill()
-        redrive.wait()
-        witness.kill()
+            assert time.monotonic() < deadline, "the redrive writes nothing"

@@ -1,8 +1,7 @@
 """A topic, a share group and a dead letter topic, set up and read with Ottla's tools, which serve either server."""
 from collections.abc import Iterable
 
-from .. import cache
-from ..servers import ottla_binary
+from ..site import Site
 from ..waiting import until
 
 # Shorter than Kafka's defaults, so that members start soon, and the dead are found out soon.
@@ -24,50 +23,36 @@ WITHIN_S = 120
 Place = tuple[int, int]
 
 
-def ottla(address: str, tool: str, *words: str, input_text: str | None = None) -> str:
-    """Returns what one of Ottla's tools prints."""
-    return cache.output([ottla_binary(), tool, "--bootstrap-server", address, *words], input_text, WITHIN_S)
-
-
-def equal(found: object, wanted: object) -> None:
-    if found != wanted:
-        raise AssertionError(f"found {str(found)[:1500]!r} instead of {str(wanted)[:1500]!r}")
-
-
-def contains(text: str, wanted: str) -> None:
-    if wanted not in text:
-        raise AssertionError(f"{wanted!r} is not in {text[-1500:]!r}")
-
-
 class Queue:
     """A topic and a share group of the same name. The group starts at the earliest record and has a dead letter topic."""
 
     def __init__(self, address: str, name: str, partitions: int, *settings: str) -> None:
         self.address = address
+        self.site = Site(address)
         self.name = name
         self.letters = f"dlq.{name}"
-        ottla(address, "topics", "--create", "--topic", name, "--partitions", str(partitions))
-        ottla(address, "topics", "--create", "--topic", self.letters, "--partitions", "2", "--config", "errors.deadletterqueue.group.enable=true")
+        self.site.create_topic(name, partitions)
+        self.site.tool("topics", "--create", "--topic", self.letters, "--partitions", "2", "--config", "errors.deadletterqueue.group.enable=true")
         self.set("share.auto.offset.reset=earliest", f"errors.deadletterqueue.topic.name={self.letters}", *settings)
 
     def set(self, *settings: str) -> None:
-        ottla(self.address, "configs", "--alter", "--entity-type", "groups", "--entity-name", self.name, "--add-config", ",".join(settings))
+        self.site.tool("configs", "--alter", "--entity-type", "groups", "--entity-name", self.name, "--add-config", ",".join(settings))
 
     def send(self, records: Iterable[tuple[str, object]]) -> None:
         """Writes pairs of key and value, in small batches."""
-        ottla(self.address, "console-producer", "--topic", self.name, "--reader-property", "parse.key=true",
+        self.site.tool("console-producer", "--topic", self.name, "--reader-property", "parse.key=true",
               "--command-property", "batch.size=1000", input_text="".join(f"{key}\t{value}\n" for key, value in records))
 
     def groups(self, *words: str) -> str:
-        return ottla(self.address, "share-groups", "--group", self.name, *words)
+        return self.site.tool("share-groups", "--group", self.name, *words)
 
     def consume(self, count: int, *words: str) -> list[str]:
         """Returns the lines of a console share consumer that ends after `count` records."""
         words = ("--topic", self.name, "--group", self.name, "--max-messages", str(count), *words)
-        return ottla(self.address, "console-share-consumer", *words).splitlines()
+        return self.site.tool("console-share-consumer", *words).splitlines()
 
     def ends(self, topic: str | None = None) -> dict[int, int]:
-        lines = ottla(self.address, "get-offsets", "--topic", topic or self.name).split()
+        lines = self.site.tool("get-offsets", "--topic", topic or self.name).split()
         return {int(line.split(":")[1]): int(line.split(":")[2]) for line in lines}
 
     def wait_until_finished(self) -> None:
@@ -78,7 +63,7 @@ class Queue:
 
     def dead_letters(self) -> list[Place]:
         count = sum(self.ends(self.letters).values())
-        lines = ottla(self.address, "console-consumer", "--topic", self.letters, "--from-beginning", "--max-messages", str(count),
+        lines = self.site.tool("console-consumer", "--topic", self.letters, "--from-beginning", "--max-messages", str(count),
                       "--formatter-property", "print.headers=true", "--formatter-property", "print.value=false").splitlines()
         headers = [dict(pair.split(":", 1) for pair in line.split(",") if ":" in pair) for line in lines]
         return [(int(each["__dlq.errors.partition"]), int(each["__dlq.errors.offset"])) for each in headers]

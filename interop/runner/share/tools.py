@@ -2,13 +2,16 @@
 import base64
 import json
 import re
-import subprocess
+from subprocess import PIPE
 
-from .. import cache
-from ..servers import Node, ottla_binary
+from .. import cache, processes
+from ..expect import contains, equal
+from ..processes import Process
+from ..programs import ottla_binary
+from ..servers import Node
 from ..tally import Tally
 from .members import LANES, Member
-from .queue import WITHIN_S, Queue, contains, equal, ottla
+from .queue import Queue
 
 TOOLS = "org.apache.kafka.tools"
 CLASSES = {
@@ -53,14 +56,16 @@ CHANGES = [
 ]
 
 
+@processes.scope()
 def run(node: Node, tally: Tally) -> bool:
     busy, idle = Queue(node.address, "busy", 2), Queue(node.address, "idle", 2)
     for queue in (busy, idle):
         queue.send((f"key-{number}", number) for number in range(10))
-    ottla(node.address, "consumer-groups", "--group", "plain", "--reset-offsets", "--topic", "idle", "--to-latest", "--execute")
+    node.tool("consumer-groups", "--group", "plain", "--reset-offsets", "--topic", "idle", "--to-latest", "--execute")
     idle.consume(10)
     idle.send([("late", 10)])
-    member, both = Member("rust", busy), Both(node)
+    Member("rust", busy)
+    both = Both(node)
     checks = {
         "share-groups prints what kafka-share-groups prints": both.show,
         "share-groups changes what kafka-share-groups changes": both.change,
@@ -69,19 +74,15 @@ def run(node: Node, tally: Tally) -> bool:
         "share-consumer-perf-test and verifiable-share-consumer have Kafka's lines": both.measure,
         "dump-log decodes __share_group_state as kafka-dump-log does": both.dump,
     }
-    try:
-        busy.wait_until_finished()
-        return all(tally.check(name, check) for name, check in checks.items())
-    finally:
-        member.kill()
-        both.java.kill()
+    busy.wait_until_finished()
+    return all(tally.check(name, check) for name, check in checks.items())
 
 
 def _from_a_consumer_group(idle: Queue) -> None:
-    exported = ottla(idle.address, "consumer-groups", "--group", "plain", "--reset-offsets", "--all-topics", "--to-current", "--dry-run", "--export")
-    ottla(idle.address, "share-groups", "--group", "heir", "--reset-offsets", "--from-file", "/dev/stdin", "--execute", input_text=exported)
-    equal(ottla(idle.address, "share-groups", "--group", "heir", "--reset-offsets", "--all-topics", "--to-current", "--dry-run", "--export"), exported)
-    equal(ottla(idle.address, "console-share-consumer", "--group", "heir", "--topic", "idle", "--max-messages", "1"), "10\n")
+    exported = idle.site.tool("consumer-groups", "--group", "plain", "--reset-offsets", "--all-topics", "--to-current", "--dry-run", "--export")
+    idle.site.tool("share-groups", "--group", "heir", "--reset-offsets", "--from-file", "/dev/stdin", "--execute", input_text=exported)
+    equal(idle.site.tool("share-groups", "--group", "heir", "--reset-offsets", "--all-topics", "--to-current", "--dry-run", "--export"), exported)
+    equal(idle.site.tool("console-share-consumer", "--group", "heir", "--topic", "idle", "--max-messages", "1"), "10\n")
 
 
 class Both:
@@ -89,7 +90,7 @@ class Both:
 
     def __init__(self, node: Node) -> None:
         self.node = node
-        self.java = subprocess.Popen(cache.java_program(LANES / "tools", "Typed", "tools"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.java = Process(cache.java_program(LANES / "tools", "Typed", "tools"), stdin=PIPE, stdout=PIPE)
 
     def show(self) -> None:
         for line in SHOWN:
@@ -144,13 +145,11 @@ class Both:
         return ([] if tool == "dump-log" else ["--bootstrap-server", self.node.address]) + line.split()
 
     def _ours(self, tool: str, line: str) -> tuple[int, str, str]:
-        done = subprocess.run([ottla_binary(), tool, *self._words(tool, line)], check=False, capture_output=True, text=True, timeout=WITHIN_S)
+        done = processes.run([ottla_binary(), tool, *self._words(tool, line)])
         return done.returncode, done.stdout, done.stderr
 
     def _kafka(self, tool: str, line: str) -> tuple[int, str, str]:
-        assert self.java.stdin is not None and self.java.stdout is not None
-        print(CLASSES[tool], *self._words(tool, line), file=self.java.stdin, flush=True)
-        code, out, err = self.java.stdout.readline().split(",")
+        code, out, err = self.java.ask(" ".join([CLASSES[tool], *self._words(tool, line)])).split(",")
         return int(code), base64.b64decode(out).decode(), base64.b64decode(err).decode()
 
 

@@ -7,13 +7,15 @@ import pathlib
 import re
 from collections.abc import Callable
 
-from .. import cache
+from .. import cache, processes
+from ..expect import equal
 from ..nodes import Cluster
 from ..servers import Node
+from ..site import Site
 from ..tally import Tally
 from ..waiting import until
 from .members import LANES
-from .queue import ALONE, SETTINGS, WITHIN_S, equal, ottla
+from .queue import ALONE, SETTINGS, WITHIN_S
 
 STATES = "__share_group_state"
 OFFSETS = "__consumer_offsets"
@@ -41,17 +43,17 @@ class Groups:
         self.released: dict[str, dict[int, int]] = {}
 
     def add(self, group: str, topic: str) -> None:
-        ottla(self.address, "configs", "--alter", "--entity-type", "groups", "--entity-name", group,
+        Site(self.address).tool("configs", "--alter", "--entity-type", "groups", "--entity-name", group,
               "--add-config", "share.auto.offset.reset=earliest,share.delivery.count.limit=10")
         self.topics[group], self.read[group], self.released[group] = topic, 0, {}
 
     def turn(self) -> None:
         """Writes more records, lets a member of each group take its turn, and compares what they get."""
         for topic in set(self.topics.values()):
-            ottla(self.address, "console-producer", "--topic", topic, input_text="work\n" * RECORDS_PER_TURN)
+            Site(self.address).tool("console-producer", "--topic", topic, input_text="work\n" * RECORDS_PER_TURN)
         self.end += RECORDS_PER_TURN
         members = [f"{group}:{topic}" for group, topic in self.topics.items()]
-        lines = cache.output([*cache.java_program(LANES / "java", "Turn"), self.address, *members], within_s=2 * WITHIN_S).splitlines()
+        lines = processes.output([*cache.java_program(LANES / "java", "Turn"), self.address, *members], within_s=2 * WITHIN_S).splitlines()
         got = {group: {int(pair.split(":")[0]): int(pair.split(":")[1]) for pair in pairs} for group, *pairs in map(str.split, lines)}
         wanted = {group: {offset: count + 1 for offset, count in self.released[group].items()} | dict.fromkeys(range(start, self.end), 1)
                   for group, start in self.read.items()}
@@ -70,14 +72,14 @@ class Groups:
         self._tool(group, "--delete")
         for known in (self.topics, self.read, self.released):
             del known[group]
-        equal(sorted(ottla(self.address, "share-groups", "--list").split()), sorted(self.topics))
+        equal(sorted(Site(self.address).tool("share-groups", "--list").split()), sorted(self.topics))
 
     def _lags(self, group: str) -> list[int]:
         rows = [line.split() for line in self._tool(group, "--describe").splitlines()]
         return [int(row[-1]) for row in rows if row[:1] == [group]]
 
     def _tool(self, group: str, *words: str) -> str:
-        return ottla(self.address, "share-groups", "--group", group, *words)
+        return Site(self.address).tool("share-groups", "--group", group, *words)
 
 
 def in_one_directory(server: str, folder: pathlib.Path, tally: Tally) -> bool:
@@ -86,12 +88,12 @@ def in_one_directory(server: str, folder: pathlib.Path, tally: Tally) -> bool:
     groups = Groups(node.address)
 
     def first_offset() -> int:
-        return int(ottla(node.address, "get-offsets", "--topic", STATES, "--time", "earliest").split(":")[-1])
+        return int(node.tool("get-offsets", "--topic", STATES, "--time", "earliest").split(":")[-1])
 
     def take_turn(kind: str, new: str, deleted: str | None = None) -> None:
         node.kill()
         node.start(kind)
-        ottla(node.address, "topics", "--create", "--if-not-exists", "--topic", "jobs", "--partitions", "1")
+        node.tool("topics", "--create", "--if-not-exists", "--topic", "jobs", "--partitions", "1")
         before = first_offset() if groups.topics else 0
         groups.add(new, "jobs")
         groups.turn()
@@ -127,7 +129,7 @@ def in_one_cluster(folder: pathlib.Path, tally: Tally) -> bool:
         cluster.wait_until_whole()
 
     def end() -> None:
-        ottla(cluster.address, "leader-election", "--election-type", "preferred", "--all-topic-partitions")
+        cluster.tool("leader-election", "--election-type", "preferred", "--all-topic-partitions")
         groups.turn()
         for group in list(groups.topics):
             groups.delete(group)
@@ -145,11 +147,11 @@ def _place_groups(groups: Groups, brokers: list[str]) -> None:
     replicas = [":".join(brokers), ":".join(reversed(brokers))]
     internal = ",".join(replicas[index % 2] for index in range(COORDINATORS))
     for topic, setting in ((OFFSETS, "cleanup.policy=compact"), (STATES, "retention.ms=-1")):
-        ottla(groups.address, "topics", "--create", "--topic", topic, "--replica-assignment", internal, "--config", setting)
+        Site(groups.address).tool("topics", "--create", "--topic", topic, "--replica-assignment", internal, "--config", setting)
     for leader, assignment in enumerate(replicas):
         topic = f"jobs-{leader}"
-        ottla(groups.address, "topics", "--create", "--topic", topic, "--replica-assignment", assignment)
-        (topic_id,) = re.findall(r"TopicId: (\S+)", ottla(groups.address, "topics", "--describe", "--topic", topic))
+        Site(groups.address).tool("topics", "--create", "--topic", topic, "--replica-assignment", assignment)
+        (topic_id,) = re.findall(r"TopicId: (\S+)", Site(groups.address).tool("topics", "--describe", "--topic", topic))
         for places in itertools.product(range(2), repeat=2):
             names = (f"g{leader}-{'x' * (number % 7)}{number}" for number in range(100_000))
             groups.add(next(name for name in names if (_broker(name), _broker(f"{name}:{topic_id}:0")) == places), topic)

@@ -13,15 +13,7 @@ from ..waiting import until
 from .opensearch import OpenSearch
 from .service import Request, Response, Service, forward
 from .services import DOCUMENTS
-from .topics import (
-    AIVEN_HTTP,
-    CONFLUENT_HTTP,
-    ELASTIC,
-    OPEN_SEARCH,
-    SinkWorker,
-    create,
-    produce,
-)
+from .topics import AIVEN_HTTP, CONFLUENT_HTTP, ELASTIC, OPEN_SEARCH, SinkWorker, produce
 
 PARTITIONS = 3
 KEYS = 150
@@ -67,7 +59,7 @@ class Trial:
 
     def run(self, sinks: dict[str, tuple[str, Settings]], rounds: int, records: int, requests: int) -> None:
         """Each round adds `records`, which need at least `requests`. Its kill comes after a random share of these."""
-        create(self.node, self.topic, PARTITIONS)
+        self.node.create_topic(self.topic, PARTITIONS)
         with self.service, SinkWorker(self.node, self.topic, SESSION) as worker:
             for name, (kind, settings) in sinks.items():
                 worker.sink(name, kind, {"topics": self.topic, "retry.backoff.ms": "5", "behavior.on.null.values": "delete"} | settings)

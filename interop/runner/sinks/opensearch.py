@@ -2,12 +2,12 @@
 import http.client
 import json
 import pathlib
-import subprocess
 from typing import Any, Self
 
 from .. import cache
+from ..processes import Process
 from ..servers import free_ports
-from ..waiting import PATIENCE_S, until
+from ..waiting import PATIENCE_S
 
 PAGE = 5000
 
@@ -25,18 +25,12 @@ class OpenSearch:
         self.directory.mkdir(parents=True)
         command = ["java", "-Xmx512m", *cache.QUICK_START, "-cp", classpath, "SearchNode",
                    str(self.directory), str(self.port), str(self.transport_port)]
-        with (self.directory / "output.log").open("wb") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
-        try:
-            until("OpenSearch has started", self._is_up, (self.directory / "output.log").read_text, pause_s=0.5)
-        except BaseException:
-            self.__exit__()
-            raise
+        self.process = Process(command, self.directory / "output.log")
+        self.process.until("OpenSearch has started", self._is_up, pause_s=0.5)
         return self
 
     def __exit__(self, *_: object) -> None:
         self.process.kill()
-        self.process.wait()
 
     def call(self, method: str, path: str, body: object = None) -> Any:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)

@@ -4,15 +4,7 @@ import json
 from ..servers import Node
 from .opensearch import OpenSearch
 from .service import Request, Response, Service, forward
-from .topics import (
-    ELASTIC,
-    OPEN_SEARCH,
-    SinkWorker,
-    consume,
-    create,
-    dead_letters,
-    produce,
-)
+from .topics import ELASTIC, OPEN_SEARCH, SinkWorker, consume, dead_letters, produce
 
 MALFORMED = 617
 
@@ -92,7 +84,7 @@ def mappings(server: OpenSearch, node: Node) -> None:
 
 
 def streams(server: OpenSearch, node: Node) -> None:
-    create(node, "events", 2)
+    node.create_topic("events", 2)
     produce(node, "events", ((f"k{n}", {"user": f"u{n}"}) for n in range(10)))
     server.change("PUT", "/_index_template/logs", {"index_patterns": ["logs-*-*"], "data_stream": {}})
     sinks = {

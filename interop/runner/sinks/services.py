@@ -4,20 +4,13 @@ import ssl
 import threading
 import time
 
-from .. import cache
+from .. import processes
 from ..servers import Node
 from ..waiting import until
 from .opensearch import OpenSearch
 from .search import MALFORMED, check_thousand, thousand
 from .service import Request, Response, Service
-from .topics import (
-    AIVEN_HTTP,
-    CONFLUENT_HTTP,
-    SinkWorker,
-    consume,
-    dead_letters,
-    produce,
-)
+from .topics import AIVEN_HTTP, CONFLUENT_HTTP, SinkWorker, consume, dead_letters, produce
 
 DOCUMENTS = {"request.method": "PUT", "request.body.format": "json", "batch.json.as.array": "false"}
 
@@ -63,7 +56,7 @@ def slow(node: Node) -> None:
 def encrypted(node: Node) -> None:
     """One certificate serves both ends."""
     key, certificate = node.directory / "service.key", node.directory / "service.pem"
-    cache.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=service", "-keyout", str(key), "-out", str(certificate),
+    processes.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=service", "-keyout", str(key), "-out", str(certificate),
                   "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"])
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate, key)

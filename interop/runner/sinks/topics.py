@@ -3,9 +3,10 @@ import json
 from collections.abc import Iterable
 from typing import Self
 
-from .. import cache
-from ..connect.worker import Settings, Worker, tool
-from ..servers import Node, ottla_binary
+from .. import processes
+from ..connect.worker import Settings, Worker
+from ..programs import ottla_binary
+from ..servers import Node
 from ..waiting import until
 
 ELASTIC = "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector"
@@ -53,10 +54,6 @@ def dead_letters(topic: str) -> Settings:
             "errors.deadletterqueue.topic.replication.factor": "1", "errors.deadletterqueue.context.headers.enable": "true"}
 
 
-def create(node: Node, topic: str, partitions: int) -> None:
-    tool(node, "topics", "--create", "--topic", topic, "--partitions", str(partitions))
-
-
 def producer(node: Node, topic: str) -> list[str]:
     """Returns the command that takes the results of `lines`."""
     return [ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", topic,
@@ -68,13 +65,13 @@ def lines(records: Iterable[tuple[str, object]]) -> str:
 
 
 def produce(node: Node, topic: str, records: Iterable[tuple[str, object]]) -> None:
-    cache.output(producer(node, topic), lines(records))
+    processes.output(producer(node, topic), lines(records))
 
 
 def consume(node: Node, topic: str) -> list[str]:
     """Returns headers and value of each record of a topic with one partition."""
-    count = tool(node, "get-offsets", "--topic", topic).strip().rpartition(":")[2]
+    count = node.tool("get-offsets", "--topic", topic).strip().rpartition(":")[2]
     if count == "0":
         return []
-    return tool(node, "console-consumer", "--topic", topic, "--partition", "0", "--offset", "earliest", "--max-messages", count,
+    return node.tool("console-consumer", "--topic", topic, "--partition", "0", "--offset", "earliest", "--max-messages", count,
                 "--formatter-property", "print.headers=true").splitlines()

@@ -3,7 +3,8 @@ import argparse
 import pathlib
 
 from .. import cache
-from ..servers import free_ports, ottla_binary
+from ..programs import ottla_binary
+from ..servers import free_ports
 from ..tally import Tally
 
 

@@ -4,10 +4,11 @@ import pathlib
 import random
 import re
 import time
-from typing import Any
+from typing import Any, ClassVar
 
-from .. import cache
-from ..servers import Node, ottla_binary
+from ..processes import memory_mib
+from ..servers import Node
+from ..site import Site, kafka
 from ..waiting import until
 from . import raw
 
@@ -38,8 +39,7 @@ class Broker(Node):
         super().__init__(folder, self.settings)
         self.server = server
         self.prefix: Any = prefix
-        self.format(server)
-        self.start(server)
+        self.start_new(server)
 
     def restart(self, changes: dict[str, str] | None = None) -> None:
         """Starts the node again, without any download in memory. The changes last until the next restart."""
@@ -53,20 +53,19 @@ class Broker(Node):
 
     def memory_bytes(self) -> int:
         """Returns its resident memory without files."""
-        assert self.process is not None
-        return int(re.findall(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())[0]) << 10
+        return int(memory_mib(self.running().pid, "RssAnon") * 2**20)
 
 
-class Topic:
+class Topic(Site):
     """A topic of one partition whose records tell their offsets."""
 
-    def __init__(self, address: str, name: str, *options: str) -> None:
-        self.address, self.name, self.count = address, name, 0
-        self.tool("topics", "--create", "--topic", name, "--config=retention.ms=-1", "--config=file.delete.delay.ms=0", *options)
+    TOOL_OPTIONS: ClassVar = {"within_s": 3600}
 
-    def tool(self, name: str, *words: str) -> str:
-        """Returns what one of Ottla's tools prints."""
-        return str(cache.output([ottla_binary(), name, "--bootstrap-server", self.address, *words], within_s=3600))
+    def __init__(self, address: str, name: str, *options: str) -> None:
+        super().__init__(address)
+        self.name = name
+        self.count = 0
+        self.tool("topics", "--create", "--topic", name, "--config=retention.ms=-1", "--config=file.delete.delay.ms=0", *options)
 
     def tier(self, local_bytes: int) -> None:
         """Turns tiered storage on."""
@@ -74,7 +73,7 @@ class Topic:
 
     def write(self, megabytes: float) -> None:
         """Appends records, and fails if one is not acknowledged."""
-        producer = _client().Producer({"bootstrap.servers": self.address, "enable.idempotence": True, "batch.size": 65536,
+        producer = kafka().Producer({"bootstrap.servers": self.address, "enable.idempotence": True, "batch.size": 65536,
                                        "linger.ms": 20, "delivery.report.only.error": True, "message.timeout.ms": SILENCE_S * 1000})
         errors: list[object] = []
         first, self.count = self.count, self.count + int(megabytes * 1e6) // RECORD_BYTES
@@ -102,9 +101,9 @@ class Topic:
 
     def read(self, start: int = 0) -> None:
         """Reads from an offset to the end, and compares every record."""
-        consumer = _client().Consumer({"bootstrap.servers": self.address, "group.id": "reader", "enable.auto.commit": False,
+        consumer = kafka().Consumer({"bootstrap.servers": self.address, "group.id": "reader", "enable.auto.commit": False,
                                        "auto.offset.reset": "error", "check.crcs": True, "fetch.queue.backoff.ms": 10})
-        consumer.assign([_client().TopicPartition(self.name, 0, start)])
+        consumer.assign([kafka().TopicPartition(self.name, 0, start)])
         offset, progress = start, time.monotonic()
         try:
             while offset < self.count:
@@ -166,7 +165,3 @@ def memory_of_cold_readers(broker: Broker, topic: Topic, readers: int) -> int:
 def _value(offset: int) -> bytes:
     at = offset % RECORD_BYTES
     return b"%012d" % offset + _FILLING[at:at + RECORD_BYTES - 12]
-
-
-def _client() -> Any:
-    return cache.python_module("confluent_kafka", cache.PYTHON_CLIENTS["librdkafka"][0])

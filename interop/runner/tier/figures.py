@@ -9,14 +9,13 @@ import pathlib
 import re
 import shutil
 import statistics
-import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
 
-from .. import cache
+from .. import cache, processes
 from ..nodes import Cluster
-from ..servers import ottla_binary
+from ..processes import cpu_s
 from ..tally import Tally
 from ..waiting import until
 from . import raw, stores
@@ -57,23 +56,21 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     return True
 
 
+@processes.scope()
 def _directory(folder: pathlib.Path, megabytes: int, server: str) -> None:
     """The same records are read from the disk, copied, and read from a directory. Both lie in the page cache if it is large enough."""
     (folder / "remote").mkdir(parents=True)
     broker = Broker(folder / "node", _directory_settings(folder / "remote", server), server)
-    try:
-        topic = _topic(broker.address, min(megabytes, 2000))
-        topic.write(min(megabytes, 2000))
-        count = topic.count * 3 // 4
-        local = [_consume(broker, topic, count) for _ in range(3)][-1]
-        local_ms = _first_record_s(topic, count) * 1000
-        print(f"     upload: {_upload_cpu_s(broker, topic):.2f} CPU s per GB (goal: at most 0.5)")
-        print(f"     first record after a seek: {_first_record_s(topic, count) * 1000:.1f} ms, from the disk {local_ms:.1f} ms (goal: 2 ms more)")
-        remote = [_consume(broker, topic, count) for _ in range(3)][-1]
-        rate, cpu = remote.megabytes_per_second / local.megabytes_per_second, remote.broker_cpu_s / max(local.broker_cpu_s, 0.01)
-        print(f"     remote read: {remote.megabytes_per_second:.0f} MB/s, {rate:.2f} × a local one (goal: at least 0.8), {cpu:.1f} × its CPU (at most 3)")
-    finally:
-        broker.kill()
+    topic = _topic(broker.address, min(megabytes, 2000))
+    topic.write(min(megabytes, 2000))
+    count = topic.count * 3 // 4
+    local = [_consume(broker, topic, count) for _ in range(3)][-1]
+    local_ms = _first_record_s(topic, count) * 1000
+    print(f"     upload: {_upload_cpu_s(broker, topic):.2f} CPU s per GB (goal: at most 0.5)")
+    print(f"     first record after a seek: {_first_record_s(topic, count) * 1000:.1f} ms, from the disk {local_ms:.1f} ms (goal: 2 ms more)")
+    remote = [_consume(broker, topic, count) for _ in range(3)][-1]
+    rate, cpu = remote.megabytes_per_second / local.megabytes_per_second, remote.broker_cpu_s / max(local.broker_cpu_s, 0.01)
+    print(f"     remote read: {remote.megabytes_per_second:.0f} MB/s, {rate:.2f} × a local one (goal: at least 0.8), {cpu:.1f} × its CPU (at most 3)")
 
 
 def _directory_settings(root: pathlib.Path, server: str) -> dict[str, str]:
@@ -190,23 +187,21 @@ def _distant(broker: Broker, topic: Topic, proxy: Proxy) -> None:
     print(f"     first record: {start:.1f} round trips at the log start (goal: at most 1.2), {seek:.1f} after a seek (2.2)")
 
 
+@processes.scope()
 def _replica(folder: pathlib.Path, megabytes: int) -> None:
     (folder / "remote").mkdir(parents=True)
     replicas = {"rlmm.config.remote.log.metadata.topic.replication.factor": "3"}
     cluster = Cluster(folder, ["ottla"] * 3, SETTINGS | replicas | _directory_settings(folder / "remote", "ottla"))
-    try:
-        cluster.start()
-        size = min(megabytes, 4000)
-        options = ("--replica-assignment=1", f"--config=segment.bytes={max(size * 2500, MIB)}")
-        tiered, plain = (Topic(cluster.nodes[0].address, name, *options) for name in ("tiered", "plain"))
-        tiered.tier(size * 10_000)
-        tiered.write(size)
-        tiered.until_remote(tiered.count - size * 13 - 1100)
-        plain.write((tiered.count - tiered.mark(raw.EARLIEST_LOCAL)) * RECORD_BYTES / 1e6)
-        plain_s, tiered_s = (_timed(_add_replica, topic, folder) for topic in (plain, tiered))
-        print(f"     new replica with 1 % local: {tiered_s:.2f} s, for that 1 % alone {plain_s:.2f} s (goal: at most 1.1 ×)")
-    finally:
-        cluster.kill()
+    cluster.start()
+    size = min(megabytes, 4000)
+    options = ("--replica-assignment=1", f"--config=segment.bytes={max(size * 2500, MIB)}")
+    tiered, plain = (Topic(cluster.nodes[0].address, name, *options) for name in ("tiered", "plain"))
+    tiered.tier(size * 10_000)
+    tiered.write(size)
+    tiered.until_remote(tiered.count - size * 13 - 1100)
+    plain.write((tiered.count - tiered.mark(raw.EARLIEST_LOCAL)) * RECORD_BYTES / 1e6)
+    plain_s, tiered_s = (_timed(_add_replica, topic, folder) for topic in (plain, tiered))
+    print(f"     new replica with 1 % local: {tiered_s:.2f} s, for that 1 % alone {plain_s:.2f} s (goal: at most 1.1 ×)")
 
 
 def _add_replica(topic: Topic, folder: pathlib.Path) -> None:
@@ -223,10 +218,10 @@ def _topic(address: str, megabytes: int) -> Topic:
 def _upload_cpu_s(broker: Broker, topic: Topic, local_bytes: int = 1) -> float:
     """Turns tiering on, and returns the broker's CPU time for each GB that it copies."""
     last = max(int(file.stem) for file in (broker.data / f"{topic.name}-0").glob("*.log"))
-    before = _cpu_s(broker)
+    before = cpu_s(broker.running().pid)
     topic.tier(local_bytes)
     until("the segments are copied", lambda: topic.mark(raw.LATEST_TIERED) >= last - 1, pause_s=0.5, within_s=1800)
-    used = _cpu_s(broker) - before
+    used = cpu_s(broker.running().pid) - before
     topic.until_remote(last - 1 - 2 * local_bytes // RECORD_BYTES)
     return used / (last * RECORD_BYTES / 1e9)
 
@@ -236,22 +231,14 @@ def _first_record_s(topic: Topic, count: int) -> float:
 
 
 def _consume(broker: Broker, topic: Topic, count: int) -> Reading:
-    before = _cpu_s(broker)
-    command = [ottla_binary(), "consumer-perf-test", "--bootstrap-server", broker.address, "--topic", topic.name, "--num-records", str(count),
-               "--timeout", "60000"]
-    lines = subprocess.run(command, check=True, capture_output=True, text=True).stdout.splitlines()
+    before = cpu_s(broker.running().pid)
+    lines = topic.tool("consumer-perf-test", "--topic", topic.name, "--num-records", str(count), "--timeout", "60000").splitlines()
     figures = dict(zip(*(line.split(", ") for line in lines[-2:]), strict=True))
     assert int(figures["data.consumed.in.nMsg"]) >= count, figures
-    return Reading(float(figures["fetch.MB.sec"]), _cpu_s(broker) - before)
+    return Reading(float(figures["fetch.MB.sec"]), cpu_s(broker.running().pid) - before)
 
 
 def _timed(work: Callable[..., object], *arguments: object) -> float:
     began = time.monotonic()
     work(*arguments)
     return time.monotonic() - began
-
-
-def _cpu_s(broker: Broker) -> float:
-    assert broker.process is not None
-    fields = pathlib.Path(f"/proc/{broker.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

@@ -6,9 +6,9 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from ..monitoring.world import kafka, producer
 from ..nodes import Cluster
 from ..servers import Node
+from ..site import kafka
 from ..tally import Tally
 from ..waiting import until
 from . import raw, stores
@@ -84,7 +84,7 @@ def _full_disk(folder: pathlib.Path, ends: contextlib.ExitStack) -> None:
 
 def _use_up(broker: Broker) -> None:
     """Takes the last blocks, and those that are left in the last page of the metadata topic."""
-    client = producer(broker.address, {"retries": 0, "enable.idempotence": False})
+    client = broker.producer({"retries": 0, "enable.idempotence": False})
     for topic, value in (("other", bytes(4000)), (METADATA, None)):
         errors: list[Any] = []
         while not any(errors):
@@ -94,7 +94,7 @@ def _use_up(broker: Broker) -> None:
 
 def _fill(topic: Topic) -> Any:
     """Writes until a record is refused, and returns the error."""
-    client = producer(topic.address, {"retries": 0, "enable.idempotence": False})
+    client = topic.producer({"retries": 0, "enable.idempotence": False})
     errors: list[Any] = []
     while True:
         topic.send(client, topic.count, errors)

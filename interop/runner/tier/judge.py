@@ -2,12 +2,14 @@
 import argparse
 import json
 import pathlib
-import subprocess
 from collections.abc import Callable
+from subprocess import PIPE
 
-from .. import cache
+from .. import cache, processes
 from ..nodes import Cluster, Peer
-from ..servers import Node, ottla_binary
+from ..processes import Process
+from ..servers import Node
+from ..site import Site
 from ..tally import Tally
 from ..waiting import until
 from . import raw
@@ -38,12 +40,9 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     stories: dict[str, Callable[[pathlib.Path], Story]] = {"kafka-alone": Alone, "kafka-mixed": Mixed}
     for name, begin in stories.items():
         if (options.only or "") in name:
-            story = begin(folder / name)
-            try:
-                if not all(tally.check(text, check) for text, check in story.checks()):
+            with processes.scope():
+                if not all(tally.check(text, check) for text, check in begin(folder / name).checks()):
                     return False
-            finally:
-                story.end()
     return True
 
 
@@ -57,40 +56,25 @@ def _settings(folder: pathlib.Path, replicas: int) -> dict[str, str]:
     }
 
 
-class Story:
+class Story(Site):
     """Nodes with one tiered partition, and the Java program that writes and reads it."""
 
     def __init__(self, folder: pathlib.Path, nodes: list[Node]) -> None:
         self.folder = folder
-        self.nodes = nodes
-        self.address = ",".join(node.address for node in nodes)
+        super().__init__(",".join(node.address for node in nodes))
         command = [*cache.java_program(cache.INTEROP / "lanes" / "tiered", "Tiered"), self.address]
-        with (folder / "client.log").open("ab") as log:
-            self.client = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+        self.java = Process(command, folder / "client.log", stdin=PIPE, stdout=PIPE)
 
     def checks(self) -> list[Check]:
         """Returns the steps with their names."""
         raise NotImplementedError
 
-    def end(self) -> None:
-        """Ends all processes."""
-        self.client.kill()
-        self.client.wait()
-        for node in self.nodes:
-            node.kill()
-
     def tell(self, command: str) -> int:
         """Lets the Java program carry out a command, and returns its number."""
-        assert self.client.stdin and self.client.stdout
-        print(command, file=self.client.stdin, flush=True)
-        word, _, rest = self.client.stdout.readline().partition(" ")
+        word, _, rest = self.java.ask(command).partition(" ")
         if word != "done":
             raise AssertionError(f"{command}: {rest}")
         return int(rest)
-
-    def tool(self, name: str, *words: str) -> str:
-        """Returns what one of Ottla's tools prints."""
-        return str(cache.output([ottla_binary(), name, "--bootstrap-server", self.address, *words]))
 
     def create(self, *words: str) -> None:
         """Creates the topic."""
@@ -119,8 +103,7 @@ class Alone(Story):
         ]
 
     def _begin(self) -> None:
-        self.node.format("kafka")
-        self.node.start("kafka")
+        self.node.start_new("kafka")
         self.create("--partitions", "1")
         self._write()
 

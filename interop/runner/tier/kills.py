@@ -10,9 +10,11 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from ..monitoring.world import kafka, producer, repeated, tool
+from .. import processes
+from ..background import repeated
 from ..nodes import Cluster, Peer
 from ..servers import Node
+from ..site import Site, kafka
 from ..tally import Tally
 from ..waiting import until
 from . import stores
@@ -42,6 +44,7 @@ SETTINGS = {
 }
 
 
+@processes.scope()
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `tier-kills`. The store is a directory, or MinIO with `--only minio`."""
     server = stores.Minio(folder / "minio") if options.only == "minio" else None
@@ -53,12 +56,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "the store has exactly the objects of finished segments": story.check_objects,
         "the objects of the other cluster are unchanged": story.check_foreign,
     }
-    try:
-        return all(tally.check(name, check) for name, check in checks.items())
-    finally:
-        story.cluster.kill()
-        if server:
-            server.end()
+    return all(tally.check(name, check) for name, check in checks.items())
 
 
 @dataclasses.dataclass
@@ -142,11 +140,10 @@ class Story:
     def fill_store(self) -> None:
         """The other cluster has one node, which stops afterwards."""
         other = Node(self.folder / "other", self.settings)
-        other.format("ottla")
-        other.start("ottla")
+        other.start_new("ottla")
         try:
             _create(other.address)
-            client = producer(other.address)
+            client = other.producer()
             for topic in TOPICS:
                 client.produce(topic, b"theirs")
             client.flush(60)
@@ -157,7 +154,7 @@ class Story:
 
     @contextlib.contextmanager
     def _load(self) -> Iterator[None]:
-        client = producer(self.cluster.address, {"enable.idempotence": True})
+        client = self.cluster.producer({"enable.idempotence": True})
         numbers = itertools.count()
 
         def note(error: Any, message: Any) -> None:
@@ -169,7 +166,7 @@ class Story:
                 client.produce(topic, b"%d" % next(numbers) + PADDING, on_delivery=note)
             client.poll(0)
 
-        with repeated(write, 0.1):
+        with repeated(write, pause_s=0.1):
             yield
         client.flush(30)
 
@@ -182,7 +179,7 @@ class Story:
         """Twelve rounds have each role in each state."""
         self.cluster.start()
         _create(self.cluster.address)
-        until("the metadata topic", lambda: METADATA in tool(self.cluster.address, "topics", "--list"))
+        until("the metadata topic", lambda: METADATA in self.cluster.tool("topics", "--list"))
         self.metadata = Metadata(self.cluster.address)
         with self._load():
             for number, state, role in zip(range(rounds), itertools.cycle(STATES), itertools.cycle(ROLES), strict=False):
@@ -196,7 +193,7 @@ class Story:
                     self.metadata.wait_for(STATES[1])
                     self.metadata.wait_for(STATES[1])
                 if number == rounds - 1:
-                    tool(self.cluster.address, "topics", "--delete", "--topic", "gone")
+                    self.cluster.tool("topics", "--delete", "--topic", "gone")
                 self.cluster.start_again([victim])
                 self.cluster.wait_until_whole()
 
@@ -248,7 +245,7 @@ def _despite_deletions(look: Any) -> bool:
 
 def _create(address: str) -> None:
     for topic, retention in TOPICS.items():
-        tool(address, "topics", "--create", "--topic", topic, "--partitions", "1", "--config", retention)
+        Site(address).tool("topics", "--create", "--topic", topic, "--partitions", "1", "--config", retention)
 
 
 def _read(address: str, topic: str) -> dict[int, int]:

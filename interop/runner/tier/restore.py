@@ -5,10 +5,11 @@ import shutil
 from collections.abc import Callable
 from typing import Any
 
-from .. import cache
-from ..monitoring.world import kafka, tool
+from .. import processes
 from ..nodes import Cluster, Peer
-from ..servers import ottla_binary, random_id
+from ..programs import ottla_binary
+from ..servers import random_id
+from ..site import Site, kafka
 from ..tally import Tally
 from ..waiting import until
 from . import stores
@@ -30,6 +31,7 @@ SETTINGS = {
 Records = dict[tuple[int, int], bytes]
 
 
+@processes.scope()
 def run(folder: pathlib.Path, tally: Tally, *, is_on_s3: bool) -> bool:
     """Runs the story on MinIO, or with further restores on a directory."""
     server = stores.Minio(folder / "minio") if is_on_s3 else None
@@ -46,13 +48,7 @@ def run(folder: pathlib.Path, tally: Tally, *, is_on_s3: bool) -> bool:
     if not server:
         checks["the restored cluster is restored on one broker, which does not start without --from-tier"] = story.restore_again
         checks["segments alone give topics that delete nothing"] = story.restore_segments
-    try:
-        return all(tally.check(f"restore from {'MinIO' if server else 'a directory'}: {name}", check) for name, check in checks.items())
-    finally:
-        for cluster in story.clusters:
-            cluster.kill()
-        if server:
-            server.end()
+    return all(tally.check(f"restore from {'MinIO' if server else 'a directory'}: {name}", check) for name, check in checks.items())
 
 
 class Story:
@@ -89,11 +85,11 @@ class Story:
         """The marker of the last transaction stays in the active segments."""
         self.old.start()
         address = self.old.address
-        tool(address, "topics", "--create", "--topic", "plain", "--partitions", "3", "--replication-factor", "2")
-        tool(address, "acls", "--add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "orders")
+        Site(address).tool("topics", "--create", "--topic", "plain", "--partitions", "3", "--replication-factor", "2")
+        Site(address).tool("acls", "--add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "orders")
         for setting in ("producer_byte_rate=12345", "SCRAM-SHA-256=[password=alice-secret]"):
-            tool(address, "configs", "--alter", "--entity-type", "users", "--entity-name", "alice", "--add-config", setting)
-        tool(address, "topics", "--create", "--topic", "orders", "--partitions", str(PARTITIONS),
+            Site(address).tool("configs", "--alter", "--entity-type", "users", "--entity-name", "alice", "--add-config", setting)
+        Site(address).tool("topics", "--create", "--topic", "orders", "--partitions", str(PARTITIONS),
              "--config", "remote.storage.enable=true", "--config", "segment.bytes=1048576")
         _write(address, ["kept", "aborted", "kept", "cut"])
         self.ends = _until_copied(address, 4 * TRANSACTION)
@@ -133,11 +129,11 @@ class Story:
     def check_metadata(self) -> None:
         """The offset of the group `late` is limited to the copied records."""
         address = self.new.address
-        described = [tool(one.address, "topics", "--describe", "--topic", "orders") for one in (self.old, self.new)]
+        described = [one.tool("topics", "--describe", "--topic", "orders") for one in (self.old, self.new)]
         assert len({re.findall(r"TopicId: (\S+)", text)[0] for text in described}) == 1, described
         assert "retention.ms=-1" in described[1] and "segment.bytes=1048576" in described[1], described[1]
-        assert "User:alice" in tool(address, "acls", "--list")
-        user = tool(address, "configs", "--describe", "--entity-type", "users")
+        assert "User:alice" in Site(address).tool("acls", "--list")
+        user = Site(address).tool("configs", "--describe", "--entity-type", "users")
         assert "12345" in user and "SCRAM" not in user, user
         assert [_committed(address, group) for group in ("early", "late")] == [2, self.ends[0]]
 
@@ -146,7 +142,7 @@ class Story:
         assert _read(self.new.address, "read_uncommitted") == self.copied
         assert _read(self.new.address, "read_committed") == self._kept()
         self.new.wait_until_whole()
-        assert not tool(self.new.address, "topics", "--describe", "--unavailable-partitions")
+        assert not self.new.tool("topics", "--describe", "--unavailable-partitions")
 
     def _kept(self) -> Records:
         return {place: value for place, value in self.copied.items() if value.startswith(b"kept")}
@@ -158,7 +154,7 @@ class Story:
 
         before = segments()
         _write(self.old.address, ["late"])
-        tool(self.old.address, "topics", "--delete", "--topic", "orders")
+        self.old.tool("topics", "--delete", "--topic", "orders")
         until("the brokers are fenced", lambda: all(f"cluster {self.new_id} was restored" in node.log.read_text() for node in self.old.nodes))
         # The deletion of a segment is recorded just before its objects would be deleted.
         until("a deletion is due", lambda: any(_starts_deletion(value) for value in _values(self.old.address)))
@@ -174,7 +170,7 @@ class Story:
         read = _read(address, "read_committed")
         assert {place: value for place, value in read.items() if not value.startswith(b"new")} == self._kept()
         assert len(read) == len(self._kept()) + PARTITIONS * TRANSACTION
-        producers = tool(address, "transactions", "describe-producers", "--topic", "orders", "--partition", "0").splitlines()[1:]
+        producers = Site(address).tool("transactions", "describe-producers", "--topic", "orders", "--partition", "0").splitlines()[1:]
         assert len({line.split()[0] for line in producers if line.strip()}) == 2, producers
         self.ends = _until_copied(address, max(self.ends) + TRANSACTION)
 
@@ -195,8 +191,7 @@ class Story:
         controller.start("ottla")
         broker.join("", third_id)
         broker.launch("ottla")
-        assert broker.process is not None
-        assert broker.process.wait(WITHIN_S) != 0 and "format them with --from-tier" in broker.log_tail()
+        assert broker.running().wait(WITHIN_S) != 0 and "format them with --from-tier" in broker.log_tail()
         shutil.rmtree(broker.data)
         _format(pair, broker, third_id)
         pair.start_again([broker])
@@ -211,7 +206,7 @@ class Story:
         [node] = empty.nodes
         node.join(node.voter, self.new_id)
         empty.start_again([node])
-        tool(empty.address, "topics", "--create", "--topic", "orders", "--config", "remote.storage.enable=true")
+        empty.tool("topics", "--create", "--topic", "orders", "--config", "remote.storage.enable=true")
         until("it finds the former cluster", lambda: "saves nothing for a restore" in node.log_tail(), within_s=30)
         empty.kill()
 
@@ -221,7 +216,7 @@ class Story:
         single = self._cluster(["ottla"], {"log.retention.ms": "1"})
         assert "from segments alone" in _format(single, single.nodes[0], random_id())
         single.start_again(single.nodes)
-        assert "retention.ms=-1" in tool(single.address, "topics", "--describe", "--topic", "orders")
+        assert "retention.ms=-1" in single.tool("topics", "--describe", "--topic", "orders")
         assert _read(single.address, "read_uncommitted") == self.copied
 
 
@@ -229,7 +224,7 @@ def _format(cluster: Cluster, node: Peer, cluster_id: str, *words: str) -> str:
     """The first of the words may be the former cluster id."""
     voters = ["--initial-controllers", ",".join(one.voter for one in cluster.controllers)] if node in cluster.controllers else []
     command = [ottla_binary(), "storage", "format", "--config", str(node.properties), f"--cluster-id={cluster_id}", *voters]
-    return str(cache.output([*command, "--from-tier", *words]))
+    return str(processes.output([*command, "--from-tier", *words]))
 
 
 def _refusal(cluster: Cluster, node: Peer, cluster_id: str, *words: str) -> str:
@@ -257,7 +252,7 @@ def _until_copied(address: str, end: int) -> list[int]:
     ends: list[int] = []
 
     def is_copied() -> bool:
-        lines = tool(address, "get-offsets", "--topic", "orders", "--time", "latest-tiered").split()
+        lines = Site(address).tool("get-offsets", "--topic", "orders", "--time", "latest-tiered").split()
         ends[:] = [int(line.split(":")[2]) + 1 for line in lines]
         return len(ends) == PARTITIONS and min(ends) >= end
 

@@ -6,7 +6,7 @@ import sysconfig
 from collections.abc import Callable, Iterator
 
 from .. import cache
-from ..servers import REPOSITORY
+from ..programs import REPOSITORY
 from ..tally import Tally
 from ..waiting import until
 from . import raw, stores

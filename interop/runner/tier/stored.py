@@ -13,9 +13,9 @@ import pathlib
 import shutil
 import tarfile
 
-from .. import cache
-from ..monitoring.world import kafka, tool
+from .. import cache, processes
 from ..servers import Node
+from ..site import kafka
 from ..tally import Tally
 from ..waiting import until
 from . import raw
@@ -33,6 +33,7 @@ def _settings(folder: pathlib.Path) -> dict[str, str]:
                                 "transaction.state.log.num.partitions": "1", "log.retention.ms": "-1"}
 
 
+@processes.scope()
 def run(folder: pathlib.Path, tally: Tally) -> bool:
     """Starts a node on the directory, and then a new cluster from the store alone."""
     with tarfile.open(ARCHIVE) as archive:
@@ -54,17 +55,13 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
         restored.start("ottla")
         _compare(restored, COPIED)
 
-    try:
-        return (tally.check("plain and encrypted remote records continue with the local ones", reopen)
-                and tally.check("a cluster is restored from the stored objects", restore))
-    finally:
-        former.kill()
-        restored.kill()
+    return (tally.check("plain and encrypted remote records continue with the local ones", reopen)
+            and tally.check("a cluster is restored from the stored objects", restore))
 
 
 def _compare(node: Node, offsets: list[int]) -> None:
     until("the remote segments are known", lambda: raw.list_offset(node.address, "orders", raw.LATEST_TIERED).offset == 29, node.log_tail)
-    lines = tool(node.address, "console-consumer", "--topic", "orders", "--partition", "0", "--offset", "earliest", "--timeout-ms", "60000",
+    lines = node.tool("console-consumer", "--topic", "orders", "--partition", "0", "--offset", "earliest", "--timeout-ms", "60000",
                  "--isolation-level", "read_committed", "--max-messages", str(len(offsets))).splitlines()
     assert lines == [f"order {offset}" for offset in offsets], lines
     consumer = kafka().Consumer({"bootstrap.servers": node.address, "group.id": "readers"})

@@ -8,12 +8,11 @@ import os
 import pathlib
 import re
 import ssl
-import subprocess
 import urllib.parse
 
-from .. import cache
+from .. import cache, processes
+from ..processes import Process
 from ..servers import free_ports
-from ..waiting import until
 
 ACCESS_KEY, SECRET_KEY, REGION = "lane-access", "lane-secret-hunter2", "us-east-1"
 BUCKET = "archive"
@@ -29,14 +28,9 @@ class Store:
         (folder / "data").mkdir(parents=True)
         [self.port] = free_ports(1)
         command, variables = self._command()
-        with (folder / "server.log").open("ab") as log:
-            self.process = subprocess.Popen([*prefix, *command], stdout=log, stderr=log, cwd=folder,
-                                            env={"PATH": os.environ["PATH"], "HOME": str(folder)} | variables)
-        try:
-            until(f"{self.name} takes objects", self._is_ready, lambda: (folder / "server.log").read_text()[-2000:], pause_s=0.2)
-        except BaseException:
-            self.end()
-            raise
+        self.process = Process([*prefix, *command],
+                               folder / "server.log", cwd=folder, env={"PATH": os.environ["PATH"], "HOME": str(folder)} | variables)
+        self.process.until(f"{self.name} takes objects", self._is_ready, pause_s=0.2)
 
     def _command(self) -> tuple[list[str], dict[str, str]]:
         raise NotImplementedError
@@ -54,7 +48,6 @@ class Store:
     def end(self) -> None:
         """Ends the server."""
         self.process.kill()
-        self.process.wait()
 
     def keys(self, prefix: str) -> list[str]:
         """Like `all_keys`, without the objects that a cluster saves for its restore."""
@@ -125,8 +118,8 @@ class SecureMinio(Minio):
         self.authority = self.folder / "authority.pem"
         key = self.folder / "authority.key"
         make = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-        cache.output([*make, "-subj", "/CN=authority", "-keyout", key, "-out", self.authority])
-        cache.output([*make, "-subj", "/CN=store", "-keyout", certificates / "private.key", "-out", certificates / "public.crt",
+        processes.output([*make, "-subj", "/CN=authority", "-keyout", key, "-out", self.authority])
+        processes.output([*make, "-subj", "/CN=store", "-keyout", certificates / "private.key", "-out", certificates / "public.crt",
                       "-CA", self.authority, "-CAkey", key, "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"])
         command, variables = super()._command()
         return [*command[:-1], "--certs-dir", str(certificates), command[-1]], variables

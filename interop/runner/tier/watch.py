@@ -5,12 +5,15 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from ..servers import free_ports, ottla_binary
+from .. import processes
+from ..programs import ottla_binary
+from ..servers import free_ports
 from ..tally import Tally
 from ..waiting import until
 from .broker import Broker, Topic
 
 
+@processes.scope()
 def run(folder: pathlib.Path, tally: Tally) -> bool:
     """Tells the story; false at the first check that fails."""
     story = Story(folder)
@@ -21,10 +24,7 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
         "without the store, tier says that copies lag, and tier check says why": story.lose,
         "with the store back, the backlog goes": story.recover,
     }
-    try:
-        return all(tally.check(f"watch: {name}", check) for name, check in checks.items())
-    finally:
-        story.broker.kill()
+    return all(tally.check(f"watch: {name}", check) for name, check in checks.items())
 
 
 class Story:
@@ -42,7 +42,7 @@ class Story:
         self.topic.tier(1)
 
     def _check(self) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([ottla_binary(), "tier", "check", self.file], capture_output=True, text=True, check=False)
+        return processes.run([ottla_binary(), "tier", "check", self.file])
 
     def _report(self) -> str:
         return self.topic.tool("tier", "--topic", "orders", "--seconds", "0.1")

@@ -8,10 +8,11 @@ import re
 from collections.abc import Callable
 
 from ...nodes import Cluster
+from ...site import kafka
 from ...waiting import until
 from ..browser import Way
 from ..shell import confirm, run, shown, tool
-from ..stage import PATIENCE_S, Site, Stage, kafka, story
+from ..stage import PATIENCE_S, ConsoleSite, Stage, story
 from ..visitor import Visitor
 
 ONCE = [Way.NO_SCRIPT]
@@ -23,11 +24,11 @@ def _repeat(me: Visitor, state: Callable[[str], str], wanted: str) -> None:
     until(f"{wanted!r} after {shown(me)}", lambda: all(re.search(wanted, state(twin)) for twin in ("page", "tool")))
 
 
-def _commit(site: Site, group: str, topic: str, offset: int) -> None:
+def _commit(site: ConsoleSite, group: str, topic: str, offset: int) -> None:
     tool(site.node.address, "consumer-groups", f"--group={group} --reset-offsets --topic {topic} --to-offset {offset} --execute")
 
 
-def _join_and_close(site: Site, group: str) -> None:
+def _join_and_close(site: ConsoleSite, group: str) -> None:
     """Leaves the static member `one` in a group."""
     member = kafka().Consumer(site.client | {"group.id": group, "group.instance.id": "one", "session.timeout.ms": 300_000})
     with contextlib.closing(member):
@@ -38,7 +39,7 @@ def _join_and_close(site: Site, group: str) -> None:
 @story("an operator creates a topic, shortens its retention and deletes it", is_short=True)
 def _(stage: Stage) -> None:
     site = stage.site()
-    site.create("other")
+    site.create_topic("other")
     me = stage.visit(site.url, "/topics")
     me.follow("New topic…")
     me.fill("Name", "orders")
@@ -60,7 +61,7 @@ def _(stage: Stage) -> None:
 @story("an operator moves a group back to a time, after a preview")
 def _(stage: Stage) -> None:
     site = stage.site()
-    site.create("orders", settings={"retention.ms": "-1"})
+    site.create_topic("orders", 1, "retention.ms=-1")
     site.write("orders", ({"value": "order", "timestamp": 1_700_000_040_000 + minute * 60_000} for minute in range(10)))
     _commit(site, "billing", "orders", 9)
     me = stage.visit(site.url, "/groups/billing")
@@ -78,7 +79,7 @@ def _(stage: Stage) -> None:
 def _(stage: Stage) -> None:
     site = stage.site()
     address, me = site.node.address, stage.visit(site.url, "/new-topic")
-    site.create("tool-x")
+    site.create_topic("tool-x")
 
     def described(twin: str) -> str:
         return tool(address, "topics", f"--describe --if-exists --topic '{twin}[.]x'")
@@ -118,7 +119,7 @@ def _(stage: Stage) -> None:
 def _(stage: Stage) -> None:
     site = stage.site()
     address, me = site.node.address, stage.visit(site.url, "/groups")
-    site.create("orders", settings={"retention.ms": "-1"})
+    site.create_topic("orders", 1, "retention.ms=-1")
     site.write("orders", ({"value": "order", "timestamp": 1_700_000_040_000 + minute * 60_000} for minute in range(10)))
 
     def described(twin: str) -> str:
@@ -139,7 +140,7 @@ def _(stage: Stage) -> None:
     me.tick("one")
     confirm(me, "-page", "Remove the chosen members")
     _repeat(me, lambda twin: tool(address, "consumer-groups", f"--describe --state --group=-{twin}"), "Empty")
-    site.create("old")
+    site.create_topic("old")
     for twin in ("page", "tool"):
         _commit(site, f"-{twin}", "old", 0)
     me.sees("0 members")
@@ -166,7 +167,6 @@ def _(stage: Stage) -> None:
 def _(stage: Stage) -> None:
     cluster = Cluster(stage.folder, [stage.server, f"{stage.server}:broker", f"{stage.server}:broker"],
                       {"auto.leader.rebalance.enable": "false", "min.insync.replicas": "1"})
-    stage.ending.callback(cluster.kill)
     cluster.start()
     first, second, third = cluster.nodes
     for twin in ("page", "tool"):
@@ -209,7 +209,6 @@ def _(stage: Stage) -> None:
 @story("an operator raises and lowers a replication factor, and each rack gets a replica", ONCE)
 def _(stage: Stage) -> None:
     cluster = Cluster(stage.folder, [stage.server, f"{stage.server}:broker", f"{stage.server}:broker"], {"min.insync.replicas": "1"})
-    stage.ending.callback(cluster.kill)
     for node, rack in zip(cluster.nodes, "aab", strict=True):
         with node.properties.open("a") as file:
             file.write(f"broker.rack={rack}\n")
@@ -217,7 +216,7 @@ def _(stage: Stage) -> None:
     first = cluster.nodes[0]
     for twin in ("page", "tool"):
         tool(first.address, "topics", f"--create --topic {twin} --replica-assignment 1,2")
-    Site(first, "").write("page", [{"value": "order"}] * 10)
+    ConsoleSite(first, "").write("page", [{"value": "order"}] * 10)
 
     def described(twin: str) -> str:
         return tool(first.address, "topics", f"--describe --topic {twin}")

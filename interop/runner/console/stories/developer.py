@@ -10,7 +10,7 @@ from ...registry import call
 from ...servers import free_ports
 from ...waiting import until
 from ..browser import Way
-from ..stage import Site, Stage, story
+from ..stage import ConsoleSite, Stage, story
 
 ORDERS = 5000
 LOST = b'{"id":"order-lost","amount":903.10,"status":"paid","note":"12345678901234567890123"}'
@@ -18,9 +18,9 @@ AVRO = {"type": "record", "name": "Order", "fields": [
     {"name": "id", "type": "string"}, {"name": "amount", "type": "long"}, {"name": "note", "type": ["null", "string"]}]}
 
 
-def _orders(site: Site) -> None:
+def _orders(site: ConsoleSite) -> None:
     for topic in ("shop.orders", "shop.returns", "billing"):
-        site.create(topic, 4)
+        site.create_topic(topic, 4)
     records = [{"key": f"customer-{4700 + number % 50}", "value": json.dumps({"id": f"order-{number}", "amount": number % 900})}
                for number in range(ORDERS)]
     site.write("shop.orders", [{"key": "customer-4711", "value": LOST}, *records])
@@ -59,7 +59,7 @@ def _(stage: Stage) -> None:
 @story("a developer follows a topic with a filter, and stops", ways=[Way.MOUSE, Way.KEYS])
 def _(stage: Stage) -> None:
     site = stage.site()
-    site.create("events", 2)
+    site.create_topic("events", 2)
     me = stage.visit(site.url, "/topics/events/records")
     me.fill("Filter", "wanted")
     me.press("Follow")
@@ -75,7 +75,7 @@ def _(stage: Stage) -> None:
 def _(stage: Stage) -> None:
     site = stage.site()
     for topic in ("payments", "payments.dead"):
-        site.create(topic)
+        site.create_topic(topic)
     headers = [[("trace", "t"), ("kafka_dlt-original-topic", "payments"), ("kafka_dlt-exception-message", error)]
                for error in ("Timeout", "BadCard")]
     site.write("payments.dead", [{"value": f"payment {number}", "headers": headers[number % 2]} for number in range(300)])
@@ -103,7 +103,7 @@ def _(stage: Stage) -> None:
     site = stage.site({"schema.registry.listeners": url}, {"ottla.console.schema.registry.url": url})
     until("the registry", lambda: call(port, "/subjects/orders-value/versions", {"schema": json.dumps(AVRO)})[0] == 200)
     frame = struct.pack(">bi", 0, call(port, "/subjects/orders-value/versions/latest")[1]["id"])
-    site.create("orders")
+    site.create_topic("orders")
     site.write("orders", [{"value": frame + _avro({"id": f"order-{n}", "amount": n, "note": None})} for n in range(50)])
     me = stage.visit(site.url, "/topics/orders/records?filter=value.amount+==+42")
     me.unfold("order-42")

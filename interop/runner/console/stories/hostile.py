@@ -11,10 +11,11 @@ import urllib.parse
 from typing import Any
 
 from ... import cache
+from ...site import kafka
 from ...waiting import until
 from ..browser import Way
 from ..mock import serving
-from ..stage import PATIENCE_S, Site, Stage, kafka, story
+from ..stage import PATIENCE_S, ConsoleSite, Stage, story
 from ..visitor import Visitor
 
 CASES = cache.INTEROP / "console" / "hostile"
@@ -70,7 +71,7 @@ def _read(file: pathlib.Path, other: str) -> Case:
     return Case(file.stem, unit * case.get("times", 1), case.get("compression", "none"))
 
 
-def _trees(stage: Stage, site: Site, me: Visitor, case: Case) -> dict[str, Any]:
+def _trees(stage: Stage, site: ConsoleSite, me: Visitor, case: Case) -> dict[str, Any]:
     """Writes the case, and returns the elements of each page that shows it."""
     _write(site, case)
     consumer = kafka().Consumer(site.client | {"group.id": case.name, "client.id": case.name})
@@ -91,9 +92,9 @@ def _trees(stage: Stage, site: Site, me: Visitor, case: Case) -> dict[str, Any]:
     return trees | _trees_of_group(me, case)
 
 
-def _write(site: Site, case: Case) -> None:
+def _write(site: ConsoleSite, case: Case) -> None:
     """Writes the start of the case in each place of one record, all of it as the value of the next, and a last record."""
-    site.create(case.topic)
+    site.create_topic(case.topic)
     start = case.content[:20_000]
     first = {"key": start, "value": start, "headers": [(case.name, start), ("__connect.errors.topic", b"harmless")]}
     records: list[dict[str, Any]] = [first, {"value": case.content}, {"value": b"last", "headers": [("__connect.errors.topic", case.name)]}]

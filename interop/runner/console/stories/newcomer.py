@@ -1,10 +1,9 @@
 """A newcomer opens the link of an empty cluster."""
 import os
 import pathlib
-import subprocess
 
-from ... import cache
-from ...servers import ottla_binary
+from ... import cache, processes
+from ...programs import ottla_binary
 from ..browser import Way
 from ..stage import Stage, story
 
@@ -33,7 +32,7 @@ def _(stage: Stage) -> None:
 @story("the shell command and the programs in Python and Java write the same record as the form", ways=[Way.MOUSE])
 def _(stage: Stage) -> None:
     site = stage.site()
-    site.create("greetings")
+    site.create_topic("greetings")
     me = stage.visit(site.url, "/topics/greetings")
     me.follow("Write a record…")
     me.fill("Key", "k 1")
@@ -43,13 +42,13 @@ def _(stage: Stage) -> None:
     me.press("Write")
     shell, _rust, python, java = me.page.locator(".code pre").all_text_contents()
     (stage.folder / "ottla").symlink_to(pathlib.Path(ottla_binary()).absolute())
-    subprocess.run(["sh", "-c", shell], env={"PATH": f"{stage.folder}:{os.environ['PATH']}"}, check=True)
+    processes.output(["sh", "-c", shell], env={"PATH": f"{stage.folder}:{os.environ['PATH']}"})
     (stage.folder / "first.py").write_text(python, encoding="utf-8")
-    cache.output(cache.python_program("librdkafka", stage.folder / "first.py"))
+    processes.output(cache.python_program("librdkafka", stage.folder / "first.py"))
     packages = ["java.util", "org.apache.kafka.clients.producer", "org.apache.kafka.common.serialization"]
     source = "".join(f"import {package}.*;" for package in packages)
     source += f"class First {{ public static void main(String[] none) throws Exception {{ {java} }} }}"
     (stage.folder / "First.java").write_text(source, encoding="utf-8")
-    cache.output(cache.java("broker", str(stage.folder / "First.java"), options=["-Dfile.encoding=UTF-8"]), within_s=300)
+    processes.output(cache.java("broker", str(stage.folder / "First.java"), options=["-Dfile.encoding=UTF-8"]), within_s=300)
     written = [(message.key(), message.value(), message.headers()) for message in site.read("greetings")]
     assert written == [(b"k 1", FIRST.encode(), [("trace", b"a'b"), ("from", b"me")])] * 4, written

@@ -3,15 +3,16 @@ import contextlib
 import os
 import re
 import signal
-import socket
-import subprocess
 import time
 
-from ...servers import free_ports, ottla_binary
+from ...processes import Process
+from ...programs import ottla_binary
+from ...servers import free_ports, is_free
+from ...site import kafka
 from ...waiting import until
 from ..browser import Way, playwright
 from ..shell import tool
-from ..stage import PATIENCE_S, Site, Stage, kafka, story
+from ..stage import PATIENCE_S, ConsoleSite, Stage, story
 from ..visitor import PATIENCE_MS, Visitor
 
 HOUR_MS = 3_600_000
@@ -20,7 +21,7 @@ HOUR_MS = 3_600_000
 @story("an operator reads which group loses records, in which partition, and on which host", is_short=True)
 def _(stage: Stage) -> None:
     site = stage.site()
-    site.create("orders", 2, {"retention.ms": str(24 * HOUR_MS)})
+    site.create_topic("orders", 2, f"retention.ms={24 * HOUR_MS}")
     now_ms = int(time.time() * 1000)
     site.write("orders", [{"partition": partition, "value": b"order", "timestamp": now_ms - hours * HOUR_MS - HOUR_MS // 2}
                           for partition in (0, 1) for hours in range(21, -1, -1)])
@@ -85,7 +86,7 @@ def _(stage: Stage) -> None:
 def _(stage: Stage) -> None:
     site = stage.site()
     for topic in ("orders", "payments", "stock"):
-        site.create(topic)
+        site.create_topic(topic)
     me = stage.visit(site.url)
     expect, keyboard, names = playwright().expect, me.page.keyboard, me.page.locator("tbody td.name")
     with me.page.expect_navigation():
@@ -110,8 +111,8 @@ def _(stage: Stage) -> None:
     me.sees("stock 1 partition")
 
 
-def _changes_leave_the_focus(site: Site, me: Visitor) -> None:
-    site.create("audit")
+def _changes_leave_the_focus(site: ConsoleSite, me: Visitor) -> None:
+    site.create_topic("audit")
     site.write("payments", [{"value": b"paid"}] * 77)
     me.sees("Topics 4")
     me.sees(re.compile(r"payments\s+in sync\s+1\s+1\s+77"))
@@ -128,22 +129,8 @@ def _follow(me: Visitor, start: str) -> None:
 def _three_nodes(stage: Stage) -> str:
     """Starts `ottla --nodes 3`, and returns its banner."""
     stage.folder.mkdir(parents=True, exist_ok=True)
-    first = next(port for port in free_ports(20) if port < 65_000 and all(_is_free(port + step) for step in range(7)))
-    log = stage.folder / "nodes.log"
-    with log.open("wb") as output:
-        process = subprocess.Popen(
-            [ottla_binary(), "--nodes", "3", "--listen", f"127.0.0.1:{first}", "--data", str(stage.folder / "data"), "--override",
-             "ottla.http.listener=", "--override", f"ottla.console.listeners=http://127.0.0.1:{first + 6}"], stdout=output, stderr=output)
-    stage.ending.callback(process.wait)
-    stage.ending.callback(process.kill)
-    until(f"the banner in {log}", lambda: "Ctrl-C" in log.read_text())
-    return log.read_text()
-
-
-def _is_free(port: int) -> bool:
-    with socket.socket() as probe:
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True
+    first = next(port for port in free_ports(20) if port < 65_000 and all(is_free(port + step) for step in range(7)))
+    process = Process([ottla_binary(), "--nodes", "3", "--listen", f"127.0.0.1:{first}", "--data", stage.folder / "data", "--override",
+                       "ottla.http.listener=", "--override", f"ottla.console.listeners=http://127.0.0.1:{first + 6}"], stage.folder / "nodes.log")
+    process.until_logged("Ctrl-C")
+    return process.logged()

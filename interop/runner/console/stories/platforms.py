@@ -1,15 +1,16 @@
 """People work with connectors, schemas, dead letters and Streams applications."""
 import re
-import subprocess
 
-from ...connect.worker import Worker, source, write_properties
+from ...connect.worker import Worker, source
+from ...processes import Process
 from ...registry import Registry, running
-from ...servers import Node, free_ports
+from ...servers import Node, free_ports, write_properties
+from ...site import kafka
 from ...streams_groups import java
 from ...waiting import until
 from ..browser import Way
 from ..shell import confirm, run, shown, tool
-from ..stage import BROKER, PATIENCE_S, Stage, kafka, story
+from ..stage import BROKER, PATIENCE_S, Stage, story
 
 ORDER = '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}%s]}'
 
@@ -78,8 +79,8 @@ def _(stage: Stage) -> None:
         site = stage.site({"schema.registry.listeners": f"http://127.0.0.1:{port}"})
     else:
         site = stage.site(console={"ottla.console.schema.registry.url": f"http://127.0.0.1:{port}"})
-        stage.ending.callback(Registry(site.node, port).kill)
-    site.create("orders")
+        Registry(site.node, port)
+    site.create_topic("orders")
     me = stage.visit(site.url, "/schemas")
     me.sees("The registry has no schema yet.")
     me.open("/topics/orders/schemas")
@@ -102,8 +103,8 @@ def _(stage: Stage) -> None:
 def _(stage: Stage) -> None:
     site = stage.site({"share.coordinator.state.topic.num.partitions": "1"})
     address = site.node.address
-    site.create("jobs")
-    site.create("dlq.jobs", settings={"errors.deadletterqueue.group.enable": "true"})
+    site.create_topic("jobs")
+    site.create_topic("dlq.jobs", 1, "errors.deadletterqueue.group.enable=true")
     site.write("jobs", [{"value": "poison"}])
     tool(address, "configs", "--alter --group workers --add-config share.auto.offset.reset=earliest,errors.deadletterqueue.topic.name=dlq.jobs")
     me = stage.visit(site.url, "/groups")
@@ -135,24 +136,20 @@ def _(stage: Stage) -> None:
 def _word_count(stage: Stage, protocol: str, tool_of_groups: str) -> None:
     site = stage.site()
     address, file = site.node.address, stage.folder / "count.properties"
-    site.create("lines")
-    site.create("word-counts")
+    site.create_topic("lines")
+    site.create_topic("word-counts")
     site.write("lines", [{"value": "to be or not to be"}])
     settings = {"application.id": "count", "bootstrap.servers": address, "group.protocol": protocol, "commit.interval.ms": "300",
                 "state.dir": str(stage.folder / "state")}
     write_properties(file, settings | ({"session.timeout.ms": "10000"} if protocol == "classic" else {}))
-    with file.with_suffix(".log").open("wb") as log:
-        instance = subprocess.Popen(java(file), stdout=log, stderr=log)
-    stage.ending.callback(instance.wait)
-    stage.ending.callback(instance.kill)
+    instance = Process(java(file), file.with_suffix(".log"))
     me = stage.visit(site.url, "/streams")
     me.sees("1 application")
     me.follow("count")
     me.sees(re.compile(r"lag 0\b[\s\S]*lag 0\b"))
     me.sees("of changelog")
     me.page.screenshot(path=stage.folder / "topology.png")
-    instance.terminate()
-    instance.wait(PATIENCE_S)
+    instance.stop()
     me.sees("No instance is running.")
     me.follow("Reset…")
     run(shown(me))

@@ -3,10 +3,10 @@ import contextlib
 import http.client
 import http.server
 import re
-import threading
 import urllib.parse
 from collections.abc import Iterator
 
+from ...background import listening
 from ..browser import Way, playwright
 from ..shell import confirm, tool
 from ..stage import Stage, story
@@ -20,7 +20,7 @@ BASE = "/tools/kafka"
 @story("times are shown and typed in the browser's zone, until the person chooses UTC", [Way.MOUSE, Way.KEYS], is_short=True)
 def _(stage: Stage) -> None:
     site = stage.site()
-    site.create("orders", settings={"retention.ms": "-1"})
+    site.create_topic("orders", 1, "retention.ms=-1")
     site.write("orders", ({"value": f"order-{hour}", "timestamp": SUMMER_MS + hour * 3_600_000} for hour in range(4)))
     me = stage.visit(site.url, "/topics/orders/records", zone="Europe/Berlin")
     me.sees("Times in Europe/Berlin")
@@ -46,7 +46,7 @@ def _(stage: Stage) -> None:
 @story("a plot shows the value under the pointer, the finger and the arrow keys, and keeps it while the page updates", [Way.MOUSE])
 def _(stage: Stage) -> None:
     site = stage.site()
-    site.create("orders")
+    site.create_topic("orders")
     site.write("orders", [{"value": "order"}] * 77)
     tool(site.node.address, "consumer-groups", "--group billing --reset-offsets --topic orders --to-earliest --execute")
     me = stage.visit(site.url, "/groups/billing", zone="Asia/Kolkata")
@@ -73,10 +73,10 @@ def _(stage: Stage) -> None:
 @story("the console works below a path of a reverse proxy that removes the path", [Way.MOUSE])
 def _(stage: Stage) -> None:
     site = stage.site(console={"ottla.console.base.path": BASE})
-    site.create("other")
+    site.create_topic("other")
     strays: list[str] = []
     me = stage.visit(stage.ending.enter_context(_proxy(site.url, strays)), f"{BASE}/topics")
-    site.create("later")
+    site.create_topic("later")
     me.sees("later")
     me.follow("other")
     me.follow("Delete…")
@@ -110,9 +110,5 @@ def _proxy(console: str, strays: list[str]) -> Iterator[str]:
         def log_message(self, *_: object) -> None:
             pass
 
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        try:
-            yield f"http://127.0.0.1:{server.server_port}"
-        finally:
-            server.shutdown()
+    with listening(Handler) as address:
+        yield f"http://{address}"

@@ -35,7 +35,7 @@ def _(stage: Stage) -> None:
     site = stage.site({"schema.registry.listeners": url}, {"ottla.console.schema.registry.url": url})
     until("the registry", lambda: call(port, "/subjects/payments-key/versions", {"schema": '"string"'})[0] == 200)
     assert call(port, "/subjects/payments-value/versions", {"schema": json.dumps(PAYMENT)})[0] == 200
-    site.create("payments", 6)
+    site.create_topic("payments", 6)
     me = stage.visit(site.url, "/topics/payments/write")
     assert list(json.loads(me.page.input_value("[name=value]"))) == ["id", "amount", "paid"]
     me.fill("Key", "customer-4711")
@@ -63,7 +63,7 @@ def _(stage: Stage) -> None:
 @story("a developer pastes each cell of the list into the search, copies a value, and downloads CSV", ways=[Way.MOUSE])
 def _(stage: Stage) -> None:
     site = stage.site()
-    site.create("mixed", 6)
+    site.create_topic("mixed", 6)
     long = json.dumps({"city": "Köln", "note": "x" * 5000})
     packed = cache.python_module("msgpack", "msgpack==1.1.1").packb({"n": 2**64 - 1, "tags": ["ö"]})
     contents = [long.encode(), b"=1+1", b" two  spaces\n", b"offset=5", b"\xca\xfe", packed, b"1.10"]

@@ -3,7 +3,7 @@ import pathlib
 import shutil
 from typing import NamedTuple
 
-from ... import cache
+from ... import processes
 from ..servers import Database
 from ..tables.bench import Bench
 
@@ -19,15 +19,15 @@ class Certificate(NamedTuple):
 def self_signed(database: Database, name: str, common_name: str, *extensions: str) -> Certificate:
     made = Certificate(database.folder / f"{name}.crt", database.folder / f"{name}.key")
     added = [word for extension in extensions for word in ("-addext", extension)]
-    cache.output(["openssl", "req", "-x509", *NEW_KEY, "-subj", f"/CN={common_name}", *added, "-out", str(made.file), "-keyout", str(made.key)])
+    processes.output(["openssl", "req", "-x509", *NEW_KEY, "-subj", f"/CN={common_name}", *added, "-out", str(made.file), "-keyout", str(made.key)])
     return _given_to(database, made)
 
 
 def signed(database: Database, authority: Certificate, common_name: str) -> Certificate:
     """Returns a certificate without extensions, which has version 1 if OpenSSL is older than 3.2."""
     made = Certificate(database.folder / "signed.crt", database.folder / "signed.key")
-    request = cache.output(["openssl", "req", *NEW_KEY, "-subj", f"/CN={common_name}", "-keyout", str(made.key)])
-    cache.output(["openssl", "x509", "-req", "-CA", str(authority.file), "-CAkey", str(authority.key), "-set_serial", "1",
+    request = processes.output(["openssl", "req", *NEW_KEY, "-subj", f"/CN={common_name}", "-keyout", str(made.key)])
+    processes.output(["openssl", "x509", "-req", "-CA", str(authority.file), "-CAkey", str(authority.key), "-set_serial", "1",
                   "-out", str(made.file)], request)
     return _given_to(database, made)
 

@@ -1,14 +1,12 @@
 """The table sink and the query source behind PgBouncer, which gives each transaction the next of its sessions."""
 import contextlib
 import os
-import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from ... import cache
-from ...connect.worker import PATIENCE_S
+from ... import cache, processes
+from ...processes import Process
 from ...servers import free_ports
-from ...waiting import until
 from ..servers import Database
 from ..tables.bench import Bench, struct
 
@@ -23,21 +21,16 @@ def pgbouncer(database: Database) -> Iterator[int]:
     """Yields the port of a pooler whose sessions are all open."""
     root = database.folder / "pgbouncer"
     # The server's user cannot read the cache.
-    cache.output(["cp", "-r", f"{cache.debian_packages('pgbouncer', 'libevent-2.1-7', 'libc-ares2')}/usr", str(root)])
+    processes.output(["cp", "-r", f"{cache.debian_packages('pgbouncer', 'libevent-2.1-7', 'libc-ares2')}/usr", str(root)])
     (port,) = free_ports(1)
     (root / "users").write_text(f'"{database.USER}" "{database.PASSWORD}"\n')
     (root / "pool.ini").write_text(
         f"[databases]\n* = host=127.0.0.1 port={database.port}\n[pgbouncer]\nlisten_addr=127.0.0.1\nlisten_port={port}\nunix_socket_dir=\n"
         f"auth_type=scram-sha-256\nauth_file=users\npool_mode=transaction\ndefault_pool_size={SESSIONS}\nserver_round_robin=1\n")
     environment = {"PATH": os.defpath, "LD_LIBRARY_PATH": ":".join(map(str, root.glob("lib/*-linux-gnu")))}
-    with database.log.open("ab") as log:
-        process = subprocess.Popen([root / "sbin/pgbouncer", "pool.ini"], cwd=root, user=database.OWNER, env=environment, stdout=log, stderr=log)
-    try:
-        until("PgBouncer has its sessions", lambda: _is_ready(database, port), pause_s=0.2)
+    with Process([root / "sbin/pgbouncer", "pool.ini"], database.log, cwd=root, user=database.OWNER, env=environment) as pooler:
+        pooler.until("PgBouncer has its sessions", lambda: _is_ready(database, port), pause_s=0.2)
         yield port
-    finally:
-        process.kill()
-        process.wait(PATIENCE_S)
 
 
 def _is_ready(database: Database, port: int) -> bool:

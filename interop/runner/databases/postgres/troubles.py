@@ -155,12 +155,12 @@ def back_pressure(node: Node) -> None:
         _wait_for_items(node, "pressure", [1])
         until("the server has a status update", lambda: database.sql(sender))
         ((pid, frozen_at),) = database.sql(sender)
-        node.process.send_signal(signal.SIGSTOP)
+        node.running().send_signal(signal.SIGSTOP)
         try:
             database.sql("insert into items select n, repeat('x', 100000) from generate_series(2, 200) n")
             until("status updates go on", lambda: all(time > frozen_at + 9 for _, time in database.sql(sender)), pause_s=0.5)
         finally:
-            node.process.send_signal(signal.SIGCONT)
+            node.running().send_signal(signal.SIGCONT)
         _wait_for_items(node, "pressure", list(range(1, 201)))
         assert database.sql(sender)[0][0] == pid, "the server has ended the connection"
 

@@ -3,10 +3,11 @@ import json
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ... import cache
-from ...connect.worker import PATIENCE_S, Settings, Worker
-from ...servers import Node, ottla_binary
-from ...waiting import until
+from ... import processes
+from ...connect.worker import Settings, Worker
+from ...programs import ottla_binary
+from ...servers import Node
+from ...waiting import PATIENCE_S, until
 from ..debezium import read_topics
 from ..servers import Database, Postgres
 
@@ -51,7 +52,7 @@ class Bench:
     def send(self, name: str, *records: tuple[int, str | None]) -> None:
         """Writes values with the key `id`. None is a tombstone."""
         lines = "".join(f"{struct(id=key)}\t{value or 'NULL'}\n" for key, value in records)
-        cache.output([ottla_binary(), "console-producer", "--bootstrap-server", self.node.address, "--topic", self.prefix + name,
+        processes.output([ottla_binary(), "console-producer", "--bootstrap-server", self.node.address, "--topic", self.prefix + name,
                       "--reader-property", "parse.key=true", "--reader-property", "null.marker=NULL"], lines, PATIENCE_S)
 
     def values(self, name: str) -> list[Any]:

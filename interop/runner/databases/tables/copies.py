@@ -1,13 +1,12 @@
 """Changes flow from one database through topics into the other."""
 import contextlib
-import os
-import pathlib
 import random
 import threading
 import time
 from collections.abc import Iterator
 
 from ...connect.worker import Settings, Worker
+from ...processes import cpu_s, memory_mib
 from ...servers import Node
 from ...waiting import until
 from ..servers import Database, MySql, Postgres
@@ -184,13 +183,8 @@ def figures(kind: type[Database], rows: int, node: Node) -> None:
 
 @contextlib.contextmanager
 def _measured(worker: Worker, what: str, rows: int) -> Iterator[None]:
-    process = pathlib.Path(f"/proc/{worker.running().pid}")
-
-    def cpu_s() -> float:
-        return sum(map(int, (process / "stat").read_text().rsplit(")", 1)[1].split()[11:13])) / os.sysconf("SC_CLK_TCK")
-
-    began, before = time.monotonic(), cpu_s()
+    pid = worker.running().pid
+    began, before = time.monotonic(), cpu_s(pid)
     yield
-    peak_kb = int((process / "status").read_text().split("VmHWM:")[1].split()[0])
-    print(f"     {what}: {rows} rows in {time.monotonic() - began:.1f} s, {rows / max(cpu_s() - before, 0.01):.0f} per CPU second; "
-          f"peak memory {peak_kb / 1024:.0f} MB", flush=True)
+    print(f"     {what}: {rows} rows in {time.monotonic() - began:.1f} s, {rows / max(cpu_s(pid) - before, 0.01):.0f} per CPU second; "
+          f"peak memory {memory_mib(pid):.0f} MB", flush=True)

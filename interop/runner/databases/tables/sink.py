@@ -2,7 +2,7 @@
 import contextlib
 import signal
 
-from ...connect.worker import Worker, tool
+from ...connect.worker import Worker
 from ...waiting import until
 from .bench import WORKER, Bench, struct
 
@@ -125,8 +125,8 @@ def changed_offsets_reach_the_target(bench: Bench) -> None:
 def topic_that_is_made_anew_is_read_from_its_start(bench: Bench) -> None:
     """The first topic has an offset without a topic's mark. The second is made while the sink stands, the third while it runs."""
     def make_anew(numbers: range) -> None:
-        tool(bench.node, "topics", "--delete", "--topic", f"{bench.prefix}anew")
-        tool(bench.node, "topics", "--create", "--if-not-exists", "--topic", f"{bench.prefix}anew")
+        bench.node.tool("topics", "--delete", "--topic", f"{bench.prefix}anew")
+        bench.node.tool("topics", "--create", "--if-not-exists", "--topic", f"{bench.prefix}anew")
         bench.send("anew", *((n, struct(n=n)) for n in numbers))
 
     def expect(end: int) -> None:
@@ -144,7 +144,7 @@ def topic_that_is_made_anew_is_read_from_its_start(bench: Bench) -> None:
     expect(20)
     bench.stop("anew")
     # Only the table's offset can now keep the third topic from being written again.
-    tool(bench.node, "consumer-groups", "--delete", "--group", f"connect-{bench.prefix}anew")
+    bench.node.tool("consumer-groups", "--delete", "--group", f"connect-{bench.prefix}anew")
     bench.send("anew", (20, struct(n=20)))
     bench.call("PUT", "anew", "/resume")
     expect(21)

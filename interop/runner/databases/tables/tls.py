@@ -2,7 +2,7 @@
 import pathlib
 import shutil
 
-from ... import cache
+from ... import processes
 from ...connect.worker import Worker
 from ...servers import Node
 from ..servers import MySql, Postgres
@@ -28,7 +28,7 @@ def _expect(bench: Bench, cases: dict[str, str], host: str = "127.0.0.1") -> Non
 
 def _certificate(folder: pathlib.Path, name: str) -> tuple[pathlib.Path, pathlib.Path]:
     certificate, key = folder / f"{name}.crt", folder / f"{name}.key"
-    cache.output(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
+    processes.output(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
                   "-addext", "subjectAltName=IP:127.0.0.1", "-out", str(certificate), "-keyout", str(key)])
     return certificate, key
 
@@ -40,7 +40,7 @@ def _of_postgres(bench: Bench) -> None:
     if database.OWNER:
         shutil.chown(server_key, database.OWNER)
     der = key.with_suffix(".pk8")
-    cache.output(["openssl", "pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-in", str(key), "-out", str(der)])
+    processes.output(["openssl", "pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-in", str(key), "-out", str(der)])
     database.sql("create user certified")
     (database.data / "pg_hba.conf").write_text("hostssl all certified all trust clientcert=verify-ca\nhostssl all all all scram-sha-256\n")
     database.restart({"ssl": "on", "ssl_cert_file": str(server), "ssl_key_file": str(server_key), "ssl_ca_file": str(client)})
@@ -56,7 +56,7 @@ def _of_postgres(bench: Bench) -> None:
 def _of_mysql(bench: Bench) -> None:
     data, folder = bench.database.data, bench.database.folder
     store, (other, _) = folder / "client.p12", _certificate(folder, "other")
-    cache.output(["openssl", "pkcs12", "-export", "-in", str(data / "client-cert.pem"), "-inkey", str(data / "client-key.pem"),
+    processes.output(["openssl", "pkcs12", "-export", "-in", str(data / "client-cert.pem"), "-inkey", str(data / "client-key.pem"),
                   "-out", str(store), "-passout", "pass:secret"])
     bench.sql("create user certified identified by 'secret' require x509; grant all on shop.* to certified")
     trust = "trustCertificateKeyStoreUrl=file:"

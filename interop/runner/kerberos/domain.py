@@ -1,18 +1,18 @@
 """A realm with a node of Ottla whose every listener demands Kerberos, and the clients that log in to it."""
 import itertools
 import pathlib
-import subprocess
 
-from .. import cache
-from ..servers import Node, ottla_binary
-from ..waiting import PATIENCE_S, until
+from .. import cache, processes
+from ..programs import ottla_binary
+from ..servers import Node, write_properties
+from ..waiting import until
 from .realm import Realm
 
 SERVICE = "kafka/localhost"
 Settings = dict[str, object]
 
 
-class Site:
+class Domain:
     """`alice` may do everything, and has a keytab. The KDC demands pre-authentication of her."""
 
     def __init__(self, folder: pathlib.Path) -> None:
@@ -26,12 +26,7 @@ class Site:
 
     def start(self) -> None:
         self.realm.start()
-        self.node.format("ottla")
-        self.node.start("ottla")
-
-    def stop(self) -> None:
-        self.node.kill()
-        self.realm.stop()
+        self.node.start_new("ottla")
 
     def new_node(self, name: str, settings: Settings) -> Node:
         node = Node(self.folder / name)
@@ -68,7 +63,9 @@ class Site:
         return path
 
     def properties(self, settings: Settings) -> pathlib.Path:
-        return self.write("".join(f"{name}={value}\n" for name, value in settings.items()))
+        path = self.folder / self.unique("file")
+        write_properties(path, settings)
+        return path
 
     def kinit(self, principal: str, keytab: pathlib.Path, *options: str) -> str:
         """Returns the variable that names a new ticket cache of a principal."""
@@ -85,12 +82,12 @@ class Site:
     def create(self, node: Node, login: Settings, *options: str, variables: tuple[str, ...] = ()) -> str:
         """Creates a topic, and returns its name."""
         topic = self.unique("topic")
-        cache.output(self.tool(node, login, "topics", "--create", "--topic", topic, *options, variables=variables))
+        processes.output(self.tool(node, login, "topics", "--create", "--topic", topic, *options, variables=variables))
         return topic
 
     def write_and_read(self, node: Node, login: Settings, topic: str) -> None:
-        cache.output(self.tool(node, login, "console-producer", "--topic", topic, "--sync"), "one\ntwo\n")
-        read = cache.output(self.tool(node, login, "console-consumer", "--topic", topic, "--from-beginning", "--max-messages", "2"))
+        processes.output(self.tool(node, login, "console-producer", "--topic", topic, "--sync"), "one\ntwo\n")
+        read = processes.output(self.tool(node, login, "console-consumer", "--topic", topic, "--from-beginning", "--max-messages", "2"))
         assert read == "one\ntwo\n", read
 
     def kcat(self, ticket_cache: str, *words: str) -> list[str]:
@@ -112,7 +109,7 @@ def address(node: Node) -> str:
 
 
 def fails(command: list[str], reason: str) -> None:
-    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    done = processes.run(command)
     assert done.returncode != 0 and reason in done.stdout + done.stderr, f"expected {reason!r}: {done.stdout}{done.stderr}"
 
 

@@ -1,0 +1,49 @@
+"""The programs of this repository: `OTTLA_BIN` and those beside it, or else release builds."""
+import functools
+import os
+import pathlib
+
+from . import processes
+
+REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
+# What Cargo needs to build each program.
+BUILDS = {"ottla": "--features=ottla-cli/mongodb"} | {name: f"--package={name}" for name in ("ottla-bench", "ottla-examples", "xtask")}
+
+
+def prebuilt(name: str) -> str | None:
+    """Returns `OTTLA_BIN`, or another program if it is in the same folder."""
+    if not os.environ.get("OTTLA_BIN"):
+        return None
+    server = pathlib.Path(os.environ["OTTLA_BIN"]).absolute()
+    if name == "ottla":
+        return str(server)
+    return str(server.with_name(name)) if server.with_name(name).is_file() else None
+
+
+@functools.cache
+def built(name: str) -> str:
+    """Returns the path of a program. Cargo is called only if it is not prebuilt."""
+    if path := prebuilt(name):
+        return path
+    processes.output(["cargo", "build", "--release", "--quiet", BUILDS[name]], within_s=processes.BUILD_S, cwd=REPOSITORY)
+    return str(REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "release" / name)
+
+
+def ottla_binary() -> str:
+    return built("ottla")
+
+
+def xtask() -> list[str]:
+    """Returns the command line of `cargo xtask`."""
+    return ["env", f"CARGO_MANIFEST_DIR={REPOSITORY / 'xtask'}", built("xtask")]
+
+
+def bench(*arguments: str) -> str:
+    """Runs `ottla-bench`, for the proofs that need raw requests."""
+    server = {"OTTLA_BIN": ottla_binary()} if any("ottla" in argument.split(",") for argument in arguments) else {}
+    return processes.output([built("ottla-bench"), *arguments], within_s=1800, env=os.environ | server)
+
+
+def cargo_profile(binary: str) -> str:
+    """Returns the profile that has built a server. What it has compiled is used again."""
+    return {"debug": "dev", "release": "release"}.get(pathlib.Path(binary).absolute().parent.name, "gate")
