@@ -15,15 +15,19 @@ INTEROP = pathlib.Path(__file__).resolve().parent.parent
 PYTHON_CLIENTS = {
     "python": ["kafka-python[crc32c,lz4,snappy,zstd]==3.0.12"],
     "librdkafka": ["confluent-kafka==2.16.1"],
-    "registry": ["confluent-kafka[avro,json,protobuf]==2.16.1"],
+    "registry": ["confluent-kafka[avro,json,protobuf]==2.16.1", "requests==2.32.5"],
     "aiokafka": ["aiokafka==0.14.0"],
-    "rest": ["confluent-kafka[avro,json,protobuf]==2.16.1", "requests==2.32.5"],
     "schemathesis": ["schemathesis==4.32.5"],
 }
 
 
 # Java programs that live for seconds need much less CPU with these options. Lanes that measure run without them.
-QUICK_START = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+QUICK_START = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+JAVAC = ["javac", *(f"-J{option}" for option in QUICK_START), "-nowarn", "-proc:none"]
+# An optimized build takes much longer than these programs run.
+GO_BUILD = ["env", "CGO_ENABLED=0", "go", "build", "-mod=readonly", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-w"]
+# Compiling every module would be most of the time of an installation. Those that are imported are compiled into `_bytecode`.
+PIP_INSTALL = ["-q", "--disable-pip-version-check", "install", "--no-compile"]
 
 
 def folder():
@@ -66,7 +70,7 @@ def classes(directory, kind):
     sources = sorted(directory.glob("*.java"))
     classpath = jars(kind)
     target = _made(f"classes-{directory.name}-{_digest(sources)}", f"compiling {directory.name} with javac", lambda partial: _install(
-        ["javac", "-nowarn", "-proc:none", "-cp", classpath, "-d", str(partial), *map(str, sources)]))
+        [*JAVAC, "-cp", classpath, "-d", str(partial), *map(str, sources)]))
     return f"{classpath}:{target}"
 
 
@@ -77,7 +81,7 @@ def project_classes(directory: pathlib.Path) -> str:
     libraries = _made(f"jars-{directory.parent.name}-{_digest([pom])}", f"fetching the libraries of {pom}", lambda partial: _install(
         ["mvn", "-q", "-B", "-f", str(pom), "dependency:copy-dependencies", f"-DoutputDirectory={partial}"]))
     target = _made(f"classes-{directory.parent.name}-{_digest([pom, *sources])}", f"compiling {directory} with javac", lambda partial: _install(
-        ["javac", "-proc:none", "-cp", f"{libraries}/*", "-d", str(partial), *map(str, sources)]))
+        [*JAVAC, "-cp", f"{libraries}/*", "-d", str(partial), *map(str, sources)]))
     return f"{libraries}/*:{target}"
 
 
@@ -93,19 +97,21 @@ def python_program(client, source):
     requirements = PYTHON_CLIENTS[client]
 
     def install(partial):
-        _install([sys.executable, "-m", "venv", str(partial)])
-        _install([str(partial / "bin" / "python"), "-m", "pip", "-q", "install", *requirements])
+        _install([sys.executable, "-m", "venv", "--without-pip", str(partial)])
+        _install([sys.executable, "-m", "pip", "--python", str(partial / "bin" / "python"), *PIP_INSTALL, *requirements])
 
     target = _made(f"python-{client}-{_digest_text(' '.join(requirements))}", f"installing {' '.join(requirements)}", install)
-    return [str(target / "bin" / "python"), "-B", str(source)]
+    return [str(target / "bin" / "python"), f"-Xpycache_prefix={_bytecode()}", str(source)]
 
 
 def python_module(name, requirement):
     """Imports a module of a package that the runner itself uses."""
     target = _made(f"module-{name}-{_digest_text(requirement + sys.version)}", f"installing {requirement}", lambda partial: _install(
-        [sys.executable, "-m", "pip", "-q", "install", "--target", str(partial), requirement]))
+        [sys.executable, "-m", "pip", *PIP_INSTALL, "--target", str(partial), requirement]))
     if str(target) not in sys.path:
         sys.path.append(str(target))
+    sys.pycache_prefix = _bytecode()
+    sys.dont_write_bytecode = False
     return importlib.import_module(name)
 
 
@@ -163,7 +169,7 @@ def go_program(directory):
     """Path of the Go lane's binary, built when its sources changed."""
     sources = sorted(directory.glob("*.go")) + [directory / "go.mod", directory / "go.sum"]
     target = _made(f"go-{directory.parent.name}-{directory.name}-{_digest(sources)}", f"building {directory.name} with Go",
-                   lambda partial: _install(["go", "build", "-mod=readonly", "-o", str(partial), "."], cwd=directory))
+                   lambda partial: _install([*GO_BUILD, "-o", str(partial), "."], cwd=directory))
     return [str(target)]
 
 
@@ -186,7 +192,8 @@ def _made(name, doing, make):
     """Path of `name` in the cache. If it is not there, `make` writes it to another path first; of several runs only one does."""
     target = folder() / name
     if not target.exists():
-        with (folder() / "lock").open("w") as lock:
+        # Names begin with their kind. Two runs of Maven or micromamba would share downloads, but different kinds share nothing.
+        with (folder() / f"lock-{name.partition('-')[0]}").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             if not target.exists():
                 _announce(doing)
@@ -196,6 +203,10 @@ def _made(name, doing, make):
                 make(partial)
                 partial.rename(target)
     return target
+
+
+def _bytecode() -> str:
+    return str(folder() / "bytecode")
 
 
 def _digest(paths):

@@ -67,7 +67,7 @@ from .console import scale as console_scale
 from .growing import run as growing
 from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
-from .programs import bench
+from .programs import BUILDS, bench, prebuilt
 from .servers import Node
 from .tally import Tally
 from .team import run as run_team
@@ -91,6 +91,8 @@ def main(arguments):
     unknown = [name for name in lanes if name not in LANES]
     if unknown:
         raise SystemExit(f"no lane {', '.join(unknown)}; there are {', '.join(LANES)}")
+    if options.gate and (missing := [name for name in BUILDS if not prebuilt(name)]):
+        raise SystemExit(f"the gate's lanes never call Cargo: build the workspace, and set OTTLA_BIN. Its folder lacks {', '.join(missing)}")
     if any(name.endswith("figures") for name in lanes):
         cache.QUICK_START.clear()
     # SIGTERM unwinds the scopes of processes, as Ctrl-C does.
@@ -203,6 +205,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
         options, folder, lambda node: streams.run(node, tally) and streams.take_turns(node, tally),
         {"group.initial.rebalance.delay.ms": "0"}) and streams.run_on_kafka(folder / "kafka", tally),
     "connect": connect.run,
+    "connect-short": connect.run_short,
     "connect-java": connect.run_java,
     "connect-figures": connect.run_figures,
     "java-plugins": java_plugins.run,
@@ -232,7 +235,6 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "readme-picture": picture.run,
     "golden": _golden_lane,
     "packages": packages.run,
-    "packages-short": packages.run_short,
     "promises": lambda _options, _folder, tally: promises.run(tally),
     "streams-groups": streams_groups.run,
     "streams-groups-figures": streams_groups.run_figures,
@@ -247,6 +249,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "kerberos-short": kerberos.run_short,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
+    "registry-short": _part(registry.run, "clients"),
     "stored": lambda _options, folder, tally: all([stored.run(folder, tally), tier_stored.run(folder / "tiered", tally),
                                                    stored_copies.run(folder / "copies", tally)]),
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
@@ -288,8 +291,9 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
-GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java", "java-plugins-short",
-        "quick-short", "mirrors-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "lake-short", "kerberos-short", "mongodb-short", "stored", "promises", "book"]
+GATE = ["image-short", "answers", "console-short", "databases-short", "examples", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
+        "lake-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
+        "promises", "kill9", "stored", "monitoring-short", "book"]
 
 
 def _parse(arguments):

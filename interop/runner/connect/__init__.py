@@ -23,24 +23,32 @@ BROKER = {
 
 Checks = dict[str, Callable[[Node], None]]
 
+SHORT: Checks = {
+    "REST calls get the responses of Java's worker": calls.compare,
+    "a file is copied, and again after its offsets are reset": moves.copy_twice,
+    "a standalone worker goes on from its offsets file": functools.partial(moves.standalone, ("ottla", "ottla")),
+    "bad input names the thing and the remedy": refusals.bad_input,
+    "a missing file fails its task, and no secret shows": refusals.secrets,
+    "basic authentication guards all but signed calls": refusals.passwords,
+    "without the right to transactions, sources are at least once": refusals.without_transactions,
+}
+
+
+def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `connect-short`, which starts no JVM and waits for no session."""
+    return run_checks(options, folder, tally, SHORT)
+
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `connect`."""
     rounds = options.rounds
-    return run_checks(options, folder, tally, {
-        "REST calls get the responses of Java's worker": calls.compare,
-        "a file is copied, and again after its offsets are reset": moves.copy_twice,
+    return run_checks(options, folder, tally, SHORT | {
         "there and back: Java, Ottla, Java, and the second kind is refused": functools.partial(moves.there_and_back, {}),
-        "a standalone worker goes on from its offsets file": functools.partial(moves.standalone, ("ottla", "ottla")),
         f"{rounds} kills of workers: each line once and in order": functools.partial(kills.of_workers, rounds),
         f"{rounds} kills of the broker: each line once and in order": functools.partial(kills.of_broker, rounds, options.server),
         "a frozen leader wakes up: each line once and in order": kills.frozen_leader,
         "three workers: only the tasks of a killed one move": kills.takeover,
         "the sink of a killed worker does not wait for its consumer's session": kills.of_sink,
-        "bad input names the thing and the remedy": refusals.bad_input,
-        "a missing file fails its task, and no secret shows": refusals.secrets,
-        "basic authentication guards all but signed calls": refusals.passwords,
-        "without the right to transactions, sources are at least once": refusals.without_transactions,
     })
 
 

@@ -22,11 +22,10 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 
 def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Tells the stories that are marked as short, by mouse, and compares the pictures."""
+    """Tells the stories that are marked as short, by mouse."""
     with chromium(folder) as browser:
-        told = all(_tell(options, folder / f"story-{number}", tally, browser, story)
+        return all(_tell(options, folder / f"story-{number}", tally, browser, story)
                    for number, story in enumerate(_stories()) if story.is_short and story.way is Way.MOUSE)
-        return told and pictures.run(browser, options, folder, tally)
 
 
 def _stories() -> list[Story]:

@@ -5,17 +5,7 @@ from collections.abc import Callable
 
 from ..connect import Checks, run_checks
 from ..tally import Tally
-from . import (
-    change_figures,
-    change_options,
-    connections,
-    first_snapshot,
-    kills,
-    mysql,
-    outbox,
-    postgres,
-    tables,
-)
+from . import change_figures, change_options, connections, first_snapshot, kills, mysql, outbox, postgres, tables
 
 Parts = dict[str, Callable[[argparse.Namespace], Checks]]
 
@@ -30,7 +20,7 @@ PARTS: Parts = {
     "outbox": outbox.checks,
 }
 
-SHORT = ("postgres: topics", "mysql: topics equal", "all column types")
+SHORT = ("postgres: topics", "mysql: topics equal the recorded ones, MySQL")
 
 WITH_DEBEZIUM: Parts = {
     "postgres": postgres.debezium_checks,

@@ -67,7 +67,7 @@ def _rust() -> Language:
 
 def _java() -> Language:
     classpath = cache.project_classes(EXAMPLES / "java")
-    return lambda task: ["java", *cache.QUICK_START, "-XX:-UsePerfData", "-cp", classpath, task.title()]
+    return lambda task: ["java", *cache.QUICK_START, "-cp", classpath, task.title()]
 
 
 def _python() -> Language:

@@ -38,7 +38,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `mongodb-short`."""
-    return run_with_server(options, folder, tally, SHORT | {"3 kills: each change, document and write once": functools.partial(kills.check, 3)})
+    return run_with_server(options, folder, tally, SHORT)
 
 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

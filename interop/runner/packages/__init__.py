@@ -1,4 +1,4 @@
-"""The lanes `packages` and `packages-short`: what `cargo xtask package` builds, on fresh Debian systems."""
+"""The lane `packages`: what `cargo xtask package` builds, on fresh Debian systems."""
 import argparse
 import os
 import pathlib
@@ -12,14 +12,8 @@ from .files import Packages
 Story = Callable[[Packages, machine.Machine], None]
 
 
-def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Installs each package on a system without systemd."""
-    packages = _built(folder)
-    return _installed(packages, folder, tally)
-
-
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Also packs twice, boots systemd, and sets up a secured cluster. `--only` takes one of these parts."""
+    """Installs each package, packs twice, boots systemd, and sets up a secured cluster. `--only` takes one of these parts."""
     packages = _built(folder)
 
     def booted() -> pathlib.Path:

@@ -12,7 +12,7 @@ LANE = cache.INTEROP / "lanes" / "rest"
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    python = cache.python_program("rest", LANE / "lane.py")
+    python = cache.python_program("registry", LANE / "lane.py")
     path = os.environ["PATH"] if shutil.which("curl") else f"{cache.conda_package('curl') / 'bin'}:{os.environ['PATH']}"
     with platform(folder, options.server, {}) as started:
         return bool(tally.run_program(["env", f"PATH={path}", "bash", str(LANE / "curl.sh"), started.url])
