@@ -7,21 +7,25 @@ from concurrent.futures import ThreadPoolExecutor
 
 
 @contextlib.contextmanager
-def repeated(*steps: Callable[[], object], pause_s: float) -> Iterator[None]:
-    """Repeats each step on a thread. An exception of a step fails the block."""
+def on_threads(count: int, work: Callable[[int, threading.Event], None]) -> Iterator[None]:
+    """Each thread gets its number, and an event that is set at the end of the block. An exception of a thread fails the block."""
     done = threading.Event()
-
-    def repeat(step: Callable[[], object]) -> None:
-        while not done.wait(pause_s):
-            step()
-
-    with ThreadPoolExecutor(len(steps)) as threads:
-        results = threads.map(repeat, steps)
+    with ThreadPoolExecutor(count) as threads:
+        results = threads.map(lambda number: work(number, done), range(count))
         try:
             yield
         finally:
             done.set()
     list(results)
+
+
+def repeated(*steps: Callable[[], object], pause_s: float) -> contextlib.AbstractContextManager[None]:
+    """Repeats each step on a thread."""
+    def repeat(number: int, done: threading.Event) -> None:
+        while not done.wait(pause_s):
+            steps[number]()
+
+    return on_threads(len(steps), repeat)
 
 
 @contextlib.contextmanager

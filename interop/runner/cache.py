@@ -101,7 +101,8 @@ def python_program(client, source):
         _install([sys.executable, "-m", "pip", "--python", str(partial / "bin" / "python"), *PIP_INSTALL, *requirements])
 
     target = _made(f"python-{client}-{_digest_text(' '.join(requirements))}", f"installing {' '.join(requirements)}", install)
-    return [str(target / "bin" / "python"), f"-Xpycache_prefix={_bytecode()}", str(source)]
+    # -E ignores PYTHONDONTWRITEBYTECODE, with which every start would compile the modules again.
+    return [str(target / "bin" / "python"), "-Eu", f"-Xpycache_prefix={_bytecode()}", str(source)]
 
 
 def python_module(name, requirement):

@@ -3,7 +3,6 @@ import re
 
 from . import cache, processes
 from .processes import cpu_s
-from .programs import ottla_binary
 from .security import Certificates
 from .servers import Node, free_ports
 
@@ -45,7 +44,7 @@ class Measured:
     def run(self, tally):
         """All figures, each as a line; false if one cannot be measured."""
         self.node.start_new(self.server)
-        processes.output([ottla_binary(), "topics", "--bootstrap-server", self.node.address, "--create", "--topic", "t", "--partitions", "4"])
+        self.node.tool("topics", "--create", "--topic", "t", "--partitions", "4")
         self._produce(WARM_UP_RECORDS)
         for measure in (self._encrypted_produce, self._encrypted_fetch, self._handshakes, self._quota):
             try:
@@ -73,8 +72,8 @@ class Measured:
         return f"{count / seconds:.0f} handshakes per CPU second ({count} in {HANDSHAKE_SECONDS} s from one client)"
 
     def _quota(self):
-        processes.output([ottla_binary(), "configs", "--bootstrap-server", self.node.address, "--alter", "--entity-type", "clients",
-                      "--entity-default", "--add-config", f"producer_byte_rate={QUOTA_BYTES}"])
+        self.node.tool("configs", "--alter", "--entity-type", "clients",
+                       "--entity-default", "--add-config", f"producer_byte_rate={QUOTA_BYTES}")
         said = self._produce(QUOTA_BYTES * QUOTA_SECONDS // RECORD_BYTES, self.node.address, ())
         rate = float(re.findall(r"\(([\d.]+) MB/sec\)", said)[-1]) * (1 << 20)
         return f"a quota of {QUOTA_BYTES / 1e6:.0f} MB/s lets {rate / 1e6:.2f} MB/s through over {QUOTA_SECONDS} s"
@@ -82,8 +81,8 @@ class Measured:
     def _produce(self, records, address=None, login=None):
         login = ("--command-config", str(self.client)) if login is None else login
         return processes.output(cache.java("tools", f"{TOOLS}.ProducerPerformance", "--bootstrap-server", address or self.address, "--topic", "t",
-                                       "--num-records", str(records), "--record-size", str(RECORD_BYTES), "--throughput", "-1", *login),
-                            within_s=600)
+                                           "--num-records", str(records), "--record-size", str(RECORD_BYTES), "--throughput", "-1", *login),
+                                within_s=600)
 
     def _cpu(self, work):
         """Seconds of CPU that the server's process uses meanwhile."""

@@ -106,14 +106,14 @@ class Pairs(Site):
             Process(command, stderr=DEVNULL)
         for group, count in (("gone", 25), ("other", 30)):
             processes.output(self._kafka(PAIRS["console-consumer"], "--topic", "group-a", "--group", group, "--from-beginning",
-                                     "--max-messages", str(count)))
+                                         "--max-messages", str(count)))
         for group in ("active", "modern"):
             self._wait_for_lag(group, 0)
 
     def same(self, tool, *arguments):
         """The same lines, whatever their order, and the same exit code."""
         theirs = _shown(processes.run(self._kafka(PAIRS[tool], *arguments)))
-        ours = _shown(processes.run(self.command(tool, *arguments)))
+        ours = _shown(self.attempt(tool, *arguments))
         if theirs != ours:
             raise AssertionError(f"Kafka's tool {theirs!r}, ours {ours!r}")
 
@@ -122,8 +122,8 @@ class Pairs(Site):
         arguments = line.split()
         theirs = _shown(processes.run(self._kafka(PAIRS["consumer-groups"], *arguments)))
         if again:
-            processes.output(self.command("consumer-groups", *again.split()))
-        ours = _shown(processes.run(self.command("consumer-groups", *arguments)))
+            self.tool("consumer-groups", *again.split())
+        ours = _shown(self.attempt("consumer-groups", *arguments))
         if theirs != ours:
             raise AssertionError(f"Kafka's tool {theirs!r}, ours {ours!r}")
 
@@ -132,7 +132,7 @@ class Pairs(Site):
         read = []
         for command in (self.command, self._kafka_consumer, self.command):
             read += processes.output(command("console-consumer", "--topic", "group-a", "--group", "turns", "--from-beginning",
-                                         "--max-messages", "10", "--timeout-ms", "30000")).split("\n")
+                                             "--max-messages", "10", "--timeout-ms", "30000")).split("\n")
         got = sorted(line for line in read if line)
         wanted = sorted(f"value {key}" for key in range(30))
         if got != wanted:
@@ -155,14 +155,14 @@ class Pairs(Site):
     def _wait_for_shares(self, group, wanted):
         """Waits until the members have so many partitions each."""
         def shares():
-            text = processes.run(self.command("consumer-groups", "--describe", "--group", group, "--members")).stdout
+            text = self.attempt("consumer-groups", "--describe", "--group", group, "--members").stdout
             return sorted(int(line.split()[-1]) for line in text.splitlines() if line.startswith(group))
 
         until(f"the partitions are shared as {wanted}", lambda: shares() == wanted, shares)
 
     def _wait_for_lag(self, group, wanted):
         def lags():
-            text = processes.output(self.command("consumer-groups", "--describe", "--group", group))
+            text = self.tool("consumer-groups", "--describe", "--group", group)
             return [line.split()[5] for line in text.splitlines() if line.startswith(group) and " group-a " in line]
 
         until(f"group {group} has a lag of {wanted}", lambda: lags() == [str(wanted)] * 3, lags)

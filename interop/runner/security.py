@@ -64,7 +64,7 @@ class Certificates:
         self._openssl("req", "-x509", *self._key("ca"), "-out", self.ca, "-days", "2", "-subj", "/CN=ca")
         self.truststore = folder / "ca.jks"
         processes.output(["keytool", "-importcert", "-noprompt", "-storetype", "JKS", "-alias", "ca", "-file", str(self.ca),
-                      "-keystore", str(self.truststore), "-storepass", STORE_PASSWORD])
+                          "-keystore", str(self.truststore), "-storepass", STORE_PASSWORD])
 
     def sign(self, name):
         """Settings for the clients of this lane that have a certificate of `name`."""

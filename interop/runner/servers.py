@@ -97,6 +97,11 @@ class Node(Site):
             return {"controller.quorum.bootstrap.servers": address}
         return {"controller.quorum.voters": f"1@{address}"}
 
+    def add_settings(self, settings: Mapping[str, object]) -> None:
+        """Adds settings to its file, where the last value of a name counts."""
+        with self.properties.open("a") as file:
+            file.writelines(f"{name}={value}\n" for name, value in settings.items())
+
     def configure(self, settings):
         """Writes the properties file with `settings` over its own; None takes one away."""
         listeners = f"PLAINTEXT://{self.address},CONTROLLER://{self.host}:{self.controller_port}"

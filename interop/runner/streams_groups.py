@@ -98,7 +98,7 @@ class Story:
     def compact_and_crash(self) -> None:
         end = int(self.node.tool("get-offsets", "--topic", "__consumer_offsets").split(":")[-1])
         self.node.tool("configs", "--alter", "--topic", "__consumer_offsets", "--add-config",
-                   "segment.ms=500,min.cleanable.dirty.ratio=0,delete.retention.ms=0")
+                       "segment.ms=500,min.cleanable.dirty.ratio=0,delete.retention.ms=0")
         until("the compaction of __consumer_offsets", lambda: self._compacted_to() >= end)
         self._change_server(self.node.kill, "ottla")
 

@@ -179,7 +179,7 @@ class World:
             self.node.tool("console-producer", "--topic", topic, input_text=f"one of {topic}\n")
         for group in ("billing", f"{SECRET}-group"):
             self.node.tool("consumer-groups", "--reset-offsets", "--execute", "--to-earliest", "--group", group,
-                       "--topic", "orders", "--topic", f"{SECRET}-topic")
+                           "--topic", "orders", "--topic", f"{SECRET}-topic")
 
     def _state(self) -> list[list[str]]:
         shown = [("topics", "--describe", "--exclude-internal"), ("acls", "--list"), ("consumer-groups", "--list"),
@@ -262,7 +262,7 @@ class World:
         def entries() -> list[dict[str, str]]:
             count = self.node.tool("get-offsets", "--topic", f"{SECRET}-audit").strip().rpartition(":")[2]
             lines = self.node.tool("console-consumer", "--topic", f"{SECRET}-audit", "--partition", "0", "--offset", "earliest",
-                               "--max-messages", count)
+                                   "--max-messages", count)
             return [json.loads(line) for line in lines.splitlines()]
 
         read = {"user": "dana.developers", "principal": "User:alice", "from": "127.0.0.1", "names": "orders", "result": "done"}

@@ -103,8 +103,8 @@ class Tools:
         contains(self._configs("--describe", *group), "The group 'tool-group' doesn't exist and doesn't have dynamic config.")
         self._configs("--alter", *group, "--add-config", "consumer.session.timeout.ms=50000")
         contains(self._configs("--describe", *group), "consumer.session.timeout.ms=50000 sensitive=false synonyms="
-                  "{DYNAMIC_GROUP_CONFIG:consumer.session.timeout.ms=50000, "
-                  "DEFAULT_CONFIG:group.consumer.session.timeout.ms=45000}")
+                 "{DYNAMIC_GROUP_CONFIG:consumer.session.timeout.ms=50000, "
+                 "DEFAULT_CONFIG:group.consumer.session.timeout.ms=45000}")
         contains(self._configs("--describe", "--entity-type", "groups"), "Dynamic configs for group tool-group are:")
         contains(self._configs("--describe", *group, "--all"), "consumer.heartbeat.interval.ms=5000")
         self._configs_refuse("consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive.",
@@ -122,7 +122,7 @@ class Tools:
 
     def cluster_id(self):
         contains(processes.output(cache.java("tools", f"{TOOLS}.ClusterTool", "cluster-id",
-                                          "--bootstrap-server", self.address)), "Cluster ID: ")
+                                             "--bootstrap-server", self.address)), "Cluster ID: ")
 
     def verifiable_producer(self):
         self._topics("--create", "--topic", "tool-verifiable", "--partitions", "3")
@@ -132,7 +132,7 @@ class Tools:
     def producer_performance(self):
         self._topics("--create", "--topic", "tool-perf")
         said = processes.output(cache.java("tools", f"{TOOLS}.ProducerPerformance", "--topic", "tool-perf", "--num-records", str(PERF_RECORDS),
-                                       "--record-size", "1000", "--throughput", "-1", "--bootstrap-server", self.address))
+                                           "--record-size", "1000", "--throughput", "-1", "--bootstrap-server", self.address))
         contains(said, f"{PERF_RECORDS} records sent")
 
     def consumer_performance(self, protocol):

@@ -51,7 +51,7 @@ class Flow:
         self.wait_until_committed(worker)
         append(self.file, range(self.lines, self.lines + 1))
         found = self.node.tool("console-consumer", "--topic", self.name, "--from-beginning", "--isolation-level",
-                     "read_committed", "--max-messages", str(self.lines + 1))
+                               "read_committed", "--max-messages", str(self.lines + 1))
         assert found == self.file.read_text(), f"topic {self.name} has other lines than {self.file}"
 
     def _write(self) -> None:

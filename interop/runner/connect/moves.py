@@ -3,7 +3,7 @@ import json
 import re
 
 from ..servers import Node, write_properties
-from ..waiting import PATIENCE_S, until
+from ..waiting import until
 from .worker import Settings, Worker, append, sink, source, wait_for_copy
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
@@ -65,7 +65,7 @@ def there_and_back(settings: Settings, node: Node) -> None:
 def _is_refused(worker: Worker, kind: str, reason: str) -> None:
     worker.launch(kind)
     until(f"{kind} logs why it is refused", lambda: reason in worker.log.read_text())
-    assert kind == "kafka" or worker.running().wait(PATIENCE_S) == 1
+    assert kind == "kafka" or worker.running().wait() == 1
     worker.kill()
 
 

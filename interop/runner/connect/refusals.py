@@ -3,7 +3,7 @@ import base64
 import json
 
 from ..servers import Node
-from ..waiting import PATIENCE_S, until
+from ..waiting import until
 from .worker import Worker, append, sink, source, wait_for_copy
 
 SECRET = "s3cr3t-value"
@@ -26,7 +26,7 @@ def bad_input(node: Node) -> None:
     ):
         with Worker(node, "bad", settings) as worker:
             worker.launch("ottla")
-            assert worker.running().wait(PATIENCE_S) == 1, settings
+            assert worker.running().wait() == 1, settings
             assert all(text in worker.log.read_text() for text in texts), worker.log.read_text()
     good = source(node.directory / "bad.in", "bad")
     with Worker(node, "bad") as worker, Worker(node, "closed", {"plugin.path": ""}) as closed:
@@ -53,7 +53,7 @@ def secrets(node: Node) -> None:
     with Worker(node, "secret", providers) as worker, Worker(node, "secret", providers | {"listeners": "${env:HIDDEN}"}) as wrong:
         worker.environment = wrong.environment = {"HIDDEN": SECRET, "OTTLA_LOG": "debug"}
         wrong.launch("ottla")
-        assert wrong.running().wait(PATIENCE_S) == 1
+        assert wrong.running().wait() == 1
         worker.start()
         worker.configure("secret-in", source(lines, "secret") | {"producer.override.ssl.key.password": "plain"})
         assert "use a config provider" in worker.log.read_text()
@@ -106,7 +106,7 @@ def without_transactions(node: Node) -> None:
         node.tool("acls", "--add", "--deny-principal", "User:*", "--operation", "All", "--transactional-id", name)
     with Worker(node, "plain", {"exactly.once.source.support": "enabled"}) as strict:
         strict.launch("ottla")
-        assert strict.running().wait(PATIENCE_S) == 1
+        assert strict.running().wait() == 1
         assert "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" in strict.log.read_text(), strict.log.read_text()
     with Worker(node, "plain") as worker:
         worker.start()

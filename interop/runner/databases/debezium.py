@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from .. import cache, processes
 from ..connect.worker import Settings, Worker
 from ..servers import Node
-from ..waiting import PATIENCE_S, until
+from ..waiting import until
 
 JSON = "org.apache.kafka.connect.json.JsonConverter"
 RECORDINGS = cache.INTEROP / "databases"
@@ -45,7 +45,7 @@ def read_topics(node: Node, prefix: str) -> Topics:
     """Returns the committed records of all topics whose names begin with `prefix`, in order within each partition."""
     program = cache.python_program("librdkafka", cache.INTEROP / "lanes" / "databases" / "topics.py")
     topics: Topics = {}
-    for line in processes.output([*program, node.address, prefix], within_s=PATIENCE_S).splitlines():
+    for line in processes.output([*program, node.address, prefix]).splitlines():
         topic, key, value, headers = json.loads(line)
         topics.setdefault(topic, []).append(Record(json.loads(key or "null"), json.loads(value or "null"), headers))
     return topics

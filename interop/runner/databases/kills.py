@@ -77,7 +77,7 @@ class Trial:
     def _last_records(self, topic: str) -> str:
         end = int(self.node.tool("get-offsets", "--topic", topic).strip().rpartition(":")[2])
         return self.node.tool("console-consumer", "--topic", topic, "--partition", "0", "--offset", str(max(end - 10, 0)),
-                    "--isolation-level", "read_committed", "--timeout-ms", "1000")
+                              "--isolation-level", "read_committed", "--timeout-ms", "1000")
 
     def _has_left(self, place: object) -> bool:
         return self._progress() not in (place, None)

@@ -1,16 +1,15 @@
 """An outbox under eight writers, with the first snapshot and 20 kills: each event comes once, in the order of its aggregate."""
 import argparse
 import collections
-import concurrent.futures
 import contextlib
 import functools
 import json
 import random
 import threading
 import time
-from collections.abc import Iterator
 from typing import Any
 
+from ..background import on_threads
 from ..connect import Checks
 from ..connect.kills import SHORTEST_SESSION
 from ..connect.worker import Settings
@@ -47,23 +46,13 @@ class Outbox:
                      "payload varchar(9), visits int default 0)")
         database.sql(f"insert into outbox select id + 1, 'order', id % {AGGREGATES}, id {'/' if is_postgres else 'div'} {AGGREGATES}, 0 from numbers")
 
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        done = threading.Event()
-
-        def write(writer: int) -> None:
+    def running(self) -> contextlib.AbstractContextManager[None]:
+        def write(writer: int, done: threading.Event) -> None:
             with contextlib.closing(self.database.connect()) as connection, connection.cursor() as cursor:
                 while not done.wait(random.uniform(0, 2 * PAUSE_S)):
                     self._transact(cursor, random.randrange(writer, AGGREGATES, WRITERS))
 
-        with concurrent.futures.ThreadPoolExecutor(WRITERS) as threads:
-            results = [threads.submit(write, writer) for writer in range(WRITERS)]
-            try:
-                yield
-            finally:
-                done.set()
-        for result in results:
-            result.result()
+        return on_threads(WRITERS, write)
 
     def _transact(self, cursor: Any, aggregate: int) -> None:
         """It also updates an old event, which must not be published again."""

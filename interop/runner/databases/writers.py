@@ -1,16 +1,15 @@
 """Sixteen writers that change ten tables, and the judge of the topics that their changes must give."""
 import collections
-import concurrent.futures
 import contextlib
 import itertools
 import json
 import random
 import threading
-from collections.abc import Iterator
 from subprocess import PIPE
 from typing import Any
 
 from .. import cache
+from ..background import on_threads
 from ..connect.worker import Settings
 from ..processes import Process
 from ..servers import Node
@@ -71,25 +70,15 @@ class Writers:
         database.sql(f"create table {JOURNAL} (id bigint, version bigint)")
         database.sql(f"insert into {JOURNAL} select -id - 1, version from t0 where id < 200")
 
-    @contextlib.contextmanager
-    def running(self, database: Database) -> Iterator[None]:
-        done = threading.Event()
-
-        def write(number: int) -> None:
+    def running(self, database: Database) -> contextlib.AbstractContextManager[None]:
+        def write(number: int, done: threading.Event) -> None:
             with contextlib.closing(database.connect()) as connection, connection.cursor() as cursor:
                 if not isinstance(database, Postgres):
                     cursor.execute("set session transaction isolation level read committed")
                 while not done.wait(random.uniform(0, 2 * PAUSE_S)):
                     self._transact(database, cursor, number)
 
-        with concurrent.futures.ThreadPoolExecutor(WRITERS) as threads:
-            results = [threads.submit(write, number) for number in range(WRITERS)]
-            try:
-                yield
-            finally:
-                done.set()
-        for result in results:
-            result.result()
+        return on_threads(WRITERS, write)
 
     def finish(self, database: Database) -> None:
         """Inserts a last row into each table."""

@@ -1,9 +1,10 @@
 """Plug-ins of each kind on one worker, and so in one JVM."""
 import json
+import os
 
 from .. import cache, processes
 from ..connect.worker import Settings, append, sink, source, wait_for_copy
-from ..programs import ottla_binary, xtask
+from ..programs import xtask
 from ..servers import Node
 from ..waiting import until
 from .site import IN_JAVA, NUMBERS, QUICK_RESTARTS, JavaWorker, numbers, records, wait_for_values
@@ -14,7 +15,7 @@ BACKWARDS = {"value.converter": "samples.Samples$Backwards"}
 
 
 def jar_equals_source() -> None:
-    processes.output([*xtask(), "java", "--check"], within_s=900)
+    processes.output([*xtask(), "java", "--check"], within_s=900, env=os.environ | {"JAVA_TOOL_OPTIONS": " ".join(cache.QUICK_START)})
 
 
 def connector(node: Node, worker: JavaWorker) -> None:
@@ -54,7 +55,7 @@ def steps(node: Node, worker: JavaWorker) -> None:
     only_short = {"predicates": "p", "predicates.p.type": "samples.Samples$IsShort", "transforms.s.predicate": "p"}
     worker.configure("steps", source(lines, "steps") | SUFFIX | only_short | BACKWARDS)
     assert wait_for_values(node, "steps", 4) == ["ba", "!c", "dab", "ed"]
-    processes.output([ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", "steps"], "plain\n")
+    node.tool("console-producer", "--topic", "steps", input_text="plain\n")
     outage = worker.folder / "outage"
     outage.write_text("away")
     letters = {"errors.tolerance": "all", "errors.deadletterqueue.topic.name": "letters", "transforms.s.outage": str(outage),

@@ -2,11 +2,9 @@
 import json
 import pathlib
 
-from .. import processes
 from ..databases.postgres import configs
 from ..databases.servers import Postgres
 from ..mongodb.mongod import Mongod, original_plugin
-from ..programs import ottla_binary
 from ..servers import Node
 from ..waiting import until
 from .site import IN_JAVA, JSON, JavaWorker, plugin, records, wait_for_values
@@ -86,7 +84,7 @@ def mirror(node: Node) -> None:
 
 
 def _produce(node: Node, topic: str, values: list[str]) -> None:
-    processes.output([ottla_binary(), "console-producer", "--bootstrap-server", node.address, "--topic", topic], "\n".join(values) + "\n")
+    node.tool("console-producer", "--topic", topic, input_text="\n".join(values) + "\n")
 
 
 def _rows(warehouse: pathlib.Path) -> int:

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from .. import cache, processes
 from ..connect.worker import Settings, Worker
 from ..servers import Node
-from ..waiting import PATIENCE_S, until
+from ..waiting import until
 
 SAMPLES = cache.INTEROP / "lanes" / "plugins"
 SERVICES = {
@@ -111,7 +111,7 @@ def numbers(topic: str, end: int, settings: Settings | None = None) -> Settings:
 def records(node: Node, prefix: str) -> list[Record]:
     """Returns the committed records of all topics whose names begin with `prefix`."""
     program = cache.python_program("librdkafka", cache.INTEROP / "lanes" / "databases" / "topics.py")
-    return [Record(*json.loads(line)) for line in processes.output([*program, node.address, prefix], within_s=PATIENCE_S).splitlines()]
+    return [Record(*json.loads(line)) for line in processes.output([*program, node.address, prefix]).splitlines()]
 
 
 def wait_for_values(node: Node, topic: str, count: int) -> list[str | None]:

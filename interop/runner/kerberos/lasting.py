@@ -6,7 +6,7 @@ from subprocess import PIPE, STDOUT
 from .. import processes
 from ..processes import Process
 from ..servers import Node
-from ..waiting import PATIENCE_S, until
+from ..waiting import until
 from .domain import SERVICE, Domain, Settings, fails
 
 LIFETIME_S = 12
@@ -93,7 +93,7 @@ def kdc_stops(domain: Domain) -> None:
         until("Java writes", lambda: any(log.stat().st_size for log in domain.node.data.glob("without-kdc-0/*.log")))
         domain.realm.admin("ktadd", "-k", domain.keytab, SERVICE)
         domain.realm.stop()
-        assert java.wait(PATIENCE_S) == 0, java.finish()
+        assert java.wait() == 0, java.finish()
         processes.output(domain.kcat(tickets, "-P", "-t", topic), "after\n")
         until("the consumer reads on", lambda: read.read_text() == "before\nafter\n")
     finally:

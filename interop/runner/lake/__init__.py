@@ -87,8 +87,7 @@ def _guarded(folder: pathlib.Path) -> None:
 @processes.scope()
 def _unshared(folder: pathlib.Path) -> None:
     site = LakeSite(folder, 2, None, {})
-    with site.cluster.nodes[1].properties.open("a") as file:
-        file.write(f"ottla.lake.location={folder}\n")
+    site.cluster.nodes[1].add_settings({"ottla.lake.location": folder})
     site.cluster.start()
     site.create("split")
     until("the table stops", lambda: "do not see the same lake" in site.report("split"), lambda: site.report("split"), pause_s=0.25)

@@ -40,7 +40,7 @@ def _payloads(file: pathlib.Path) -> None:
 
 def _produce(site: LakeSite, topic: str, count: int, *words: str) -> None:
     site.tool("producer-perf-test", "--topic", topic, "--num-records", str(count), "--throughput", "-1",
-         "--payload-file", str(site.folder / "payloads"), *words)
+              "--payload-file", str(site.folder / "payloads"), *words)
 
 
 def _p99_ms(site: LakeSite, seconds: int) -> float:

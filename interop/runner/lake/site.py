@@ -8,7 +8,6 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from .. import processes
-from ..monitoring.world import add_settings
 from ..nodes import Cluster
 from ..servers import free_ports
 from ..site import Site
@@ -40,7 +39,7 @@ class LakeSite(Site):
         self.cluster = Cluster(folder, ["ottla"] * nodes, SETTINGS | own | (s3_settings(store) if store else {}) | settings)
         super().__init__(self.cluster.address)
         first = {"schema.registry.listeners": self.registry, "ottla.lake.listeners": self.catalog, "ottla.http.listener": self.metrics}
-        add_settings(self.cluster.nodes[0], first | settings)
+        self.cluster.nodes[0].add_settings(first | settings)
 
     @functools.cached_property
     def readers(self) -> Readers:

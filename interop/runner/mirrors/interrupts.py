@@ -7,7 +7,7 @@ import signal
 from collections.abc import Callable
 
 from .. import processes
-from ..waiting import PATIENCE_S, until
+from ..waiting import until
 from . import records, sites
 from .sites import MirrorSite, Running
 from .switch import is_closed
@@ -96,7 +96,7 @@ def asked(source: MirrorSite, target: MirrorSite) -> None:
         tool.until_said("Step 2")
         tool.send_signal(signal.SIGINT)
         tool.until_said("--abort in place of --switch to undo it")
-        assert tool.wait(PATIENCE_S) == 1
+        assert tool.wait() == 1
     assert "Aborted." in target.tool("migrate", *options, "--abort")
 
 

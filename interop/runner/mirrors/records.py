@@ -14,12 +14,8 @@ CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 
 def write(site: MirrorSite, topic: str, values: list[str], partitions: int = PARTITIONS) -> None:
     """Writes the values into each partition, and waits for their acknowledgements."""
-    client = site.producer({"enable.idempotence": True})
-    errors: list[object] = []
-    for value, partition in itertools.product(values, range(partitions)):
-        client.produce(topic, value, key=b"key", partition=partition, on_delivery=lambda error, _: errors.append(error))
-    client.flush(PATIENCE_S)
-    assert errors == [None] * len(values) * partitions, [error for error in errors if error][:3]
+    records = ({"key": b"key", "value": value, "partition": partition} for value in values for partition in range(partitions))
+    site.produce(topic, records, {"enable.idempotence": True})
 
 
 def numbered(name: str, count: int) -> list[str]:

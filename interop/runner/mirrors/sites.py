@@ -6,7 +6,6 @@ from subprocess import PIPE, STDOUT
 from typing import Any, ClassVar
 
 from .. import cache, processes
-from ..monitoring.world import add_settings
 from ..nodes import Cluster
 from ..processes import Process
 from ..security import STORE_PASSWORD, Certificates
@@ -129,7 +128,7 @@ def secured_kafka(folder: pathlib.Path, nodes: int) -> MirrorSite:
     addresses = [f"127.0.0.1:{port}" for port in free_ports(nodes)]
     for node, address in zip(site.nodes, addresses, strict=True):
         clients = f"PLAINTEXT://{node.address},SECRET://{address}"
-        add_settings(node, {"listeners": f"{clients},CONTROLLER://{node.controller_address}", "advertised.listeners": clients})
+        node.add_settings({"listeners": f"{clients},CONTROLLER://{node.controller_address}", "advertised.listeners": clients})
     site.start()
     site.tool("configs", "--alter", "--user", "mover", "--add-config", "SCRAM-SHA-512=[password=mover-secret]")
     for right in RIGHTS:

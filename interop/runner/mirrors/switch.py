@@ -125,7 +125,7 @@ def check(source: MirrorSite, target: MirrorSite, protocol: str = "consumer", ha
             with feeder.at(target):
                 applications(after, target)
                 switch.until_said("Switched 3 topics")
-                assert switch.wait(PATIENCE_S) == 0, switch.said
+                assert switch.wait() == 0, switch.said
                 until("new records are acknowledged", lambda: sum(target.ends("input")) > sum(source.ends("input")))
         assert "Group first still has members" in switch.said and "sets max.message.bytes=78" in switch.said, switch.said
         total = sum(map(len, feeder.acknowledged))

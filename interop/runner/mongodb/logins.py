@@ -44,7 +44,7 @@ def check(plain: Rig) -> None:
 def write_keys(folder: pathlib.Path) -> None:
     def certify(name: str, *more: str) -> None:
         processes.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/O={name}", "-keyout", f"{folder}/{name}.key",
-                      "-out", f"{folder}/{name}.crt", *more])
+                          "-out", f"{folder}/{name}.crt", *more])
         (folder / f"{name}.pem").write_text((folder / f"{name}.crt").read_text() + (folder / f"{name}.key").read_text())
 
     certify("ca")

@@ -15,13 +15,13 @@ from collections.abc import Callable, Iterator
 from .. import processes
 from ..background import repeated
 from ..network import SmallDisk
-from ..programs import REPOSITORY, ottla_binary
+from ..programs import REPOSITORY
 from ..servers import Node, free_ports
 from ..site import kafka
 from ..tally import Tally
 from ..waiting import until
 from .prometheus import Prometheus, alert_names, queries
-from .world import Watched, add_settings, load, scrape
+from .world import Watched, load, scrape
 
 SETTINGS = {
     "auto.leader.rebalance.enable": "false",
@@ -69,10 +69,10 @@ class Story:
         self.disk = SmallDisk(self.second, 512) if os.geteuid() == 0 else None
         if self.disk:
             stack.callback(self.disk.close)
-        add_settings(cluster.node(4), {"log.dirs": f"{cluster.node(4).data},{self.second}"})
+        cluster.node(4).add_settings({"log.dirs": f"{cluster.node(4).data},{self.second}"})
         usage = shutil.disk_usage(folder)
         self.ignored = {"KafkaDiskNearlyFull"} if usage.free < usage.total * 0.15 else set()
-        stack.callback(cluster.kill)
+        stack.enter_context(processes.scope())
         cluster.start()
         cluster.create("orders", ",".join(["2:3:4", "2:4:3", "3:2:4", "4:2:3"] * (ORDERS // 4)))
         cluster.create("strict", "2:3:4", "min.insync.replicas=3")
@@ -83,7 +83,6 @@ class Story:
         cluster.create("synced", "2:3:4,3:2:4", "flush.messages=1")
         cluster.create("keys", "2", "segment.ms=1")
         self.prometheus = Prometheus(folder / "prometheus", list(cluster.ports.values()))
-        stack.callback(self.prometheus.kill)
 
     def troubles(self) -> dict[str, tuple[list[str], Trouble]]:
         """What happens, in this order, with the alerts that must fire."""
@@ -142,7 +141,7 @@ class Story:
         client.produce("moved", bytes(2 << 20))
         client.flush(30)
         self.cluster.tool("console-consumer", "--topic", "orders", "--partition", "0", "--offset", "0", "--max-messages", "1",
-             "--command-property", "client.id=shop")
+                          "--command-property", "client.id=shop")
         for path, *wanted in map(str.split, pathlib.Path(__file__).with_name("dashboards.txt").read_text().split("\n\n")[1:]):
             shown = set(re.findall(r"^\w+", "".join(scrape(port, path) for port in self.cluster.ports.values()), re.MULTILINE))
             missing = {name for name in wanted if not any(fnmatch.fnmatch(name, pattern) for pattern in absent)} - shown
@@ -174,7 +173,7 @@ class Story:
         open_one.flush(60)
 
         def knock() -> None:
-            with socket.create_connection(("127.0.0.1", self.cluster.node(2).port)) as connection:
+            with socket.create_connection(("127.0.0.1", self.cluster.node(2).port)) as connection, contextlib.suppress(ConnectionResetError):
                 connection.sendall(b"GET / HTTP/1.1\r\n\r\n")
                 connection.recv(1)
 
@@ -188,14 +187,14 @@ class Story:
         source = Node(self.folder / "source", {"ottla.http.listener": ""})
         source.start_new("ottla")
         mirror = functools.partial(self.cluster.tool, "cluster-mirrors", "--mirror", "source")
-        try:
+        with source.running():
             for topic in ("deleted", "trimmed", "resting"):
                 source.tool("topics", "--create", "--topic", topic)
-                processes.output([ottla_binary(), "console-producer", "--bootstrap-server", source.address, "--topic", topic], "first\n")
+                source.tool("console-producer", "--topic", topic, input_text="first\n")
             self.cluster.tool("migrate", "--from", source.address)
             mirror("--pause", "--topics", ".*")
             self.prometheus.wait_for("count(ottla_mirror_lost_offsets_total) == 3")
-            processes.output([ottla_binary(), "console-producer", "--bootstrap-server", source.address, "--topic", "trimmed"], "a\nb\n")
+            source.tool("console-producer", "--topic", "trimmed", input_text="a\nb\n")
             cut = self.folder / "cut.json"
             cut.write_text(json.dumps({"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 3}]}))
             source.tool("delete-records", "--offset-json-file", str(cut))
@@ -208,8 +207,6 @@ class Story:
             yield
             mirror("--stop", "--topics", ".*")
             mirror("--delete")
-        finally:
-            source.kill()
 
     @contextlib.contextmanager
     def damage(self) -> Iterator[None]:
@@ -276,10 +273,10 @@ class Story:
         """Broker 3 comes back with a slow disk, and with a listener whose certificate is valid for five days."""
         node, key, certificate = self.cluster.node(3), self.folder / "key.pem", self.folder / "certificate.pem"
         processes.output(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                      "-keyout", str(key), "-out", str(certificate), "-days", "5", "-subj", "/CN=localhost"])
+                          "-keyout", str(key), "-out", str(certificate), "-days", "5", "-subj", "/CN=localhost"])
         key.write_text(key.read_text() + certificate.read_text())
         listeners = f"PLAINTEXT://{node.address},SSL://127.0.0.1:{free_ports(1)[0]}"
-        add_settings(node, {"listeners": listeners, "advertised.listeners": listeners, "ssl.keystore.location": str(key),
+        node.add_settings({"listeners": listeners, "advertised.listeners": listeners, "ssl.keystore.location": str(key),
                             "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL"})
         self.cluster.slow_down(3, "synced", 2)
         self.cluster.tool("leader-election", "--election-type", "preferred", "--all-topic-partitions")

@@ -34,7 +34,7 @@ def queries() -> list[str]:
 
 def promtool(*words: str, text: str | None = None) -> str:
     """What promtool prints; raises if it fails."""
-    return str(processes.output([_program("promtool"), *words], text))
+    return processes.output([_program("promtool"), *words], text)
 
 
 def check_files(folder: pathlib.Path, tally: Tally) -> bool:
@@ -61,7 +61,7 @@ class Prometheus:
         }))
         command = [_program("prometheus"), "--config.file=prometheus.json", "--storage.tsdb.path=data",
                    f"--web.listen-address={self.address}"]
-        self.process = Process(command, folder / "server.log", cwd=folder)
+        Process(command, folder / "server.log", cwd=folder)
 
     def query(self, expression: str) -> list[Any]:
         """The series of an expression now."""
@@ -81,10 +81,6 @@ class Prometheus:
         """The summaries of the alerts that fire now, by name."""
         alerts = [alert for alert in self._get("alerts")["alerts"] if alert["state"] == "firing"]
         return {alert["labels"]["alertname"]: alert["annotations"]["summary"] for alert in alerts}
-
-    def kill(self) -> None:
-        """Ends the server."""
-        self.process.kill()
 
     def _get(self, path: str) -> Any:
         with urllib.request.urlopen(f"http://{self.address}/api/v1/{path}", timeout=60) as response:

@@ -10,7 +10,7 @@ from typing import Any
 from .. import cache
 from ..background import repeated
 from ..nodes import Cluster, Peer
-from ..servers import Node, free_ports
+from ..servers import free_ports
 from ..site import Site
 
 WITHIN_S = 120
@@ -25,7 +25,7 @@ class Watched(Cluster):
         super().__init__(folder, ["ottla:controller"] + ["ottla:broker"] * 3, settings)
         self.ports = {node.number: f"127.0.0.1:{port}" for node, port in zip(self.nodes, free_ports(4), strict=True)}
         for node in self.nodes:
-            add_settings(node, {"ottla.http.listener": self.ports[node.number]})
+            node.add_settings({"ottla.http.listener": self.ports[node.number]})
 
     def node(self, number: int) -> Peer:
         """The node with this id."""
@@ -64,12 +64,6 @@ def _prefixed(node: Any, words: list[str]) -> Iterator[None]:
         yield
     finally:
         node.prefix = ()
-
-
-def add_settings(node: Node, settings: dict[str, str]) -> None:
-    """Adds settings to a node's file, where the last value of a name counts."""
-    with node.properties.open("a") as file:
-        file.writelines(f"{name}={value}\n" for name, value in settings.items())
 
 
 def load(address: str, topic: str, partitions: int) -> contextlib.AbstractContextManager[None]:

@@ -16,7 +16,7 @@ def encrypted(node: Node) -> None:
     """One certificate serves both ends."""
     key, certificate, store, users = (node.directory / name for name in ("mqtt.key", "mqtt.pem", "mqtt.p12", "users"))
     processes.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=mqtt", "-keyout", str(key), "-out", str(certificate),
-                  "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"])
+                      "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"])
     processes.output(["openssl", "pkcs12", "-export", "-inkey", str(key), "-in", str(certificate), "-out", str(store), "-passout", f"pass:{STORE_PASSWORD}"])
     server = Mosquitto(node.directory / "encrypted",
                        f"cafile {certificate}\ncertfile {certificate}\nkeyfile {key}\nrequire_certificate true\npassword_file {users}")

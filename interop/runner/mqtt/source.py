@@ -50,7 +50,7 @@ class SourceWorker(Worker):
     def values(self) -> list[str]:
         """Returns the committed values of the topic."""
         return self.node.tool("console-consumer", "--topic", self.name, "--partition", "0", "--offset", "earliest",
-                    "--isolation-level", "read_committed", "--timeout-ms", "1500").splitlines()
+                              "--isolation-level", "read_committed", "--timeout-ms", "1500").splitlines()
 
     def wait_for_values(self, expected: list[str]) -> list[str]:
         """Returns the values when each expected one has arrived. Their first arrivals must be in order."""

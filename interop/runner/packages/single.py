@@ -40,7 +40,7 @@ class Unit:
         expect("safe-to-stop names the only replica", "hello-0 would have no leader" in asked.stdout, True)
         self.machine.run("kill -TERM $(cat /run/main.pid)")
         expect("the message before the end", self.socket.recv(64), b"STOPPING=1")
-        expect("the exit code", self.process.wait(PATIENCE_S), 0)
+        expect("the exit code", self.process.wait(), 0)
         expect("the mark of a clean stop", (self.machine.root / DATA / ".kafka_cleanshutdown").exists(), True)
         self.socket.close()
 

@@ -27,7 +27,7 @@ Record = tuple[int, int, int]
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     cluster, ports = Cluster(folder, ["ottla"] * 3), free_ports(3)
     for node, port in zip(cluster.nodes, ports):
-        node.properties.write_text(f"{node.properties.read_text()}ottla.rest.listeners=http://127.0.0.1:{port}\n")
+        node.add_settings({"ottla.rest.listeners": f"http://127.0.0.1:{port}"})
     cluster.start()
     story = Story(cluster, ports)
     return bool(tally.check(f"kills: a stream has each record once and in order after {options.rounds} kills", lambda: story.tell(options.rounds))

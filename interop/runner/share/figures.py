@@ -51,7 +51,7 @@ class Measured:
         count = int(RECORDS * self.scale)
         queue = Queue(self.node.address, "rate", 1)
         queue.site.tool("producer-perf-test", "--topic", queue.name, "--num-records", str(count), "--record-size", "1024",
-              "--throughput", "-1", "--command-property", "batch.size=65536")
+                        "--throughput", "-1", "--command-property", "batch.size=65536")
         self._read(queue, "warm-up", count // 4)
         rate, cpu = self._read(queue, "measured", count)
         return f"1 KB records, 1 partition, 16 consumers: {rate:,.0f} records/s, {cpu:.2f} µs of broker CPU per record"
@@ -60,7 +60,7 @@ class Measured:
         count = int(RECORDS * self.scale / 2)
         queue = Queue(self.node.address, "keyed", 1)
         queue.site.tool("console-producer", "--topic", queue.name, "--reader-property", "parse.key=true", "--command-property",
-              "batch.size=65536", input_text="".join(f"{number % KEYS}\t{'x' * 100}\n" for number in range(count)))
+                        "batch.size=65536", input_text="".join(f"{number % KEYS}\t{'x' * 100}\n" for number in range(count)))
         plain, _ = self._read(queue, "unordered", count)
         ordered, _ = self._read(queue, "ordered", count, "ottla.share.ordering=key")
         return f"100 B records, {KEYS:,} keys: {ordered:,.0f} records/s with order by key, {plain:,.0f} without"
@@ -68,11 +68,11 @@ class Measured:
     def _read(self, queue: Queue, group: str, count: int, *settings: str) -> tuple[float, float]:
         """Returns the rate that Kafka's tool reports, and the broker's µs of CPU per record."""
         queue.site.tool("configs", "--alter", "--entity-type", "groups", "--entity-name", group,
-              "--add-config", ",".join(["share.auto.offset.reset=earliest", *settings]))
+                        "--add-config", ",".join(["share.auto.offset.reset=earliest", *settings]))
         before = cpu_s(self.node.running().pid)
         said = processes.output(cache.java("tools", "org.apache.kafka.tools.ShareConsumerPerformance", "--bootstrap-server", queue.address,
-                                       "--topic", queue.name, "--group", group, "--num-records", str(count), "--threads", "16",
-                                       "--timeout", "100000", heap="1g"))
+                                           "--topic", queue.name, "--group", group, "--num-records", str(count), "--threads", "16",
+                                           "--timeout", "100000", heap="1g"))
         *_, rate, read, _ = said.splitlines()[-1].split(", ")
         return float(rate), (cpu_s(self.node.running().pid) - before) * 1e6 / int(read)
 

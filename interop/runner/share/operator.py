@@ -4,11 +4,9 @@ import select
 import time
 from subprocess import DEVNULL, PIPE
 
-from .. import processes
 from ..expect import contains, equal
 from ..processes import Process
 from ..programs import ottla_binary
-from ..site import Site
 from ..tally import Tally
 from ..waiting import PATIENCE_S, until
 from .members import Member
@@ -53,12 +51,12 @@ def _redrive(address: str) -> None:
     _reject(queue, 1)
     queue.set("errors.deadletterqueue.copy.record.enable=true")
     queue.send([("copied", 1)])
-    Site(address).tool("console-producer", "--topic", queue.name, "--reader-property", "parse.key=true", "--reader-property",
-          "parse.headers=true", input_text="trace:7\twhole\t2\n")
+    queue.site.tool("console-producer", "--topic", queue.name, "--reader-property", "parse.key=true", "--reader-property",
+                    "parse.headers=true", input_text="trace:7\twhole\t2\n")
     _reject(queue, 2)
-    Site(address).tool("delete-records", "--offset-json-file", "/dev/stdin",
-          input_text='{"version":1,"partitions":[{"topic":"redriven","partition":0,"offset":2}]}')
-    Site(address).tool("consumer-groups", "--group", "audit", "--reset-offsets", "--topic", queue.name, "--to-latest", "--execute")
+    queue.site.tool("delete-records", "--offset-json-file", "/dev/stdin",
+                    input_text='{"version":1,"partitions":[{"topic":"redriven","partition":0,"offset":2}]}')
+    queue.site.tool("consumer-groups", "--group", "audit", "--reset-offsets", "--topic", queue.name, "--to-latest", "--execute")
     gone = "Not sent: offset 0 of redriven-0 (letter dlq.redriven-0@0): the record is gone, and the letter holds no copy.\n"
     equal(queue.groups("--redrive", "--dry-run"),
           gone + "2 dead letters would go back to redriven. The group audit also reads redriven and would see them again.\n")
@@ -80,7 +78,6 @@ def _reject(queue: Queue, count: int) -> list[str]:
     return lines
 
 
-@processes.scope()
 def _redrive_killed(address: str, isolation: str, rounds: int) -> None:
     queue = Queue(address, isolation, 3, f"share.isolation.level={isolation}")
     count = LETTERS_OF_A_KILL * (rounds + 1)
@@ -94,6 +91,7 @@ def _redrive_killed(address: str, isolation: str, rounds: int) -> None:
     # Each partition is delivered in order, so a second copy would come before these last records.
     queue.send((f"last-{number}", 0) for number in range(LAST))
     until("the last records", lambda: sum(each.key.startswith("last") for each in member.deliveries) >= LAST, lambda: member)
+    member.kill()
     times = collections.Counter(delivery.key for delivery in member.deliveries)
     equal((len(times), [key for key, seen in times.items() if seen != 1]), (count + LAST, []))
 

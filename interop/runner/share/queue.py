@@ -41,7 +41,7 @@ class Queue:
     def send(self, records: Iterable[tuple[str, object]]) -> None:
         """Writes pairs of key and value, in small batches."""
         self.site.tool("console-producer", "--topic", self.name, "--reader-property", "parse.key=true",
-              "--command-property", "batch.size=1000", input_text="".join(f"{key}\t{value}\n" for key, value in records))
+                       "--command-property", "batch.size=1000", input_text="".join(f"{key}\t{value}\n" for key, value in records))
 
     def groups(self, *words: str) -> str:
         return self.site.tool("share-groups", "--group", self.name, *words)
@@ -64,6 +64,6 @@ class Queue:
     def dead_letters(self) -> list[Place]:
         count = sum(self.ends(self.letters).values())
         lines = self.site.tool("console-consumer", "--topic", self.letters, "--from-beginning", "--max-messages", str(count),
-                      "--formatter-property", "print.headers=true", "--formatter-property", "print.value=false").splitlines()
+                               "--formatter-property", "print.headers=true", "--formatter-property", "print.value=false").splitlines()
         headers = [dict(pair.split(":", 1) for pair in line.split(",") if ":" in pair) for line in lines]
         return [(int(each["__dlq.errors.partition"]), int(each["__dlq.errors.offset"])) for each in headers]

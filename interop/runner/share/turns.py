@@ -31,11 +31,11 @@ PRUNING = {
 }
 
 
-class Groups:
+class Groups(Site):
     """Share groups on topics of one partition, and what each must get next."""
 
     def __init__(self, address: str) -> None:
-        self.address = address
+        super().__init__(address)
         self.topics: dict[str, str] = {}
         self.end = 0
         # By group: the offset up to which it has read, and the delivery counts of its released records.
@@ -43,14 +43,14 @@ class Groups:
         self.released: dict[str, dict[int, int]] = {}
 
     def add(self, group: str, topic: str) -> None:
-        Site(self.address).tool("configs", "--alter", "--entity-type", "groups", "--entity-name", group,
-              "--add-config", "share.auto.offset.reset=earliest,share.delivery.count.limit=10")
+        self.tool("configs", "--alter", "--entity-type", "groups", "--entity-name", group,
+                  "--add-config", "share.auto.offset.reset=earliest,share.delivery.count.limit=10")
         self.topics[group], self.read[group], self.released[group] = topic, 0, {}
 
     def turn(self) -> None:
         """Writes more records, lets a member of each group take its turn, and compares what they get."""
         for topic in set(self.topics.values()):
-            Site(self.address).tool("console-producer", "--topic", topic, input_text="work\n" * RECORDS_PER_TURN)
+            self.tool("console-producer", "--topic", topic, input_text="work\n" * RECORDS_PER_TURN)
         self.end += RECORDS_PER_TURN
         members = [f"{group}:{topic}" for group, topic in self.topics.items()]
         lines = processes.output([*cache.java_program(LANES / "java", "Turn"), self.address, *members], within_s=2 * WITHIN_S).splitlines()
@@ -72,14 +72,14 @@ class Groups:
         self._tool(group, "--delete")
         for known in (self.topics, self.read, self.released):
             del known[group]
-        equal(sorted(Site(self.address).tool("share-groups", "--list").split()), sorted(self.topics))
+        equal(sorted(self.tool("share-groups", "--list").split()), sorted(self.topics))
 
     def _lags(self, group: str) -> list[int]:
         rows = [line.split() for line in self._tool(group, "--describe").splitlines()]
         return [int(row[-1]) for row in rows if row[:1] == [group]]
 
     def _tool(self, group: str, *words: str) -> str:
-        return Site(self.address).tool("share-groups", "--group", group, *words)
+        return self.tool("share-groups", "--group", group, *words)
 
 
 def in_one_directory(server: str, folder: pathlib.Path, tally: Tally) -> bool:
@@ -147,11 +147,11 @@ def _place_groups(groups: Groups, brokers: list[str]) -> None:
     replicas = [":".join(brokers), ":".join(reversed(brokers))]
     internal = ",".join(replicas[index % 2] for index in range(COORDINATORS))
     for topic, setting in ((OFFSETS, "cleanup.policy=compact"), (STATES, "retention.ms=-1")):
-        Site(groups.address).tool("topics", "--create", "--topic", topic, "--replica-assignment", internal, "--config", setting)
+        groups.tool("topics", "--create", "--topic", topic, "--replica-assignment", internal, "--config", setting)
     for leader, assignment in enumerate(replicas):
         topic = f"jobs-{leader}"
-        Site(groups.address).tool("topics", "--create", "--topic", topic, "--replica-assignment", assignment)
-        (topic_id,) = re.findall(r"TopicId: (\S+)", Site(groups.address).tool("topics", "--describe", "--topic", topic))
+        groups.tool("topics", "--create", "--topic", topic, "--replica-assignment", assignment)
+        (topic_id,) = re.findall(r"TopicId: (\S+)", groups.tool("topics", "--describe", "--topic", topic))
         for places in itertools.product(range(2), repeat=2):
             names = (f"g{leader}-{'x' * (number % 7)}{number}" for number in range(100_000))
             groups.add(next(name for name in names if (_broker(name), _broker(f"{name}:{topic_id}:0")) == places), topic)

@@ -57,7 +57,7 @@ def encrypted(node: Node) -> None:
     """One certificate serves both ends."""
     key, certificate = node.directory / "service.key", node.directory / "service.pem"
     processes.output(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=service", "-keyout", str(key), "-out", str(certificate),
-                  "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"])
+                      "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"])
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate, key)
     tls.load_verify_locations(certificate)

@@ -74,4 +74,4 @@ def consume(node: Node, topic: str) -> list[str]:
     if count == "0":
         return []
     return node.tool("console-consumer", "--topic", topic, "--partition", "0", "--offset", "earliest", "--max-messages", count,
-                "--formatter-property", "print.headers=true").splitlines()
+                     "--formatter-property", "print.headers=true").splitlines()

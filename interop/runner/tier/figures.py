@@ -86,18 +86,16 @@ def _directory_settings(root: pathlib.Path, server: str) -> dict[str, str]:
     }
 
 
-def _on_minio(folder: pathlib.Path, ends: contextlib.ExitStack) -> tuple[stores.Store, Broker]:
+def _on_minio(folder: pathlib.Path) -> tuple[stores.Store, Broker]:
     # The store would run on other machines.
     store = stores.Minio(folder / "store", prefix=("nice", "-n", "19"))
-    ends.callback(store.end)
     broker = Broker(folder / "node", stores.settings(store.port, "") | {"rsm.config.fetch.chunk.cache.size": "0"})
-    ends.callback(broker.kill)
     return store, broker
 
 
 def _s3_short(folder: pathlib.Path, megabytes: int) -> None:
-    with contextlib.ExitStack() as ends:
-        _, broker = _on_minio(folder, ends)
+    with processes.scope():
+        _, broker = _on_minio(folder)
         topic = _topic(broker.address, min(megabytes, 2000))
         topic.write(min(megabytes, 2000))
         print(f"     upload: {_upload_cpu_s(broker, topic):.2f} CPU s per GB (goal: at most 0.5)")
@@ -106,8 +104,8 @@ def _s3_short(folder: pathlib.Path, megabytes: int) -> None:
 
 def _s3(folder: pathlib.Path, megabytes: int) -> None:
     """A topic of which a twentieth stays local, on MinIO."""
-    with contextlib.ExitStack() as ends:
-        store, broker = _on_minio(folder, ends)
+    with contextlib.ExitStack() as ends, processes.scope():
+        store, broker = _on_minio(folder)
         proxy = Proxy(store.port)
         ends.callback(proxy.end)
         topic = _topic(broker.address, megabytes)

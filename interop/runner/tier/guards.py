@@ -1,11 +1,11 @@
 """What a broker does and logs when its disk, its mount, its certificates, its ACLs or its settings are wrong."""
-import contextlib
 import functools
 import pathlib
 import re
 from collections.abc import Callable
 from typing import Any
 
+from .. import processes
 from ..nodes import Cluster
 from ..servers import Node
 from ..site import kafka
@@ -33,11 +33,11 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
         "a missing ACL gives one warning at once, and a broker without the switch warns of a tiered topic": _cluster,
     }
 
-    def play(check: Callable[[pathlib.Path, contextlib.ExitStack], None]) -> None:
+    def play(check: Callable[[pathlib.Path], None]) -> None:
         place = folder / check.__name__.strip("_")
         (place / "store").mkdir(parents=True)
-        with contextlib.ExitStack() as ends:
-            check(place, ends)
+        with processes.scope():
+            check(place)
 
     return all(tally.check(f"guards: {name}", functools.partial(play, check)) for name, check in checks.items())
 
@@ -60,9 +60,8 @@ def _tiered(broker: Broker) -> Topic:
     return topic
 
 
-def _full_disk(folder: pathlib.Path, ends: contextlib.ExitStack) -> None:
+def _full_disk(folder: pathlib.Path) -> None:
     broker = Broker(folder / "node", {"rsm.config.storage.root": str(folder / "store")}, prefix=SMALL_DISK)
-    ends.callback(broker.kill)
     topic = _tiered(broker)
     Topic(broker.address, "other")
     (folder / "store").rename(folder / "away")
@@ -104,10 +103,9 @@ def _fill(topic: Topic) -> Any:
         topic.count += 1
 
 
-def _unmounted(folder: pathlib.Path, ends: contextlib.ExitStack) -> None:
+def _unmounted(folder: pathlib.Path) -> None:
     store, away = folder / "store", folder / "away"
     broker = Broker(folder / "node", {"rsm.config.storage.root": str(store), "ottla.tier.leftover.delay.ms": "1000"})
-    ends.callback(broker.kill)
     topic = _tiered(broker)
     store.rename(away)
     store.mkdir()
@@ -119,20 +117,17 @@ def _unmounted(folder: pathlib.Path, ends: contextlib.ExitStack) -> None:
     until("the objects are gone", lambda: not list(store.glob("orders-*/0/*")))
 
 
-def _short_retention(folder: pathlib.Path, ends: contextlib.ExitStack) -> None:
+def _short_retention(folder: pathlib.Path) -> None:
     broker = Broker(folder / "node", {"rsm.config.storage.root": str(folder / "store")})
-    ends.callback(broker.kill)
     topic = _tiered(broker)
     assert not broker.problems(), broker.problems()
     topic.tool("configs", "--alter", "--topic", METADATA, "--add-config", "retention.ms=604800000")
     assert "topic orders" in _until_logged_once(broker, "set retention.ms=-1")
 
 
-def _https(folder: pathlib.Path, ends: contextlib.ExitStack) -> None:
+def _https(folder: pathlib.Path) -> None:
     store = stores.SecureMinio(folder / "minio")
-    ends.callback(store.end)
     broker = Broker(folder / "node", stores.settings(store.port, "") | {"rsm.config.storage.s3.endpoint.url": f"https://127.0.0.1:{store.port}"})
-    ends.callback(broker.kill)
     assert "SSL_CERT_FILE" in _until_logged_once(broker, "is not trusted")
     broker.prefix = ("env", f"SSL_CERT_FILE={store.authority}")
     broker.restart()
@@ -144,15 +139,13 @@ def _https(folder: pathlib.Path, ends: contextlib.ExitStack) -> None:
     assert len(broker.problems()) == 1, broker.problems()
 
 
-def _cluster(folder: pathlib.Path, ends: contextlib.ExitStack) -> None:
+def _cluster(folder: pathlib.Path) -> None:
     """Broker 1 leads the metadata topic, broker 2 reads it from there, and broker 3 has no tiered storage."""
     settings = SETTINGS | {"rsm.config.storage.root": str(folder / "store"), "ottla.http.listener": "", "allow.everyone.if.no.acl.found": "true",
                            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
     cluster = Cluster(folder, ["ottla", "ottla:broker", "ottla:broker"], settings)
-    ends.callback(cluster.kill)
     first, denied, plain = cluster.nodes
-    with plain.properties.open("a") as file:
-        file.write("remote.log.storage.system.enable=false\n")
+    plain.add_settings({"remote.log.storage.system.enable": "false"})
     cluster.start()
     Topic(first.address, METADATA, "--replica-assignment=1")
     topic = Topic(first.address, "orders", "--replica-assignment=2:3", "--config=remote.storage.enable=true")

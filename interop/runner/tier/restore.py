@@ -85,12 +85,12 @@ class Story:
         """The marker of the last transaction stays in the active segments."""
         self.old.start()
         address = self.old.address
-        Site(address).tool("topics", "--create", "--topic", "plain", "--partitions", "3", "--replication-factor", "2")
-        Site(address).tool("acls", "--add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "orders")
+        self.old.tool("topics", "--create", "--topic", "plain", "--partitions", "3", "--replication-factor", "2")
+        self.old.tool("acls", "--add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "orders")
         for setting in ("producer_byte_rate=12345", "SCRAM-SHA-256=[password=alice-secret]"):
-            Site(address).tool("configs", "--alter", "--entity-type", "users", "--entity-name", "alice", "--add-config", setting)
-        Site(address).tool("topics", "--create", "--topic", "orders", "--partitions", str(PARTITIONS),
-             "--config", "remote.storage.enable=true", "--config", "segment.bytes=1048576")
+            self.old.tool("configs", "--alter", "--entity-type", "users", "--entity-name", "alice", "--add-config", setting)
+        self.old.tool("topics", "--create", "--topic", "orders", "--partitions", str(PARTITIONS),
+                      "--config", "remote.storage.enable=true", "--config", "segment.bytes=1048576")
         _write(address, ["kept", "aborted", "kept", "cut"])
         self.ends = _until_copied(address, 4 * TRANSACTION)
         self.copied = {place: value for place, value in _read(address, "read_uncommitted").items() if place[1] < self.ends[place[0]]}
@@ -128,14 +128,13 @@ class Story:
 
     def check_metadata(self) -> None:
         """The offset of the group `late` is limited to the copied records."""
-        address = self.new.address
         described = [one.tool("topics", "--describe", "--topic", "orders") for one in (self.old, self.new)]
         assert len({re.findall(r"TopicId: (\S+)", text)[0] for text in described}) == 1, described
         assert "retention.ms=-1" in described[1] and "segment.bytes=1048576" in described[1], described[1]
-        assert "User:alice" in Site(address).tool("acls", "--list")
-        user = Site(address).tool("configs", "--describe", "--entity-type", "users")
+        assert "User:alice" in self.new.tool("acls", "--list")
+        user = self.new.tool("configs", "--describe", "--entity-type", "users")
         assert "12345" in user and "SCRAM" not in user, user
-        assert [_committed(address, group) for group in ("early", "late")] == [2, self.ends[0]]
+        assert [self.new.committed(group, "orders", 1) for group in ("early", "late")] == [[2], [self.ends[0]]]
 
     def check_records(self) -> None:
         """The transaction whose marker is lost counts as aborted."""
@@ -170,7 +169,7 @@ class Story:
         read = _read(address, "read_committed")
         assert {place: value for place, value in read.items() if not value.startswith(b"new")} == self._kept()
         assert len(read) == len(self._kept()) + PARTITIONS * TRANSACTION
-        producers = Site(address).tool("transactions", "describe-producers", "--topic", "orders", "--partition", "0").splitlines()[1:]
+        producers = self.new.tool("transactions", "describe-producers", "--topic", "orders", "--partition", "0").splitlines()[1:]
         assert len({line.split()[0] for line in producers if line.strip()}) == 2, producers
         self.ends = _until_copied(address, max(self.ends) + TRANSACTION)
 
@@ -196,7 +195,7 @@ class Story:
         _format(pair, broker, third_id)
         pair.start_again([broker])
         assert _read(pair.address, "read_uncommitted") == expected
-        assert _committed(pair.address, "early") == 2
+        assert pair.committed("early", "orders", 1) == [2]
         self.copied = expected
         pair.kill()
 
@@ -224,7 +223,7 @@ def _format(cluster: Cluster, node: Peer, cluster_id: str, *words: str) -> str:
     """The first of the words may be the former cluster id."""
     voters = ["--initial-controllers", ",".join(one.voter for one in cluster.controllers)] if node in cluster.controllers else []
     command = [ottla_binary(), "storage", "format", "--config", str(node.properties), f"--cluster-id={cluster_id}", *voters]
-    return str(processes.output([*command, "--from-tier", *words]))
+    return processes.output([*command, "--from-tier", *words])
 
 
 def _refusal(cluster: Cluster, node: Peer, cluster_id: str, *words: str) -> str:
@@ -263,14 +262,6 @@ def _until_copied(address: str, end: int) -> list[int]:
 def _consumer(address: str, settings: dict[str, str]) -> Any:
     return kafka().Consumer({"bootstrap.servers": address, "group.id": "unused", "enable.auto.commit": False, "log_level": 0,
                              "auto.offset.reset": "error", "enable.partition.eof": True, "fetch.wait.max.ms": 50} | settings)
-
-
-def _committed(address: str, group: str) -> int:
-    consumer = _consumer(address, {"group.id": group})
-    try:
-        return int(consumer.committed([kafka().TopicPartition("orders", 0)], WITHIN_S)[0].offset)
-    finally:
-        consumer.close()
 
 
 def _read(address: str, isolation: str, topic: str = "orders", partitions: int = PARTITIONS) -> Records:

@@ -5,7 +5,7 @@ import re
 import sysconfig
 from collections.abc import Callable, Iterator
 
-from .. import cache
+from .. import cache, processes
 from ..programs import REPOSITORY
 from ..tally import Tally
 from ..waiting import until
@@ -30,14 +30,12 @@ PACKED = {
 
 def run(kind: type[stores.Store], folder: pathlib.Path, tally: Tally, is_short: bool) -> bool:
     """Runs the checks on one server; false at the first that fails."""
-    with contextlib.ExitStack() as ends:
+    with contextlib.ExitStack() as ends, processes.scope():
         store = kind(folder / "store")
-        ends.callback(store.end)
         proxy = Proxy(store.port)
         ends.callback(proxy.end)
         prefix = () if is_short else _strace(folder / "connections")
         broker = Broker(folder / "node", stores.settings(proxy.port, "ours/") | {"ottla.tier.memory.bytes": str(16 * MIB)}, prefix=prefix)
-        ends.callback(broker.kill)
         story = Story(store, proxy, broker)
         checks = story.short_checks() if is_short else story.checks()
         return all(tally.check(f"{store.name}: {name}", check) for name, check in checks)

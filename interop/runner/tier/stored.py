@@ -62,7 +62,7 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
 def _compare(node: Node, offsets: list[int]) -> None:
     until("the remote segments are known", lambda: raw.list_offset(node.address, "orders", raw.LATEST_TIERED).offset == 29, node.log_tail)
     lines = node.tool("console-consumer", "--topic", "orders", "--partition", "0", "--offset", "earliest", "--timeout-ms", "60000",
-                 "--isolation-level", "read_committed", "--max-messages", str(len(offsets))).splitlines()
+                      "--isolation-level", "read_committed", "--max-messages", str(len(offsets))).splitlines()
     assert lines == [f"order {offset}" for offset in offsets], lines
     consumer = kafka().Consumer({"bootstrap.servers": node.address, "group.id": "readers"})
     [committed] = consumer.committed([kafka().TopicPartition("orders", 0)], 60)

@@ -28,8 +28,8 @@ class Store:
         (folder / "data").mkdir(parents=True)
         [self.port] = free_ports(1)
         command, variables = self._command()
-        self.process = Process([*prefix, *command],
-                               folder / "server.log", cwd=folder, env={"PATH": os.environ["PATH"], "HOME": str(folder)} | variables)
+        environment = {"PATH": os.environ["PATH"], "HOME": str(folder)} | variables
+        self.process = Process([*prefix, *command], folder / "server.log", cwd=folder, env=environment)
         self.process.until(f"{self.name} takes objects", self._is_ready, pause_s=0.2)
 
     def _command(self) -> tuple[list[str], dict[str, str]]:
@@ -44,10 +44,6 @@ class Store:
             return self.request("PUT", f"/{BUCKET}/ready", b"x")[0] == 200 and self.request("DELETE", f"/{BUCKET}/ready")[0] == 204
         except OSError:
             return False
-
-    def end(self) -> None:
-        """Ends the server."""
-        self.process.kill()
 
     def keys(self, prefix: str) -> list[str]:
         """Like `all_keys`, without the objects that a cluster saves for its restore."""
@@ -120,7 +116,7 @@ class SecureMinio(Minio):
         make = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
         processes.output([*make, "-subj", "/CN=authority", "-keyout", key, "-out", self.authority])
         processes.output([*make, "-subj", "/CN=store", "-keyout", certificates / "private.key", "-out", certificates / "public.crt",
-                      "-CA", self.authority, "-CAkey", key, "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"])
+                          "-CA", self.authority, "-CAkey", key, "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"])
         command, variables = super()._command()
         return [*command[:-1], "--certs-dir", str(certificates), command[-1]], variables
 

@@ -36,7 +36,7 @@ def _join_and_close(site: ConsoleSite, group: str) -> None:
         until("the member has its partition", lambda: member.poll(0.1) or member.assignment())
 
 
-@story("an operator creates a topic, shortens its retention and deletes it", is_short=True)
+@story("an operator creates a topic, shortens its retention and deletes it")
 def _(stage: Stage) -> None:
     site = stage.site()
     site.create_topic("other")
@@ -210,8 +210,7 @@ def _(stage: Stage) -> None:
 def _(stage: Stage) -> None:
     cluster = Cluster(stage.folder, [stage.server, f"{stage.server}:broker", f"{stage.server}:broker"], {"min.insync.replicas": "1"})
     for node, rack in zip(cluster.nodes, "aab", strict=True):
-        with node.properties.open("a") as file:
-            file.write(f"broker.rack={rack}\n")
+        node.add_settings({"broker.rack": rack})
     cluster.start()
     first = cluster.nodes[0]
     for twin in ("page", "tool"):

@@ -17,7 +17,7 @@ SUMMER_MS = 1_689_372_000_000
 BASE = "/tools/kafka"
 
 
-@story("times are shown and typed in the browser's zone, until the person chooses UTC", [Way.MOUSE, Way.KEYS], is_short=True)
+@story("times are shown and typed in the browser's zone, until the person chooses UTC", [Way.MOUSE, Way.KEYS])
 def _(stage: Stage) -> None:
     site = stage.site()
     site.create_topic("orders", 1, "retention.ms=-1")

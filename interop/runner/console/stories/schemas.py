@@ -26,7 +26,7 @@ MEANT = {"id": 9007199254740993, "amount": decimal.Decimal("12345678901234567890
 SELECTED = "element => { getSelection().selectAllChildren(element); return getSelection().toString() }"
 
 
-@story("a developer writes a record in Avro, finds it by its key, and deletes the schema", is_short=True)
+@story("a developer writes a record in Avro, finds it by its key, and deletes the schema")
 def _(stage: Stage) -> None:
     if stage.server != "ottla":
         return

@@ -28,7 +28,7 @@ def signed(database: Database, authority: Certificate, common_name: str) -> Cert
     made = Certificate(database.folder / "signed.crt", database.folder / "signed.key")
     request = processes.output(["openssl", "req", *NEW_KEY, "-subj", f"/CN={common_name}", "-keyout", str(made.key)])
     processes.output(["openssl", "x509", "-req", "-CA", str(authority.file), "-CAkey", str(authority.key), "-set_serial", "1",
-                  "-out", str(made.file)], request)
+                      "-out", str(made.file)], request)
     return _given_to(database, made)
 
 

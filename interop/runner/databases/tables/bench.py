@@ -3,11 +3,9 @@ import json
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ... import processes
 from ...connect.worker import Settings, Worker
-from ...programs import ottla_binary
 from ...servers import Node
-from ...waiting import PATIENCE_S, until
+from ...waiting import until
 from ..debezium import read_topics
 from ..servers import Database, Postgres
 
@@ -52,8 +50,8 @@ class Bench:
     def send(self, name: str, *records: tuple[int, str | None]) -> None:
         """Writes values with the key `id`. None is a tombstone."""
         lines = "".join(f"{struct(id=key)}\t{value or 'NULL'}\n" for key, value in records)
-        processes.output([ottla_binary(), "console-producer", "--bootstrap-server", self.node.address, "--topic", self.prefix + name,
-                      "--reader-property", "parse.key=true", "--reader-property", "null.marker=NULL"], lines, PATIENCE_S)
+        self.node.tool("console-producer", "--topic", self.prefix + name,
+                       "--reader-property", "parse.key=true", "--reader-property", "null.marker=NULL", input_text=lines)
 
     def values(self, name: str) -> list[Any]:
         return [record.value for record in read_topics(self.node, self.prefix + name).get(self.prefix + name, [])]

@@ -29,7 +29,7 @@ def _expect(bench: Bench, cases: dict[str, str], host: str = "127.0.0.1") -> Non
 def _certificate(folder: pathlib.Path, name: str) -> tuple[pathlib.Path, pathlib.Path]:
     certificate, key = folder / f"{name}.crt", folder / f"{name}.key"
     processes.output(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
-                  "-addext", "subjectAltName=IP:127.0.0.1", "-out", str(certificate), "-keyout", str(key)])
+                      "-addext", "subjectAltName=IP:127.0.0.1", "-out", str(certificate), "-keyout", str(key)])
     return certificate, key
 
 
@@ -57,7 +57,7 @@ def _of_mysql(bench: Bench) -> None:
     data, folder = bench.database.data, bench.database.folder
     store, (other, _) = folder / "client.p12", _certificate(folder, "other")
     processes.output(["openssl", "pkcs12", "-export", "-in", str(data / "client-cert.pem"), "-inkey", str(data / "client-key.pem"),
-                  "-out", str(store), "-passout", "pass:secret"])
+                      "-out", str(store), "-passout", "pass:secret"])
     bench.sql("create user certified identified by 'secret' require x509; grant all on shop.* to certified")
     trust = "trustCertificateKeyStoreUrl=file:"
     _expect(bench, {"useSSL=false": ""})
