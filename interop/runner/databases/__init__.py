@@ -20,7 +20,7 @@ PARTS: Parts = {
     "outbox": outbox.checks,
 }
 
-SHORT = ("postgres: topics", "mysql: topics equal the recorded ones, MySQL")
+SHORT = "postgres: topics"
 
 WITH_DEBEZIUM: Parts = {
     "postgres": postgres.debezium_checks,
@@ -40,8 +40,8 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 
 def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `databases-short`: the checks of `databases` that the gate runs."""
-    checks = {name: check for name, check in _checks(PARTS, options).items() if any(words in name for words in SHORT)}
+    """The lane `databases-short`: the check of `databases` that the gate runs."""
+    checks = {name: check for name, check in _checks(PARTS, options).items() if SHORT in name}
     return run_checks(options, folder, tally, checks)
 
 

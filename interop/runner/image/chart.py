@@ -295,10 +295,11 @@ def _replace_pods(kubelet: Kubelet, pods: list[Container], ports: list[int], cli
     assert clients.read(ports[2], 3, client) == ["four nodes", "three nodes", "while the hook waits"]
 
 
-SHORT_CHECKS = [
+SHORT_CHECKS = [("chart: one node passes `helm test`, without TLS and with it", _one_node)]
+CHECKS = [
     ("chart: helm, kubectl and the schemas of Kubernetes accept it with popular values, and wrong values are named", _manifests_are_valid),
     ("chart: no value loses the nodes' rights, their authority, or the volumes of another quorum", _values_keep_the_cluster_whole),
     ("chart: the values of tiered storage become its settings, and its keys come from a secret", _tier_has_its_settings_and_keys),
-    ("chart: one node passes `helm test`, without TLS and with it", _one_node),
+    *SHORT_CHECKS,
+    ("chart: four nodes with TLS and logins; a pod that is asked to stop waits for a missing one", _cluster),
 ]
-CHECKS = [*SHORT_CHECKS, ("chart: four nodes with TLS and logins; a pod that is asked to stop waits for a missing one", _cluster)]
