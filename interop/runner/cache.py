@@ -24,8 +24,6 @@ PYTHON_CLIENTS = {
 # Java programs that live for seconds need much less CPU with these options. Lanes that measure run without them.
 QUICK_START = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
 JAVAC = ["javac", *(f"-J{option}" for option in QUICK_START), "-nowarn", "-proc:none"]
-# An optimized build takes much longer than these programs run.
-GO_BUILD = ["env", "CGO_ENABLED=0", "go", "build", "-mod=readonly", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-w"]
 # Compiling every module would be most of the time of an installation. Those that are imported are compiled into `_bytecode`.
 PIP_INSTALL = ["-q", "--disable-pip-version-check", "install", "--no-compile"]
 
@@ -170,7 +168,7 @@ def go_program(directory):
     """Path of the Go lane's binary, built when its sources changed."""
     sources = sorted(directory.glob("*.go")) + [directory / "go.mod", directory / "go.sum"]
     target = _made(f"go-{directory.parent.name}-{directory.name}-{_digest(sources)}", f"building {directory.name} with Go",
-                   lambda partial: _install([*GO_BUILD, "-o", str(partial), "."], cwd=directory))
+                   lambda partial: _install(["go", "build", "-mod=readonly", "-o", str(partial), "."], cwd=directory))
     return [str(target)]
 
 
