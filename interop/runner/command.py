@@ -7,12 +7,14 @@ import multiprocessing
 import os
 import pathlib
 import shutil
+import signal
 import tempfile
+import traceback
 
-from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
-               figures, groups, image, java_plugins, kerberos, lake, members, mongodb, mirrors, monitoring, mqtt, packages, promises, quick, registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams,
-               streams_groups, streams_judge, streams_random, tier, tools, transactions, typed)
-from .bench import bench
+from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
+               groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, packages, processes, promises, quick,
+               registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
+               streams_random, tier, tools, transactions, typed)
 from .certificates import run as run_certificates
 from .console import figures as console_figures
 from .console import releases as console_releases
@@ -22,6 +24,7 @@ from .console import scale as console_scale
 from .growing import run as growing
 from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
+from .programs import BUILDS, bench, prebuilt
 from .servers import Node
 from .tally import Tally
 from .team import run as run_team
@@ -45,8 +48,12 @@ def main(arguments):
     unknown = [name for name in lanes if name not in LANES]
     if unknown:
         raise SystemExit(f"no lane {', '.join(unknown)}; there are {', '.join(LANES)}")
+    if options.gate and (missing := [name for name in BUILDS if not prebuilt(name)]):
+        raise SystemExit(f"the gate's lanes never call Cargo: build the workspace, and set OTTLA_BIN. Its folder lacks {', '.join(missing)}")
     if any(name.endswith("figures") for name in lanes):
         cache.QUICK_START.clear()
+    # SIGTERM unwinds the scopes of processes, as Ctrl-C does.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="ottla-interop-"))
     total = Tally()
     for tally in _side_by_side(lanes, options, folder) if options.at_once > 1 else (_run(name, options, folder) for name in lanes):
@@ -65,8 +72,12 @@ def _run(name, options, folder):
     tally = Tally()
     print(f"{name} against {options.server}", flush=True)
     before = os.times()
-    if not LANES[name](options, folder / name, tally) and not tally.failed:
-        tally.fail(name, "the lane ended early")
+    try:
+        with processes.scope():
+            if not LANES[name](options, folder / name, tally) and not tally.failed:
+                tally.fail(name, "the lane ended early")
+    except Exception:  # noqa: BLE001 - an error between two checks fails the lane, whose earlier lines are still printed
+        tally.fail(name, traceback.format_exc())
     *cpu, elapsed = (now - then for now, then in zip(os.times(), before))
     print(f"     {name} took {elapsed:.0f} s, and {sum(cpu):.0f} s of CPU", flush=True)
     return tally
@@ -105,16 +116,13 @@ def _cross_lane(options, folder, tally):
     return _with_node(options, folder, lambda node: clients.run_cross(node, folder, tally))
 
 
+@processes.scope()
 def _with_node(options, folder, use, settings=None):
     node = Node(folder, settings)
     corpus.write(folder / "corpus")
     corpus.write(folder / "corpus-without-null-headers", null_headers=False)
-    node.format(options.server)
-    node.start(options.server)
-    try:
-        return use(node)
-    finally:
-        node.kill()
+    node.start_new(options.server)
+    return use(node)
 
 
 def _golden_lane(options, folder, tally):
@@ -154,6 +162,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
         options, folder, lambda node: streams.run(node, tally) and streams.take_turns(node, tally),
         {"group.initial.rebalance.delay.ms": "0"}) and streams.run_on_kafka(folder / "kafka", tally),
     "connect": connect.run,
+    "connect-short": connect.run_short,
     "connect-java": connect.run_java,
     "connect-figures": connect.run_figures,
     "java-plugins": java_plugins.run,
@@ -183,7 +192,6 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "readme-picture": picture.run,
     "golden": _golden_lane,
     "packages": packages.run,
-    "packages-short": packages.run_short,
     "promises": lambda _options, _folder, tally: promises.run(tally),
     "streams-groups": streams_groups.run,
     "streams-groups-figures": streams_groups.run_figures,
@@ -198,6 +206,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "kerberos-short": kerberos.run_short,
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
+    "registry-short": _part(registry.run, "clients"),
     "stored": lambda _options, folder, tally: all([stored.run(folder, tally), tier_stored.run(folder / "tiered", tally),
                                                    stored_copies.run(folder / "copies", tally)]),
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
@@ -239,8 +248,9 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
-GATE = ["console-short", "answers", "connect", "packages-short", "image-short", "databases-short", "registry", "rest-short", "java", "java-plugins-short",
-        "quick-short", "mirrors-short", "librdkafka", "kill9", "examples", "tutorial", "monitoring-short", "tier-short", "lake-short", "kerberos-short", "mongodb-short", "stored", "promises", "book"]
+GATE = ["answers", "console-short", "image-short", "examples", "databases-short", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
+        "lake-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
+        "promises", "kill9", "stored", "monitoring-short", "book"]
 
 
 def _parse(arguments):

@@ -4,7 +4,7 @@ import json
 
 from ..servers import Node
 from ..waiting import until
-from .worker import PATIENCE_S, Worker, append, sink, source, tool, wait_for_copy
+from .worker import Worker, append, sink, source, wait_for_copy
 
 SECRET = "s3cr3t-value"
 EXTENSION = "org.apache.kafka.connect.rest.basic.auth.extension"
@@ -12,8 +12,8 @@ BASIC_AUTH = {"rest.extension.classes": f"{EXTENSION}.BasicAuthSecurityRestExten
 
 
 def bad_input(node: Node) -> None:
-    tool(node, "topics", "--create", "--topic", "two", "--partitions", "2", "--config", "cleanup.policy=compact")
-    tool(node, "topics", "--create", "--topic", "deleting", "--partitions", "1")
+    node.tool("topics", "--create", "--topic", "two", "--partitions", "2", "--config", "cleanup.policy=compact")
+    node.create_topic("deleting", 1)
     for settings, *texts in (
         ({"config.storage.topic": "two"}, "'two'", "config.storage.topic", "Name a topic that has one partition"),
         ({"config.storage.topic": "deleting"}, "cleanup.policy=delete", "--topic deleting --add-config cleanup.policy=compact"),
@@ -26,7 +26,7 @@ def bad_input(node: Node) -> None:
     ):
         with Worker(node, "bad", settings) as worker:
             worker.launch("ottla")
-            assert worker.running().wait(PATIENCE_S) == 1, settings
+            assert worker.running().wait() == 1, settings
             assert all(text in worker.log.read_text() for text in texts), worker.log.read_text()
     good = source(node.directory / "bad.in", "bad")
     with Worker(node, "bad") as worker, Worker(node, "closed", {"plugin.path": ""}) as closed:
@@ -53,7 +53,7 @@ def secrets(node: Node) -> None:
     with Worker(node, "secret", providers) as worker, Worker(node, "secret", providers | {"listeners": "${env:HIDDEN}"}) as wrong:
         worker.environment = wrong.environment = {"HIDDEN": SECRET, "OTTLA_LOG": "debug"}
         wrong.launch("ottla")
-        assert wrong.running().wait(PATIENCE_S) == 1
+        assert wrong.running().wait() == 1
         worker.start()
         worker.configure("secret-in", source(lines, "secret") | {"producer.override.ssl.key.password": "plain"})
         assert "use a config provider" in worker.log.read_text()
@@ -103,10 +103,10 @@ def _login(pair: str) -> dict[str, str]:
 def without_transactions(node: Node) -> None:
     lines, copy = node.directory / "plain.in", node.directory / "plain.out"
     for name in ("connect-cluster-connect-plain", "connect-plain-plain-in-0"):
-        tool(node, "acls", "--add", "--deny-principal", "User:*", "--operation", "All", "--transactional-id", name)
+        node.tool("acls", "--add", "--deny-principal", "User:*", "--operation", "All", "--transactional-id", name)
     with Worker(node, "plain", {"exactly.once.source.support": "enabled"}) as strict:
         strict.launch("ottla")
-        assert strict.running().wait(PATIENCE_S) == 1
+        assert strict.running().wait() == 1
         assert "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" in strict.log.read_text(), strict.log.read_text()
     with Worker(node, "plain") as worker:
         worker.start()

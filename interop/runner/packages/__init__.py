@@ -1,10 +1,10 @@
-"""The lanes `packages` and `packages-short`: what `cargo xtask package` builds, on fresh Debian systems."""
+"""The lane `packages`: what `cargo xtask package` builds, on fresh Debian systems."""
 import argparse
 import os
 import pathlib
 from collections.abc import Callable
 
-from .. import cache
+from .. import cache, processes
 from ..tally import Tally
 from . import machine, secured, single
 from .files import Packages
@@ -12,14 +12,8 @@ from .files import Packages
 Story = Callable[[Packages, machine.Machine], None]
 
 
-def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Installs each package on a system without systemd."""
-    packages = _built(folder)
-    return _installed(packages, folder, tally)
-
-
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Also packs twice, boots systemd, and sets up a secured cluster. `--only` takes one of these parts."""
+    """Installs each package, packs twice, boots systemd, and sets up a secured cluster. `--only` takes one of these parts."""
     packages = _built(folder)
 
     def booted() -> pathlib.Path:
@@ -41,7 +35,7 @@ def _built(folder: pathlib.Path) -> Packages:
     if os.geteuid() != 0:
         raise SystemExit("the lanes for packages need root, because they install into systems of their own")
     packages = Packages.build(folder / "package")
-    cache.output(["sh", "-c", f"cd '{packages.folder}' && sha256sum --check SHA256SUMS"])
+    processes.output(["sh", "-c", f"cd '{packages.folder}' && sha256sum --check SHA256SUMS"])
     return packages
 
 

@@ -3,9 +3,8 @@ import json
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ... import cache
-from ...connect.worker import PATIENCE_S, Settings, Worker
-from ...servers import Node, ottla_binary
+from ...connect.worker import Settings, Worker
+from ...servers import Node
 from ...waiting import until
 from ..debezium import read_topics
 from ..servers import Database, Postgres
@@ -51,8 +50,8 @@ class Bench:
     def send(self, name: str, *records: tuple[int, str | None]) -> None:
         """Writes values with the key `id`. None is a tombstone."""
         lines = "".join(f"{struct(id=key)}\t{value or 'NULL'}\n" for key, value in records)
-        cache.output([ottla_binary(), "console-producer", "--bootstrap-server", self.node.address, "--topic", self.prefix + name,
-                      "--reader-property", "parse.key=true", "--reader-property", "null.marker=NULL"], lines, PATIENCE_S)
+        self.node.tool("console-producer", "--topic", self.prefix + name,
+                       "--reader-property", "parse.key=true", "--reader-property", "null.marker=NULL", input_text=lines)
 
     def values(self, name: str) -> list[Any]:
         return [record.value for record in read_topics(self.node, self.prefix + name).get(self.prefix + name, [])]
