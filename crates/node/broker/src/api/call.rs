@@ -1,7 +1,7 @@
 //! The input of a request handler, and the encoding of its response.
 
 use crate::api::context::RequestContext;
-use crate::api::serving::Region;
+use crate::partitions::region::Region;
 use ottla_metadata::acl::{Operation, Resource};
 
 use crate::api::session::{ClientSession, Stage};

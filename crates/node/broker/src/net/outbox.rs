@@ -1,7 +1,7 @@
 //! Outgoing responses. Several share one vectored write, and record data is sent directly from its file.
 
 use crate::api::call::Answer;
-use crate::api::serving::{FileRegion, Region};
+use crate::partitions::region::{FileRegion, Region};
 use ottla_host::net::Stream;
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -233,7 +233,7 @@ impl Outbox {
 #[cfg(test)]
 mod tests {
     use super::{Answer, Outbox};
-    use crate::api::serving::Region;
+    use crate::partitions::region::Region;
     use bytes::BytesMut;
     use ottla_host::File;
     use ottla_host::net::Stream;

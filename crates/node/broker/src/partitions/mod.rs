@@ -4,6 +4,7 @@
 pub(crate) mod copies;
 pub(crate) mod hand_over;
 pub(crate) mod markers;
+pub(crate) mod region;
 
 use arc_swap::ArcSwap;
 use ottla_host::Host;

@@ -1,7 +1,7 @@
 //! Reads the batches of a partition for one fetch. It reads only their headers, unless it is asked for records.
 
-use crate::api::serving::Piece;
 use crate::partitions::is_cold;
+use crate::partitions::region::Piece;
 use crate::tier::fetch::{Remote, RemoteFault, RemoteReader};
 use bytes::Bytes;
 use futures_util::FutureExt;

@@ -1,7 +1,7 @@
 //! Records through a broker whose image is set by hand.
 
 use super::raw::{Client, Fixture, open};
-use crate::api::serving::Region;
+use crate::partitions::region::Region;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};

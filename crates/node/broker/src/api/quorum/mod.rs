@@ -19,9 +19,9 @@ pub(crate) mod vote;
 
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
-use crate::api::serving::Region;
 use crate::api::session::Stage;
 use crate::cluster::peers::{Reply, Request};
+use crate::partitions::region::Region;
 use bytes::Bytes;
 use ottla_metadata::acl::Resource;
 use ottla_metadata::features::SupportedLevels;

@@ -1,10 +1,7 @@
 //! The partitions of this broker as requests use them, with the state that fetch and produce requests keep.
 
 mod meters;
-mod region;
 pub(crate) mod sessions;
-
-pub(crate) use region::{FileRegion, Piece, Region};
 
 use crate::partitions::TopicReplicas;
 use crate::storage::Storage;

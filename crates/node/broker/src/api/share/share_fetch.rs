@@ -6,9 +6,9 @@ use crate::api::call::Call;
 use crate::api::context::{Partition, RequestContext};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::outcome;
-use crate::api::serving::{Piece, Region};
 use crate::api::session::Stage;
 use crate::partitions::count;
+use crate::partitions::region::{Piece, Region};
 use crate::shares::{Fetched, Member, Readable, Wait};
 use ottla_messages::share_fetch::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest, ShareFetchResponse,
