@@ -138,6 +138,8 @@ impl Reporter {
     /// Keeps the stored tasks equal to those that the connector asks for.
     async fn store_tasks(&self, running: &Instance, mut orders: watch::Receiver<Order>) -> Infallible {
         let mut wanted = self.tasks.subscribe();
+        // The connector may have asked for its tasks before this subscription.
+        wanted.mark_changed();
         loop {
             tokio::select! {
                 biased;
