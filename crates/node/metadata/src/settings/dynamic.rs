@@ -9,19 +9,9 @@ use super::config::{BrokerConfig, protections, rebuild};
 use super::describe::Configs;
 
 /// Settings by which Kafka opens further listeners while it runs. This program does not: `advertised.listeners` is read-only,
-/// so clients could not use them. Logins are set up from the file, before the stored settings can be read.
-pub const FIXED: [&str; 10] = [
-    "listeners",
-    "listener.security.protocol.map",
-    "sasl.enabled.mechanisms",
-    "sasl.mechanism.inter.broker.protocol",
-    "sasl.jaas.config",
-    "sasl.kerberos.min.time.before.relogin",
-    "sasl.kerberos.principal.to.local.rules",
-    "sasl.kerberos.service.name",
-    "sasl.kerberos.ticket.renew.jitter",
-    "sasl.kerberos.ticket.renew.window.factor",
-];
+/// so clients could not use them.
+pub const FIXED: [&str; 4] =
+    ["listeners", "listener.security.protocol.map", "sasl.enabled.mechanisms", "sasl.mechanism.inter.broker.protocol"];
 
 /// Prefixes of the settings of the servers inside a broker, which read only its file.
 const OF_SERVERS: [&str; 4] = ["ottla.console.", "ottla.connect.", "ottla.rest.", "schema.registry."];
@@ -172,7 +162,8 @@ impl BrokerConfig {
         let mut warnings = Vec::new();
         let stored = of_cluster.chain(own.into_iter().flatten());
         for (name, text) in stored.filter(|(name, _)| !OF_LISTENERS.contains(&name.as_str())) {
-            if is_fixed(name) && self.given.get(name) != Some(text) {
+            // Logins are set up from the file, before the stored settings can be read.
+            if (is_fixed(name) || name.starts_with("sasl.")) && self.given.get(name) != Some(text) {
                 warnings.push(format!("the dynamic setting {name} has no effect; move it to the file of this node"));
             }
             let Some(setting) = broker::find(behind_listener(name).unwrap_or(name)) else { continue };

@@ -118,8 +118,6 @@ fn protection_that_would_not_be_in_force_is_refused() {
         "listener.name.ssl.principal.builder.class",
         "security.providers",
         "ottla.console.editors",
-        "sasl.jaas.config",
-        "sasl.kerberos.principal.to.local.rules",
         "schema.registry.authentication.method",
         "listener.name.SSL.ssl.truststore.location",
     ] {
