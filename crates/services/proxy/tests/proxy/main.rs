@@ -32,8 +32,9 @@ fn scripts_call_every_operation() {
     let description: Value = serde_json::from_str(&openapi_description()).unwrap();
     let lines = SCRIPTS.iter().flat_map(|script| script.lines()).map(|line| line.replacen('~', "/v3/clusters/C", 1));
     let lines: Vec<String> = lines.map(|line| line.replacen('@', "/consumers/g/instances/i", 1)).collect();
+    let parameter = regex::Regex::new(r"\{\w+\}").unwrap();
     for (path, operations) in description["paths"].as_object().unwrap() {
-        let path = regex::Regex::new(r"\{\w+\}").unwrap().replace_all(path, "[^/ ?-][^/ ?]*");
+        let path = parameter.replace_all(path, "[^/ ?-][^/ ?]*");
         for method in operations.as_object().unwrap().keys() {
             let called = regex::Regex::new(&format!("^{} {path}($|[ ?])", method.to_uppercase())).unwrap();
             assert!(lines.iter().any(|line| called.is_match(line)), "no script has {method} {path}");
