@@ -121,7 +121,7 @@ fn run_suite(world: World, count: u64, must_meet: &[&str]) {
 
 #[test]
 fn what_a_log_acknowledged_is_never_lost_repeated_reordered_or_changed() {
-    run_suite(log_world, 300, &MUST_MEET);
+    run_suite(log_world, 600, &MUST_MEET);
 }
 
 #[test]
