@@ -46,4 +46,4 @@ def bench(*arguments: str) -> str:
 
 def cargo_profile(binary: str) -> str:
     """Returns the profile that has built a server. What it has compiled is used again."""
-    return {"debug": "dev", "release": "release"}.get(pathlib.Path(binary).absolute().parent.name, "gate")
+    return "release" if pathlib.Path(binary).absolute().parent.name == "release" else "dev"
