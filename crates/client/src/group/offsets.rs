@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 const NO_EPOCH: i32 = -1;
 
 /// An offset as a group keeps it.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Committed {
     /// The next record to read.
     pub offset: i64,

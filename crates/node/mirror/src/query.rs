@@ -1,25 +1,28 @@
 //! Questions that the sync task and the tools put to either cluster.
 
 use crate::settings::Filter;
-use ottla_client::admin::{self, ByPartition, GroupListing, LogOffsets, Setting, SettingSource, ShareOffsets};
+use ottla_client::admin::{
+    self, ByPartition, ConfigKind, GroupListing, LogOffsets, Setting, SettingSource, ShareOffsets,
+};
 use ottla_client::{Admin, CallError, Committed, Groups, Offsets, RequestError, TopicPartition};
 use ottla_host::CollectTree;
 use ottla_metadata::settings::describe::Configs;
 use ottla_wire::ErrorCode;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Topics in one DescribeConfigs request.
 const TOPICS_MAX: usize = 200;
 /// The type of a share group.
-const SHARE: &str = "share";
+pub(crate) const SHARE: &str = "share";
 
 /// The offsets of one group.
 pub type GroupOffsets = BTreeMap<TopicPartition, Committed>;
 
-/// The settings of a topic.
-#[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub struct TopicSettings {
-    /// The values that are set for the topic itself.
+/// The settings of a topic or a group.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+pub struct Settings {
+    /// The values that are set for the topic or group itself.
     pub overrides: Configs,
     /// All values, also those from defaults.
     pub effective: Configs,
@@ -32,6 +35,8 @@ pub struct Group {
     pub name: String,
     /// `classic`, `consumer`, `share` or `streams`. Empty before Kafka 3.8.
     pub kind: String,
+    /// Whether it is known to have members.
+    pub has_members: bool,
     /// Its offsets, or why they are unknown.
     pub offsets: Result<GroupOffsets, RequestError>,
 }
@@ -57,25 +62,33 @@ pub async fn offsets(admin: &Admin, wanted: LogOffsets) -> Result<ByPartition<i6
 pub async fn topic_settings(
     admin: &Admin,
     topics: &[&str],
-) -> Result<BTreeMap<String, Result<TopicSettings, RequestError>>, RequestError> {
+) -> Result<BTreeMap<String, Result<Settings, RequestError>>, RequestError> {
+    settings(admin, ConfigKind::Topic, topics).await
+}
+
+pub(crate) async fn settings(
+    admin: &Admin,
+    kind: ConfigKind,
+    names: &[&str],
+) -> Result<BTreeMap<String, Result<Settings, RequestError>>, RequestError> {
     let mut found = BTreeMap::new();
-    for some in topics.chunks(TOPICS_MAX) {
-        let wanted: Vec<admin::Configs> = some.iter().copied().map(admin::Configs::topic).collect();
+    for some in names.chunks(TOPICS_MAX) {
+        let wanted: Vec<admin::Configs> = some.iter().map(|&name| admin::Configs::of(kind, name)).collect();
         for (&name, settings) in some.iter().zip(admin.describe(wanted).await?) {
-            found.insert(name.to_owned(), settings.map(TopicSettings::of));
+            found.insert(name.to_owned(), settings.map(Settings::of));
         }
     }
     Ok(found)
 }
 
-impl TopicSettings {
+impl Settings {
     /// Sorts described settings. Those without a value are left out.
     #[must_use]
-    pub fn of(described: Vec<Setting>) -> TopicSettings {
-        let mut settings = TopicSettings::default();
+    pub fn of(described: Vec<Setting>) -> Settings {
+        let mut settings = Settings::default();
         for Setting { name, value, source, .. } in described {
             let Some(value) = value else { continue };
-            if source == SettingSource::Topic {
+            if matches!(source, SettingSource::Topic | SettingSource::Group) {
                 settings.overrides.insert(name.clone(), value.clone());
             }
             settings.effective.insert(name, value);
@@ -85,6 +98,11 @@ impl TopicSettings {
 }
 
 impl Group {
+    fn of(listed: GroupListing, offsets: Result<GroupOffsets, RequestError>) -> Group {
+        let has_members = !["", "empty", "dead", "unknown"].contains(&listed.state.to_lowercase().as_str());
+        Group { name: listed.name, kind: listed.kind.to_lowercase(), has_members, offsets }
+    }
+
     /// Returns whether it is a share group.
     #[must_use]
     pub fn is_share(&self) -> bool {
@@ -107,11 +125,11 @@ pub async fn groups(admin: &Admin, filter: &Filter) -> Result<Vec<Group>, Reques
     let wanted: Vec<Offsets> = others.iter().map(|group| Offsets::of(&group.name)).collect();
     let mut groups = Vec::new();
     for (group, offsets) in others.into_iter().zip(admin.describe(wanted).await?) {
-        groups.push(Group { name: group.name, kind: group.kind.to_lowercase(), offsets: or_none(offsets) });
+        groups.push(Group::of(group, or_none(offsets)));
     }
     for group in shares {
         let offsets = share_offsets(admin, &group.name).await;
-        groups.push(Group { name: group.name, kind: SHARE.to_owned(), offsets });
+        groups.push(Group::of(group, offsets));
     }
     Ok(groups)
 }

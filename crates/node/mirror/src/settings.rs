@@ -1,11 +1,14 @@
 //! The keys of a mirror that are no client settings: what it copies, and what tools ask of its sync task.
 
+use crate::kind::{self, Weight};
 use ottla_client::config::Given;
+use ottla_host::CollectTree;
 use ottla_host::setting::{Fault, Kind, Setting, Settings, nearest};
 use ottla_java::pattern::Pattern;
 use ottla_metadata::mirror::{SOURCE_CLUSTER_ID, TOPIC_PROPERTIES_EXCLUDE};
 use ottla_metadata::settings::describe::Configs;
 use ottla_metadata::settings::mirror::KEY_ROWS;
+use std::collections::BTreeSet;
 
 /// Key: the topics to copy.
 pub const TOPICS_INCLUDE: &str = "topics.include";
@@ -13,6 +16,8 @@ pub const TOPICS_INCLUDE: &str = "topics.include";
 pub const TOPICS_EXCLUDE: &str = "topics.exclude";
 /// Key: the URL of the source's schema registry.
 pub const REGISTRY_URL: &str = "schema.registry.url";
+/// Key: the kinds of differences that are no obstacles.
+pub const ACCEPT: &str = "differences.accept";
 /// Key: a number that tools raise to get a whole round at once. The report of the round repeats it.
 pub const REQUEST: &str = "sync.request";
 /// Key: the patterns of existing topics that the requested round adopts if they have never had a record.
@@ -23,6 +28,8 @@ pub const ADOPT_RELATED: &str = "sync.adopt.related";
 pub const FENCE: &str = "migrate.fence.";
 /// Beginning of a key for each switched topic. It holds the source's high watermarks at the switch.
 pub const ENDS: &str = "migrate.ends.";
+/// The value of [`ENDS`] for a topic that was stopped without a switch.
+pub const NO_ENDS: &str = "unknown";
 
 /// Beginnings of the names of topics that belong to a server, and that only their whole name selects.
 const OF_SERVERS: [&str; 4] = ["__", "_ottla", "_confluent", "_redpanda"];
@@ -40,7 +47,7 @@ ottla_host::settings! {
         topics_exclude: String = Setting::new(TOPICS_EXCLUDE, Kind::String, "")
             .doc("Regular expressions of topics that are not copied. It does not stop a topic that is copied already."),
         groups_include: String = Setting::new("groups.include", Kind::String, ".*")
-            .doc("Regular expressions of the groups whose offsets are copied."),
+            .doc("Regular expressions of the groups whose offsets and settings are copied."),
         groups_exclude: String = Setting::new("groups.exclude", Kind::String, "")
             .doc("Regular expressions of groups whose offsets are not copied, and for which a switch does not wait."),
         acls_include: String = Setting::new("acls.include", Kind::String, ".*")
@@ -53,6 +60,8 @@ ottla_host::settings! {
             .doc("Regular expressions of quotas that are not copied. With `.*`, the source's quotas are not read."),
         properties_exclude: String = Setting::new(TOPIC_PROPERTIES_EXCLUDE, Kind::String, "")
             .doc("Regular expressions of topic settings that are not copied. With `retention.ms`, a mirror topic has a retention of its own."),
+        accept: String = Setting::new(ACCEPT, Kind::String, "")
+            .doc("Kinds of differences between the clusters, separated by commas, that are only noted and do not prevent a switch. Each such obstacle names its kind."),
         replicas: Option<i16> = Setting::new("replication.factor", Kind::Short, "").null()
             .doc("Number of replicas of new mirror topics. Without it, they have `default.replication.factor`."),
         source_cluster_id: Option<String> = Setting::new(SOURCE_CLUSTER_ID, Kind::String, "").null().internal(),
@@ -115,6 +124,10 @@ pub struct Rules {
     pub quotas: Filter,
     /// `topic.properties.exclude`.
     pub properties_exclude: Patterns,
+    /// [`ACCEPT`].
+    pub accepted: Vec<kind::Kind>,
+    /// The topics with a key of [`ENDS`]. They have been writable here, so their deletion here is final.
+    pub switched: BTreeSet<String>,
     /// `replication.factor`.
     pub replicas: Option<i16>,
     /// `source.cluster.id`.
@@ -210,6 +223,8 @@ impl Rules {
             properties_exclude: Patterns::parse(TOPIC_PROPERTIES_EXCLUDE, &keys.properties_exclude)?,
             adopt_empty: Patterns::parse(ADOPT_EMPTY, &keys.adopt_empty)?,
             adopt_related: Patterns::parse(ADOPT_RELATED, &keys.adopt_related)?,
+            accepted: split(&keys.accept).iter().map(|name| obstacle_kind(name)).collect::<Result<_, _>>()?,
+            switched: given.keys().filter_map(|key| key.strip_prefix(ENDS)).map(str::to_owned).collect_tree(),
             registries: keys.registries()?,
             replicas: keys.replicas,
             request: keys.request,
@@ -229,6 +244,14 @@ impl Rules {
     pub fn could_copy_topic(&self, name: &str) -> bool {
         !self.topics.exclude.matches(name) && !is_of_a_server(name)
     }
+}
+
+fn obstacle_kind(name: &str) -> Result<kind::Kind, Fault> {
+    let kinds = || kind::Kind::ALL.iter().copied().filter(|kind| kind.row().weight == Weight::Obstacle);
+    kinds().find(|kind| kind.row().name == name).ok_or_else(|| {
+        let names: Vec<&str> = kinds().map(|kind| kind.row().name).collect();
+        Fault(format!("{ACCEPT}: {name:?} is none of {}", names.join(", ")))
+    })
 }
 
 fn is_of_a_server(topic: &str) -> bool {

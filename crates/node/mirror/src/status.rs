@@ -1,6 +1,7 @@
 //! The reports in the compacted topic `_ottla_mirrors`. Keys and values are JSON, and readers ignore unknown fields.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -128,8 +129,11 @@ pub struct SyncReport {
     pub obstacles: Vec<Obstacle>,
     /// Sentences on what is left out by design.
     pub notes: Vec<String>,
-    /// The groups that have read further here than on the source, as last seen.
-    pub ahead: Vec<String>,
+    /// What a draining topic still lacks. A switch ends only without any.
+    pub lagging: Vec<Obstacle>,
+    /// The groups that would not go on where they should, as last seen.
+    #[serde(flatten)]
+    pub positions: Positions,
     /// The number of groups with offsets in mirror topics.
     pub groups: usize,
     /// The number of the source's ACLs that exist here.
@@ -150,20 +154,53 @@ pub struct Obstacle {
     pub trouble: Trouble,
 }
 
-impl SyncReport {
-    /// Returns a sentence on the groups that are ahead, if there are any.
-    #[must_use]
-    pub fn ahead_note(&self) -> Option<String> {
-        let remedy = "They go on from there, unless `ottla consumer-groups --reset-offsets` sets them back";
-        (!self.ahead.is_empty()).then(|| {
-            format!("These groups have read further here than on the source: {}. {remedy}.", listed(&self.ahead))
-        })
-    }
+/// The groups that would not go on where they should after a failover.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Positions {
+    /// The groups that have read further here than on the source.
+    pub ahead: BTreeSet<String>,
+    /// The groups whose first offsets in a partition still wait for records.
+    pub unplaced: BTreeSet<String>,
+    /// The groups whose offsets were copied although the topics `stuck` lack records of that time.
+    pub exposed: BTreeSet<String>,
+    /// Those topics.
+    pub stuck: BTreeSet<String>,
+}
 
+impl Positions {
+    /// Returns a note on each kind of group. `list` joins their names.
+    pub fn notes(&self, list: impl Fn(&BTreeSet<String>) -> String) -> Vec<String> {
+        let reset = "`ottla consumer-groups --reset-offsets`";
+        let mut notes = Vec::new();
+        let mut note = |groups: &BTreeSet<String>, state: &str, advice: String| {
+            notes.extend((!groups.is_empty()).then(|| format!("These groups {state}: {}. {advice}.", list(groups))));
+        };
+        note(
+            &self.ahead,
+            "have read further here than on the source",
+            format!("They go on from there, unless {reset} sets them back"),
+        );
+        note(
+            &self.unplaced,
+            "lack offsets here, because the records of that time have not all arrived",
+            format!("After a failover they begin at their auto.offset.reset, unless {reset} places them"),
+        );
+        let state = format!("have newer offsets than the copy of {}", listed(&self.stuck));
+        note(
+            &self.exposed,
+            &state,
+            format!("If one writes there, a failover loses that output, unless {reset} sets it back"),
+        );
+        notes
+    }
+}
+
+impl SyncReport {
     /// Returns all notes.
     #[must_use]
     pub fn all_notes(&self) -> Vec<String> {
-        self.ahead_note().into_iter().chain(self.notes.iter().cloned()).collect()
+        [self.positions.notes(|names| listed(names)), self.notes.clone()].concat()
     }
 }
 

@@ -6,6 +6,7 @@ use crate::cluster::{RequestError, Route};
 use ottla_messages::create_acls::{AclCreation, CreateAclsRequest};
 use ottla_messages::delete_acls::{DeleteAclsFilter, DeleteAclsMatchingAcl, DeleteAclsRequest};
 use ottla_messages::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource};
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The number of each kind that stands for any in a filter.
@@ -22,7 +23,7 @@ const CLUSTER: &str = "kafka-cluster";
 macro_rules! numbered {
     ($(#[$doc:meta])* $name:ident { $($(#[$of:meta])* $variant:ident = $number:literal,)* }) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
         pub enum $name {
             $($(#[$of])* $variant = $number,)*
             /// One that this client does not know.
@@ -105,7 +106,7 @@ numbered! {
 }
 
 /// A rule.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Acl {
     /// Whether the rule allows. A rule that denies goes first.
     pub allows: bool,

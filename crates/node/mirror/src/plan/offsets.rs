@@ -29,7 +29,8 @@ impl Settled {
 
 /// Returns the source's offset, or our high watermark if that is lower. After a failover, new records get the offsets
 /// from there on, and a higher offset would skip them.
-pub(crate) fn limited(source: &Committed, high_watermark: i64) -> Committed {
+#[must_use]
+pub fn limited(source: &Committed, high_watermark: i64) -> Committed {
     if source.offset <= high_watermark || planted::active(Bug::UnlimitedOffsets) {
         return source.clone();
     }

@@ -1,31 +1,10 @@
 //! Which versions of the source's schema registry are imported or deleted here.
 
+use crate::registry::{Config, Schemas, Version, context};
 use crate::status::Trouble;
 use ottla_host::CollectTree;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
-
-/// A version as `GET /schemas` lists it, and as an import sends it.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Version {
-    pub(crate) subject: String,
-    pub(crate) version: i32,
-    pub(crate) id: i32,
-    pub(crate) schema: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) schema_type: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) references: Option<Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) metadata: Option<Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) rule_set: Option<Value>,
-    /// Whether it is soft-deleted. Its id is still served then.
-    #[serde(skip)]
-    pub(crate) is_deleted: bool,
-}
 
 /// The changes that make our registry follow the source's.
 #[derive(Default, Debug)]
@@ -105,10 +84,17 @@ pub(crate) fn remedy(refused: &Version, ours: &[Version]) -> String {
     }
 }
 
-/// Returns the scope of a subject's context: `:.name:`, or nothing for the default context.
-pub(crate) fn context(subject: &str) -> &str {
-    let end = subject.strip_prefix(":.").and_then(|rest| rest.find(':'));
-    end.map_or("", |end| &subject[..end + 3])
+/// Returns the settings of a scope that differ, with the source's values. Null stands for a setting that it lacks.
+pub(crate) fn config_changes(source: &Schemas, ours: &Schemas, scope: &str) -> Config {
+    let own = ours.configs.get(scope);
+    let mut changes = source.configs.get(scope).cloned().unwrap_or_default();
+    // A registry shows its default level wherever it shows a config.
+    let shows_level = scope.is_empty() || !changes.is_empty();
+    for name in own.into_iter().flat_map(Config::keys).filter(|name| !shows_level || *name != "compatibilityLevel") {
+        changes.entry(name.clone()).or_insert(Value::Null);
+    }
+    changes.retain(|name, value| own.and_then(|own| own.get(name)) != Some(value));
+    changes
 }
 
 #[cfg(test)]

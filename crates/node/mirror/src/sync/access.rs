@@ -1,181 +1,156 @@
-//! Copies ACLs and quotas, and names the users whose passwords cannot be copied.
+//! Copies ACLs, quotas and the settings of groups. The journal knows which entries are copies, and only those are changed.
 
-use super::round::{Findings, Round, trouble_here};
-use crate::plan::access::{self, acl_name, acl_text, entity_text};
-use crate::query::is_unsupported;
+use super::round::{Round, trouble_here};
+use crate::copy;
+use crate::inventory::{Inventory, Part, WithoutAcl, acl_name};
+use crate::plan::{access, settings};
 use crate::status::Trouble;
-use ottla_client::admin::{Acl, AclFilter, Quota, QuotaEntity, QuotaFilter, Users};
-use ottla_client::{Admin, RequestError};
+use ottla_client::admin::{Acl, AclFilter};
 use ottla_host::CollectTree;
-use ottla_wire::ErrorCode;
-use std::collections::{BTreeMap, BTreeSet};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
 
 /// The kinds of the journal's entries.
 const ACL: &str = "acl";
 const QUOTA: &str = "quota";
-/// The most ACLs in one request.
-const ACLS_MAX: usize = 1_000;
-const SKIP_ACLS: &str = "set acls.exclude=.* in the mirror's settings";
+const GROUP_SETTING: &str = "group setting";
 
-/// One value of an entity's quotas.
-struct Limit {
-    entity: QuotaEntity,
-    key: String,
-    value: f64,
+/// The entries of one kind in both clusters, by name.
+struct Entries<V> {
+    kind: &'static str,
+    source: BTreeMap<String, V>,
+    ours: BTreeMap<String, V>,
 }
 
-/// Adds the source's ACLs, and removes the copies of those that it has removed.
-pub(super) async fn copy_acls(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), Trouble> {
-    if round.rules.acls.admits_nothing() {
-        return Ok(());
+impl<V: PartialEq + Serialize + DeserializeOwned> Entries<V> {
+    /// Returns the changes, after the journal has the values before and after each write.
+    async fn begin(&self, round: &mut Round<'_>) -> Result<access::Changes, Trouble> {
+        let copied: BTreeMap<String, Vec<V>> = round.journal.all(self.kind);
+        let mut changes = access::changes(&self.source, &self.ours, &copied);
+        if !round.rules.switched.is_empty() {
+            // Applications run here already, so a finished copy that is missing was revoked on purpose.
+            changes
+                .write
+                .retain(|name| self.ours.contains_key(name) || copied.get(name).is_none_or(|values| values.len() > 1));
+        }
+        for name in &changes.write {
+            let after = &self.source[name];
+            round.journal.remember(self.kind, name, &[self.ours.get(name).unwrap_or(after), after]);
+        }
+        changes.forget.iter().for_each(|name| round.journal.forget(self.kind, name));
+        round.journal.flush().await?;
+        Ok(changes)
     }
-    let source = acls(&round.there).await.map_err(|error| {
-        let remedy = format!("Allow the mirror's login Describe on the cluster there, or {SKIP_ACLS}.");
-        Trouble::new(format!("The source's ACLs cannot be read: {error}."), remedy)
-    })?;
+
+    /// Notes that an entry is as on the source.
+    fn finish(&self, round: &mut Round<'_>, name: &str) {
+        match self.source.get(name) {
+            Some(value) => round.journal.remember(self.kind, name, &[value]),
+            None => round.journal.forget(self.kind, name),
+        }
+    }
+}
+
+/// Adds the source's ACLs, and removes the copies of those that it has removed. Returns what was refused.
+pub(super) async fn copy_acls(round: &mut Round<'_>, here: &Inventory) -> Result<Vec<Trouble>, Trouble> {
     // A source whose authorizer is turned off has not removed its ACLs.
-    let Some(mut source) = source else { return Ok(()) };
-    source.retain(|_, acl| round.rules.acls.admits(&acl_text(acl)));
-    let mut copied: BTreeMap<String, Vec<()>> = round.journal.all(ACL);
-    if source.is_empty() && copied.is_empty() {
-        return Ok(());
+    let is_known = round.source.has_seen(Part::Acls) && round.source.without_acl != WithoutAcl::NoAuthorizer;
+    if !is_known || !here.has_seen(Part::Acls) || round.rules.acls.admits_nothing() {
+        return Ok(Vec::new());
     }
-    let ours = acls(&round.here).await.map_err(|error| trouble_here(&error))?;
-    let ours = ours.filter(|_| !round.site.relies_on_missing_acls).ok_or_else(|| unprotected(source.len()))?;
-    copied.retain(|name, _| ours.get(name).is_none_or(|acl| round.rules.acls.admits(&acl_text(acl))));
-    let names = |acls: &BTreeMap<String, Acl>| acls.keys().map(|name| (name.clone(), ())).collect_tree();
-    let changes = access::changes(&names(&source), &names(&ours), &copied);
-    changes.write.iter().for_each(|name| round.journal.remember(ACL, name, &[()]));
-    round.journal.flush().await?;
-    let mut added: Vec<Acl> = changes.write.iter().filter_map(|name| source.get(name).cloned()).collect();
-    // Rules that deny come first, so that nothing is allowed for a moment which the source denies.
-    added.sort_by_key(|acl| acl.allows);
-    findings.acls = source.len() - create_acls(&round.here, &added, findings).await?;
+    if !round.source.acls.is_empty()
+        && (here.without_acl == WithoutAcl::NoAuthorizer || round.site.relies_on_missing_acls)
+    {
+        return Err(unprotected(round.source.acls.len()));
+    }
+    let all: BTreeMap<String, Acl> =
+        round.source.acls.union(&here.acls).map(|acl| (acl_name(acl), acl.clone())).collect_tree();
+    let names = |side: &Inventory| side.acls.iter().map(|acl| (acl_name(acl), ())).collect_tree();
+    let entries = Entries { kind: ACL, source: names(&round.source), ours: names(here) };
+    let changes = entries.begin(round).await?;
+    let added = changes.write.iter().map(|name| all[name].clone()).collect();
+    let refused = copy::acls(&round.here, added).await.map_err(|error| trouble_here(&error))?;
+    changes.write.iter().filter(|_| refused.is_empty()).for_each(|name| entries.finish(round, name));
     for name in &changes.remove {
-        let Some(acl) = ours.get(name) else { continue };
-        round.here.delete(AclFilter::only(acl.clone())).await.map_err(|error| trouble_here(&error))?;
+        round.here.delete(AclFilter::only(all[name].clone())).await.map_err(|error| trouble_here(&error))?;
+        entries.finish(round, name);
     }
-    changes.remove.iter().chain(&changes.forget).for_each(|name| round.journal.forget(ACL, name));
-    Ok(())
+    let cause = |error| format!("An ACL of the source is refused here: {error}.");
+    Ok(refused.iter().map(|error| Trouble::new(cause(error), "Add it to the mirror's acls.exclude.")).collect())
 }
 
 fn unprotected(count: usize) -> Trouble {
     Trouble::new(
         format!("The source's {count} ACLs are not copied, because this cluster has no authorizer or no super users."),
-        format!("Set authorizer.class.name, and name the brokers' own login in super.users, or {SKIP_ACLS}."),
+        "Set authorizer.class.name, and name the brokers' own login in super.users, or set acls.exclude=.* in the \
+         mirror's settings.",
     )
 }
 
-/// Returns the number of ACLs that were refused.
-async fn create_acls(admin: &Admin, acls: &[Acl], findings: &mut Findings) -> Result<usize, Trouble> {
-    let mut refused = 0;
-    for some in acls.chunks(ACLS_MAX) {
-        let results = admin.create(some.to_vec()).await.map_err(|error| trouble_here(&error))?;
-        for error in results.into_iter().filter_map(Result::err) {
-            let cause = format!("An ACL of the source is refused here: {error}.");
-            findings.obstacles.push(Trouble::new(cause, "Add it to the mirror's acls.exclude.").of_mirror());
-            refused += 1;
+/// Sets the source's quotas, and removes the copies of those that it has removed. Returns what was refused.
+pub(super) async fn copy_quotas(round: &mut Round<'_>, here: &Inventory) -> Result<Vec<Trouble>, Trouble> {
+    let mut refused = Vec::new();
+    if !round.source.has_seen(Part::Quotas) || !here.has_seen(Part::Quotas) || round.rules.quotas.admits_nothing() {
+        return Ok(refused);
+    }
+    let values = |side: &Inventory| side.quotas.iter().map(|(name, limit)| (name.clone(), limit.value)).collect_tree();
+    let entries = Entries { kind: QUOTA, source: values(&round.source), ours: values(here) };
+    let changes = entries.begin(round).await?;
+    for name in &changes.write {
+        match copy::quota(&round.here, &round.source.quotas[name]).await {
+            Ok(()) => entries.finish(round, name),
+            Err(error) => {
+                let cause = format!("A quota of the source is refused here: {error}.");
+                refused.push(Trouble::new(cause, "Add it to the mirror's quotas.exclude."));
+            }
+        }
+    }
+    for name in &changes.remove {
+        copy::remove_quota(&round.here, &here.quotas[name]).await.map_err(|error| trouble_here(&error))?;
+        entries.finish(round, name);
+    }
+    Ok(refused)
+}
+
+/// Sets the settings of the source's groups, and removes the copies of those that it has removed. Returns what was refused.
+pub(super) async fn copy_group_settings(round: &mut Round<'_>, here: &Inventory) -> Result<Vec<Trouble>, Trouble> {
+    let entries = Entries { kind: GROUP_SETTING, source: group_settings(&round.source), ours: group_settings(here) };
+    let changes = entries.begin(round).await?;
+    let is_listed = round.source.has_seen(Part::Groups) && round.source.has_seen(Part::Offsets);
+    let mut by_group: BTreeMap<&str, settings::Changes> = BTreeMap::new();
+    for name in changes.write.iter().chain(changes.remove.iter().filter(|_| is_listed)) {
+        let Some((key, group)) = name.split_once(' ') else { continue };
+        let of_group = by_group.entry(group).or_default();
+        match entries.source.get(name) {
+            Some(value) => drop(of_group.set.insert(key.to_owned(), value.clone())),
+            None => of_group.unset.push(key.to_owned()),
+        }
+    }
+    by_group.retain(|group, _| [&round.source, here].iter().all(|side| side.has_seen_of(Part::GroupSettings, group)));
+    let mut refused = Vec::new();
+    for (group, changes) in by_group {
+        match copy::group_settings(&round.here, group, &changes).await {
+            Ok(()) => changes
+                .set
+                .keys()
+                .chain(&changes.unset)
+                .for_each(|key| entries.finish(round, &format!("{key} {group}"))),
+            Err(error) => {
+                let cause = format!("The settings of a group are refused here: {error}.");
+                refused.push(Trouble::new(cause, "Remove that cause, or give the group another value here."));
+            }
         }
     }
     Ok(refused)
 }
 
-/// Returns the ACLs by their names, or None for a cluster without an authorizer.
-async fn acls(admin: &Admin) -> Result<Option<BTreeMap<String, Acl>>, RequestError> {
-    match admin.list(AclFilter::all()).await {
-        Ok(acls) => Ok(Some(acls.into_iter().map(|acl| (acl_name(&acl), acl)).collect_tree())),
-        Err(error) if error.code() == Some(ErrorCode::SECURITY_DISABLED) || is_unsupported(&error) => Ok(None),
-        Err(error) => Err(error),
+/// Returns the values by names such as `share.isolation.level workers`.
+fn group_settings(side: &Inventory) -> BTreeMap<String, String> {
+    let mut values = BTreeMap::new();
+    for (name, group) in &side.groups {
+        let known = group.settings.overrides.iter().filter(|(key, _)| settings::is_group_setting(key));
+        values.extend(known.map(|(key, value)| (format!("{key} {name}"), value.clone())));
     }
-}
-
-/// Sets the source's quotas, and removes the copies of those that it has removed.
-pub(super) async fn copy_quotas(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), Trouble> {
-    if round.rules.quotas.admits_nothing() {
-        return Ok(());
-    }
-    let mut source = match quotas(&round.there).await {
-        Err(error) if is_unsupported(&error) => {
-            findings.notes.push("Quotas are not copied, because Kafka before 2.6 does not list them.".to_owned());
-            return Ok(());
-        }
-        found => found.map_err(|error| unreadable_quotas(&error))?,
-    };
-    let ours = quotas(&round.here).await.map_err(|error| trouble_here(&error))?;
-    let is_admitted = |limit: &Limit| round.rules.quotas.admits(&entity_text(&limit.entity));
-    source.retain(|_, limit| is_admitted(limit));
-    let mut copied: BTreeMap<String, Vec<f64>> = round.journal.all(QUOTA);
-    copied.retain(|name, _| ours.get(name).is_none_or(is_admitted));
-    let values =
-        |all: &BTreeMap<String, Limit>| all.iter().map(|(name, limit)| (name.clone(), limit.value)).collect_tree();
-    let changes = access::changes(&values(&source), &values(&ours), &copied);
-    findings.quotas = source.len() - changes.kept.len();
-    for name in &changes.write {
-        let Some(limit) = source.get(name) else { continue };
-        let both: Vec<f64> = ours.get(name).into_iter().chain([limit]).map(|limit| limit.value).collect();
-        round.journal.remember(QUOTA, name, &both);
-        round.journal.flush().await?;
-        round.here.alter(limit.quota().set(&limit.key, limit.value)).await.map_err(|error| refused_quota(&error))?;
-        round.journal.remember(QUOTA, name, &[limit.value]);
-    }
-    for name in &changes.remove {
-        let Some(limit) = ours.get(name) else { continue };
-        round.here.alter(limit.quota().unset(&limit.key)).await.map_err(|error| trouble_here(&error))?;
-    }
-    changes.remove.iter().chain(&changes.forget).for_each(|name| round.journal.forget(QUOTA, name));
-    let kept = changes.kept.into_iter().collect_tree();
-    findings.note_names("These quotas were set here, and differ from the source's", &kept);
-    Ok(())
-}
-
-fn unreadable_quotas(error: &RequestError) -> Trouble {
-    let remedy =
-        "Allow the mirror's login DescribeConfigs on the cluster there, or set quotas.exclude=.* in its settings.";
-    Trouble::new(format!("The source's quotas cannot be read: {error}."), remedy)
-}
-
-fn refused_quota(error: &RequestError) -> Trouble {
-    Trouble::new(format!("A quota of the source is refused here: {error}."), "Add it to the mirror's quotas.exclude.")
-}
-
-impl Limit {
-    fn quota(&self) -> Quota {
-        self.entity.iter().fold(Quota::default(), |quota, (kind, name)| quota.and(kind, name.as_deref()))
-    }
-}
-
-/// Returns the quotas by names such as `producer_byte_rate of user=alice`.
-async fn quotas(admin: &Admin) -> Result<BTreeMap<String, Limit>, RequestError> {
-    let mut listed = admin.list(QuotaFilter::all()).await?;
-    // Kafka with ZooKeeper lists the quotas of addresses only on their own, and before 2.8 not at all.
-    listed.extend(admin.list(QuotaFilter::all().of_any("ip")).await.unwrap_or_default());
-    let mut limits = BTreeMap::new();
-    for (entity, values) in listed {
-        for (key, value) in values {
-            limits.insert(format!("{key} of {}", entity_text(&entity)), Limit { entity: entity.clone(), key, value });
-        }
-    }
-    Ok(limits)
-}
-
-/// Notes the source's SCRAM users who have no credential here.
-pub(super) async fn name_missing_users(round: &Round<'_>, findings: &mut Findings) {
-    match (users(&round.there).await, users(&round.here).await) {
-        (Ok(source), Ok(ours)) => findings.note_names(
-            "SCRAM passwords cannot be copied. Set them here with `ottla configs` for these users",
-            &source.difference(&ours).cloned().collect_tree(),
-        ),
-        (Err(error), _) | (_, Err(error)) => {
-            let why = if is_unsupported(&error) {
-                "Kafka before 2.7 does not list them".to_owned()
-            } else {
-                error.to_string()
-            };
-            findings.notes.push(format!("SCRAM passwords cannot be copied, and it is unknown who has one: {why}."));
-        }
-    }
-}
-
-async fn users(admin: &Admin) -> Result<BTreeSet<String>, RequestError> {
-    Ok(admin.list(Users::all()).await?.into_keys().collect_tree())
+    values
 }

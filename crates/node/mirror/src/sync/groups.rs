@@ -2,21 +2,21 @@
 
 use super::journal::Journal;
 use super::round::{Findings, Round, trouble_here};
+use crate::inventory::{Group, Part};
 use crate::plan::offsets::{self, Ours, Settled};
-use crate::query::{self, Group, GroupOffsets};
-use crate::source::trouble_asking;
-use crate::status::Trouble;
+use crate::plan::points::{Point, Points, Progress, Released};
+use crate::query::{self, GroupOffsets};
+use crate::status::{Positions, Trouble};
 use ottla_client::admin::{At, ByPartition, LogOffsets, ShareOffsets};
-use ottla_client::{Admin, Offsets, RequestError, Route, TopicPartition, by_topic};
+use ottla_client::{Admin, Offsets, RequestError, TopicPartition};
 use ottla_host::CollectTree;
-use ottla_messages::api::ApiKey;
-use ottla_messages::offset_commit::{
-    self, OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
 use ottla_metadata::mirror::{MEMBER_ID, State};
-use ottla_wire::{ApiVersion, ErrorCode};
+use ottla_wire::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+/// The pauses in which a round waits for the records of its own point. After them, a later round commits its offsets.
+const PAUSES_MS: [u64; 4] = [0, 50, 250, 700];
 /// The kind of the journal's entries, which are named after their groups.
 const KIND: &str = "group";
 /// The errors by which a coordinator refuses offsets from outside while the group has members.
@@ -30,74 +30,188 @@ const HAS_MEMBERS: [ErrorCode; 4] = [
 /// What earlier rounds have settled for a group, by topic and partition.
 type Memory = BTreeMap<String, BTreeMap<i32, Settled>>;
 
+/// The states of the topics that are copies.
+type States = BTreeMap<String, State>;
+
 /// What a round knows of this cluster.
 struct Here {
     high_watermarks: ByPartition<i64>,
-    /// The offsets of the groups. It lacks those that cannot be read.
-    offsets: BTreeMap<String, GroupOffsets>,
-    draining: BTreeSet<String>,
+    groups: BTreeMap<String, query::Group>,
 }
 
 /// The offsets of one group that are to be settled.
-#[derive(Default)]
 struct Plan {
-    due: GroupOffsets,
+    due: Group,
     memory: Memory,
+    is_ahead: bool,
 }
 
 /// Copies the offsets in mirror topics. A failure is an obstacle, and the round goes on.
-pub(super) async fn copy(round: &mut Round<'_>, findings: &mut Findings) {
-    if let Err(trouble) = try_copy(round, findings).await {
+pub(super) async fn copy(round: &mut Round<'_>, points: &mut Points, findings: &mut Findings) {
+    if let Err(trouble) = try_copy(round, points, findings).await {
         let cause = format!("The offsets of groups are not copied. {}", trouble.cause);
         findings.obstacles.push(Trouble::new(cause, trouble.remedy).of_mirror());
     }
 }
 
-async fn try_copy(round: &mut Round<'_>, findings: &mut Findings) -> Result<(), Trouble> {
-    let states: BTreeMap<String, State> =
-        round.copies().into_iter().map(|copy| (copy.name, copy.settings.state)).collect_tree();
+async fn try_copy(round: &mut Round<'_>, points: &mut Points, findings: &mut Findings) -> Result<(), Trouble> {
+    let states: States = round.copies().into_iter().map(|copy| (copy.name, copy.settings.state)).collect_tree();
     if states.is_empty() {
-        findings.ahead = Some(BTreeSet::new());
+        *points = Points::default();
+        round.journal.positions = Positions::default();
         return Ok(());
     }
-    let mut groups = query::groups(&round.there, &round.rules.groups).await.map_err(|error| trouble_asking(&error))?;
-    let mut memories: BTreeMap<String, Memory> = round.journal.all(KIND);
-    for group in &mut groups {
-        match &mut group.offsets {
-            Ok(offsets) => offsets.retain(|place, _| states.contains_key(&place.topic)),
-            Err(error) => {
-                findings.obstacles.push(trouble_asking(error).of_mirror());
-                memories.remove(&group.name);
-            }
-        }
-    }
-    groups.retain(|group| group.offsets.as_ref().is_ok_and(|offsets| !offsets.is_empty()));
+    let groups = in_copies(round.source.groups.clone(), &states);
     findings.groups = groups.len();
-    let here = look_here(&round.here, &groups, &states).await.map_err(|error| trouble_here(&error))?;
-    let mut busy = BTreeSet::new();
-    findings.ahead = Some(BTreeSet::new());
-    for group in &groups {
-        let plan = plan(group, &here, memories.remove(&group.name).unwrap_or_default(), findings);
-        match commit(&round.here, group, &plan.due).await {
-            Ok(()) => round.journal.remember(KIND, &group.name, &plan.memory),
-            Err(error) if is_busy(&error) && !plan.due.keys().any(|place| here.draining.contains(&place.topic)) => {
-                busy.insert(group.name.clone());
-            }
-            Err(error) => findings.obstacles.push(uncommitted(&group.name, &error).of_mirror()),
-        }
+    let ends = round.source.partitions().map(|(place, partition)| (place, partition.end)).collect_tree();
+    points.push(Point { groups: groups.clone(), ends });
+    let released = release(round, points, &states).await.map_err(|error| trouble_here(&error))?;
+    let here = look_here(round, &states).await.map_err(|error| trouble_here(&error))?;
+    if let Some(released) = released {
+        commit(round, released, &here, &states, findings).await?;
     }
-    let unfinished = groups.iter().filter(|group| group.is_share() && is_behind(group, &here));
-    let unfinished: BTreeSet<String> = unfinished.map(|group| group.name.clone()).collect_tree();
+    remove_deleted(round, &here, &states).await;
+    let copied = copied(round.journal);
+    let is_placed = |name: &str, place| {
+        copied.get(name).is_some_and(|all| all.contains_key(place)) || matches!(here.offset(name, place), Ours::At(_))
+    };
+    let unplaced = groups.iter().filter(|(name, group)| !group.offsets.keys().all(|place| is_placed(name, place)));
+    round.journal.positions.unplaced = unplaced.map(|(name, _)| name.clone()).collect_tree();
+    let unfinished = groups.iter().filter(|(_, group)| group.is_share() && is_behind(group, &here));
     let again = "These share groups get every record from their start offset again, also acknowledged ones, unless \
                  `ottla share-groups --reset-offsets` moves it on";
-    findings.note_names(again, &unfinished);
-    memories.keys().for_each(|gone| round.journal.forget(KIND, gone));
+    findings.note_names(again, &unfinished.map(|(name, _)| name.clone()).collect_tree());
+    Ok(())
+}
+
+fn in_copies(mut groups: BTreeMap<String, Group>, states: &States) -> BTreeMap<String, Group> {
+    groups.values_mut().for_each(|group| group.offsets.retain(|place, _| states.contains_key(&place.topic)));
+    groups.retain(|_, group| !group.offsets.is_empty());
+    groups
+}
+
+fn places(round: &Round<'_>, states: &States) -> Vec<TopicPartition> {
+    round.source.partitions().map(|(place, _)| place).filter(|place| states.contains_key(&place.topic)).collect()
+}
+
+/// Returns the newest point whose records are here. A switch does not wait for the topics that stay on the source.
+async fn release(round: &Round<'_>, points: &mut Points, states: &States) -> Result<Option<Released>, RequestError> {
+    let awaited =
+        if states.values().any(|state| *state == State::Draining) { State::Draining } else { State::Mirroring };
+    let mut released = None;
+    for pause in PAUSES_MS {
+        round.site.sleep(Duration::from_millis(pause)).await;
+        let mut ours = BTreeMap::new();
+        for (place, stable) in
+            query::offsets(&round.here, LogOffsets::of(places(round, states), At::Latest).committed()).await?
+        {
+            let is_awaited = states.get(&place.topic) == Some(&awaited);
+            ours.insert(place, Progress { stable: stable.ok(), is_awaited });
+        }
+        released = points.release(round.site.host.clock.monotonic(), &ours).or(released);
+        if points.is_empty() {
+            break;
+        }
+    }
+    Ok(released)
+}
+
+async fn commit(
+    round: &mut Round<'_>,
+    released: Released,
+    here: &Here,
+    states: &States,
+    findings: &mut Findings,
+) -> Result<(), Trouble> {
+    let mut memories: BTreeMap<String, Memory> = round.journal.all(KIND);
+    let mut plans = BTreeMap::new();
+    for (name, group) in in_copies(released.groups, states) {
+        let plan = plan(&name, &group, here, memories.remove(&name).unwrap_or_default(), findings);
+        plans.insert(name, plan);
+    }
+    let names = |is_meant: fn(&Plan) -> bool| {
+        plans.iter().filter(move |(_, plan)| is_meant(plan)).map(|(name, _)| name.clone())
+    };
+    round.journal.positions.ahead = names(|plan| plan.is_ahead).collect_tree();
+    round.journal.expose(names(|plan| !plan.due.offsets.is_empty()).collect(), released.stuck).await?;
+    let mut busy = BTreeSet::new();
+    for (name, plan) in plans {
+        let drains = plan.due.offsets.keys().any(|place| states.get(&place.topic) == Some(&State::Draining));
+        match crate::copy::offsets(&round.here, &name, &plan.due, MEMBER_ID).await {
+            Ok(()) => round.journal.remember(KIND, &name, &plan.memory),
+            Err(error) if is_busy(&error) && !drains => drop(busy.insert(name)),
+            Err(error) => findings.obstacles.push(uncommitted(&name, &error).of_mirror()),
+        }
+    }
     findings.note_names("These groups have members here, so their offsets are not copied before a switch", &busy);
     Ok(())
 }
 
+/// Removes the copied offsets that the source has deleted. After a failure the next round tries again, and the comparison
+/// names the group meanwhile.
+async fn remove_deleted(round: &mut Round<'_>, here: &Here, states: &States) {
+    let mut memories: BTreeMap<String, Memory> = round.journal.all(KIND);
+    for (name, mut gone) in copied(round.journal) {
+        let theirs = round.source.groups.get(&name);
+        gone.retain(|place, _| {
+            states.contains_key(&place.topic) && theirs.is_none_or(|it| !it.offsets.contains_key(place))
+        });
+        let is_seen = round.rules.groups.admits(&name) && round.source.has_seen_of(Part::Offsets, &name);
+        if gone.is_empty() || !is_seen || !matches!(remove(round, here, &name, &gone).await, Ok(true)) {
+            continue;
+        }
+        let mut memory = memories.remove(&name).unwrap_or_default();
+        memory.retain(|topic, partitions| {
+            partitions.retain(|number, _| !gone.contains_key(&TopicPartition::new(topic, *number)));
+            !partitions.is_empty()
+        });
+        if memory.is_empty() {
+            round.journal.forget(KIND, &name);
+        } else {
+            round.journal.remember(KIND, &name, &memory);
+        }
+    }
+}
+
+/// Deletes those offsets of `gone` that have not moved here. Returns false if the source still has one of them.
+async fn remove(
+    round: &Round<'_>,
+    here: &Here,
+    name: &str,
+    gone: &BTreeMap<TopicPartition, i64>,
+) -> Result<bool, RequestError> {
+    let Some(group) = here.groups.get(name) else { return Ok(true) };
+    // A list leaves out the groups of a coordinator that is away, and those that the login may not see. This request fails then.
+    let theirs = offsets_at(&round.there, group).await?;
+    // A share group loses the offsets of a whole topic at once.
+    let is_hit = |place: &TopicPartition| {
+        gone.contains_key(place) || (group.is_share() && gone.keys().any(|it| it.topic == place.topic))
+    };
+    if theirs.keys().any(is_hit) {
+        return Ok(false);
+    }
+    let ours = group.offsets.clone()?.into_iter().filter(|(place, own)| gone.get(place) == Some(&own.offset));
+    let unmoved: Vec<TopicPartition> = ours.map(|(place, _)| place).collect();
+    if unmoved.is_empty() {
+        return Ok(true);
+    }
+    if group.is_share() {
+        let starts =
+            unmoved.into_iter().fold(ShareOffsets::of(name), |starts, place| starts.partition(place, At::Latest));
+        return Ok(round.here.delete(starts).await?.values().all(Result::is_ok));
+    }
+    Ok(round.here.delete(Offsets::of(name).partitions(unmoved)).await?.values().all(Result::is_ok))
+}
+
+async fn offsets_at(admin: &Admin, group: &query::Group) -> Result<GroupOffsets, RequestError> {
+    if group.is_share() {
+        return query::share_offsets(admin, &group.name).await;
+    }
+    query::or_none(admin.describe(Offsets::of(&group.name)).await)
+}
+
 fn is_behind(group: &Group, here: &Here) -> bool {
-    let mut offsets = group.offsets.iter().flatten();
+    let mut offsets = group.offsets.iter();
     offsets.any(|(place, start)| matches!(here.high_watermarks.get(place), Some(Ok(end)) if start.offset < *end))
 }
 
@@ -116,33 +230,25 @@ fn uncommitted(group: &str, error: &RequestError) -> Trouble {
 
 /// Reads our high watermarks and offsets. The watermarks are read after the source's offsets, so that they limit none
 /// of those once the copy is whole.
-async fn look_here(admin: &Admin, groups: &[Group], states: &BTreeMap<String, State>) -> Result<Here, RequestError> {
-    let mut places = BTreeSet::new();
-    for offsets in groups.iter().filter_map(|group| group.offsets.as_ref().ok()) {
-        places.extend(offsets.keys().cloned());
-    }
-    let draining = states.iter().filter(|(_, state)| **state == State::Draining).map(|(name, _)| name.clone());
-    let draining: BTreeSet<String> = draining.collect_tree();
-    let high_watermarks = query::offsets(admin, LogOffsets::of(places, At::Latest)).await?;
-    let mut offsets = BTreeMap::new();
-    let readable: Vec<&Group> = groups.iter().filter(|group| !group.is_share()).collect();
-    let wanted: Vec<Offsets> = readable.iter().map(|group| Offsets::of(&group.name)).collect();
-    for (group, found) in readable.into_iter().zip(admin.describe(wanted).await?) {
-        offsets.extend(query::or_none(found).ok().map(|found| (group.name.clone(), found)));
-    }
-    for group in groups {
-        if group.is_share()
-            && let Ok(found) = query::share_offsets(admin, &group.name).await
-        {
-            offsets.insert(group.name.clone(), found);
-        }
-    }
-    Ok(Here { high_watermarks, offsets, draining })
+async fn look_here(round: &Round<'_>, states: &States) -> Result<Here, RequestError> {
+    let high_watermarks = query::offsets(&round.here, LogOffsets::of(places(round, states), At::Latest)).await?;
+    let groups = query::groups(&round.here, &round.rules.groups).await?;
+    Ok(Here { high_watermarks, groups: groups.into_iter().map(|group| (group.name.clone(), group)).collect_tree() })
 }
 
-fn plan(group: &Group, here: &Here, memory: Memory, findings: &mut Findings) -> Plan {
-    let mut plan = Plan { due: GroupOffsets::new(), memory };
-    for (place, source) in group.offsets.iter().flatten() {
+impl Here {
+    fn offset(&self, group: &str, place: &TopicPartition) -> Ours<'_> {
+        match self.groups.get(group).map(|group| &group.offsets) {
+            Some(Ok(offsets)) => offsets.get(place).map_or(Ours::Absent, Ours::At),
+            Some(Err(_)) => Ours::Unknown,
+            None => Ours::Absent,
+        }
+    }
+}
+
+fn plan(name: &str, group: &Group, here: &Here, memory: Memory, findings: &mut Findings) -> Plan {
+    let mut plan = Plan { due: Group { kind: group.kind.clone(), ..Group::default() }, memory, is_ahead: false };
+    for (place, source) in &group.offsets {
         let high_watermark = match here.high_watermarks.get(place) {
             Some(Ok(offset)) => *offset,
             Some(Err(error)) => {
@@ -153,65 +259,15 @@ fn plan(group: &Group, here: &Here, memory: Memory, findings: &mut Findings) -> 
             None => continue,
         };
         let wanted = offsets::limited(source, high_watermark);
-        let ours =
-            here.offsets.get(&group.name).map_or(Ours::Unknown, |all| all.get(place).map_or(Ours::Absent, Ours::At));
+        let ours = here.offset(name, place);
         let settled = plan.memory.entry(place.topic.clone()).or_default().insert(place.partition, Settled::of(&wanted));
         if offsets::is_due(&wanted, ours, settled.as_ref(), high_watermark) {
-            plan.due.insert(place.clone(), wanted);
+            plan.due.offsets.insert(place.clone(), wanted);
         } else if matches!(ours, Ours::At(ours) if ours.offset > source.offset) {
-            findings.ahead.get_or_insert_default().insert(group.name.clone());
+            plan.is_ahead = true;
         }
     }
     plan
-}
-
-async fn commit(admin: &Admin, group: &Group, due: &GroupOffsets) -> Result<(), RequestError> {
-    if due.is_empty() {
-        return Ok(());
-    }
-    if group.is_share() {
-        let mut starts = ShareOffsets::of(&group.name);
-        for (place, start) in due {
-            starts = starts.partition(place.clone(), At::Offset(start.offset));
-        }
-        return admin.alter(starts).await;
-    }
-    let with_names = Some(ApiVersion(offset_commit::TOPIC_IDS.since - 1));
-    let reply = admin.ask_in(with_names, &Route::Group(group.name.clone()), &request(&group.name, due)).await?;
-    let unreadable =
-        |error| RequestError::Unreadable { peer: "the coordinator".into(), api: ApiKey::OffsetCommit, error };
-    for topic in &reply.body().map_err(unreadable)?.topics {
-        if let Some(refused) = topic.partitions.iter().find(|partition| partition.error_code != 0) {
-            let subject = TopicPartition::new(topic.name.as_ref(), refused.partition_index).to_string();
-            return Err(RequestError::Refused {
-                subject,
-                code: ErrorCode::from_code(refused.error_code),
-                message: None,
-            });
-        }
-    }
-    Ok(())
-}
-
-fn request<'a>(group: &'a str, due: &'a GroupOffsets) -> OffsetCommitRequest<'a> {
-    let mut topics = Vec::new();
-    for (name, offsets) in by_topic(due) {
-        let partitions = offsets.into_iter().map(|(partition_index, committed)| OffsetCommitRequestPartition {
-            partition_index,
-            committed_offset: committed.offset,
-            committed_leader_epoch: committed.leader_epoch.unwrap_or(-1),
-            committed_metadata: Some(committed.metadata.as_str().into()),
-        });
-        let partitions = partitions.collect();
-        topics.push(OffsetCommitRequestTopic { name: name.into(), partitions, ..OffsetCommitRequestTopic::default() });
-    }
-    OffsetCommitRequest {
-        group_id: group.into(),
-        generation_id_or_member_epoch: -1,
-        member_id: MEMBER_ID.into(),
-        topics,
-        ..OffsetCommitRequest::default()
-    }
 }
 
 /// Returns the offsets that earlier rounds have taken from the source, by group.

@@ -1,18 +1,21 @@
 //! The sync task's records in the topic of the reports: what it remembers, and what it reports.
 
 use crate::overview::{Reports, Snapshot};
-use crate::status::{self, Key, SyncReport, Trouble, encode};
+use crate::status::{self, Key, Positions, SyncReport, Trouble, encode};
 use ottla_client::{Client, NewRecord, Producer};
 use ottla_host::CollectTree;
 use ottla_metadata::Image;
 use ottla_metadata::mirror::{Mirror, MirrorTopic};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 /// How long a record may take to be written.
 const DELIVERY_TIMEOUT_MS: u32 = 15_000;
+
+/// The most names in one list of a report, which has to fit into one record.
+const NAMES_MAX: usize = 1_000;
 
 /// The records of one mirror.
 pub(super) struct Journal {
@@ -22,10 +25,10 @@ pub(super) struct Journal {
     copied: BTreeMap<Key, Vec<u8>>,
     /// The changes that are not written yet. None removes a key.
     pending: BTreeMap<Key, Option<Vec<u8>>>,
-    /// The request of the last report.
-    pub(super) answered: i64,
-    /// The groups that were ahead in the last report.
-    pub(super) ahead: Vec<String>,
+    /// The last report.
+    pub(super) last: SyncReport,
+    /// The groups for the next report. They stay as they are while the source is away.
+    pub(super) positions: Positions,
 }
 
 impl Journal {
@@ -41,13 +44,14 @@ impl Journal {
         let producer = producer.set("max.in.flight.requests.per.connection", 1).set("request.timeout.ms", 5_000);
         let producer = producer.set("delivery.timeout.ms", DELIVERY_TIMEOUT_MS).start().await.map_err(unusable)?;
         let own = snapshot.rows().iter().filter(|(key, _)| matches!(key, Key::Copied { .. }) && key.mirror() == mirror);
+        let last = snapshot.sync(mirror).unwrap_or_default();
         let mut journal = Journal {
             mirror: mirror.to_owned(),
             producer,
             copied: own.map(|(key, value)| (key.clone(), value.clone())).collect_tree(),
             pending: orphans(&snapshot, &image()).into_iter().map(|key| (key, None)).collect_tree(),
-            ahead: snapshot.sync(mirror).map(|report| report.ahead).unwrap_or_default(),
-            answered: snapshot.sync(mirror).map_or(0, |report| report.request),
+            positions: last.positions.clone(),
+            last,
         };
         journal.flush().await?;
         Ok(journal)
@@ -80,12 +84,28 @@ impl Journal {
         }
     }
 
-    /// Writes the changes and then a report.
-    pub(super) async fn report(&mut self, report: &SyncReport) -> Result<(), Trouble> {
+    /// Reports groups before their offsets pass the `stuck` topics, so that a failover at any moment names them.
+    pub(super) async fn expose(&mut self, groups: Vec<String>, stuck: BTreeSet<String>) -> Result<(), Trouble> {
+        self.positions.exposed.extend(groups);
+        if stuck.is_empty() {
+            self.positions.exposed.clear();
+        }
+        self.positions.stuck = stuck;
+        if self.positions.exposed.is_subset(&self.last.positions.exposed) {
+            return Ok(());
+        }
+        self.report(self.last.clone()).await
+    }
+
+    /// Writes the changes, and then a report with the present positions.
+    pub(super) async fn report(&mut self, report: SyncReport) -> Result<(), Trouble> {
         self.flush().await?;
-        self.pending.insert(Key::Sync { mirror: self.mirror.clone() }, Some(encode(report)));
-        self.answered = report.request;
-        self.ahead.clone_from(&report.ahead);
+        self.last = SyncReport { positions: self.positions.clone(), ..report };
+        let Positions { ahead, unplaced, exposed, stuck } = &mut self.last.positions;
+        for names in [ahead, unplaced, exposed, stuck].into_iter().filter(|names| names.len() > NAMES_MAX) {
+            *names = names.iter().take(NAMES_MAX).cloned().chain(["…".to_owned()]).collect_tree();
+        }
+        self.pending.insert(Key::Sync { mirror: self.mirror.clone() }, Some(encode(&self.last)));
         self.flush().await
     }
 

@@ -4,25 +4,28 @@
 mod access;
 mod groups;
 mod journal;
-mod registry;
 mod round;
 mod schemas;
 mod starts;
 mod switched;
 mod topics;
+mod whole;
 
+use crate::inventory::{self, Scope};
+use crate::plan::points::Points;
 use crate::settings::{REQUEST, Rules};
 use crate::source::{Source, trouble_asking, trouble_connecting};
 use crate::status::{INTERVAL, SyncReport, Trouble};
 use journal::Journal;
 use ottla_client::Client;
-use ottla_client::admin::{ClusterId, Configs, Topics};
+use ottla_client::admin::{ClusterId, Configs};
 use ottla_host::{CollectTree, Monotonic};
 use ottla_metadata::mirror::{self, Mirror, MirrorTopic, SOURCE_CLUSTER_ID};
 pub use round::Site;
 use round::{Findings, Round, trouble_here};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use whole::WholeRounds;
 
 /// The time between two rounds that also copy settings, ACLs, quotas and schemas.
 const WHOLE_ROUND_INTERVAL: Duration = Duration::from_secs(30);
@@ -38,7 +41,8 @@ struct Task<'a> {
     /// The mirror with its secrets. A failed round drops this and the client, so that the next one reads the files again.
     resolved: Option<Mirror>,
     source: Option<Source>,
-    importer: schemas::Importer,
+    points: Points,
+    whole: WholeRounds,
     /// What the last whole round has found beyond topics and offsets.
     slow: Findings,
     next_whole: Monotonic,
@@ -94,7 +98,8 @@ impl<'a> Task<'a> {
             here,
             resolved: None,
             source: None,
-            importer: schemas::Importer::default(),
+            points: Points::default(),
+            whole: WholeRounds::default(),
             slow: Findings::default(),
             next_whole: site.host.clock.monotonic(),
             logged: BTreeSet::new(),
@@ -105,13 +110,17 @@ impl<'a> Task<'a> {
         let mirror = self.resolved.take().map_or_else(|| (self.site.resolve)(self.mirror), Ok)?;
         let rules = Rules::read(&mirror.settings)
             .map_err(|fault| Trouble::new(format!("A setting of the mirror is wrong: {fault}."), "Correct it."))?;
-        let is_requested = rules.request != self.journal.answered;
+        let is_requested = rules.request != self.journal.last.request;
         if !self.has_copies() {
             // A failover needs no source, so this comes before the first request to it.
             schemas::release(self.site, &mirror, &rules, &mut self.journal).await?;
         }
         let source = self.reach(&mirror, &rules).await?;
-        let listed = source.admin().list(Topics::all().without_internal()).await;
+        let image = (self.site.image)();
+        let is_own = |name: &str| MirrorTopic::find(&image, name).is_some_and(|topic| topic.mirror == mirror.name);
+        let scope =
+            Scope { rules: &rules, topics: &|name| rules.copies_topic(name) || is_own(name), position_topics: &[] };
+        let positions = inventory::positions(&source.admin(), scope).await;
         let mut round = Round {
             site: self.site,
             mirror: &mirror,
@@ -119,17 +128,17 @@ impl<'a> Task<'a> {
             is_requested,
             here: self.here.admin(),
             there: source.admin(),
-            listed: listed.map_err(|error| trouble_asking(&error))?,
+            scope,
+            source: positions.map_err(|error| trouble_asking(&error))?,
             journal: &mut self.journal,
         };
         Box::pin(topics::copy(&mut round, findings)).await?;
-        Box::pin(groups::copy(&mut round, findings)).await;
+        Box::pin(groups::copy(&mut round, &mut self.points, findings)).await;
         let now = self.site.host.clock.monotonic();
         if now >= self.next_whole {
-            let mut slow = Findings::default();
-            Box::pin(whole(&mut round, &mut self.importer, &mut slow)).await?;
-            self.slow = slow;
-            self.next_whole = now + WHOLE_ROUND_INTERVAL;
+            self.slow = Box::pin(self.whole.run(&mut round, &findings.obstacles)).await?;
+            // A large registry must leave most of the time to the offsets.
+            self.next_whole = now + WHOLE_ROUND_INTERVAL.max(self.site.host.clock.monotonic().since(now) * 4);
         }
         self.source = Some(source);
         self.resolved = Some(mirror);
@@ -173,12 +182,13 @@ impl<'a> Task<'a> {
 
     async fn report(&mut self, mut findings: Findings, failure: Option<Trouble>) -> Result<(), Trouble> {
         findings.add(self.slow.clone());
-        findings.ahead.get_or_insert_with(|| self.journal.ahead.iter().cloned().collect_tree());
+        // What differed when the source last responded is what a failover has to name.
+        let found = if failure.is_some() { self.journal.last.clone() } else { findings.into_report() };
         let report = SyncReport {
             time_ms: self.site.host.clock.wall().0,
             request: self.mirror.get(REQUEST).and_then(|text| text.parse().ok()).unwrap_or(0),
             failure,
-            ..findings.into_report()
+            ..found
         };
         let obstacles = report.obstacles.iter().map(|obstacle| &obstacle.trouble);
         let troubles: BTreeSet<Trouble> = report.failure.iter().chain(obstacles).cloned().collect_tree();
@@ -186,28 +196,6 @@ impl<'a> Task<'a> {
             tracing::warn!(mirror = self.mirror.name, %trouble, "a mirror does not copy everything");
         }
         self.logged = troubles;
-        self.journal.report(&report).await
+        self.journal.report(report).await
     }
-}
-
-/// Copies what changes seldom. A mirror whose topics are all stopped changes nothing any more.
-async fn whole(
-    round: &mut Round<'_>,
-    importer: &mut schemas::Importer,
-    findings: &mut Findings,
-) -> Result<(), Trouble> {
-    switched::check(round, findings).await?;
-    if round.copies().is_empty() {
-        return Ok(());
-    }
-    topics::copy_settings(round, findings).await?;
-    starts::check(round, findings).await?;
-    let results = [
-        access::copy_acls(round, findings).await,
-        access::copy_quotas(round, findings).await,
-        Box::pin(importer.copy(round, findings)).await,
-    ];
-    findings.obstacles.extend(results.into_iter().filter_map(Result::err).map(Trouble::of_mirror));
-    access::name_missing_users(round, findings).await;
-    Ok(())
 }

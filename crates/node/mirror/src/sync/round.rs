@@ -1,16 +1,16 @@
 //! What the steps of one round share, and what they find.
 
 use super::journal::Journal;
+use crate::inventory::{Inventory, Scope, Topic};
 use crate::plan::topics::Side;
-use crate::settings::Rules;
+use crate::registry::Registry;
+use crate::settings::{Registries, RegistryAccess, Rules};
 use crate::status::{Obstacle, SyncReport, Trouble, listed};
-use ottla_client::admin::TopicDescription;
 use ottla_client::{Admin, Client};
 use ottla_host::Host;
 use ottla_metadata::Image;
 use ottla_metadata::mirror::{Mirror, MirrorTopic};
 use ottla_metadata::settings::describe::Configs;
-use ottla_wire::ids::LeaderEpoch;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -45,8 +45,9 @@ pub(super) struct Round<'a> {
     pub(super) is_requested: bool,
     pub(super) here: Admin,
     pub(super) there: Admin,
-    /// The source's topics by name.
-    pub(super) listed: Vec<TopicDescription>,
+    pub(super) scope: Scope<'a>,
+    /// The source's positions and topics. A whole round adds the other parts.
+    pub(super) source: Inventory,
     pub(super) journal: &'a mut Journal,
 }
 
@@ -63,8 +64,7 @@ pub(super) struct Copy {
 pub(super) struct Findings {
     pub(super) obstacles: Vec<Obstacle>,
     pub(super) notes: Vec<String>,
-    /// The groups that are ahead of the source here. None if the round could not compare them.
-    pub(super) ahead: Option<BTreeSet<String>>,
+    pub(super) lagging: Vec<Obstacle>,
     pub(super) groups: usize,
     pub(super) acls: usize,
     pub(super) quotas: usize,
@@ -87,10 +87,10 @@ impl Site {
 }
 
 impl Round<'_> {
-    /// Returns the source's topic of this name.
-    pub(super) fn source_topic(&self, name: &str) -> Option<&TopicDescription> {
-        let at = self.listed.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok()?;
-        self.listed.get(at)
+    /// Returns a client of one of the two registries, if schemas are copied.
+    pub(super) fn registry(&self, side: fn(&Registries) -> &RegistryAccess) -> Result<Option<Registry>, Trouble> {
+        let access = self.rules.registries.as_ref().map(side);
+        access.map(|access| Registry::new(&self.site.host, &self.mirror.settings, access)).transpose()
     }
 
     /// Returns the topics that this mirror copies or has paused. One whose original is gone is left out, and its leaders
@@ -100,7 +100,7 @@ impl Round<'_> {
         let own =
             MirrorTopic::all(&image).filter(|(_, topic)| topic.mirror == self.mirror.name && topic.state.is_copy());
         let copy = |(name, settings): (&str, MirrorTopic)| {
-            let source = source_side(self.source_topic(name)?, None);
+            let source = source_side(self.source.topics.get(name)?, None);
             let ours = our_side(&image, name).filter(|ours| ours.follows(&source))?;
             Some(Copy { name: name.to_owned(), ours, source, settings })
         };
@@ -109,9 +109,8 @@ impl Round<'_> {
 }
 
 /// Returns a topic of the source as the plans take it.
-pub(super) fn source_side(topic: &TopicDescription, mirror: Option<MirrorTopic>) -> Side {
-    let epoch = topic.partitions.iter().map(|partition| partition.leader_epoch).max().unwrap_or(LeaderEpoch(0));
-    Side { id: topic.id, partitions: count(topic.partitions.len()), epoch, mirror }
+pub(super) fn source_side(topic: &Topic, mirror: Option<MirrorTopic>) -> Side {
+    Side { id: topic.id, partitions: count(topic.partitions.len()), epoch: topic.leader_epoch(), mirror }
 }
 
 /// Returns a topic here as the plans take it.
@@ -134,6 +133,7 @@ impl Findings {
     pub(super) fn add(&mut self, other: Findings) {
         self.obstacles.extend(other.obstacles);
         self.notes.extend(other.notes);
+        self.lagging.extend(other.lagging);
         self.groups += other.groups;
         self.acls += other.acls;
         self.quotas += other.quotas;
@@ -148,8 +148,8 @@ impl Findings {
     }
 
     pub(super) fn into_report(self) -> SyncReport {
-        let Findings { mut obstacles, notes, ahead, groups, acls, quotas, schemas } = self;
-        let ahead = ahead.into_iter().flatten().take(OBSTACLES_MAX).collect();
+        let Findings { mut obstacles, notes, mut lagging, groups, acls, quotas, schemas } = self;
+        lagging.truncate(OBSTACLES_MAX);
         obstacles.sort();
         obstacles.dedup();
         if obstacles.len() > OBSTACLES_MAX {
@@ -157,7 +157,7 @@ impl Findings {
             obstacles.truncate(OBSTACLES_MAX);
             obstacles.push(Trouble::new(cause, "They are named once these are gone.").of_mirror());
         }
-        SyncReport { obstacles, notes, ahead, groups, acls, quotas, schemas, ..SyncReport::default() }
+        SyncReport { obstacles, notes, lagging, groups, acls, quotas, schemas, ..SyncReport::default() }
     }
 }
 

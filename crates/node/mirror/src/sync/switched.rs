@@ -18,8 +18,10 @@ pub(super) async fn check(round: &Round<'_>, findings: &mut Findings) -> Result<
     let settings = query::topic_settings(&round.there, &names).await.map_err(|error| trouble_asking(&error))?;
     let image = (round.site.image)();
     if !switched.is_empty() {
-        let is_left = |name: &&String| round.rules.could_copy_topic(name) && image.topic(name).is_none();
-        let left = round.listed.iter().map(|topic| &topic.name).filter(is_left).cloned().collect_tree();
+        let is_left = |name: &&String| {
+            round.rules.could_copy_topic(name) && image.topic(name).is_none() && !round.rules.switched.contains(*name)
+        };
+        let left = round.source.other_topics.iter().filter(is_left).cloned().collect_tree();
         findings.note_names("These topics of the source do not exist here. `ottla migrate` copies them", &left);
     }
     let mut places = Vec::new();
@@ -28,8 +30,8 @@ pub(super) async fn check(round: &Round<'_>, findings: &mut Findings) -> Result<
         let ours = MirrorTopic::find(&image, &name);
         // The epochs of a copy are above those of its original. A topic that was copied back since then grows by design.
         if there.zip(ours).is_none_or(|(there, ours)| there.state_epoch < ours.state_epoch) {
-            let partitions = round.source_topic(&name).into_iter().flat_map(|topic| &topic.partitions);
-            places.extend(partitions.map(|partition| TopicPartition::new(&name, partition.partition)));
+            let partitions = round.source.topics.get(&name).into_iter().flat_map(|topic| &topic.partitions);
+            places.extend((0..).zip(partitions).map(|(number, _)| TopicPartition::new(&name, number)));
         }
     }
     let ends = query::offsets(&round.there, LogOffsets::of(places, At::Latest)).await;
@@ -51,7 +53,7 @@ fn switched(round: &Round<'_>) -> BTreeMap<String, Vec<i64>> {
     let image = (round.site.image)();
     let read = |(key, value): (&String, &String)| {
         let name = key.strip_prefix(ENDS)?;
-        let source = round.source_topic(name)?;
+        let source = round.source.topics.get(name)?;
         let topic = MirrorTopic::find(&image, name).filter(|topic| topic.state == State::Stopped)?;
         let ends = value.split(',').map(|end| end.parse().ok()).collect::<Option<Vec<i64>>>()?;
         topic.source_topic_id.is_none_or(|id| id == source.id).then(|| (name.to_owned(), ends))

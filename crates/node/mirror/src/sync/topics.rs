@@ -4,8 +4,7 @@ use super::groups;
 use super::round::{Findings, Round, our_side, source_side, trouble_here};
 use crate::plan::settings::{self, Changes};
 use crate::plan::topics::{self, Permission, Side, Verdict};
-use crate::query::{self, TopicSettings};
-use crate::settings::{REGISTRY_URL, SCHEMAS_TOPIC};
+use crate::query::{self, Settings};
 use crate::source::trouble_asking;
 use crate::status::Trouble;
 use ottla_client::admin::{At, LogOffsets};
@@ -15,7 +14,6 @@ use ottla_metadata::Image;
 use ottla_metadata::mirror::{MirrorTopic, SOURCE_EPOCH, SOURCE_PARTITIONS, State};
 use ottla_metadata::settings::describe::Configs;
 use ottla_wire::ErrorCode;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The most partitions in one request. The controller writes a record for each, and at most 10,000 for a request.
@@ -49,7 +47,7 @@ pub(super) async fn copy(round: &mut Round<'_>, findings: &mut Findings) -> Resu
     let mut adopted = Vec::new();
     for (name, described) in described {
         let Some(settings) = readable(&name, described, findings) else { continue };
-        let Some(listed) = round.source_topic(&name) else { continue };
+        let Some(listed) = round.source.topics.get(&name) else { continue };
         let source = source_side(listed, MirrorTopic::of(&settings.overrides));
         let Some(ours) = our_side(&image, &name) else {
             let topic = start(round, &image, &name, &source, &settings).partitions(source.partitions);
@@ -79,13 +77,9 @@ fn newcomers(round: &Round<'_>, image: &Image) -> Vec<String> {
         let own = MirrorTopic::find(image, name).filter(|topic| topic.mirror == round.mirror.name);
         own.is_some_and(|topic| topic.state != State::Stopped)
     };
-    // A topic that is being created has no partitions yet.
-    let complete = round.listed.iter().filter(|topic| !topic.partitions.is_empty());
-    complete
-        .map(|topic| &topic.name)
-        .filter(|name| round.rules.copies_topic(name) && !is_known(name))
-        .cloned()
-        .collect()
+    let is_deleted = |name: &str| round.rules.switched.contains(name) && image.topic(name).is_none();
+    let names = round.source.topics.keys();
+    names.filter(|name| round.rules.copies_topic(name) && !is_known(name) && !is_deleted(name)).cloned().collect()
 }
 
 fn permission(round: &Round<'_>, name: &str) -> Permission {
@@ -95,7 +89,7 @@ fn permission(round: &Round<'_>, name: &str) -> Permission {
     }
 }
 
-fn readable(name: &str, found: Result<TopicSettings, RequestError>, findings: &mut Findings) -> Option<TopicSettings> {
+fn readable(name: &str, found: Result<Settings, RequestError>, findings: &mut Findings) -> Option<Settings> {
     match found {
         Ok(settings) => return Some(settings),
         Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {}
@@ -130,7 +124,7 @@ async fn may_adopt(
 }
 
 /// Returns a topic with the source's settings and those that make it a mirror topic.
-fn start(round: &Round<'_>, image: &Image, name: &str, source: &Side, settings: &TopicSettings) -> Topic {
+fn start(round: &Round<'_>, image: &Image, name: &str, source: &Side, settings: &Settings) -> Topic {
     let mut changes = settings::changes(settings, &overrides(image, name), &round.rules.properties_exclude);
     changes.set.extend(MirrorTopic::start(&round.mirror.name, source.epoch, Some(source.id)));
     changed(name, &changes)
@@ -164,42 +158,20 @@ async fn keep_up(round: &Round<'_>, findings: &mut Findings) -> Result<(), Troub
     send(round, Verb::Alter, grown, findings).await.map(drop)
 }
 
-/// Gives each mirroring topic the settings of the source's, and notes what differs by design.
+/// Gives each topic that fetches the settings of the source's.
 pub(super) async fn copy_settings(round: &Round<'_>, findings: &mut Findings) -> Result<(), Trouble> {
-    let copies = round.copies();
-    let names: Vec<&str> = copies.iter().map(|copy| copy.name.as_str()).collect();
-    let mut described = query::topic_settings(&round.there, &names).await.map_err(|error| trouble_asking(&error))?;
     let image = (round.site.image)();
     let mut orders = Vec::new();
-    let mut left_out = BTreeSet::new();
-    for copy in &copies {
-        let found = described.remove(&copy.name).and_then(|found| readable(&copy.name, found, findings));
-        let Some(source) = found else { continue };
-        let changes = settings::changes(&source, &overrides(&image, &copy.name), &round.rules.properties_exclude);
-        if copy.settings.state == State::Mirroring && !(changes.set.is_empty() && changes.unset.is_empty()) {
-            orders.push(Order { name: copy.name.clone(), partitions: 1, topic: changed(&copy.name, &changes) });
+    for copy in round.copies().into_iter().filter(|copy| copy.settings.state.fetches()) {
+        let Some(source) = round.source.topics.get(&copy.name).and_then(|topic| topic.settings.as_ref()) else {
+            continue;
+        };
+        let changes = settings::changes(source, &overrides(&image, &copy.name), &round.rules.properties_exclude);
+        if changes != Changes::default() {
+            orders.push(Order { topic: changed(&copy.name, &changes), name: copy.name, partitions: 1 });
         }
-        left_out.extend(changes.left_out);
     }
-    findings.note_names("These topic settings are not copied, because this cluster does not have them", &left_out);
-    note_differences(round, &image, &names, findings);
     send(round, Verb::Alter, orders, findings).await.map(drop)
-}
-
-fn note_differences(round: &Round<'_>, image: &Image, names: &[&str], findings: &mut Findings) {
-    let has_fewer = |name: &str| {
-        let ours = image.topic(name)?.partitions.values().map(|partition| partition.replicas.as_slice().len()).min()?;
-        let source = round.source_topic(name)?.partitions.iter().map(|partition| partition.replicas.len()).min()?;
-        (ours < source).then(|| format!("{name} ({ours} of {source})"))
-    };
-    let fewer = names.iter().copied().filter_map(has_fewer).collect_tree();
-    findings.note_names("These topics have fewer replicas here than on the source", &fewer);
-    if round.rules.registries.is_none()
-        && round.source_topic(SCHEMAS_TOPIC).is_some()
-        && !names.contains(&SCHEMAS_TOPIC)
-    {
-        findings.notes.push(format!("The source has a schema registry, which is not copied without {REGISTRY_URL}."));
-    }
 }
 
 /// Sends orders in requests of a bounded size, and returns the topics for which they were carried out.

@@ -2,7 +2,7 @@
 
 use crate::settings::Conversion::Same;
 use crate::settings::describe::{Configs, Layers};
-use crate::settings::topic::TopicSetting;
+use crate::settings::topic::{TopicSetting, Travel};
 use ottla_host::CollectTree;
 use ottla_host::setting::{Fault, Kind, Setting, Valid};
 
@@ -25,10 +25,12 @@ macro_rules! rows {
                     "Name of the topic's table as `namespace.name`. If empty: `kafka.TOPIC` in lower case, with `_` for `.` and `-`.",
                 ),
                 synonyms: &[],
+                travel: Travel::Additive,
             },
             $(TopicSetting {
                 setting: Setting::new($name, Kind::$kind, $default).valid($valid).doc($doc),
                 synonyms: &[($name, Same)],
+                travel: Travel::Additive,
             },)+
         ];
     };

@@ -75,6 +75,7 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
     if !was_included {
         matching(target, name, selected)?;
     }
+    let last_report = target.snapshot().ok().and_then(|reports| reports.sync(name));
     stopping::retire_patterns(target, name, selected)?;
     let mut view = target.view(name, selected)?;
     view.topics.retain(|topic| topic.settings.state != State::Stopped);
@@ -90,6 +91,7 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
         // A stop cannot be undone, and the line above names only the first topics.
         view.topics.iter().for_each(|topic| output::note(format_args!("Topic {} is no longer a copy.", topic.name)));
         print_losses(&view);
+        print_differences(last_report.as_ref(), selected);
         let names: Vec<String> = view.topics.iter().map(|topic| ottla_java::pattern::quote(&topic.name)).collect();
         let stopped = Patterns::parse("--topics", &names.join(",")).map_err(Failure::of)?;
         stopping::aborted(target, name, &stopped)?.iter().for_each(output::line);
@@ -128,7 +130,17 @@ fn print_losses(view: &MirrorView) {
             listed(unknown.into_iter().map(why))
         ));
     }
-    view.sync.iter().filter_map(SyncReport::ahead_note).for_each(output::line);
+}
+
+/// Prints what differed from the source when it last responded.
+fn print_differences(report: Option<&SyncReport>, selected: &Patterns) {
+    let Some(report) = report else {
+        return output::line("The sync task has not reported, so it is unknown which offsets and rights are missing.");
+    };
+    report.positions.notes(|names| Vec::from_iter(names.clone()).join(", ")).iter().for_each(output::line);
+    let report = SyncReport { failure: None, ..report.clone() };
+    let obstacles = words::obstacles(&report, &|topic| selected.matches(topic));
+    obstacles.iter().chain(&report.notes).for_each(|line| output::line(format_args!("Note: {line}")));
 }
 
 /// Moves the selected topics between `mirroring` and `paused`, and names those that are in neither state.

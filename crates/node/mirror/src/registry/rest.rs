@@ -1,44 +1,44 @@
 //! The REST calls that read one schema registry and fill another.
 
-use crate::plan::schemas::Version;
+use super::facts::Version;
 use crate::settings::RegistryAccess;
 use crate::status::Trouble;
-use ottla_host::{CollectTree, Host};
-use ottla_metadata::mirror::Mirror;
+use ottla_host::Host;
+use ottla_metadata::settings::describe::Configs;
 use ottla_net::http::header::{CONTENT_TYPE, HeaderValue};
 use ottla_net::http::{Failover, Method, Nodes, Response, StatusCode, basic, escape, request};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long one node may take for a response.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The number of versions that a page is asked for. A registry may send fewer.
-const PAGE: usize = 1_000;
-/// The most versions that are copied.
-const VERSIONS_MAX: usize = 1_000_000;
 /// The characters of a refusal that its trouble repeats.
 const EXCERPT_CHARS: usize = 300;
 
 /// The nodes of a schema registry.
-pub(super) struct Registry {
+pub struct Registry {
     host: Host,
     nodes: Nodes,
     urls: String,
 }
 
 /// A response. A refusal has the registry's words.
-pub(super) type Answer = Result<Value, Refusal>;
+pub(crate) type Answer = Result<Value, Refusal>;
 
 /// A response with a status from 400 to 499.
-pub(super) struct Refusal {
-    pub(super) status: StatusCode,
-    pub(super) text: String,
+pub(crate) struct Refusal {
+    pub(crate) status: StatusCode,
+    pub(crate) text: String,
 }
 
 impl Registry {
-    pub(super) fn new(host: &Host, mirror: &Mirror, access: &RegistryAccess) -> Result<Registry, Trouble> {
-        let tls = |name: &str| mirror.settings.get(&format!("{}{name}", access.prefix)).cloned();
+    /// Returns a client. `settings` have its TLS settings, after the prefix of `access`.
+    ///
+    /// # Errors
+    /// A URL or a TLS setting cannot be used.
+    pub fn new(host: &Host, settings: &Configs, access: &RegistryAccess) -> Result<Registry, Trouble> {
+        let tls = |name: &str| settings.get(&format!("{}{name}", access.prefix)).cloned();
         let login = access.login.as_deref().map(|login| login.split_once(':').unwrap_or((login, "")));
         let mut nodes = Nodes::default();
         for url in access.urls.split(',').map(str::trim).filter(|url| !url.is_empty()) {
@@ -49,61 +49,51 @@ impl Registry {
         Ok(Registry { host: host.clone(), nodes, urls: access.urls.clone() })
     }
 
-    /// Returns the versions of all contexts, soft-deleted ones included.
-    pub(super) async fn versions(&self) -> Result<Vec<Version>, Trouble> {
-        let mut all = self.listed(true).await?;
-        // In this order, a version that is registered between the two listings does not count as deleted.
-        let live: BTreeSet<(String, i32)> =
-            self.listed(false).await?.into_iter().map(|it| (it.subject, it.version)).collect_tree();
-        for version in &mut all {
-            version.is_deleted = !live.contains(&(version.subject.clone(), version.version));
+    /// Returns what a path has, or None if the registry lacks the path or its object.
+    pub(super) async fn get<T: DeserializeOwned>(&self, target: &str) -> Result<Option<T>, Trouble> {
+        let failed = |error: &dyn std::fmt::Display| self.trouble(&format_args!("GET {target}: {error}"));
+        match self.call(Method::GET, target, None).await? {
+            Ok(value) => serde_json::from_value(value).map(Some).map_err(|error| failed(&error)),
+            Err(refusal) if [StatusCode::NOT_FOUND, StatusCode::METHOD_NOT_ALLOWED].contains(&refusal.status) => {
+                Ok(None)
+            }
+            Err(refusal) => Err(failed(&refusal.text)),
         }
-        Ok(all)
     }
 
-    async fn listed(&self, with_deleted: bool) -> Result<Vec<Version>, Trouble> {
-        let mut versions: Vec<Version> = Vec::new();
-        while versions.len() < VERSIONS_MAX {
-            let page = format!("offset={}&limit={PAGE}", versions.len());
-            let target = format!("/schemas?subjectPrefix=:*:&deleted={with_deleted}&{page}");
-            let listed = self.must(Method::GET, &target, None);
-            let page: Vec<Version> = serde_json::from_value(listed.await?).map_err(|error| self.trouble(&error))?;
-            if page.is_empty() {
-                return Ok(versions);
-            }
-            versions.extend(page);
-        }
-        Err(self.trouble(&format_args!("it lists more than {VERSIONS_MAX} versions")))
+    /// Returns whether a scope has a read-only mode. Registries without modes refuse the request in various ways.
+    pub(super) async fn is_read_only(&self, scope: &str) -> Result<bool, Trouble> {
+        let answer = self.call(Method::GET, &scoped("/mode", scope), None).await?;
+        Ok(answer.is_ok_and(|body| body["mode"].as_str().is_some_and(|mode| mode.starts_with("READONLY"))))
     }
 
     /// Sets the mode of a context.
-    pub(super) async fn set_mode(&self, context: &str, mode: &str) -> Result<(), Trouble> {
+    pub(crate) async fn set_mode(&self, context: &str, mode: &str) -> Result<(), Trouble> {
         let path = format!("{}?force=true", scoped("/mode", context));
         self.must(Method::PUT, &path, Some(json!({ "mode": mode }))).await.map(drop)
     }
 
-    pub(super) async fn import(&self, version: &Version) -> Result<Answer, Trouble> {
+    pub(crate) async fn import(&self, version: &Version) -> Result<Answer, Trouble> {
         let mut body = json!(version);
-        body.as_object_mut().map(|fields| fields.remove("subject"));
+        if let Some(fields) = body.as_object_mut() {
+            fields.retain(|name, _| name != "subject" && name != "isDeleted");
+        }
         self.call(Method::POST, &format!("/subjects/{}/versions", escape(&version.subject)), Some(body)).await
     }
 
-    pub(super) async fn soft_delete(&self, version: &Version) -> Result<Answer, Trouble> {
+    pub(crate) async fn soft_delete(&self, version: &Version) -> Result<Answer, Trouble> {
         self.call(Method::DELETE, &format!("/subjects/{}/versions/{}", escape(&version.subject), version.version), None)
             .await
     }
 
-    /// Returns the compatibility level that a subject or a context has of its own.
-    pub(super) async fn level(&self, scope: &str) -> Result<Option<String>, Trouble> {
-        match self.call(Method::GET, &scoped("/config", scope), None).await? {
-            Ok(config) => Ok(config.get("compatibilityLevel").and_then(Value::as_str).map(str::to_owned)),
-            Err(refusal) if refusal.status == StatusCode::NOT_FOUND => Ok(None),
-            Err(refusal) => Err(self.trouble(&refusal.text)),
-        }
+    /// Changes one setting of a scope. Null removes it.
+    pub(crate) async fn set_config(&self, scope: &str, name: &str, value: &Value) -> Result<Answer, Trouble> {
+        let name = if name == "compatibilityLevel" { "compatibility" } else { name };
+        self.call(Method::PUT, &scoped("/config", scope), Some(json!({ name: value }))).await
     }
 
-    pub(super) async fn set_level(&self, scope: &str, level: &str) -> Result<(), Trouble> {
-        self.must(Method::PUT, &scoped("/config", scope), Some(json!({ "compatibility": level }))).await.map(drop)
+    pub(crate) async fn delete_config(&self, scope: &str) -> Result<Answer, Trouble> {
+        self.call(Method::DELETE, &scoped("/config", scope), None).await
     }
 
     async fn must(&self, method: Method, target: &str, body: Option<Value>) -> Result<Value, Trouble> {
@@ -121,13 +111,13 @@ impl Registry {
         called.map_err(|error| self.trouble(&error))
     }
 
-    fn trouble(&self, error: &dyn std::fmt::Display) -> Trouble {
-        let cause = format!("Schemas are not copied, because the registry {} fails: {error}.", self.urls);
+    pub(super) fn trouble(&self, error: &dyn std::fmt::Display) -> Trouble {
+        let cause = format!("The registry {} fails: {error}.", self.urls);
         Trouble::new(cause, "Check that every broker here reaches it, and the mirror's login for it.")
     }
 }
 
-fn scoped(path: &str, scope: &str) -> String {
+pub(super) fn scoped(path: &str, scope: &str) -> String {
     if scope.is_empty() { path.to_owned() } else { format!("{path}/{}", escape(scope)) }
 }
 

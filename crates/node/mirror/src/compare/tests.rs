@@ -1,0 +1,1 @@
+//! Each difference between two inventories is found, with its weight.

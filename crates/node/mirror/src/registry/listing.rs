@@ -1,0 +1,111 @@
+//! Reads all of a registry.
+//!
+//! Only `GET /subjects` and the calls below it exist everywhere. `GET /schemas` saves most requests, but Redpanda and
+//! Confluent before 6.0 lack it. Karapace ignores its pages, and a registry without contexts takes `:*:` literally.
+
+use super::facts::{Config, Schemas, Version};
+use super::rest::{Registry, scoped};
+use crate::status::Trouble;
+use futures_util::future::try_join_all;
+use ottla_host::CollectTree;
+use ottla_net::http::escape;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The number of entries that a page is asked for. A registry may send fewer.
+const PAGE: usize = 1_000;
+/// The most entries of a list.
+const ENTRIES_MAX: usize = 1_000_000;
+/// The number of subjects that are read at the same time.
+const AT_ONCE: usize = 8;
+
+/// Returns the content of a registry.
+///
+/// # Errors
+/// The registry fails or refuses a request. A part of its content is never returned.
+pub async fn read(registry: &Registry) -> Result<Schemas, Trouble> {
+    let mut schemas = Schemas { versions: versions(registry).await?, ..Schemas::default() };
+    let scopes: Vec<String> = schemas.scopes().into_iter().map(str::to_owned).collect();
+    for some in scopes.chunks(AT_ONCE) {
+        let configs = try_join_all(some.iter().map(|scope| config(registry, scope))).await?;
+        schemas.configs.extend(some.iter().cloned().zip(configs).filter(|(_, config)| !config.is_empty()));
+        let modes = try_join_all(some.iter().map(|scope| registry.is_read_only(scope))).await?;
+        schemas.read_only.extend(some.iter().zip(modes).filter(|(_, is_set)| *is_set).map(|(scope, _)| scope.clone()));
+    }
+    Ok(schemas)
+}
+
+pub(crate) async fn versions(registry: &Registry) -> Result<Vec<Version>, Trouble> {
+    let subjects = of_all_contexts(registry, "/subjects?deleted=true", String::clone).await?;
+    let subjects = subjects.ok_or_else(|| registry.trouble(&"it does not serve GET /subjects"))?;
+    let key = |version: &Version| (version.subject.clone(), version.version);
+    let mut all = of_all_contexts(registry, "/schemas?deleted=true", key).await?.unwrap_or_default();
+    // In this order, a version that is registered between the two listings does not count as deleted.
+    let live = of_all_contexts(registry, "/schemas?deleted=false", key).await?.unwrap_or_default();
+    for (key, version) in &mut all {
+        version.is_deleted = !live.contains_key(key);
+    }
+    let listed: BTreeSet<&String> = all.values().map(|version| &version.subject).collect_tree();
+    let unlisted: Vec<String> = subjects.into_keys().filter(|subject| !listed.contains(subject)).collect();
+    for some in unlisted.chunks(AT_ONCE) {
+        let found = try_join_all(some.iter().map(|subject| of_subject(registry, subject))).await?;
+        all.extend(found.into_iter().flatten().map(|version| (key(&version), version)));
+    }
+    Ok(all.into_values().collect())
+}
+
+async fn of_all_contexts<K: Ord, T: DeserializeOwned>(
+    registry: &Registry,
+    target: &str,
+    key: fn(&T) -> K,
+) -> Result<Option<BTreeMap<K, T>>, Trouble> {
+    match pages(registry, &format!("{target}&subjectPrefix=:*:"), key).await? {
+        Some(found) if !found.is_empty() => Ok(Some(found)),
+        Some(_) | None => pages(registry, target, key).await,
+    }
+}
+
+/// Reads pages until one has nothing new. Returns None if the registry lacks the list.
+async fn pages<K: Ord, T: DeserializeOwned>(
+    registry: &Registry,
+    target: &str,
+    key: fn(&T) -> K,
+) -> Result<Option<BTreeMap<K, T>>, Trouble> {
+    let mut entries = BTreeMap::new();
+    while entries.len() < ENTRIES_MAX {
+        let offset = entries.len();
+        let Some(page) = registry.get::<Vec<T>>(&format!("{target}&offset={offset}&limit={PAGE}")).await? else {
+            return Ok(None);
+        };
+        entries.extend(page.into_iter().map(|entry| (key(&entry), entry)));
+        if entries.len() == offset {
+            return Ok(Some(entries));
+        }
+    }
+    Err(registry.trouble(&format_args!("it lists more than {ENTRIES_MAX} entries")))
+}
+
+async fn of_subject(registry: &Registry, subject: &str) -> Result<Vec<Version>, Trouble> {
+    let path = format!("/subjects/{}/versions", escape(subject));
+    let all: BTreeSet<i32> = registry.get(&format!("{path}?deleted=true")).await?.unwrap_or_default();
+    let live: BTreeSet<i32> = registry.get(&path).await?.unwrap_or_default();
+    let mut versions = Vec::new();
+    for number in all.union(&live) {
+        let found: Option<Version> = registry.get(&format!("{path}/{number}?deleted=true")).await?;
+        let absent =
+            || registry.trouble(&format_args!("it lists version {number} of {subject}, but does not serve it"));
+        versions.push(Version { is_deleted: !live.contains(number), ..found.ok_or_else(absent)? });
+    }
+    Ok(versions)
+}
+
+async fn config(registry: &Registry, scope: &str) -> Result<Config, Trouble> {
+    let mut config: Config = registry.get(&scoped("/config", scope)).await?.unwrap_or_default();
+    if let Some(level) = config.remove("compatibility") {
+        config.entry("compatibilityLevel".to_owned()).or_insert(level);
+    }
+    // Some registries spell out the defaults at the top. Further down, `false` overrides an inherited value.
+    config.retain(|_, value| !(value.is_null() || (scope.is_empty() && *value == Value::Bool(false))));
+    Ok(config)
+}

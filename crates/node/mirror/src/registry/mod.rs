@@ -1,0 +1,10 @@
+//! A schema registry of any maker, as far as a copy needs it.
+
+mod facts;
+mod listing;
+mod rest;
+
+pub use facts::{Config, Schemas, Version, context};
+pub use listing::read;
+pub(crate) use listing::versions;
+pub use rest::Registry;
