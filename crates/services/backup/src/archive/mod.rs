@@ -1,0 +1,10 @@
+//! The backups in a store, and the requests for their objects.
+
+pub(crate) mod catalog;
+pub(crate) mod entries;
+mod folder;
+pub(crate) mod packs;
+pub(crate) mod states;
+
+pub use folder::{Archive, Backups};
+pub(crate) use folder::{BASES, PACKS, REQUESTS_MAX};

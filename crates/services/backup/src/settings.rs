@@ -1,0 +1,142 @@
+//! The settings of a backup, in a node's file or in that of `ottla backup` and `ottla restore`.
+
+use ottla_host::setting::{Fault, Kind, Setting, Settings, Valid, nearest};
+use ottla_mirror::settings::Patterns;
+use ottla_objects::cipher::PairFiles;
+use ottla_objects::{Location, StoreSettings};
+use std::collections::BTreeMap;
+use ottla_host::Disk;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// How the names of these settings begin.
+pub const PREFIX: &str = "ottla.backup.";
+/// The setting that turns the backup on.
+pub const LOCATION: &str = "ottla.backup.location";
+/// The setting that selects the topics.
+pub const TOPICS: &str = "ottla.backup.topics";
+const PAIR_ID: &str = "ottla.backup.encryption.key.pair.id";
+const PAIRS: &str = "ottla.backup.encryption.key.pairs";
+const ENCRYPTS: &str = "ottla.backup.encryption.enabled";
+/// The retention of a backup for which no writer has named one.
+pub(crate) const RETENTION_MS: i64 = 7 * 24 * 3_600_000;
+const STORE_ROWS: &[Setting] = ottla_objects::store_rows!("ottla.backup.");
+
+ottla_host::settings! {
+    /// The values as they were given.
+    struct Rows {
+        location: String = Setting::new(LOCATION, Kind::String, "")
+            .doc("Where the cluster is backed up: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX`, or a directory that all brokers share."),
+        interval_ms: u64 = Setting::new("ottla.backup.interval.ms", Kind::Long, "10000").valid(Valid::Between(100, 86_400_000))
+            .doc("Time from the beginning of one point of the backup to that of the next."),
+        retention_ms: Option<i64> = Setting::new("ottla.backup.retention.ms", Kind::Long, "").null().valid(Valid::AtLeast(-1))
+            .doc("How far back a restore can go. With -1, no object is ever deleted. A backup remembers its retention, and a new one has seven days."),
+        topics: Option<String> = Setting::new(TOPICS, Kind::String, "").null().valid(Valid::NotEmpty)
+            .doc("Regular expressions, separated by commas, of the topics to back up. A backup remembers them, and a new one has all topics."),
+        encrypts: bool = Setting::new(ENCRYPTS, Kind::Boolean, "false")
+            .doc("Whether new objects of the backup are encrypted with AES-256-GCM."),
+        pair_id: Option<String> = Setting::new(PAIR_ID, Kind::String, "").null()
+            .doc("The RSA key pair that protects the keys of the backup's new objects."),
+        pairs: Vec<String> = Setting::new(PAIRS, Kind::List, "")
+            .doc("The ids of all key pairs that the backup uses. Each needs `ottla.backup.encryption.key.pairs.ID.public.key.file` and `ottla.backup.encryption.key.pairs.ID.private.key.file`, in PEM format."),
+    }
+}
+
+/// The checked settings.
+#[derive(Clone)]
+pub struct BackupConfig {
+    /// The store.
+    pub location: Location,
+    /// What the writer does.
+    pub schedule: Schedule,
+    pub(crate) pairs: Vec<PairFiles>,
+    /// The id of the pair for new objects.
+    pub(crate) active_pair: Option<String>,
+}
+
+/// What a writer copies, how often, and for how long. None keeps what the backup has.
+#[derive(Clone, Debug)]
+pub struct Schedule {
+    /// The time between the beginnings of two points.
+    pub interval: Duration,
+    /// How far back a restore can go; negative for no limit.
+    pub retention_ms: Option<i64>,
+    /// Regular expressions of the topics.
+    pub selection: Option<String>,
+    /// Whether it belongs to tiered storage, which saves the groups, ACLs and quotas itself.
+    pub is_of_tier: bool,
+}
+
+impl BackupConfig {
+    /// Returns the declarations.
+    pub fn rows() -> impl Iterator<Item = &'static Setting> {
+        Rows::ROWS.iter().chain(STORE_ROWS)
+    }
+
+    /// Makes the location if it is a directory whose parent exists. Without its parent, a file system is probably not mounted.
+    ///
+    /// # Errors
+    /// It cannot be made.
+    pub fn make_directory(&self, disk: &dyn Disk) -> Result<(), Fault> {
+        let path = PathBuf::from(self.location.to_string());
+        let Some(parent) = path.parent().filter(|_| path.is_absolute()) else { return Ok(()) };
+        let made = disk.sync_dir(parent).and_then(|()| disk.create_dir_all(&path)).and_then(|()| disk.sync_dir(parent));
+        if disk.stat(&path).is_ok_and(|found| found.is_some()) {
+            return Ok(());
+        }
+        made.map_err(|error| Fault(format!("the directory {} cannot be made in {}: {error}", path.display(), parent.display())))
+    }
+
+    /// Reads the settings that begin with [`PREFIX`]. Returns None without a location.
+    ///
+    /// # Errors
+    /// A name is unknown or a value is wrong. Neither is passed over, because the operator relies on the backup.
+    pub fn read(all: &BTreeMap<String, String>) -> Result<Option<BackupConfig>, Fault> {
+        let mut given = all.clone();
+        given.retain(|name, _| name.starts_with(PREFIX));
+        let rows = Rows::read(&given)?;
+        let pairs = rows.pairs.iter().map(|id| PairFiles::take(PAIRS, id, &mut given)).collect::<Result<_, _>>()?;
+        let names = || BackupConfig::rows().map(|row| row.name);
+        if let Some(unknown) = given.keys().find(|name| names().all(|known| known != *name)) {
+            let hint = nearest(unknown, names()).map(|known| format!("; did you mean {known}?"));
+            return Err(Fault(format!("{unknown} is no setting of a backup{}", hint.unwrap_or_default())));
+        }
+        if rows.location.is_empty() {
+            let is_forgotten = !given.is_empty() && !given.contains_key(LOCATION);
+            return if is_forgotten { Err(Fault(format!("the settings {PREFIX}* have no effect without {LOCATION}"))) } else { Ok(None) };
+        }
+        if rows.encrypts && rows.pair_id.as_ref().is_none_or(|id| !rows.pairs.contains(id)) {
+            return Err(Fault(format!("{ENCRYPTS}=true needs {PAIR_ID} with one of {PAIRS}")));
+        }
+        if rows.pair_id.is_some() && !given.contains_key(ENCRYPTS) {
+            return Err(Fault(format!("{PAIR_ID} has no effect without {ENCRYPTS}=true")));
+        }
+        Patterns::parse(TOPICS, rows.topics.as_deref().unwrap_or_default())?;
+        let interval = Duration::from_millis(rows.interval_ms);
+        Ok(Some(BackupConfig {
+            location: Location::parse(&rows.location, &StoreSettings::read(STORE_ROWS, LOCATION, &given)?)?,
+            schedule: Schedule { interval, retention_ms: rows.retention_ms, selection: rows.topics, is_of_tier: false },
+            pairs,
+            active_pair: rows.pair_id.filter(|_| rows.encrypts),
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::BackupConfig;
+
+    fn fault(words: &str) -> Option<String> {
+        let lines: String = words.split(' ').map(|word| format!("ottla.backup.{word}\n")).collect();
+        BackupConfig::read(&ottla_host::properties::parse(&lines).unwrap()).err().map(|fault| fault.0)
+    }
+
+    #[test]
+    fn setting_that_would_have_no_effect_is_refused() {
+        assert!(fault("locaton=/b").unwrap().ends_with("did you mean ottla.backup.location?"));
+        assert!(fault("interval.ms=500").unwrap().contains("no effect"));
+        assert!(fault("location=/b encryption.key.pair.id=a").unwrap().contains("no effect"));
+        assert!(fault("location=/b encryption.enabled=true").unwrap().contains("key.pair.id"));
+        assert_eq!(fault("location= interval.ms=500"), None);
+    }
+}

@@ -1,0 +1,147 @@
+//! Makes the point of a finished attempt. What could not be read comes from the point before, and is named.
+
+use super::attempt::Attempt;
+use super::task::{Phase, Task};
+use crate::format::role::Role;
+use crate::format::state::{Point, SavedTopic, Span};
+use ottla_metadata::settings::topic::Travel;
+use ottla_metadata::settings::topic_config;
+use ottla_mirror::inventory::{Inventory, Part};
+use ottla_mirror::status::listed;
+use std::collections::BTreeMap;
+
+pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i64) -> Point {
+    let Attempt { began_ms, inventory, tasks, is_disturbed, .. } = attempt;
+    let open = inventory.transactions.iter().map(|it| format!("{}-{} from offset {}", it.topic, it.partition, it.first_offset));
+    let mut notes = Vec::from_iter((open.len() > 0).then(|| format!("Transactions that stayed open are aborted in {}.", listed(open))));
+    if is_disturbed {
+        notes.push("Retention or compaction ran throughout this point, so a few records may be newer than the groups' offsets.".to_owned());
+    }
+    let lacks = lacks(&inventory, &tasks);
+    let mut point = Point { began_ms, completed_ms, topics: BTreeMap::new(), inventory, lacks, notes };
+    for tasks in tasks.chunk_by(|one, other| one.topic == other.topic) {
+        let saved = saved_topic(&point, tasks, former);
+        point.topics.extend(saved.map(|saved| (tasks[0].topic.clone(), saved)));
+    }
+    if let Some(former) = former {
+        take_unseen(&mut point, former);
+        if tasks.iter().any(|task| matches!(task.phase, Phase::Failed(_))) {
+            hold_positions(&mut point, former);
+        }
+    }
+    reduce(&mut point);
+    point
+}
+
+/// Returns None for a topic that the login has never been allowed to read.
+fn saved_topic(point: &Point, tasks: &[Task], former: Option<&Point>) -> Option<SavedTopic> {
+    let name = &tasks[0].topic;
+    let before = former.and_then(|former| former.topics.get(name)).filter(|before| before.id == tasks[0].topic_id);
+    if before.is_none() && tasks.iter().any(|task| task.phase == Phase::Forbidden) {
+        return None;
+    }
+    let span = |task: &Task| {
+        let cursor = &task.cursor;
+        let epoch = task.epoch.max(cursor.last.map_or(0, |last| last.epoch));
+        let own = Span { history: cursor.history, start: cursor.start, copied: cursor.end, end: cursor.end, epoch, behind_since_ms: None };
+        if task.phase == Phase::Done {
+            return Span { end: task.target.max(cursor.end), ..own };
+        }
+        let last = before.and_then(|before| before.spans.get(task.partition as usize)).unwrap_or(&own);
+        Span { behind_since_ms: last.behind_since_ms.or(Some(former.unwrap_or(point).began_ms)), ..*last }
+    };
+    let roles = tasks.iter().filter_map(|task| task.cursor.role).chain(before.map(|before| before.role));
+    Some(SavedTopic {
+        id: tasks[0].topic_id.clone(),
+        replicas: point.inventory.topics.get(name)?.partitions.iter().map(|partition| partition.replicas).min()?,
+        role: roles.max().unwrap_or_default(),
+        spans: tasks.iter().map(span).collect(),
+    })
+}
+
+fn lacks(inventory: &Inventory, tasks: &[Task]) -> Vec<String> {
+    let mut by_cause: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for task in tasks {
+        if let Phase::Failed(cause) = &task.phase {
+            by_cause.entry(cause).or_default().push(task.place());
+        } else if task.phase == Phase::Forbidden {
+            by_cause.entry("the login lacks the right Read").or_default().push(task.place());
+        }
+    }
+    let records = by_cause.into_iter().map(|(cause, places)| format!("The records of {} could not be read: {cause}.", listed(places)));
+    let unused = [Part::Ends, Part::Transactions, Part::BrokerSettings, Part::Users];
+    let unseen = inventory.unseen.iter().filter(|unseen| unseen.cause.is_some() && !unused.contains(&unseen.part));
+    records.chain(unseen.map(|unseen| format!("Not all {unseen} could be read."))).collect()
+}
+
+fn is_same_topic(point: &Point, former: &Point, name: &str) -> bool {
+    point.topics.get(name).zip(former.topics.get(name)).is_some_and(|(now, before)| now.id == before.id)
+}
+
+fn take_group(point: &mut Point, former: &Point, name: &str) {
+    let mut group = former.inventory.groups.get(name).cloned().unwrap_or_default();
+    group.offsets.retain(|place, _| is_same_topic(point, former, &place.topic));
+    point.inventory.groups.insert(name.to_owned(), group);
+}
+
+/// A cluster that dies node by node shows less and less, and its last point is the one that is restored.
+fn take_unseen(point: &mut Point, former: &Point) {
+    for name in former.inventory.groups.keys() {
+        let now = &point.inventory;
+        let may_be_hidden = !now.has_seen(Part::Groups) && !now.groups.contains_key(name);
+        if may_be_hidden || !now.has_seen_of(Part::Offsets, name) {
+            take_group(point, former, name);
+        }
+        if !point.inventory.has_seen_of(Part::GroupSettings, name) {
+            point.inventory.groups.entry(name.clone()).or_default().settings = former.inventory.groups[name].settings.clone();
+        }
+    }
+    let now = &mut point.inventory;
+    for (name, topic) in now.topics.iter_mut().filter(|(_, topic)| topic.settings.is_none()) {
+        topic.settings = former.inventory.topics.get(name).filter(|it| it.id == topic.id).and_then(|it| it.settings.clone());
+    }
+    if !now.has_seen(Part::Acls) {
+        now.acls.clone_from(&former.inventory.acls);
+    }
+    if !now.has_seen(Part::Quotas) {
+        now.quotas.clone_from(&former.inventory.quotas);
+    }
+    if !now.has_seen(Part::Users) {
+        now.users.clone_from(&former.inventory.users);
+    }
+}
+
+/// The unread records may be the output of any group or connector, so all keep their former positions and repeat their work.
+fn hold_positions(point: &mut Point, former: &Point) {
+    for name in point.inventory.groups.keys().cloned().collect::<Vec<_>>() {
+        take_group(point, former, &name);
+    }
+    for (name, before) in former.topics.iter().filter(|(_, topic)| topic.role == Role::SourceOffsets) {
+        if is_same_topic(point, former, name) {
+            point.topics.insert(name.clone(), before.clone());
+        }
+    }
+    point.lacks.push("Groups and source connectors have their positions from before that, so that they skip nothing.".to_owned());
+}
+
+/// Drops what no restore uses. The points of an idle cluster are equal then.
+fn reduce(point: &mut Point) {
+    let inventory = &mut point.inventory;
+    inventory.transactions.clear();
+    inventory.other_topics.clear();
+    inventory.unseen.clear();
+    inventory.broker_settings.clear();
+    inventory.groups.retain(|_, group| !group.offsets.is_empty() || !group.settings.overrides.is_empty());
+    inventory.groups.values_mut().for_each(|group| group.has_members = false);
+    for topic in inventory.topics.values_mut() {
+        topic.partitions.clear();
+        if let Some(settings) = &mut topic.settings {
+            settings.effective.retain(|name, _| topic_config::find(name).is_none_or(|row| matches!(row.travel, Travel::Always)));
+        }
+    }
+}
+
+/// Returns whether a restore of both points gives the same.
+pub(super) fn is_same(one: &Point, other: &Point) -> bool {
+    one.topics == other.topics && one.inventory == other.inventory && one.lacks == other.lacks
+}

@@ -1,0 +1,154 @@
+//! Takes point after point, from one loaded state until the first error.
+
+use super::attempt::Attempt;
+use super::ledger::Ledger;
+use super::point::{assemble, is_same};
+use super::shares::Shares;
+use super::survey::survey;
+use super::task::Task;
+use super::team::Team;
+use super::upkeep::Upkeep;
+use crate::archive::{Archive, Backups};
+use ottla_guard::Guard;
+use crate::error::BackupError;
+use crate::settings::{RETENTION_MS, Schedule};
+use crate::status::Summary;
+use ottla_client::Client;
+use ottla_client::admin::{At, Brokers, LogOffsets};
+use ottla_host::Monotonic;
+use std::time::Duration;
+
+/// Attempts at one point. The last one counts, and names its flaws.
+const ATTEMPTS: u32 = 3;
+const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
+/// A long copy is committed this often, so that an interruption costs little.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What the sessions of a writer share.
+pub(super) struct Site {
+    pub(super) archive: Archive,
+    pub(super) guard: Guard,
+    pub(super) cluster_id: String,
+    pub(super) client: Client,
+    pub(super) schedule: Schedule,
+    pub(super) team: Team,
+    pub(super) is_in_broker: bool,
+}
+
+pub(super) struct Session<'a> {
+    site: &'a Site,
+    pub(super) ledger: Ledger,
+    shares: Shares,
+    upkeep: Upkeep,
+    /// The last point has all that was committed before this time.
+    pub(super) current_ms: i64,
+}
+
+impl<'a> Session<'a> {
+    pub(super) async fn load(site: &'a Site, backups: &Backups) -> Result<Session<'a>, BackupError> {
+        site.guard.confirm().await?;
+        backups.announce(&site.archive).await?;
+        let ledger = Ledger::load(&site.archive).await?;
+        let current_ms = ledger.state.point.as_ref().map_or(0, |point| point.began_ms);
+        let session = Session { site, ledger, shares: Shares::new(&site.archive, &site.client), upkeep: Upkeep::default(), current_ms };
+        session.show();
+        Ok(session)
+    }
+
+    fn show(&self) {
+        let summary = Summary::of(&self.ledger.state).map(|it| Summary { current_ms: self.current_ms, ..it.shortened() });
+        let mut own = self.site.team.own.lock();
+        own.summary = summary;
+        own.undeleted.clone_from(&self.upkeep.undeleted);
+    }
+
+    /// Completes a point. It is written only if it differs from the last one.
+    pub(super) async fn take_point(&mut self) -> Result<(), BackupError> {
+        let Site { archive, client, schedule, .. } = self.site;
+        self.adopt_settings().await?;
+        for left in (0..ATTEMPTS).rev() {
+            let survey = Box::pin(survey(archive.host(), &client.admin(), &self.ledger.state, schedule)).await?;
+            if survey.inventory.cluster_id != self.site.cluster_id {
+                let other = survey.inventory.cluster_id;
+                return Err(BackupError::Refused(format!("the address now leads to the cluster {other}; start the writer again to back that up")));
+            }
+            let mut attempt = Attempt::plan(&mut self.ledger.state, survey, self.current_ms);
+            Box::pin(self.copy(&mut attempt)).await?;
+            let is_disturbed = attempt.is_disturbed;
+            let former = self.ledger.state.point.as_ref();
+            let point = assemble(attempt, former, self.ledger.next_time_ms());
+            let lacks_more = point.lacks.iter().any(|lack| former.is_none_or(|former| !former.lacks.contains(lack)));
+            if left > 0 && (is_disturbed || lacks_more) {
+                archive.host().sleep(ATTEMPT_PAUSE).await;
+                continue;
+            }
+            let began_ms = point.began_ms;
+            if former.is_none_or(|former| !is_same(former, &point)) {
+                let completed_ms = point.completed_ms;
+                self.ledger.state.publish(point);
+                self.ledger.commit_at(completed_ms).await?;
+            } else {
+                // The point counts as current only if the store still has it.
+                self.site.guard.confirm().await?;
+                archive.head_state(self.ledger.state.number).await?;
+            }
+            self.current_ms = began_ms;
+            break;
+        }
+        self.site.team.own.lock().problem = None;
+        self.show();
+        Ok(())
+    }
+
+    pub(super) async fn tidy(&mut self, deadline: Option<Monotonic>) -> Result<(), BackupError> {
+        Box::pin(self.upkeep.work(&mut self.ledger, deadline)).await?;
+        self.show();
+        Ok(())
+    }
+
+    /// A longer retention holds as soon as one writer has it. A shorter one and other topics hold only once all brokers have them,
+    /// so that one wrong file deletes nothing.
+    async fn adopt_settings(&mut self) -> Result<(), BackupError> {
+        let Site { client, schedule, team, is_in_broker, .. } = self.site;
+        let state = &mut self.ledger.state;
+        let others = team.others();
+        let stored_ms = state.retention_ms.unwrap_or(RETENTION_MS);
+        // As an unsigned number, -1 is the longest.
+        let wishes = others.iter().map(|other| other.retention_ms).chain([schedule.retention_ms]);
+        let longest = wishes.map(|ms| ms.unwrap_or(stored_ms).cast_unsigned()).max().unwrap_or(u64::MAX);
+        let selection = schedule.selection.as_ref().filter(|_| others.iter().all(|other| other.selection == schedule.selection));
+        let selection = selection.filter(|_| schedule.selection != state.selection);
+        if longest == stored_ms.cast_unsigned() && selection.is_none() {
+            return Ok(());
+        }
+        let are_all = !is_in_broker || state.point.is_none() || client.admin().list(Brokers::all().with_fenced()).await?.len() <= others.len() + 1;
+        if !are_all && longest <= stored_ms.cast_unsigned() {
+            return Ok(());
+        }
+        state.retention_ms = Some(longest.cast_signed());
+        state.selection = selection.filter(|_| are_all).or(state.selection.as_ref()).cloned();
+        self.ledger.commit().await
+    }
+
+    async fn copy(&mut self, attempt: &mut Attempt) -> Result<(), BackupError> {
+        let Site { archive, client, team, .. } = self.site;
+        let mut committed_at = archive.host().clock.monotonic();
+        let mut due = 0;
+        loop {
+            attempt.store(&mut self.ledger.state);
+            due = attempt.offsets_left().max(due);
+            team.own.lock().offsets_due = due;
+            team.own.lock().offsets_done = due - attempt.offsets_left();
+            if !attempt.tasks.iter().any(Task::is_open) {
+                return Ok(());
+            }
+            if archive.host().clock.monotonic().since(committed_at) >= PROGRESS_INTERVAL {
+                self.ledger.commit().await?;
+                committed_at = archive.host().clock.monotonic();
+            }
+            Box::pin(self.shares.round(team, &mut self.ledger, &mut attempt.tasks)).await?;
+            let starts = client.admin().describe(LogOffsets::of(attempt.broken(), At::Earliest)).await?;
+            attempt.mend(&mut self.ledger.state, &|place| Some((*starts.get(place)?.as_ref().ok()?)?.offset));
+        }
+    }
+}

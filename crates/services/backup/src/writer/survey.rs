@@ -1,0 +1,95 @@
+//! Reads what a point has to include. The order makes the point safe:
+//!
+//! 1. The positions of groups and source connectors, and then the ends of the partitions. The inventory reads both. All output
+//!    for the input before a position lies below those ends.
+//! 2. The ends again, once each transaction that was open at the first ends has its marker. So a transaction that was committed
+//!    before the point began is in it whole.
+//! 3. The end of the schemas, so that each record's schema is included.
+
+use crate::error::BackupError;
+use crate::format::role::Role;
+use crate::format::state::State;
+use crate::settings::{Schedule, TOPICS};
+use ottla_client::admin::{At, LogOffsets, TopicDescription, Topics};
+use ottla_client::{Admin, TopicPartition};
+use ottla_host::{CollectTree, Host};
+use ottla_metadata::mirror::{self, RESTORE_PREFIX};
+use ottla_metadata::settings::describe::Configs;
+use ottla_mirror::inventory::{self, Inventory, Scope};
+use ottla_mirror::settings::{Patterns, Rules, SCHEMAS_TOPIC};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// How long a point waits for open transactions. One that was committed has its markers long before.
+const TRANSACTIONS_WAIT: Duration = Duration::from_secs(15);
+const TRANSACTIONS_PAUSE: Duration = Duration::from_millis(100);
+/// Beginnings of the topics that describe one cluster's own state.
+const OF_THE_CLUSTER: [&str; 4] = ["_ottla", "__remote_log_metadata", "__share_group_state", "__cluster_metadata"];
+/// The groups in which the lake reports, also while nothing changes.
+const OWN_GROUPS: &str = "ottla-lake.*";
+
+/// A cluster at the beginning of a point.
+pub(super) struct Survey {
+    pub(super) began_ms: i64,
+    /// Its ends are the last ones read, and its transactions those that have outlasted the wait.
+    pub(super) inventory: Inventory,
+    pub(super) leaders: BTreeMap<String, TopicDescription>,
+}
+
+pub(super) async fn survey(host: &Host, admin: &Admin, state: &State, schedule: &Schedule) -> Result<Survey, BackupError> {
+    let began_ms = host.clock.wall().0;
+    let refused = |fault: ottla_host::setting::Fault| BackupError::Refused(fault.0);
+    let selection = Patterns::parse(TOPICS, state.selection.as_deref().unwrap_or(".*")).map_err(refused)?;
+    let is_selected = |name: &str| {
+        (selection.matches(name) || name == SCHEMAS_TOPIC) && !OF_THE_CLUSTER.iter().any(|own| name.starts_with(own))
+    };
+    let rules = Rules::read(&exclusions(schedule)).map_err(refused)?;
+    let role = |topic: &str| state.copies.get(topic).map_or(Role::Records, |copy| copy.role());
+    let position_topics: Vec<String> = state.copies.keys().filter(|name| role(name) == Role::SourceOffsets).cloned().collect();
+    let mut inventory = inventory::take(admin, None, Scope { rules: &rules, topics: &is_selected, position_topics: &position_topics }).await?;
+    let is_restoring = |own: mirror::MirrorTopic| own.mirror.starts_with(RESTORE_PREFIX) && own.state != mirror::State::Stopped;
+    inventory.topics.retain(|_, topic| !topic.mirror().is_some_and(is_restoring));
+    await_transactions(host, admin, &mut inventory).await?;
+    renew_ends(admin, &mut inventory, &|topic| role(topic) != Role::SourceOffsets).await?;
+    renew_ends(admin, &mut inventory, &|topic| role(topic) == Role::Schemas).await?;
+    let leaders = admin.list(Topics::all()).await?.into_iter().map(|topic| (topic.name.clone(), topic)).collect_tree();
+    Ok(Survey { began_ms, inventory, leaders })
+}
+
+fn exclusions(schedule: &Schedule) -> Configs {
+    if schedule.is_of_tier {
+        ["groups", "acls", "quotas"].map(|kind| (format!("{kind}.exclude"), ".*".to_owned())).into()
+    } else {
+        [("groups.exclude".to_owned(), OWN_GROUPS.to_owned())].into()
+    }
+}
+
+async fn await_transactions(host: &Host, admin: &Admin, inventory: &mut Inventory) -> Result<(), BackupError> {
+    let deadline = host.clock.monotonic() + TRANSACTIONS_WAIT;
+    let mut open = std::mem::take(&mut inventory.transactions);
+    open.retain(|transaction| inventory.topics.contains_key(&transaction.topic));
+    while !open.is_empty() && host.clock.monotonic() < deadline {
+        host.sleep(TRANSACTIONS_PAUSE).await;
+        let places: Vec<_> = open.iter().map(|it| TopicPartition::new(&it.topic, it.partition)).collect();
+        let stable = admin.describe(LogOffsets::of(places, At::Latest).committed()).await?;
+        open.retain(|transaction| {
+            let place = TopicPartition::new(&transaction.topic, transaction.partition);
+            let stable = stable.get(&place).and_then(|found| *found.as_ref().ok()?).map(|found| found.offset);
+            stable < inventory.partition(&place).and_then(|partition| partition.end)
+        });
+    }
+    inventory.transactions = open;
+    Ok(())
+}
+
+async fn renew_ends(admin: &Admin, inventory: &mut Inventory, is_due: &(dyn Fn(&str) -> bool + Sync)) -> Result<(), BackupError> {
+    let due = inventory.partitions().filter(|(place, partition)| partition.end.is_some() && is_due(&place.topic));
+    let places: Vec<_> = due.map(|(place, _)| place).collect();
+    for (place, found) in admin.describe(LogOffsets::of(places, At::Latest)).await? {
+        let partitions = inventory.topics.get_mut(&place.topic).map(|topic| &mut topic.partitions);
+        if let Some(partition) = partitions.and_then(|partitions| partitions.get_mut(place.partition as usize)) {
+            partition.end = found.ok().flatten().and_then(|found| partition.end.max(Some(found.offset)));
+        }
+    }
+    Ok(())
+}
