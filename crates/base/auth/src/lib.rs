@@ -3,6 +3,7 @@
 //! The credentials that settings, requests and metadata records carry are types of `ottla_wire::sasl`.
 #![forbid(unsafe_code)]
 
+pub mod aws;
 pub mod identity;
 pub mod jaas;
 pub mod kerberos;

@@ -1,6 +1,6 @@
 //! Requests to an endpoint that settings name by its URL, such as that of an identity provider.
 
-use super::{Request, Response, Route, handshake};
+use super::{Proxy, Request, Response, Route, handshake};
 use crate::tls::{ClientTls, Lookup, Renewed, TlsError, TlsSettings};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
@@ -32,6 +32,7 @@ pub struct HttpEndpoint {
     authority: Authority,
     /// None for `http://`.
     tls: Option<Renewed<ClientTls>>,
+    proxy: Option<Proxy>,
 }
 
 /// Why a URL cannot be used.
@@ -93,7 +94,13 @@ impl HttpEndpoint {
         let authority =
             uri.authority().filter(|it| !it.host().trim_matches(['[', ']']).is_empty()).ok_or_else(unusable)?.clone();
         let tls = is_encrypted.then(|| TlsSettings::read(find)).transpose()?;
-        Ok(HttpEndpoint { uri, authority, tls: tls.map(Renewed::client) })
+        Ok(HttpEndpoint { uri, authority, tls: tls.map(Renewed::client), proxy: None })
+    }
+
+    /// Returns this endpoint behind a proxy, if one is given.
+    #[must_use]
+    pub fn through(self, proxy: Option<Proxy>) -> HttpEndpoint {
+        HttpEndpoint { proxy, ..self }
     }
 
     /// Returns the body of the answer to GET.
@@ -154,7 +161,7 @@ impl HttpEndpoint {
     }
 
     async fn try_exchange(&self, host: &Host, request: Request, bytes_max: usize) -> Result<Response, HttpError> {
-        let route = Route { authority: &self.authority, tls: self.tls.as_ref(), proxy: None };
+        let route = Route { authority: &self.authority, tls: self.tls.as_ref(), proxy: self.proxy.as_ref() };
         let mut request = request.map(Full::new);
         route.address(&mut request).map_err(HttpError::Connect)?;
         let stream = route.connect(host).await.map_err(HttpError::Connect)?;
