@@ -9,7 +9,7 @@ use ottla_host::{Host, Runtime};
 use ottla_objects::buffers::Buffers;
 use ottla_objects::s3::{Credentials, Keys, S3Config, SettingNames};
 use ottla_objects::testing::MemoryStore;
-use ottla_objects::{Directory, Key, Put, S3, Store, StoreError, whole};
+use ottla_objects::{Bucket, Directory, Key, Put, Store, StoreError, whole};
 use ottla_sim::{Crash, Sim};
 use std::path::Path;
 use std::time::Duration;
@@ -65,7 +65,7 @@ async fn takes_many_parts_or_none(store: &dyn Store) {
     store.delete(&large).await.unwrap();
 }
 
-fn server(host: &Host) -> Option<S3> {
+fn server(host: &Host) -> Option<Bucket> {
     let text = std::env::var("OTTLA_TEST_S3").ok()?;
     let [endpoint, bucket, id, secret] = text.split(' ').map(str::to_owned).collect::<Vec<_>>().try_into().unwrap();
     assert!(endpoint.starts_with("http://127.0.0.1:"), "tests contact only this machine");
@@ -83,7 +83,7 @@ fn server(host: &Host) -> Option<S3> {
         stall_timeout: Duration::from_secs(60),
         names: SettingNames { bucket: "b", region: "r", endpoint: "e", access_key: "a", secret_key: "s" },
     };
-    Some(S3::new(host, config).unwrap())
+    Some(Bucket::s3(host, config).unwrap())
 }
 
 #[test]

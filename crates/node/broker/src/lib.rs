@@ -25,6 +25,7 @@ pub use cluster::{HomeError, MetadataError};
 pub use peers::outgoing::OutgoingError;
 pub use security::authentication::SecurityError;
 pub use security::own_client::client_settings;
+pub use tier::place::place_of;
 
 #[cfg(test)]
 mod tests;

@@ -3,9 +3,10 @@
 use crate::catalog::TableName;
 use crate::catalog::rest::RestSettings;
 use crate::plan::spec::{Term, parse_terms};
-use crate::store::{LOCATION, S3Settings};
+use crate::store::{LOCATION, STORE_ROWS};
 use ottla_host::setting::{Fault, Kind, Setting, Settings, Valid, nearest};
 use ottla_net::http::Origin;
+use ottla_objects::{Location, StoreSettings};
 use ottla_schema::client::RegistryClient;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -25,7 +26,7 @@ ottla_host::settings! {
     #[derive(Clone)]
     pub(crate) struct NodeRows {
         location: String = Setting::new(LOCATION, Kind::String, "").high()
-            .doc("Directory or `s3://bucket/prefix` of all tables. By default: `lake/` in the bucket of tiered storage, or `./ottla-lake` in the quick start."),
+            .doc("Directory, `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix` of all tables. By default: `lake/` in the bucket of tiered storage, or `./ottla-lake` in the quick start."),
         pub(crate) namespace: String = Setting::new(NAMESPACE, Kind::String, "kafka")
             .doc("Namespace of the tables of topics without `ottla.lake.table`. Clusters that share a lake or a catalog need different ones."),
         pub(crate) former_cluster: Option<String> = Setting::new("ottla.lake.former.cluster.id", Kind::String, "").null().low()
@@ -53,7 +54,7 @@ pub struct LakeConfig {
     pub(crate) rows: NodeRows,
     /// An absolute path or the URL of a bucket.
     pub(crate) location: Option<String>,
-    pub(crate) s3: S3Settings,
+    pub(crate) store: StoreSettings,
     pub(crate) foreign: RestSettings,
     pub(crate) listener: Option<Origin>,
     /// The settings of the registry's client, if there is a registry.
@@ -111,7 +112,7 @@ impl LakeConfig {
 
     /// Returns all rows, for the manual.
     pub fn rows() -> impl Iterator<Item = &'static Setting> {
-        [NodeRows::ROWS, S3Settings::ROWS, RestSettings::ROWS].into_iter().flatten()
+        [NodeRows::ROWS, STORE_ROWS, RestSettings::ROWS].into_iter().flatten()
     }
 
     /// Reads settings that all begin with `ottla.lake.`, and that are not those of topics.
@@ -124,11 +125,13 @@ impl LakeConfig {
         if TableName::parse(&format!("{}.t", rows.namespace)).is_none() {
             return Err(Fault(format!("{NAMESPACE}={}: use only lower-case letters, digits and _", rows.namespace)));
         }
-        let s3 = S3Settings::read(given)?;
+        let store = StoreSettings::read(STORE_ROWS, LOCATION, given)?;
         let foreign = RestSettings::read(given)?;
         foreign.check(given)?;
-        let location =
-            Some(rows.location.trim()).filter(|text| !text.is_empty()).map(|text| location(text, &s3)).transpose()?;
+        let location = Some(rows.location.trim())
+            .filter(|text| !text.is_empty())
+            .map(|text| location(text, &store))
+            .transpose()?;
         let listener =
             Some(rows.listeners.trim()).filter(|url| !url.is_empty()).map(|url| listener(url, &rows)).transpose()?;
         if listener.is_some() && (location.is_none() || foreign.is_used()) {
@@ -136,7 +139,16 @@ impl LakeConfig {
             return Err(Fault(format!("{} cannot be used: {remedy}", LakeConfig::LISTENERS)));
         }
         let registry = (!rows.registry.trim().is_empty()).then(|| registry(given)).transpose()?;
-        Ok(LakeConfig { rows, location, s3, foreign, listener, registry, given: given.clone(), makes_directory: false })
+        Ok(LakeConfig {
+            rows,
+            location,
+            store,
+            foreign,
+            listener,
+            registry,
+            given: given.clone(),
+            makes_directory: false,
+        })
     }
 
     /// Lets the first table make the lake's directory.
@@ -167,14 +179,8 @@ fn check_known(name: &str) -> Result<(), Fault> {
     Err(Fault(format!("{name} is no setting of a node's lake{}", hint.unwrap_or_default())))
 }
 
-fn location(text: &str, s3: &S3Settings) -> Result<String, Fault> {
-    let text = crate::store::normal(text);
-    if let Some(bucket) = text.strip_prefix("s3://").and_then(|rest| rest.split('/').next()) {
-        return s3.config(bucket).map(|_| text.trim_end_matches('/').to_owned());
-    }
-    let unusable = || Fault(format!("{LOCATION}={text} is neither a directory nor s3://bucket/prefix"));
-    let path = std::path::absolute(&text).ok().filter(|_| !text.contains("://")).ok_or_else(unusable)?;
-    Ok(path.to_str().ok_or_else(unusable)?.trim_end_matches('/').to_owned())
+fn location(text: &str, store: &StoreSettings) -> Result<String, Fault> {
+    Ok(Location::parse(&crate::store::normal(text), store)?.to_string())
 }
 
 fn listener(url: &str, rows: &NodeRows) -> Result<Origin, Fault> {

@@ -1,50 +1,19 @@
 //! Where tables lie: a directory or a bucket, and the paths by which readers know its objects.
 
 use bytes::Bytes;
-use ottla_host::setting::{Fault, Kind, Setting};
-use ottla_host::{CollectTree, Host};
-use ottla_objects::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames};
-use ottla_objects::{Directory, Key, LISTED_MAX, Put, S3, Store, StoreError, whole};
+use ottla_guard::{Guard, TokenObject};
+use ottla_host::Host;
+use ottla_host::setting::{Fault, Setting};
+use ottla_objects::{Key, LISTED_MAX, Location, Put, Store, StoreError, StoreSettings, whole};
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// The setting with the folder of all tables.
 pub(crate) const LOCATION: &str = "ottla.lake.location";
-const NAMES: SettingNames = SettingNames {
-    bucket: LOCATION,
-    region: "ottla.lake.s3.region",
-    endpoint: "ottla.lake.s3.endpoint.url",
-    access_key: "ottla.lake.s3.access.key.id",
-    secret_key: "ottla.lake.s3.secret.access.key",
-};
-const PROXY: &str = "ottla.lake.s3.proxy.url";
-const PART_BYTES: usize = 8 << 20;
-/// A request without progress for this long is repeated.
-pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The settings by which buckets are reached.
+pub(crate) const STORE_ROWS: &[Setting] = ottla_objects::store_rows!("ottla.lake.");
 /// The most bytes of a metadata file or of a manifest.
 const WHOLE_BYTES_MAX: u64 = 256 << 20;
-
-ottla_host::settings! {
-    /// How buckets are reached.
-    #[derive(Clone)]
-    pub(crate) struct S3Settings {
-        region: Option<String> = Setting::new(NAMES.region, Kind::String, "").null()
-            .doc("Region of the lake's bucket. It is `us-east-1` if only an endpoint is given."),
-        endpoint: Option<String> = Setting::new(NAMES.endpoint, Kind::String, "").null()
-            .doc("URL of the S3 server with the lake's bucket, if that is not Amazon's."),
-        path_style: Option<bool> = Setting::new("ottla.lake.s3.path.style.access.enabled", Kind::Boolean, "").null()
-            .doc("Whether the lake's bucket is named in the path instead of the host. By default it is if there is an endpoint."),
-        proxy: String = Setting::new(PROXY, Kind::Password, "")
-            .doc("HTTP proxy before the lake's bucket, as `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`."),
-        access_key: Option<String> = Setting::new(NAMES.access_key, Kind::Password, "").null()
-            .doc("Access key for the lake's bucket. Without it, the keys are found as by the AWS SDK."),
-        secret_key: Option<String> = Setting::new(NAMES.secret_key, Kind::Password, "").null()
-            .doc("Secret key for the lake's bucket."),
-        session_token: Option<String> = Setting::new("ottla.lake.s3.session.token", Kind::Password, "").null().low()
-            .doc("Session token of temporary keys for the lake's bucket."),
-    }
-}
 
 /// A folder of a store.
 #[derive(Clone)]
@@ -65,58 +34,18 @@ pub(crate) struct AccessError {
     pub(crate) error: StoreError,
 }
 
-impl S3Settings {
-    /// Returns these settings with the keys that a catalog hands out, unless they have keys or there are none.
-    pub(crate) fn with_vended(&self, configs: &[&serde_json::Value]) -> Option<S3Settings> {
-        let text = |name: &str| configs.iter().find_map(|config| config[name].as_str()).map(str::to_owned);
-        Some(S3Settings {
-            access_key: Some(text("s3.access-key-id").filter(|_| self.access_key.is_none())?),
-            secret_key: text("s3.secret-access-key"),
-            session_token: text("s3.session-token"),
-            region: self.region.clone().or_else(|| text("client.region")).or_else(|| text("s3.region")),
-            endpoint: self.endpoint.clone().or_else(|| text("s3.endpoint")),
-            path_style: self.path_style,
-            proxy: self.proxy.clone(),
-        })
-    }
-
-    /// Returns these settings with another region, if one is given.
-    pub(crate) fn in_region(&self, region: Option<String>) -> S3Settings {
-        S3Settings { region: region.or_else(|| self.region.clone()), ..self.clone() }
-    }
-
-    /// Returns the settings of a bucket.
-    pub(crate) fn config(&self, bucket: &str) -> Result<S3Config, Fault> {
-        let region = self.region.clone().or_else(|| self.endpoint.as_ref().map(|_| "us-east-1".to_owned()));
-        let credentials = match (self.access_key.clone(), self.secret_key.clone()) {
-            (Some(id), Some(secret)) => Credentials::Keys(Keys { id, secret, token: self.session_token.clone() }),
-            (None, None) => chain(Provider::ALL),
-            _ => return Err(Fault(format!("{} and {} must be set together", NAMES.access_key, NAMES.secret_key))),
-        };
-        Ok(S3Config {
-            bucket: bucket.to_owned(),
-            region: region.ok_or_else(|| {
-                Fault(format!("set {} or {}, because the region is unknown", NAMES.region, NAMES.endpoint))
-            })?,
-            endpoint: self.endpoint.clone(),
-            path_style: self.path_style,
-            proxy: Proxy::of_setting(PROXY, &self.proxy).map_err(|error| Fault(error.to_string()))?,
-            credentials,
-            storage_class: None,
-            part_bytes: PART_BYTES,
-            call_timeout: None,
-            attempt_timeout: None,
-            stall_timeout: STALL_TIMEOUT,
-            names: NAMES,
-        })
-    }
-}
-
-/// Returns the keys of the first provider that the environment of the process selects.
-pub(crate) fn chain(providers: &'static [Provider]) -> Credentials {
-    let variables =
-        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    Credentials::Chain { providers, environment: variables.collect_tree() }
+/// Returns the settings with the keys that a catalog hands out, unless they have keys or there are none.
+pub(crate) fn with_vended(own: &StoreSettings, configs: &[&serde_json::Value]) -> Option<StoreSettings> {
+    let text = |name: &str| configs.iter().find_map(|config| config[name].as_str());
+    let access_key = text("s3.access-key-id").filter(|_| own.get("s3.access.key.id").is_none())?;
+    let vended = own
+        .clone()
+        .with("s3.access.key.id", Some(access_key))
+        .with("s3.secret.access.key", text("s3.secret-access-key"))
+        .with("s3.session.token", text("s3.session-token"))
+        .or("s3.region", text("client.region").or_else(|| text("s3.region")))
+        .or("s3.endpoint.url", text("s3.endpoint"));
+    Some(vended)
 }
 
 /// Returns a path in the one spelling that Ottla writes: `s3://bucket/key` or `/path`.
@@ -129,16 +58,24 @@ pub(crate) fn normal(path: &str) -> String {
 }
 
 impl Folder {
-    /// Makes the store of `s3://bucket/prefix` or of an absolute path, without contacting it.
-    pub(crate) fn open(host: &Host, location: &str, s3: &S3Settings) -> Result<Folder, Fault> {
-        let path = normal(location.trim_end_matches('/'));
-        if path.starts_with('/') {
-            return Ok(Folder::new(Arc::new(Directory::new(host, path.clone().into())), &path));
+    /// Makes the store of a URL or of an absolute path, without contacting it.
+    pub(crate) fn open(host: &Host, location: &str, settings: &StoreSettings) -> Result<Folder, Fault> {
+        let path = normal(location);
+        if !path.starts_with('/') && !path.contains("://") {
+            return Err(Fault(format!("{location} is neither an absolute path nor the URL of a bucket")));
         }
-        let unusable = || Fault(format!("{location} is neither a directory nor s3://bucket/prefix"));
-        let bucket = path.strip_prefix("s3://").and_then(|rest| rest.split('/').next()).ok_or_else(unusable)?;
-        let store = S3::new(host, s3.config(bucket)?).map_err(|error| Fault(error.to_string()))?;
-        Folder::new(Arc::new(store), &format!("s3://{bucket}")).at(&path).ok_or_else(unusable)
+        let opened = Location::parse(&path, settings)?.open(host)?;
+        Ok(Folder { prefix: opened.prefix, ..Folder::new(opened.store, &opened.root) })
+    }
+
+    /// Returns the place of a guard's token in this folder, or None if the name is too long.
+    pub(crate) fn token_object(&self, name: &str) -> Option<TokenObject> {
+        Some(TokenObject { store: self.store.clone(), key: Key::new(format!("{}{name}", self.prefix))? })
+    }
+
+    /// Returns this folder with a store that refuses changes unless the guard allows them.
+    pub(crate) fn guarded(&self, guard: &Guard) -> Folder {
+        Folder { store: guard.protect(self.store.clone()), ..self.clone() }
     }
 
     /// Returns the root of a store, whose path is `root`.

@@ -6,6 +6,7 @@ mod logs;
 mod meters;
 pub(crate) mod metrics;
 pub(crate) mod open;
+pub(crate) mod place;
 pub(crate) mod record_time;
 mod reserve;
 pub(crate) mod tasks;

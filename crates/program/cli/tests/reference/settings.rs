@@ -75,7 +75,7 @@ fn broker_page_has_the_declared_settings() {
 
 #[test]
 fn object_store_page_has_the_declared_settings() {
-    keep_settings("object-store", "settings", ottla_tier::storage::StorageSettings::ROWS);
+    keep_settings("object-store", "settings", ottla_tier::storage::StorageSettings::rows());
 }
 
 #[test]

@@ -5,13 +5,14 @@ use super::{Loaded, TableName};
 use crate::error::TableError;
 use crate::format::fields::{Field, schema_json};
 use crate::format::metadata::{MAIN, Metadata, Properties, Update};
-use crate::store::{Folder, S3Settings, normal};
+use crate::store::{Folder, normal, with_vended};
 use ottla_auth::oauth::{ACCESS_TOKEN, IssuedToken, TokenRequest};
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};
 use ottla_net::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use ottla_net::http::{HeaderMap, HttpEndpoint, Method, Response, StatusCode, escape, request};
-use ottla_objects::s3::Signer;
+use ottla_objects::StoreSettings;
+use ottla_objects::s3::{S3Config, Signer};
 use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
@@ -55,7 +56,7 @@ pub(crate) struct RestCatalog {
     signer: Option<Signer>,
     /// Where new tables go. Without it the catalog chooses.
     lake: Option<Folder>,
-    s3: S3Settings,
+    store: StoreSettings,
     /// A leaf lock.
     session: Mutex<Option<Session>>,
 }
@@ -89,10 +90,11 @@ impl RestSettings {
         }
     }
 
-    fn signer(&self, host: &Host, s3: &S3Settings) -> Result<Signer, Fault> {
+    fn signer(&self, host: &Host, store: &StoreSettings) -> Result<Signer, Fault> {
         let unusable = |why: String| Fault(format!("{SIGNED}: {why}"));
-        let config = s3.in_region(self.signing_region.clone()).config("catalog").map_err(|fault| unusable(fault.0))?;
-        Signer::new(host, &config, &self.signing_name).map_err(|error| unusable(error.to_string()))
+        let config = S3Config::of("catalog", &store.clone().with("s3.region", self.signing_region.as_deref()))
+            .map_err(|fault| unusable(fault.0))?;
+        config.signer(host, &self.signing_name).map_err(|error| unusable(error.to_string()))
     }
 
     /// Returns the catalog and the issuer of its tokens.
@@ -128,7 +130,7 @@ impl RestCatalog {
         let settings = config.foreign.clone();
         let [endpoint, issuer] = settings.endpoints(&config.given)?;
         let headers = headers(&config.given)?;
-        let signer = settings.is_signed.then(|| settings.signer(host, &config.s3)).transpose()?;
+        let signer = settings.is_signed.then(|| settings.signer(host, &config.store)).transpose()?;
         Ok(RestCatalog {
             host: host.clone(),
             settings,
@@ -137,7 +139,7 @@ impl RestCatalog {
             headers,
             signer,
             lake,
-            s3: config.s3.clone(),
+            store: config.store.clone(),
             session: Mutex::default(),
         })
     }
@@ -197,7 +199,7 @@ impl RestCatalog {
     fn loaded(&self, body: &Json) -> Result<Loaded, TableError> {
         let metadata = self.metadata(body)?;
         let location = normal(&metadata.location);
-        let vended = self.s3.with_vended(&[&body["storage-credentials"][0]["config"], &body["config"]]);
+        let vended = with_vended(&self.store, &[&body["storage-credentials"][0]["config"], &body["config"]]);
         let folder = match self.lake.as_ref().filter(|_| vended.is_none()).and_then(|lake| lake.at(&location)) {
             Some(folder) => folder,
             None => {
@@ -205,7 +207,7 @@ impl RestCatalog {
                     let made = self.host.disk.create_dir_all(location.as_ref());
                     made.map_err(|error| TableError::Refused(format!("create {location}: {error}")))?;
                 }
-                Folder::open(&self.host, &location, vended.as_ref().unwrap_or(&self.s3))
+                Folder::open(&self.host, &location, vended.as_ref().unwrap_or(&self.store))
                     .map_err(|fault| TableError::Refused(fault.0))?
             }
         };

@@ -69,7 +69,7 @@ impl CatalogServer {
         let Some((origin, location)) = config.listener.as_ref().zip(config.location()) else { return Ok(None) };
         let demand = "ottla.lake.ssl.client.auth";
         ottla_web::check_client_auth(demand, config.given.get(demand), [origin])?;
-        let catalog = PathCatalog { host: host.clone(), lake: Folder::open(host, location, &config.s3)? };
+        let catalog = PathCatalog { host: host.clone(), lake: Folder::open(host, location, &config.store)? };
         let port =
             Port::open(host, origin, LIMITS, |name| config.given.get(&format!("ottla.lake.{name}")).cloned()).await;
         let port = port.map_err(|error| Fault(format!("{}={origin}: {error}", LakeConfig::LISTENERS)))?;

@@ -1,6 +1,7 @@
 //! The lake of one process: its threads, its part of the tables, and an owner for each of them.
 
 mod group;
+mod guard;
 mod owner;
 mod positions;
 mod report;
@@ -57,6 +58,8 @@ pub struct Member {
     pub directory: String,
     /// The settings of its Kafka client.
     pub client: BTreeMap<String, String>,
+    /// Where it runs, by which a copy of the cluster differs from its original.
+    pub place: ottla_guard::Place,
 }
 
 /// The threads that write tables.

@@ -22,7 +22,7 @@ mod writer;
 use options::Options;
 use ottla_connector::class::Configured;
 use ottla_connector::{About, Connector, Done, Fault, Sink, TopicPartition, host};
-use ottla_objects::{Key, S3, Store, StoreError};
+use ottla_objects::{Bucket, Key, Store, StoreError};
 use settings::S3SinkSettings;
 use spool::Memory;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ impl Sink for S3Sink {
     async fn open(Configured { rows, given }: Self::Settings) -> Done<S3Sink> {
         let host = host();
         let options = Options::new(&rows, &given)?;
-        let store = S3::encrypted(&host, rows.store()?, &rows.encryption()?).map_err(Fault::stuck)?;
+        let store = Bucket::encrypted(&host, rows.store()?, &rows.encryption()?).map_err(Fault::stuck)?;
         let probe = Key::new("ottla-probe").expect("the name is plain");
         if let Some(Err(StoreError::Refused(why))) =
             host.within(PROBE_TIMEOUT, Box::pin(store.find_bucket(&probe))).await

@@ -1,7 +1,7 @@
 //! The settings of Confluent's `S3SinkConnector`, and the store that they name.
 
-use crate::store::{STALL_TIMEOUT, chain};
 use ottla_connector::{Done, Fault, Kind, Setting, Valid, settings};
+use ottla_objects::STALL_TIMEOUT;
 use ottla_objects::s3::{Credentials, Encryption, Keys, Provider, Proxy, S3Config, SettingNames};
 use std::time::Duration;
 
@@ -149,7 +149,7 @@ impl S3SinkSettings {
         let given = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let credentials = match (given(&self.access_key), given(&self.secret_key)) {
             (Some(id), Some(secret)) => Credentials::Keys(Keys { id, secret, token: None }),
-            (None, None) => chain(self.providers()?),
+            (None, None) => Credentials::of_process(self.providers()?),
             _ => return Err(Fault::stuck("aws.access.key.id and aws.secret.access.key must be set together")),
         };
         let proxy = Proxy::of_setting(PROXY, &self.proxy).map_err(Fault::stuck)?;

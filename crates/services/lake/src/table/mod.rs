@@ -16,9 +16,12 @@ pub(crate) use index::Indexes;
 pub(crate) use writer::{Caches, Writer};
 
 use crate::catalog::Catalog;
+use crate::error::TableError;
 use crate::format::progress::Cluster;
 use crate::settings::TableSettings;
+use ottla_guard::Guard;
 use ottla_host::Host;
+use ottla_objects::StoreError;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicUsize;
 
@@ -26,6 +29,7 @@ use std::sync::atomic::AtomicUsize;
 pub(crate) struct Context {
     pub(crate) host: Host,
     pub(crate) catalog: Catalog,
+    pub(crate) guard: Option<Guard>,
     pub(crate) cluster: Cluster,
     /// The settings of the registry's client.
     pub(crate) registry: Option<BTreeMap<String, String>>,
@@ -59,6 +63,15 @@ impl Job {
 }
 
 impl Context {
+    /// Fails unless this cluster may change its tables now.
+    async fn confirm(&self) -> Result<(), TableError> {
+        let Some(guard) = &self.guard else { return Ok(()) };
+        guard.confirm().await.map_err(|error| match error {
+            StoreError::Refused(why) => TableError::Refused(why),
+            other => TableError::Unavailable(other.to_string()),
+        })
+    }
+
     pub(crate) fn new(
         host: &Host,
         catalog: Catalog,
@@ -71,6 +84,7 @@ impl Context {
         Context {
             host: host.clone(),
             catalog,
+            guard: None,
             cluster,
             registry,
             memory_bytes,

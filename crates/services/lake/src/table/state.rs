@@ -50,6 +50,7 @@ impl Table {
     pub(super) async fn open(context: &Arc<Context>, identity: Identity<'_>) -> Result<Table, TableError> {
         let Identity { name, property, job, fields, uuid } = identity;
         let topic = &job.topic;
+        context.confirm().await?;
         let found = context.catalog.load(&name).await?;
         check_same(&name, uuid, found.as_ref())?;
         let loaded = match found {
@@ -179,6 +180,7 @@ impl Table {
 
     /// Commits an update without a snapshot.
     pub(super) async fn update(&mut self, update: &Update) -> Result<(), TableError> {
+        self.context.confirm().await?;
         let loaded = self.context.catalog.commit(&self.name, &self.loaded, update).await?;
         let is_same_head = loaded.metadata.current().map(|current| current.snapshot_id) == self.head();
         self.take(loaded, if is_same_head { self.manifests.clone() } else { Vec::new() }).await
@@ -216,6 +218,7 @@ impl Table {
             schema_id: Some(self.metadata().current_schema_id),
         };
         let update = Update { snapshot: Some(added), properties, ..Update::default() };
+        self.context.confirm().await?;
         let loaded = self.context.catalog.commit(&self.name, &self.loaded, &update).await?;
         let is_head = loaded.metadata.current().is_some_and(|current| current.snapshot_id == snapshot);
         self.take(loaded, if is_head { manifests } else { Vec::new() }).await

@@ -6,10 +6,10 @@ use crate::layout::cipher::KeyPair;
 use ottla_host::setting::{Fault, Setting, Settings, nearest};
 use ottla_host::{CollectTree, Disk, Host};
 use ottla_objects::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames};
-use ottla_objects::{Directory, Key, S3, Store};
+use ottla_objects::{Bucket, Directory, Key, Location, PART_BYTES, Store, StoreSettings};
 use rows::{
-    ACCESS_KEY, BACKEND, BUCKET, DIR, ENDPOINT, KEY_FILE, PAIR_ID, PAIRS, PREFIX, PROVIDER, REGION, ROOT, Rows,
-    SECRET_KEY,
+    ACCESS_KEY, BACKEND, BUCKET, CLOUD_ROWS, CONTAINER, DIR, ENDPOINT, GCS_BUCKET, KEY_FILE, PAIR_ID, PAIRS, PREFIX,
+    PROVIDER, REGION, ROOT, Rows, SECRET_KEY, SOCKS_PROXY,
 };
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +21,12 @@ const USUAL_PREFIX: &str = "rsm.config.";
 const PLUGIN: &str = "io.aiven.kafka.tieredstorage.RemoteStorageManager";
 const LOCAL: &str = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
 const S3_BACKEND: &str = "io.aiven.kafka.tieredstorage.storage.s3.S3Storage";
+const GCS_BACKEND: &str = "io.aiven.kafka.tieredstorage.storage.gcs.GcsStorage";
+const AZURE_BACKEND: &str = "io.aiven.kafka.tieredstorage.storage.azure.AzureBlobStorage";
 const FILE_BACKEND: &str = "io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage";
+/// The class of each store, with the setting that names its place.
+const BACKENDS: [(&str, &str); 4] =
+    [(S3_BACKEND, BUCKET), (GCS_BACKEND, GCS_BUCKET), (AZURE_BACKEND, CONTAINER), (FILE_BACKEND, ROOT)];
 const PROVIDER_PACKAGE: &str = "software.amazon.awssdk.auth.credentials.";
 /// A request without progress for this long is repeated.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -50,6 +55,8 @@ pub struct StorageSettings {
 enum Backend {
     Directory(PathBuf),
     S3(Box<S3Config>),
+    /// A bucket of Google or Azure.
+    Cloud(Location),
 }
 
 #[derive(Clone)]
@@ -86,8 +93,10 @@ pub(super) enum Compression {
 }
 
 impl StorageSettings {
-    /// All rows, for the manual.
-    pub const ROWS: &'static [Setting] = Rows::ROWS;
+    /// Returns all rows.
+    pub fn rows() -> impl Iterator<Item = &'static Setting> {
+        Rows::ROWS.iter().chain(CLOUD_ROWS.iter().filter(|row| !row.name.contains(".s3.")))
+    }
 
     /// Reads the settings whose names begin with `prefix` (`remote.log.storage.manager.impl.prefix`).
     ///
@@ -109,7 +118,7 @@ impl StorageSettings {
         let rows = Rows::read(&given)?;
         let pairs = rows.pairs.iter().map(|id| PairFiles::take(id, &mut given)).collect::<Result<_, _>>()?;
         let (backend, layout) = match class_name.map(str::trim) {
-            None | Some(PLUGIN) => (backend(&rows)?, Layout::Plugin(plugin_layout(&rows)?)),
+            None | Some(PLUGIN) => (backend(&rows, &given)?, Layout::Plugin(plugin_layout(&rows)?)),
             Some(LOCAL) if rows.encrypts => {
                 return Err(Fault(format!("LocalTieredStorage cannot encrypt; use {PLUGIN}")));
             }
@@ -123,9 +132,9 @@ impl StorageSettings {
         let cache_bytes = match backend {
             // The page cache already keeps the files of a directory.
             Backend::Directory(_) => 0,
-            Backend::S3(_) => u64::try_from(rows.cache_bytes).unwrap_or(CACHE_BYTES_MAX),
+            Backend::S3(_) | Backend::Cloud(_) => u64::try_from(rows.cache_bytes).unwrap_or(CACHE_BYTES_MAX),
         };
-        let unknown = given.into_keys().filter(|name| Rows::ROWS.iter().all(|row| row.name != name)).collect();
+        let unknown = given.into_keys().filter(|name| StorageSettings::rows().all(|row| row.name != name)).collect();
         Ok(StorageSettings {
             backend,
             pairs,
@@ -138,10 +147,12 @@ impl StorageSettings {
     }
 
     /// Returns the bytes of each part of an upload, or 0 if the store takes pieces of any size.
-    pub(super) fn part_bytes(&self) -> usize {
+    #[must_use]
+    pub fn part_bytes(&self) -> usize {
         match &self.backend {
             Backend::Directory(_) => 0,
             Backend::S3(config) => config.part_bytes,
+            Backend::Cloud(_) => PART_BYTES,
         }
     }
 
@@ -150,7 +161,7 @@ impl StorageSettings {
     pub(super) fn block_bytes(&self) -> u64 {
         match &self.backend {
             Backend::Directory(_) => 512 << 10,
-            Backend::S3(_) => 4 << 20,
+            Backend::S3(_) | Backend::Cloud(_) => 4 << 20,
         }
     }
 
@@ -175,9 +186,8 @@ impl StorageSettings {
     /// The endpoint, the credentials or the directory cannot be used.
     pub fn store(&self, host: &Host) -> Result<Arc<dyn Store>, Fault> {
         match (&self.backend, &self.layout) {
-            (Backend::S3(config), _) => {
-                Ok(Arc::new(S3::new(host, (**config).clone()).map_err(|error| Fault(error.to_string()))?))
-            }
+            (Backend::S3(config), _) => Ok(Arc::new(Bucket::s3(host, (**config).clone())?)),
+            (Backend::Cloud(location), _) => Ok(location.open(host)?.store),
             (Backend::Directory(root), Layout::Plugin(_)) => Ok(Arc::new(Directory::new(host, root.clone()))),
             (Backend::Directory(root), Layout::Local) => {
                 // `LocalTieredStorage` makes its directory, whereas the plug-in requires one.
@@ -195,7 +205,7 @@ impl StorageSettings {
 
     pub(super) fn warn_of_unknown(&self) {
         for name in &self.unknown {
-            match nearest(name, Rows::ROWS.iter().map(|row| row.name)) {
+            match nearest(name, StorageSettings::rows().map(|row| row.name)) {
                 Some(known) => tracing::warn!("the setting {name} is unknown and has no effect; did you mean {known}?"),
                 None => tracing::warn!("the setting {name} is unknown and has no effect"),
             }
@@ -260,20 +270,40 @@ fn plugin_layout(rows: &Rows) -> Result<PluginLayout, Fault> {
     Ok(PluginLayout { prefix: rows.prefix.clone(), chunk_bytes: rows.chunk_bytes, compression, pair_id, custom_fields })
 }
 
-fn backend(rows: &Rows) -> Result<Backend, Fault> {
-    match (rows.backend.as_deref(), &rows.bucket, &rows.root) {
-        (Some(S3_BACKEND), Some(bucket), _) | (None, Some(bucket), None) => {
-            Ok(Backend::S3(Box::new(s3(rows, bucket)?)))
-        }
-        (Some(FILE_BACKEND), _, Some(root)) | (None, None, Some(root)) => Ok(Backend::Directory(root.clone())),
-        (Some(S3_BACKEND), None, _) => Err(missing(BUCKET)),
-        (Some(FILE_BACKEND), _, None) => Err(missing(ROOT)),
-        (None, Some(_), Some(_)) => Err(Fault(format!("{BUCKET} and {ROOT} are both set; remove one of them"))),
-        (None, None, None) => {
-            Err(Fault(format!("tiered storage needs a store: set {BUCKET} and {REGION}, or {ROOT} for a directory")))
-        }
-        (Some(other), _, _) => Err(Fault(format!(
-            "{BACKEND} is {other}, but only S3 and directories are built in; remove it, and set {ENDPOINT} to an S3-compatible interface of that store"
+fn backend(rows: &Rows, given: &BTreeMap<String, String>) -> Result<Backend, Fault> {
+    let setting = place_setting(rows.backend.as_deref(), given)?;
+    let place = given.get(setting).ok_or_else(|| missing(setting))?.trim();
+    let scheme = match setting {
+        ROOT => return Ok(Backend::Directory(place.into())),
+        BUCKET => return Ok(Backend::S3(Box::new(s3(rows, place)?))),
+        GCS_BUCKET => "gs",
+        _ => "az",
+    };
+    if given.contains_key(SOCKS_PROXY) {
+        return Err(Fault(format!(
+            "{SOCKS_PROXY} names a SOCKS proxy, which is not built in; name an HTTP proxy in \
+             rsm.config.storage.gcs.proxy.url or rsm.config.storage.azure.proxy.url"
+        )));
+    }
+    if place.contains('/') {
+        return Err(Fault(format!("{setting} is {place:?}; give only the name, and a folder in {PREFIX}")));
+    }
+    Location::parse(&format!("{scheme}://{place}"), &StoreSettings::read(CLOUD_ROWS, setting, given)?)
+        .map(Backend::Cloud)
+}
+
+/// Returns the setting with the place of the store: that of the class, or else the only one that is set.
+fn place_setting(class: Option<&str>, given: &BTreeMap<String, String>) -> Result<&'static str, Fault> {
+    let fitting =
+        BACKENDS.iter().filter(|(known, setting)| class.map_or(given.contains_key(*setting), |class| class == *known));
+    match (&fitting.map(|(_, setting)| *setting).collect::<Vec<_>>()[..], class) {
+        ([setting], _) => Ok(setting),
+        ([one, other, ..], _) => Err(Fault(format!("{one} and {other} are both set; remove one of them"))),
+        ([], None) => Err(Fault(format!(
+            "tiered storage needs a store: set {BUCKET} and {REGION}, {GCS_BUCKET}, {CONTAINER}, or {ROOT} for a directory"
+        ))),
+        ([], Some(other)) => Err(Fault(format!(
+            "{BACKEND} is {other}, which is not built in; remove it, and set {ENDPOINT} to an S3-compatible interface of that store"
         ))),
     }
 }
@@ -309,11 +339,7 @@ fn credentials(rows: &Rows) -> Result<Credentials, Fault> {
     match (rows.access_key.clone().zip(rows.secret_key.clone()), &rows.key_file, &rows.provider) {
         (Some((id, secret)), None, None) => Ok(Credentials::Keys(Keys { id, secret, token: rows.token.clone() })),
         (None, Some(path), None) => Ok(Credentials::File(path.clone())),
-        (None, None, class) => {
-            let variables =
-                std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-            Ok(Credentials::Chain { providers: providers(class.as_deref())?, environment: variables.collect_tree() })
-        }
+        (None, None, class) => Ok(Credentials::of_process(providers(class.as_deref())?)),
         _ => Err(Fault(format!("set only one of {ACCESS_KEY}, {KEY_FILE} and {PROVIDER}"))),
     }
 }

@@ -9,8 +9,9 @@ const NO_THREADS: &str = "the caches have no threads of their own";
 const NO_TIMEOUT: &str = "remote.fetch.max.wait.ms limits the wait of a fetch";
 const NO_EXPIRY: &str = "the caches are limited by their size";
 const NO_SAMPLES: &str = "metrics are counters, which are not sampled";
-const NO_PROXY: &str = "the plug-in uses a proxy only for GCS and Azure";
+const NO_PROXY: &str = "the plug-in uses its SOCKS proxy only for GCS and Azure, where it stops the start";
 const FIXED_CACHE: &str = "manifests and thinned indexes have a fixed part of memory";
+const FIXED_PARTS: &str = "uploads have parts of 8 MiB";
 const NODE: &str = "the node knows its id";
 
 /// The classes from which S3 returns an object at once.
@@ -30,6 +31,9 @@ const STORAGE_CLASSES: &[&str] = &[
 pub(super) const BACKEND: &str = "rsm.config.storage.backend.class";
 pub(super) const ROOT: &str = "rsm.config.storage.root";
 pub(super) const BUCKET: &str = "rsm.config.storage.s3.bucket.name";
+pub(super) const GCS_BUCKET: &str = "rsm.config.storage.gcs.bucket.name";
+pub(super) const CONTAINER: &str = "rsm.config.storage.azure.container.name";
+pub(super) const SOCKS_PROXY: &str = "rsm.config.storage.proxy.host";
 pub(super) const REGION: &str = "rsm.config.storage.s3.region";
 pub(super) const ENDPOINT: &str = "rsm.config.storage.s3.endpoint.url";
 pub(super) const PROXY: &str = "rsm.config.storage.s3.proxy.url";
@@ -42,14 +46,15 @@ pub(super) const PAIR_ID: &str = "rsm.config.encryption.key.pair.id";
 pub(super) const PAIRS: &str = "rsm.config.encryption.key.pairs";
 pub(super) const DIR: &str = "rsm.config.dir";
 
+/// The plug-in has these names for Google and Azure, and those of [`Rows`] for S3.
+pub(super) const CLOUD_ROWS: &[Setting] = ottla_objects::store_rows!("rsm.config.storage.");
+
 ottla_host::settings! {
     /// The values as they were given.
     pub(super) struct Rows {
-        pub(super) backend: Option<String> = Setting::new(BACKEND, Kind::Class, "").null().doc("The plug-in's `S3Storage` or `FileSystemStorage`. Without it, the bucket or the root directory selects the store."),
-        pub(super) root: Option<PathBuf> = Setting::new(ROOT, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("A directory as the store. It must exist, and all brokers must share it."),
-        pub(super) bucket: Option<String> = Setting::new(BUCKET, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("An S3 bucket as the store."),
+        pub(super) backend: Option<String> = Setting::new(BACKEND, Kind::Class, "").null().doc("The plug-in's `S3Storage`, `GcsStorage`, `AzureBlobStorage` or `FileSystemStorage`. Without it, the bucket or the root directory selects the store."),
         pub(super) region: Option<String> = Setting::new(REGION, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("The region of the bucket. With an endpoint, the default is us-east-1."),
-        pub(super) endpoint: Option<String> = Setting::new(ENDPOINT, Kind::String, "").null().valid(Valid::NotEmpty).doc("The URL of an S3-compatible server. With it, the metadata service of an EC2 instance is never contacted."),
+        pub(super) endpoint: Option<String> = Setting::new(ENDPOINT, Kind::String, "").null().valid(Valid::NotEmpty).doc("The URL of an S3-compatible server."),
         pub(super) proxy: String = Setting::new(PROXY, Kind::Password, "").doc("The HTTP proxy before the store, as `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`."),
         pub(super) path_style: Option<bool> = Setting::new("rsm.config.storage.s3.path.style.access.enabled", Kind::Boolean, "").null().doc("Whether requests name the bucket in the path instead of the host name. By default they do so if an endpoint is set."),
         pub(super) storage_class: String = Setting::new("rsm.config.storage.s3.storage.class", Kind::String, "STANDARD").valid(Valid::OneOf(STORAGE_CLASSES)).doc("The storage class of new objects. Archive classes are refused, because consumers could not read them."),
@@ -74,6 +79,12 @@ ottla_host::settings! {
         pub(super) cache_dir: Option<PathBuf> = Setting::new("rsm.config.fetch.chunk.cache.path", Kind::String, "").null().valid(Valid::NotEmpty).low().doc("The directory of that file, `.ottla-tier-cache`. The default is the first log directory."),
         pub(super) dir: Option<PathBuf> = Setting::new(DIR, Kind::String, "").null().valid(Valid::NotEmpty).low().doc("The directory of Kafka's `LocalTieredStorage`."),
         ;
+        Setting::new(ROOT, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("A directory as the store. It must exist, and all brokers must share it."),
+        Setting::new(BUCKET, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("An S3 bucket as the store."),
+        Setting::new(GCS_BUCKET, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("A bucket of Google Cloud Storage as the store."),
+        Setting::new(CONTAINER, Kind::String, "").null().valid(Valid::NotEmpty).high().doc("A container of Azure Blob Storage as the store."),
+        Setting::new("rsm.config.storage.gcs.resumable.upload.chunk.size", Kind::Int, "").null().without_effect(FIXED_PARTS),
+        Setting::new("rsm.config.storage.azure.upload.block.size", Kind::Int, "").null().without_effect(FIXED_PARTS),
         Setting::new("rsm.config.segment.format", Kind::String, "kafka").refused("segments are stored in Kafka's format only; keep this node on Kafka while it has Iceberg topics"),
         Setting::new("rsm.config.storage.aws.certificate.check.enabled", Kind::Boolean, "true").refused("certificates are always checked; name the server's authority in the environment variable SSL_CERT_FILE"),
         Setting::new("rsm.config.delete.on.close", Kind::Boolean, "false").refused("a stop never deletes remote segments; remove it"),
@@ -85,7 +96,7 @@ ottla_host::settings! {
         Setting::new("rsm.config.storage.overwrite.enabled", Kind::Boolean, "false").without_effect("only a repeated copy replaces a file, with the same bytes"),
         Setting::new("rsm.config.storage.aws.checksum.check.enabled", Kind::Boolean, "false").without_effect("uploads always have checksums, and the CRCs of batches are always checked"),
         Setting::new("rsm.config.storage.s3.legacy.md5.plugin.enabled", Kind::Boolean, "false").without_effect("no request that requires MD5 is sent"),
-        Setting::new("rsm.config.storage.proxy.host", Kind::String, "").null().without_effect(NO_PROXY),
+        Setting::new(SOCKS_PROXY, Kind::String, "").null().without_effect(NO_PROXY),
         Setting::new("rsm.config.storage.proxy.port", Kind::Int, "").null().without_effect(NO_PROXY),
         Setting::new("rsm.config.storage.proxy.username", Kind::Password, "").null().without_effect(NO_PROXY),
         Setting::new("rsm.config.storage.proxy.password", Kind::Password, "").null().without_effect(NO_PROXY),

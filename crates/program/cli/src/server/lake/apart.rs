@@ -7,8 +7,8 @@ use crate::server::logging;
 use crate::server::service::{Settings, hidden};
 use ottla_client::admin::{Configs, Setting, TopicDescription, Topics};
 use ottla_client::{Admin, Client, ConnectError, RequestError};
-use ottla_host::Host;
-use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
+use ottla_host::real::{RealDisk, Runtime, raise_file_limit, stop_signal};
+use ottla_host::{Disk, Host};
 use ottla_java::pattern::Pattern;
 use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
 use ottla_metadata::settings::broker::lake::{ENABLE, PREFIX, effective};
@@ -40,7 +40,8 @@ struct News {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let source = configuration::resolved(&configuration::settings(&arguments.file, &arguments.overrides)?)?;
-    let file = read(source.values.clone()).map_err(|failure| hidden(&source, &failure))?;
+    let file =
+        read(source.values.clone(), RealDisk::default().boot_id()).map_err(|failure| hidden(&source, &failure))?;
     let loggers = logging::start(arguments.log_format, "info");
     raise_file_limit();
     crate::memory::return_unused();
@@ -50,7 +51,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     served.map_err(|failure| hidden(&source, &failure))
 }
 
-fn read(mut given: Settings) -> Result<File, Failure> {
+fn read(mut given: Settings, boot_id: String) -> Result<File, Failure> {
     let text = given
         .remove(TOPICS)
         .ok_or_else(|| Failure::new(format!("set {TOPICS} to a regular expression for the topics")))?;
@@ -84,7 +85,8 @@ fn read(mut given: Settings) -> Result<File, Failure> {
     let group =
         given.remove("group.id").unwrap_or_else(|| format!("ottla-lake.{:08x}", ottla_java::hash::code(text.trim())));
     let name = format!("lake-{}-{}", ottla_host::real::host_name(), std::process::id());
-    let member = Member { directory: format!("ottla-index-{name}"), name, group, client: given };
+    let place = ottla_guard::Place::of_client(boot_id, &given["bootstrap.servers"]);
+    let member = Member { directory: format!("ottla-index-{name}"), name, group, client: given, place };
     Ok(File {
         pattern,
         tables: effective(&Layers { topic: Some(&tables), ..Layers::default() }),

@@ -157,7 +157,8 @@ pub(super) async fn open(
     let directory = format!("ottla-index-{}-{}", broker.cluster_id(), own.node_id);
     let board = Board::new(host);
     broker.add_metrics(Box::new(board.clone()));
-    let member = Member { name, group: "ottla-lake".to_owned(), directory, client };
+    let member =
+        Member { name, group: "ottla-lake".to_owned(), directory, client, place: ottla_broker::place_of(host, own) };
     Ok(Some(Running { host: host.clone(), config, member, board, changes: changes(node), _catalog: catalog }))
 }
 

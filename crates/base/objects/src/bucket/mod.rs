@@ -1,52 +1,55 @@
-//! A store in a bucket of Amazon S3 or of a compatible server. `object_store` signs and parses; the sockets, the
+//! A store in a bucket of a cloud or of a compatible server. `object_store` signs and parses; the sockets, the
 //! retries and the meaning of errors are ours.
 
 mod client;
-mod config;
-mod connector;
-mod credentials;
-mod driver;
-mod failure;
-mod pace;
-mod signer;
+pub(crate) mod clouds;
+mod http;
 mod upload;
 
-pub use config::{ConfigError, Encryption, S3Config, SettingNames};
-pub use credentials::{Credentials, Keys, Provider};
-pub use ottla_net::http::Proxy;
-pub use signer::Signer;
 pub use upload::PARTS_IN_FLIGHT;
 
+use crate::settings::StoreSettings;
 use crate::store::{Head, Key, LISTED_MAX, Listed, Parts, Put, Store, StoreError};
 use bytes::Bytes;
 use client::Client;
-use failure::Failure;
+use clouds::s3::{Encryption, S3Config};
 use futures_util::{StreamExt, TryStreamExt};
+use http::failure::Failure;
 use object_store::path::Path;
-use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt};
+use object_store::{GetOptions, ObjectMeta, ObjectStoreExt};
+use ottla_host::setting::Fault;
 use ottla_host::{BoxFuture, Host};
 use std::fmt;
+use std::future::ready;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// A store in an S3 bucket.
-pub struct S3(Arc<Client>);
+/// A store in a bucket, which Azure calls a container.
+pub struct Bucket(Arc<Client>);
 
-impl S3 {
-    /// Makes the store without contacting it.
+impl Bucket {
+    /// Makes a store in S3 without contacting it.
     ///
     /// # Errors
     /// A name or the endpoint is unusable, or there is no source of credentials.
-    pub fn new(host: &Host, config: S3Config) -> Result<S3, ConfigError> {
-        S3::encrypted(host, config, &Encryption::OfBucket)
+    pub fn s3(host: &Host, config: S3Config) -> Result<Bucket, Fault> {
+        Bucket::encrypted(host, config, &Encryption::OfBucket)
     }
 
-    /// Makes a store whose puts ask for an encryption.
+    /// Makes a store in S3 whose puts ask for an encryption.
     ///
     /// # Errors
-    /// As for [`S3::new`].
-    pub fn encrypted(host: &Host, config: S3Config, encryption: &Encryption) -> Result<S3, ConfigError> {
-        Ok(S3(Arc::new(Client::new(host, config, encryption)?)))
+    /// As for [`Bucket::s3`].
+    pub fn encrypted(host: &Host, config: S3Config, encryption: &Encryption) -> Result<Bucket, Fault> {
+        Ok(Bucket(Arc::new(config.into_client(host, encryption)?)))
+    }
+
+    pub(crate) fn gcs(host: &Host, name: &str, settings: &StoreSettings) -> Result<Bucket, Fault> {
+        Ok(Bucket(Arc::new(clouds::gcs::client(host, name, settings)?)))
+    }
+
+    pub(crate) fn azure(host: &Host, name: &str, settings: &StoreSettings) -> Result<Bucket, Fault> {
+        Ok(Bucket(Arc::new(clouds::azure::client(host, name, settings)?)))
     }
 
     /// Looks for the bucket by reading a key. Credentials that may only write are no error.
@@ -58,7 +61,7 @@ impl S3 {
     }
 }
 
-impl Store for S3 {
+impl Store for Bucket {
     fn put<'a>(&'a self, key: &'a Key, parts: Parts<'a>, how: Put) -> BoxFuture<'a, Result<(), StoreError>> {
         Box::pin(async move { Ok(upload::put(&self.0, &path(key), parts, how).await?) })
     }
@@ -113,16 +116,19 @@ impl Store for S3 {
                 Some(after) => self.0.bucket().list_with_offset(folder.as_ref(), &path(after)),
                 None => self.0.bucket().list(folder.as_ref()),
             };
-            let found: Vec<ObjectMeta> = self.0.send(|| Box::pin(page().take(LISTED_MAX).try_collect())).await?;
+            // Emulators ignore the beginning of a listing.
+            let floor = after.filter(|_| self.0.lists_in_order).map_or("", Key::as_str);
+            let later = || page().try_filter(|one| ready(one.location.as_ref() > floor));
+            let found: Vec<ObjectMeta> = self.0.send(|| Box::pin(later().take(LISTED_MAX).try_collect())).await?;
             let listed = |one: &ObjectMeta| Some(Listed { key: Key::new(one.location.as_ref())?, size: one.size });
             Ok(found.iter().filter_map(listed).collect())
         })
     }
 }
 
-impl fmt::Display for S3 {
+impl fmt::Display for Bucket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "bucket {} at {}", self.0.config.bucket, self.0.origin)
+        write!(f, "bucket {} at {}", self.0.remedies.bucket, self.0.remedies.origin)
     }
 }
 
@@ -136,7 +142,7 @@ async fn download(client: Arc<Client>, path: Path, range: Range<u64>) -> object_
     let response = client.bucket().get_opts(&path, options).await?;
     let length = usize::try_from(response.range.end - response.range.start).unwrap_or(0);
     let wrong_length =
-        || object_store::Error::Generic { store: "S3", source: "the body differs from its range".into() };
+        || object_store::Error::Generic { store: "bucket", source: "the body differs from its range".into() };
     let mut bytes = client.buffers.take(length);
     let mut rest = &mut bytes[..];
     let mut body = response.into_stream();

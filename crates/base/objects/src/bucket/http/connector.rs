@@ -1,25 +1,27 @@
 //! HTTP for `object_store` over the sockets of `host`: connections are reused, and bodies are streamed.
 //!
-//! Redirections are not followed, so only the configured addresses are contacted.
+//! Only the 307 of an S3 server is followed, which Amazon returns for a new bucket. It never leads from TLS to plain text.
 
-use super::config::S3Config;
+use super::documents;
 use super::driver::Driver;
 use super::failure::{Answer, Broken, Untrusted};
 use async_trait::async_trait;
 use bytes::BytesMut;
 use http_body_util::{BodyExt, Limited};
-use hyper::Uri;
 use hyper::client::conn::http1::SendRequest;
-use hyper::header::RANGE;
+use hyper::header::{LOCATION, RANGE};
+use hyper::{StatusCode, Uri};
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse, HttpResponseBody,
     HttpService,
 };
+use object_store::signer::Url;
 use ottla_host::net::Stream;
-use ottla_host::{File, Host, Monotonic};
+use ottla_host::setting::Fault;
+use ottla_host::{BoxFuture, File, Host, Monotonic};
 use ottla_net::http::{Proxy, Route, handshake};
-use ottla_net::tls::{ClientTls, Renewed, is_untrusted};
+use ottla_net::tls::{ClientTls, Renewed, TlsSettings, is_untrusted};
 use parking_lot::Mutex;
 use std::fmt;
 use std::io::{self, IoSlice};
@@ -41,10 +43,17 @@ const READ_BYTES: usize = 128 << 10;
 const ERROR_BYTES_MAX: usize = 64 << 10;
 /// Largest body of a response that is no range of an object, such as a listing.
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
+/// Most redirections of one request.
+const REDIRECTIONS_MAX: usize = 3;
+
+/// Signs a request again, after its address has changed.
+pub(crate) trait Resign: Send + Sync {
+    fn resign<'a>(&'a self, request: &'a mut HttpRequest) -> BoxFuture<'a, object_store::Result<()>>;
+}
 
 /// Sends the requests of `object_store`. A status other than 2xx is returned as an [`Answer`] inside the error.
 #[derive(Clone)]
-pub(super) struct Connector(Arc<Pool>);
+pub(crate) struct Connector(Arc<Pool>);
 
 struct Pool {
     host: Host,
@@ -52,6 +61,7 @@ struct Pool {
     tls: Renewed<ClientTls>,
     proxy: Option<Proxy>,
     bucket: Uri,
+    signer: Option<Box<dyn Resign>>,
     stall_timeout: Duration,
     /// Lock order: a leaf.
     kept: Mutex<Vec<Connection>>,
@@ -78,22 +88,27 @@ struct Watched {
 }
 
 impl Connector {
-    pub(super) fn new(
+    pub(crate) fn new(
         host: &Host,
-        driver: Arc<Driver>,
-        tls: Renewed<ClientTls>,
-        config: &S3Config,
-        bucket: Uri,
-    ) -> Connector {
-        Connector(Arc::new(Pool {
+        bucket: &Uri,
+        proxy: Option<Proxy>,
+        stall_timeout: Duration,
+        signer: Option<Box<dyn Resign>>,
+    ) -> Result<Connector, Fault> {
+        Ok(Connector(Arc::new(Pool {
             host: host.clone(),
-            driver,
-            tls,
-            proxy: config.proxy.clone(),
-            bucket,
-            stall_timeout: config.stall_timeout,
+            driver: Driver::new(host),
+            tls: Renewed::client(TlsSettings::read(&|_| None).map_err(|error| Fault(error.to_string()))?),
+            proxy,
+            bucket: bucket.clone(),
+            signer,
+            stall_timeout,
             kept: Mutex::default(),
-        }))
+        })))
+    }
+
+    pub(crate) fn driver(&self) -> Arc<Driver> {
+        self.0.driver.clone()
     }
 }
 
@@ -106,28 +121,39 @@ impl HttpConnector for Connector {
 #[async_trait]
 impl HttpService for Connector {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let uri = request.uri().clone();
-        let origin = origin(&uri);
-        let bytes_max = if request.headers().contains_key(RANGE) { usize::MAX } else { DOCUMENT_BYTES_MAX };
-        let route = self.0.route(&uri).ok_or_else(|| broken(&origin, &"the URL has no host"))?;
-        route.address(&mut request).map_err(|error| broken(&origin, &error))?;
-        let mut connection = match self.0.take_idle(&origin) {
-            Some(connection) => connection,
-            None => self.0.open(&route, &origin).await.map_err(|error| unopened(&origin, &error))?,
-        };
-        let progress = connection.progress.clone();
-        let response = connection.sender.send_request(request).await;
-        let (head, body) = response.map_err(|error| progress.explain(&origin, &error))?.into_parts();
-        self.0.keep(connection);
-        if !head.status.is_success() {
-            // Without its body, a status can mislead: 404 also stands for a missing bucket.
-            let text = Limited::new(body, ERROR_BYTES_MAX).collect().await;
-            let text = text.map_err(|error| progress.explain(&origin, &*error))?.to_bytes();
-            return Err(HttpError::new(HttpErrorKind::Unknown, Answer::read(origin, &head, &text)));
+        let origin = origin(request.uri());
+        let mut response = self.0.exchange(request.clone(), &origin).await?;
+        for _ in 0..REDIRECTIONS_MAX {
+            let Some((signer, target)) = self.0.signer.as_ref().zip(redirection(request.uri(), &response)) else {
+                break;
+            };
+            *request.uri_mut() = target;
+            signer.resign(&mut request).await.map_err(|error| broken(&origin, &error))?;
+            response = self.0.exchange(request.clone(), &origin).await?;
         }
-        let body = Limited::new(body, bytes_max).map_err(move |error| progress.explain(&origin, &*error));
-        Ok(HttpResponse::from_parts(head, HttpResponseBody::new(body)))
+        let is_success = response.status().is_success();
+        if is_success && request.headers().contains_key(RANGE) {
+            return Ok(response);
+        }
+        // Without its body, a status can mislead: 404 also stands for a missing bucket.
+        let (head, body) = response.into_parts();
+        let body = Limited::new(body, if is_success { DOCUMENT_BYTES_MAX } else { ERROR_BYTES_MAX }).collect().await;
+        let body =
+            body.map_err(|error| error.downcast().map_or_else(|other| broken(&origin, &other), |own| *own))?.to_bytes();
+        if !is_success {
+            return Err(HttpError::new(HttpErrorKind::Unknown, Answer::read(origin, &head, &body)));
+        }
+        let cleaned = documents::cleaned(&String::from_utf8_lossy(&body));
+        Ok(HttpResponse::from_parts(head, cleaned.map_or(body, Into::into).into()))
     }
+}
+
+/// Returns where a response sends its request.
+fn redirection(from: &Uri, response: &HttpResponse) -> Option<Uri> {
+    let location = response.headers().get(LOCATION).filter(|_| response.status() == StatusCode::TEMPORARY_REDIRECT)?;
+    let target = Url::parse(&from.to_string()).ok()?.join(location.to_str().ok()?).ok()?;
+    let is_as_safe = target.scheme() == "https" || Some(target.scheme()) == from.scheme_str();
+    target.as_str().parse().ok().filter(|_| is_as_safe)
 }
 
 impl fmt::Debug for Connector {
@@ -137,6 +163,24 @@ impl fmt::Debug for Connector {
 }
 
 impl Pool {
+    /// Sends a request once. Errors name `asked`, the origin before any redirection.
+    async fn exchange(&self, mut request: HttpRequest, asked: &str) -> Result<HttpResponse, HttpError> {
+        let uri = request.uri().clone();
+        let origin = origin(&uri);
+        let route = self.route(&uri).ok_or_else(|| broken(asked, &"the URL has no host"))?;
+        route.address(&mut request).map_err(|error| broken(asked, &error))?;
+        let mut connection = match self.take_idle(&origin) {
+            Some(connection) => connection,
+            None => self.open(&route, &origin).await.map_err(|error| unopened(asked, &error))?,
+        };
+        let progress = connection.progress.clone();
+        let response =
+            connection.sender.send_request(request).await.map_err(|error| progress.explain(asked, &error))?;
+        self.keep(connection);
+        let asked = asked.to_owned();
+        Ok(response.map(|body| HttpResponseBody::new(body.map_err(move |error| progress.explain(&asked, &error)))))
+    }
+
     fn take_idle(&self, origin: &str) -> Option<Connection> {
         let now = self.host.clock.monotonic();
         let mut kept = self.kept.lock();
@@ -246,7 +290,7 @@ impl Stream for Watched {
 }
 
 /// Returns scheme, host and port of a URL.
-pub(super) fn origin(uri: &Uri) -> String {
+pub(crate) fn origin(uri: &Uri) -> String {
     format!("{}://{}", uri.scheme_str().unwrap_or_default(), uri.authority().map_or("", |authority| authority.as_str()))
 }
 

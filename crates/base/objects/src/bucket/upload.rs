@@ -1,14 +1,13 @@
 //! Uploads: one request for a small object, and equal parts for a large one.
 
-use super::client::Client;
-use super::failure::Failure;
+use super::client::{Backend, Client};
+use super::http::failure::Failure;
 use crate::store::{Parts, Put, StoreError};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use object_store::aws::AmazonS3;
-use object_store::multipart::{MultipartStore, PartId};
+use object_store::multipart::PartId;
 use object_store::path::Path;
-use object_store::{Attribute, Attributes, ObjectStore, PutMode, PutMultipartOptions, PutOptions, PutPayload};
+use object_store::{Attribute, Attributes, PutMode, PutMultipartOptions, PutOptions, PutPayload};
 use std::sync::Arc;
 
 /// Parts of one upload that are in memory, including one that is being filled.
@@ -31,26 +30,29 @@ pub(super) async fn put(client: &Arc<Client>, path: &Path, pieces: Parts<'_>, ho
     client.require_bucket(path).await?;
     let mut cutter = Cutter { pieces: pieces.fuse(), rest: Bytes::new() };
     // `object_store` cannot complete a multipart upload under a condition.
-    let first = cutter.next(if how == Put::Create { usize::MAX } else { client.config.part_bytes }).await?;
+    let first = cutter.next(if how == Put::Create { usize::MAX } else { client.part_bytes }).await?;
     if cutter.has_more().await? {
         return put_parts(client, path, first, cutter).await;
     }
     let mode = if how == Put::Create { PutMode::Create } else { PutMode::Overwrite };
     let options = PutOptions { mode, attributes: attributes(client), ..PutOptions::default() };
-    let attempt =
-        || client.transfer(put_whole(client.uploader().clone(), path.clone(), first.clone(), options.clone()));
-    match client.send(attempt).await {
-        Err(Failure::Checksum(_)) => client.send(attempt).await.map_err(Failure::without_crc),
-        result => result,
-    }
+    let attempt = |bucket: &Arc<dyn Backend>| {
+        client.transfer(put_whole(bucket.clone(), path.clone(), first.clone(), options.clone()))
+    };
+    client.begin_upload(attempt).await.map(drop)
 }
 
-async fn put_whole(bucket: AmazonS3, path: Path, bytes: PutPayload, options: PutOptions) -> object_store::Result<()> {
+async fn put_whole(
+    bucket: Arc<dyn Backend>,
+    path: Path,
+    bytes: PutPayload,
+    options: PutOptions,
+) -> object_store::Result<()> {
     bucket.put_opts(&path, bytes, options).await.map(drop)
 }
 
 async fn put_part(
-    bucket: AmazonS3,
+    bucket: Arc<dyn Backend>,
     path: Path,
     id: String,
     number: usize,
@@ -60,13 +62,12 @@ async fn put_part(
 }
 
 async fn put_parts(client: &Arc<Client>, path: &Path, first: PutPayload, cutter: Cutter<'_>) -> Result<(), Failure> {
-    let (bucket, id) = match begin(client, path).await {
-        Err(Failure::Checksum(_)) => begin(client, path).await.map_err(Failure::without_crc)?,
-        begun => begun?,
-    };
+    let options = PutMultipartOptions::from(attributes(client));
+    // All requests of the upload use one client, because it fixes the checksum algorithm.
+    let (bucket, id) = client.begin_upload(|bucket| bucket.create_multipart_opts(path, options.clone())).await?;
     let mut unfinished = Unfinished { client: client.clone(), path: path.clone(), id: Some(id.clone()) };
     let later = stream::try_unfold(cutter, |mut cutter| async {
-        let part = cutter.next(client.config.part_bytes).await?;
+        let part = cutter.next(client.part_bytes).await?;
         Ok::<_, StoreError>((part.content_length() > 0).then_some((part, cutter)))
     });
     let id = &id;
@@ -75,21 +76,21 @@ async fn put_parts(client: &Arc<Client>, path: &Path, first: PutPayload, cutter:
         client.send(|| client.transfer(put_part(bucket.clone(), path.clone(), id.clone(), number, part.clone()))).await
     };
     let parts = stream::iter([Ok(first)]).chain(later).enumerate().map(send).buffered(PARTS_IN_FLIGHT).boxed();
-    let parts: Vec<_> = parts.try_collect().await?;
+    let parts: Vec<_> = match parts.try_collect().await {
+        // The parts are gone, so the caller repeats the put.
+        Err(Failure::Rejected(answer)) if !Arc::ptr_eq(bucket, &client.plain) => {
+            client.give_up_crc(&answer);
+            return Err(StoreError::Failed(answer).into());
+        }
+        sent => sent?,
+    };
     client.send(|| bucket.complete_multipart(path, id, parts.clone())).await?;
     unfinished.id = None;
     Ok(())
 }
 
-/// Begins an upload. All its requests must use the returned client, because it fixes the checksum algorithm.
-async fn begin<'a>(client: &'a Client, path: &Path) -> Result<(&'a AmazonS3, String), Failure> {
-    let bucket = client.uploader();
-    let options = PutMultipartOptions::from(attributes(client));
-    Ok((bucket, client.send(|| bucket.create_multipart_opts(path, options.clone())).await?))
-}
-
 fn attributes(client: &Client) -> Attributes {
-    client.config.storage_class.iter().map(|class| (Attribute::StorageClass, class.clone())).collect()
+    client.storage_class.iter().map(|class| (Attribute::StorageClass, class.clone())).collect()
 }
 
 impl Cutter<'_> {

@@ -11,7 +11,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// Lets requests wait for their turn.
 #[derive(Default)]
-pub(super) struct Pace {
+pub(crate) struct Pace {
     /// Lock order: a leaf.
     window: Mutex<Window>,
     freed: Notify,
@@ -20,7 +20,7 @@ pub(super) struct Pace {
 }
 
 /// The right to have one request in flight.
-pub(super) struct Turn<'a> {
+pub(crate) struct Turn<'a> {
     pace: &'a Pace,
     began: Monotonic,
 }
@@ -57,7 +57,7 @@ impl Window {
 }
 
 impl Pace {
-    pub(super) async fn turn(&self, host: &Host) -> Turn<'_> {
+    pub(crate) async fn turn(&self, host: &Host) -> Turn<'_> {
         let _first = self.queue.lock().await;
         loop {
             let began = host.clock.monotonic();
@@ -71,7 +71,7 @@ impl Pace {
 
 impl Turn<'_> {
     /// Records that the store has refused the request as one too many.
-    pub(super) fn was_busy(&self, now: Monotonic) {
+    pub(crate) fn was_busy(&self, now: Monotonic) {
         self.pace.window.lock().halve(now, self.began);
     }
 }

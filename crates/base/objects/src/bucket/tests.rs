@@ -1,8 +1,10 @@
 //! The S3 store against a scripted server of the test, on simulated time unless a test needs real files.
 
-use super::{Credentials, Keys, Provider, Proxy, S3, S3Config, SettingNames};
+use super::Bucket;
+use crate::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames, Signer};
 use crate::{Key, Put, Store, StoreError, whole};
 use bytes::Bytes;
+use object_store::CredentialProvider;
 use ottla_host::{Host, Runtime};
 use ottla_net::http::{Handler, Request, Response, Server, StatusCode, response};
 use ottla_sim::Sim;
@@ -36,6 +38,7 @@ impl Handler for Scripted {
         let Ok(status) = StatusCode::from_u16(next.0) else { return std::future::pending().await };
         let mut response = response(status, "application/xml", next.1);
         response.headers_mut().insert("etag", "e".try_into().unwrap());
+        response.headers_mut().insert("location", "/moved/k".try_into().unwrap());
         response
     }
 }
@@ -102,7 +105,7 @@ fn put_with(text: &'static str, script: &[(u16, &'static str)], change: fn(&mut 
         let (server, url) = Scripted::start(&node.host(), node.ip(), script);
         let mut config = config(&url);
         change(&mut config);
-        let store = S3::new(&sim.node("client").host(), config).unwrap();
+        let store = Bucket::s3(&sim.node("client").host(), config).unwrap();
         store.0.has_bucket.store(true, Ordering::Relaxed);
         let began = sim.now();
         let result = store.put(&Key::new("k").unwrap(), whole(Bytes::from(text)), Put::Replace).await;
@@ -168,7 +171,7 @@ fn nothing_is_put_into_a_missing_bucket() {
         let script =
             [(404, "<Error><Code>NoSuchBucket</Code></Error>"), (404, "<Error><Code>NoSuchKey</Code></Error>"), OK];
         let (server, url) = Scripted::start(&node.host(), node.ip(), &script);
-        let store = S3::new(&node.host(), config(&url)).unwrap();
+        let store = Bucket::s3(&node.host(), config(&url)).unwrap();
         for is_ok in [false, true, true] {
             assert_eq!(store.put(&Key::new("k").unwrap(), whole("x".into()), Put::Replace).await.is_ok(), is_ok);
         }
@@ -273,18 +276,16 @@ fn chain(providers: &'static [Provider], variables: &[(&str, &str)]) -> Credenti
 }
 
 /// Returns the access key that a store would sign with. It sends no request to the bucket.
-async fn access_key(store: &S3) -> String {
-    store.0.bucket().credentials().get_credential().await.unwrap().key_id.clone()
+async fn access_key(signer: &Signer) -> String {
+    signer.get_credential().await.unwrap().key_id.clone()
 }
 
 #[test]
-fn store_with_an_endpoint_and_without_keys_is_refused_instead_of_asking_the_instance() {
+fn store_on_loopback_without_keys_is_refused_instead_of_asking_the_instance() {
     Sim::run(1, async |sim: Sim| {
-        let node = sim.node("a");
-        let (service, url) = Scripted::start(&node.host(), node.ip(), &[OK]);
-        let credentials = chain(Provider::ALL, &[("AWS_EC2_METADATA_SERVICE_ENDPOINT", &url)]);
-        let refusal = S3::new(&node.host(), S3Config { credentials, ..config(&url) }).err().unwrap();
-        assert!(refusal.to_string().contains("set KEY and SECRET") && service.lines().is_empty());
+        let host = sim.node("a").host();
+        let open = |url| Bucket::s3(&host, S3Config { credentials: chain(Provider::ALL, &[]), ..config(url) });
+        assert!(open("http://127.0.0.1:9").err().unwrap().to_string().contains("set KEY and SECRET"));
     });
 }
 
@@ -315,11 +316,10 @@ fn keys_come_from_environment_profile_container_or_instance() {
         (vec![("AWS_SHARED_CREDENTIALS_FILE", &file), ("AWS_PROFILE", "p")], "filed"),
         (vec![("AWS_ACCESS_KEY_ID", "set"), ("AWS_SECRET_ACCESS_KEY", "s")], "set"),
     ] {
-        // Only the instance needs a store without an endpoint.
-        let endpoint = (!added.is_empty()).then(|| container.clone());
         variables.extend(added);
-        let store =
-            S3::new(&host, S3Config { endpoint, credentials: chain(Provider::ALL, &variables), ..config("") }).unwrap();
+        let store = S3Config { credentials: chain(Provider::ALL, &variables), ..config(&container) }
+            .signer(&host, "s3")
+            .unwrap();
         assert_eq!(runtime.block_on(access_key(&store)), expected);
     }
 }
@@ -333,7 +333,7 @@ fn rotated_file_is_read_again_and_a_broken_one_keeps_the_last_keys() {
         write("aws.access.key.id=one\naws.secret.access.key=s");
         let config =
             S3Config { credentials: Credentials::File("/keys".into()), ..config(&format!("http://{}", node.ip())) };
-        let store = S3::new(&host, config).unwrap();
+        let store = config.signer(&host, "s3").unwrap();
         for (text, expected) in
             [("", "one"), ("rsm.config.storage.aws.access.key.id=two\naws.secret.access.key=s", "two")]
         {
@@ -341,5 +341,49 @@ fn rotated_file_is_read_again_and_a_broken_one_keeps_the_last_keys() {
             sim.sleep(Duration::from_secs(10)).await;
             assert_eq!(access_key(&store).await, expected);
         }
+    });
+}
+
+#[test]
+fn crc_that_is_refused_in_other_words_is_left_out() {
+    let vague = (400, "<Error><Code>InvalidArgument</Code></Error>");
+    assert_eq!(put("x", &[vague, OK]).result, Ok(()));
+    assert!(matches!(put("x", &[vague]).result, Err(StoreError::Refused(_))));
+    assert!(matches!(put("01234567", &[BEGUN, vague]).result, Err(StoreError::Failed(_))));
+}
+
+#[test]
+fn temporary_redirection_is_followed_with_a_new_signature_up_to_a_bound() {
+    let Outcome { result, server, .. } = put("x", &[(307, ""), OK]);
+    assert_eq!(result, Ok(()));
+    assert_eq!(server.lines(), ["PUT /b/k 1", "PUT /moved/k 1"]);
+    assert_ne!(server.headers("authorization")[0], server.headers("authorization")[1]);
+    assert_eq!(put("x", &[(307, "")]).server.lines().len(), 4);
+}
+
+#[test]
+fn key_in_a_completion_is_no_error() {
+    let result = "<CompleteMultipartUploadResult><Key>InternalError-SlowDown</Key><ETag>e</ETag></CompleteMultipartUploadResult>";
+    assert_eq!(put("01234567", &[BEGUN, OK, OK, (200, result)]).result, Ok(()));
+}
+
+#[test]
+fn denial_repeats_the_reason_of_the_store() {
+    let denied = (403, "<Error><Code>AccessDenied</Code><Message>no kms:Decrypt</Message></Error>");
+    assert!(put("x", &[denied]).result.unwrap_err().to_string().contains("no kms:Decrypt"));
+}
+
+#[test]
+fn listing_passes_over_the_names_of_other_programs() {
+    let entry = |key| {
+        format!("<Contents><Key>{key}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>")
+    };
+    let entries = ["/a", "a&#x1;", "a//b", "a/../b", "folder/", "ours", "z&#39;s"].map(entry).concat();
+    let listing: &str = format!("<ListBucketResult>{entries}</ListBucketResult>").leak();
+    Sim::run(1, async move |sim: Sim| {
+        let node = sim.node("a");
+        let url = Scripted::start(&node.host(), node.ip(), &[(200, listing)]).1;
+        let found = Bucket::s3(&node.host(), config(&url)).unwrap().list(None, None).await.unwrap();
+        assert_eq!(found.iter().map(|listed| listed.key.as_str()).collect::<Vec<_>>(), ["ours", "z's"]);
     });
 }

@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 /// Requests and their connections share the thread, so that no piece of a body passes between two threads.
 const THREAD: &str = "objects-s3";
 
-pub(super) struct Driver {
+pub(crate) struct Driver {
     host: Host,
     /// Each job is at most once in the queue. None while the thread rests. Lock order: a leaf.
     ready: Mutex<Option<VecDeque<Arc<Job>>>>,
@@ -28,12 +28,12 @@ struct Job {
 }
 
 impl Driver {
-    pub(super) fn new(host: &Host) -> Arc<Driver> {
+    pub(crate) fn new(host: &Host) -> Arc<Driver> {
         Arc::new(Driver { host: host.clone(), ready: Mutex::default() })
     }
 
     /// Runs `work` on the thread. If the returned future is dropped, the thread drops `work`.
-    pub(super) async fn run<T: Send + 'static>(self: &Arc<Self>, work: BoxFuture<'static, T>) -> T {
+    pub(crate) async fn run<T: Send + 'static>(self: &Arc<Self>, work: BoxFuture<'static, T>) -> T {
         let (mut sender, result) = oneshot::channel();
         let future = async move {
             tokio::select! {
