@@ -33,7 +33,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("web", "java host net auth wire messages client"),
     ("search", "java host wire messages client schema"),
     ("proxy", "java host net wire messages client web schema search"),
-    ("console", "java host net wire messages client metadata web schema search balance mirror health"),
+    ("console", "java host net wire messages client metadata web schema search balance mirror backup health"),
     ("health", "host net wire messages client metadata guard balance mirror"),
     ("balance", "host wire messages client"),
     ("tools", "java host net wire messages client metadata guard balance mirror health"),

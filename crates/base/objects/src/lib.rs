@@ -4,6 +4,7 @@
 pub mod blocking;
 mod bucket;
 pub mod buffers;
+pub mod cipher;
 mod directory;
 mod location;
 pub mod s3;

@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use ottla_wire::Uuid;
-use ottla_wire::ids::LeaderEpoch;
+use ottla_wire::ids::{LeaderEpoch, Offset};
 
 use crate::image::{ConfigResource, Image};
 pub use crate::mirror_names::{
@@ -42,6 +42,39 @@ pub const EPOCH_JUMP: i32 = 100_000;
 
 /// A cluster with a mirror gives out producer ids from a multiple of this number on.
 pub const PRODUCER_ID_RANGE: i64 = 1 << 32;
+
+/// Key of a restore's mirror, in place of [`BOOTSTRAP_SERVERS`]: the location of the backup. Its leaders fetch nothing.
+pub const BACKUP: &str = "backup";
+/// How the name of such a mirror begins.
+pub const RESTORE_PREFIX: &str = "ottla-restore-";
+/// The `acks` of a produce request whose records are [`RestoredBatches`].
+pub const RESTORE_ACKS: i16 = -2;
+
+/// What precedes the batches that a restore sends to a partition.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct RestoredBatches {
+    /// The batches are appended only if the log ends here.
+    pub from: Offset,
+    /// The log start of the restored partition.
+    pub start: Offset,
+}
+
+impl RestoredBatches {
+    /// Returns the bytes before the batches.
+    #[must_use]
+    pub fn prefix(self) -> Vec<u8> {
+        [self.from.0.to_be_bytes(), self.start.0.to_be_bytes()].concat()
+    }
+
+    /// Reads the prefix, and returns the batches with it. The start must leave room for further offsets.
+    #[must_use]
+    pub fn split(bytes: &[u8]) -> Option<(RestoredBatches, &[u8])> {
+        let (from, rest) = bytes.split_first_chunk()?;
+        let (start, batches) = rest.split_first_chunk()?;
+        let start = Some(i64::from_be_bytes(*start)).filter(|start| (0..i64::MAX / 2).contains(start))?;
+        Some((RestoredBatches { from: Offset(i64::from_be_bytes(*from)), start: Offset(start) }, batches))
+    }
+}
 
 /// Returns whether a partition's leader epoch is so near to the source's that it has to be raised.
 #[must_use]
@@ -87,6 +120,12 @@ impl Mirror {
     #[must_use]
     pub fn all(image: &Image) -> Vec<Mirror> {
         image.configs(&ConfigResource::all_brokers()).map(|configs| Mirror::all_of(configs)).unwrap_or_default()
+    }
+
+    /// Returns whether its source is a backup.
+    #[must_use]
+    pub fn is_restore(&self) -> bool {
+        self.settings.contains_key(BACKUP) && !self.settings.contains_key(BOOTSTRAP_SERVERS)
     }
 
     /// Returns the value of a key.

@@ -21,6 +21,7 @@ pub(crate) fn is_of_lake(name: &str) -> bool {
 pub(crate) fn load(file: &Path, overrides: &[String]) -> Result<BrokerConfig, Failure> {
     let mut settings = settings(file, overrides)?;
     settings.retain(|name, _| !BESIDE.iter().any(|prefix| name.starts_with(prefix)) && !is_of_lake(name));
+    settings.retain(|name, _| !name.starts_with(ottla_backup::settings::PREFIX));
     checked(&settings)
 }
 

@@ -3,6 +3,7 @@
 //! [`Tool`] holds their subcommands, and [`run`] runs one. The public modules serve the other commands of the program too.
 
 mod access;
+mod backups;
 mod clients;
 mod cluster;
 pub mod connection;

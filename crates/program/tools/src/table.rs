@@ -1,7 +1,7 @@
 //! The only list of the tools. A tool is a module with `Arguments` and `run`, and a row here.
 
 use crate::failure::Failure;
-use crate::{access, cluster, groups, mirrors, output, records, topics};
+use crate::{access, backups, cluster, groups, mirrors, output, records, topics};
 
 macro_rules! tools {
     ($($(#[$help:meta])+ $name:ident => $folder:ident::$module:ident,)+) => {
@@ -104,6 +104,10 @@ tools! {
     /// Say where the time of requests goes, and what to do about it.
     WhySlow => cluster::why_slow,
 
+    /// Keep a running cluster in a bucket or a directory; list and verify that backup.
+    Backup => backups::backup,
+    /// Bring a topic or a whole cluster back from a backup, as of a time and at the same offsets.
+    Restore => backups::restore,
     /// Copy another cluster into this one, and switch to it without loss.
     Migrate => mirrors::migrate,
     /// Keep read-only copies of the topics of another cluster, and make them writable.

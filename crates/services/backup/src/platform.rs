@@ -56,7 +56,7 @@ pub fn read<'a>(former: &'a Archive, new_cluster: &'a Archive) -> BoxFuture<'a, 
         let catalog = Catalog::load(former, &packs, &point.spans().map(|span| span.history).collect_tree()).await?;
         for (name, topic) in point.topics.iter().filter(|(_, topic)| topic.role != Role::Records) {
             let mut partitions = Vec::new();
-            platform.notes.push(format!("{name} has its records as of {}.", time_text(point.completed_ms)));
+            platform.notes.push(format!("Although it was not tiered, {name} comes back with its records as of {}.", time_text(point.completed_ms)));
             for span in &topic.spans {
                 let mut records = entries::read(former, &catalog, name, span).await?;
                 for connector in if topic.role == Role::Connectors { entries::connectors(&records) } else { Vec::new() } {

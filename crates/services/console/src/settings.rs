@@ -126,6 +126,13 @@ impl ConsoleConfig {
         self.set_neighbour(|services| services.connect.as_ref(), worker);
     }
 
+    /// Lets the console restore topics of the cluster without a name from the backup of this process.
+    pub fn set_own_backup(&self, backup: &ottla_backup::settings::BackupConfig) {
+        if let Some(own) = self.clusters.iter().find(|cluster| cluster.name.is_empty()) {
+            own.services.backup.get_or_init(|| backup.clone());
+        }
+    }
+
     fn set_neighbour(&self, choose: fn(&Services) -> Option<&Service>, neighbour: Neighbour) {
         let own = self.clusters.iter().find(|cluster| cluster.name.is_empty());
         if let Some(service) = own.and_then(|cluster| choose(&cluster.services)) {

@@ -27,7 +27,8 @@ pub(super) async fn follow(cluster: Arc<Cluster>, client_settings: Configs) {
     while !membership.has_ended() {
         let image = cluster.image_cell.load_full();
         let is_leader = leads(&cluster, &image);
-        let mirrors = if is_leader { Mirror::all(&image) } else { Vec::new() };
+        let mut mirrors = if is_leader { Mirror::all(&image) } else { Vec::new() };
+        mirrors.retain(|mirror| !mirror.is_restore());
         if is_leader && running.iter().any(|one| mirrors.iter().all(|mirror| mirror.name != one.mirror.name)) {
             _tidying = Some(spawn("mirror tidying", Box::pin(sync::tidy(site.clone()))));
         }

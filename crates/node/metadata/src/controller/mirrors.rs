@@ -84,7 +84,7 @@ fn alter_mirrors(image: &Image, before: &Configs, after: &Configs, cluster_id: &
 
 fn check_mirror(mirror: &Mirror, cluster_id: &str) -> Result<(), Refusal> {
     let name = &mirror.name;
-    if mirror.get(BOOTSTRAP_SERVERS).is_none_or(str::is_empty) {
+    if mirror.get(BOOTSTRAP_SERVERS).is_none_or(str::is_empty) && !mirror.is_restore() {
         return Err(wrong(format!("Mirror {name} needs the setting {BOOTSTRAP_SERVERS}.")));
     }
     if mirror.get(SOURCE_CLUSTER_ID) == Some(cluster_id) {

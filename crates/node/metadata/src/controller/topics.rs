@@ -14,6 +14,7 @@ use super::{
     Answer, Controller, CreatedTopic, Decision, DeletedTopic, Moment, NewTopic, RECORDS_PER_COMMAND_MAX, Refusal,
     Repeated, Repeats, TopicChoice, mirrors, partitions,
 };
+use crate::settings::topic::{DELETE_PROTECTION, is_protected};
 use crate::image::{ConfigResource, Image};
 use crate::settings::describe::Configs;
 use crate::settings::topic_config;
@@ -259,5 +260,9 @@ fn find(image: &Image, choice: &TopicChoice) -> Result<(String, Uuid), Refusal> 
         None => image.topic_by_id(&choice.id).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?,
     };
     check_dispensable(image, &topic.name)?;
+    if image.topic_configs(&topic.name).is_some_and(|configs| is_protected(configs)) {
+        let text = format!("Topic {} has {DELETE_PROTECTION}=true. Remove that setting to delete it.", topic.name);
+        return Err(Refusal::new(ErrorCode::POLICY_VIOLATION, text));
+    }
     Ok((topic.name.to_string(), topic.id))
 }

@@ -1,5 +1,6 @@
 //! The settings of a topic, each with the broker settings that give its default.
 
+use std::collections::BTreeMap;
 use ottla_host::setting::{Kind, Setting, Valid};
 
 use super::Conversion::{self, Hours, Minutes, Same};
@@ -27,6 +28,21 @@ pub struct TopicSetting {
     pub synonyms: &'static [(&'static str, Conversion)],
     /// Whether mirrors and restores copy it.
     pub travel: Travel,
+}
+
+/// The setting that keeps a topic and its records from being deleted.
+pub const DELETE_PROTECTION: &str = "ottla.delete.protection";
+
+/// Returns whether a topic with these overrides has [`DELETE_PROTECTION`].
+#[must_use]
+pub fn is_protected(overrides: &BTreeMap<String, String>) -> bool {
+    overrides.get(DELETE_PROTECTION).is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
+}
+
+/// Returns the rows that DescribeConfigs shows. A topic without a setting of ours looks as it does in Kafka.
+pub fn described(overrides: Option<&BTreeMap<String, String>>) -> impl Iterator<Item = &'static TopicSetting> {
+    let is_given = overrides.is_some_and(|own| own.contains_key(DELETE_PROTECTION));
+    ROWS.iter().filter(move |row| !row.setting.internal && (is_given || row.setting.name != DELETE_PROTECTION))
 }
 
 const fn row(travel: Travel, setting: Setting, synonyms: &'static [(&'static str, Conversion)]) -> TopicSetting {
@@ -73,5 +89,6 @@ pub const ROWS: &[TopicSetting] = &[
     row(Never, Setting::new("remote.copy.lag.bytes", Kind::Long, "-1").valid(Valid::AtLeast(-1)).doc("Bytes of newer records at which a closed segment is copied; 0 for at once, -1 for the local retention. A segment is copied when either this lag or `remote.copy.lag.ms` is reached."), &[("log.remote.copy.lag.bytes", Same)]),
     row(Never, Setting::new("remote.log.delete.on.disable", Kind::Boolean, "false").doc("Allows `remote.storage.enable=false` on a tiered topic, which deletes its remote records."), &[]),
     row(IfSet, Setting::new("errors.deadletterqueue.group.enable", Kind::Boolean, "false").doc("Whether share groups may write their dead letters to this topic."), &[]),
+    row(Travel::Additive, Setting::new(DELETE_PROTECTION, Kind::Boolean, "false").doc("Whether requests to delete the topic or its records are refused. Retention and compaction go on."), &[]),
     row(Never, Setting::new("internal.segment.bytes", Kind::Int, "").null().internal().without_effect("it serves Kafka's own tests"), &[]),
 ];

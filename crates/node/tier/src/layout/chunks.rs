@@ -1,6 +1,6 @@
 //! The chunks of a `.log` object: where they lie, and how they are packed.
 
-use super::cipher::{DataKey, OVERHEAD};
+use ottla_objects::cipher::{DataKey, OVERHEAD};
 use super::segment::Malformed;
 use std::io;
 use std::ops::Range;

@@ -1,7 +1,7 @@
 //! The `.rsm-manifest` object, version 1. The plug-in refuses unknown fields, so nothing can be added.
 
 use super::chunks::{ChunkIndex, Stored, decode_sizes, encode_sizes};
-use super::cipher::WrappedKey;
+use ottla_objects::cipher::WrappedKey;
 use super::indexes::{INDEX_BYTES_MAX, IndexKind, Spans};
 use super::segment::{Malformed, SegmentFacts, SegmentRef};
 use base64::Engine;

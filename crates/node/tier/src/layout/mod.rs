@@ -9,7 +9,6 @@
 //! Kafka's `LocalTieredStorage` stores each file of a segment as it is.
 
 pub mod chunks;
-pub mod cipher;
 pub mod custom;
 pub mod indexes;
 pub mod manifest;

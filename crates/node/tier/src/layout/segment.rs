@@ -50,6 +50,12 @@ impl From<&str> for Malformed {
     }
 }
 
+impl From<ottla_objects::cipher::CipherError> for Malformed {
+    fn from(error: ottla_objects::cipher::CipherError) -> Malformed {
+        Malformed(error.to_string())
+    }
+}
+
 impl fmt::Display for SegmentRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "segment {:020}-{} of {}-{}", self.start_offset.0, self.id, self.topic, self.partition)

@@ -35,6 +35,8 @@ const MIN_INSYNC: &str = "min.insync.replicas";
 pub struct Plan {
     /// When it was made, ms since 1970.
     pub time: i64,
+    /// The id of the cluster that is restored, if that has saved its metadata.
+    pub former: Option<String>,
     /// The brokers that have replicas.
     pub brokers: Vec<i32>,
     /// The first records of the cluster's metadata. No partition has a leader, and all its replicas are in sync. The
@@ -122,6 +124,7 @@ pub(super) fn plan(source: &Source, target: &Target) -> Plan {
     let offsets = source.offsets.iter().filter(|(index, _)| has_place(**index));
     Plan {
         time: target.time,
+        former: None,
         brokers: target.brokers.clone(),
         metadata: SavedMetadata { records, nodes: [].into(), ..source.metadata.clone() },
         segments: source.found.iter().flat_map(|(partition, found)| copies(partition, found)).collect(),

@@ -91,6 +91,7 @@ pub async fn prepare(storage: &RemoteStorage, wish: &Wish) -> Result<Plan, Resto
         claim(&archive, former, &wish.cluster_id).await?;
         plan = reader.plan(Some(former), target).await?;
     }
+    plan.former = former;
     match new.write(PLAN, &plan, Put::Create).await {
         Ok(()) => Ok(plan),
         Err(StoreError::Exists) => Ok(existing(&new, wish).await?.ok_or(StoreError::Missing)?),

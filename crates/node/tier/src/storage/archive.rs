@@ -6,7 +6,7 @@ use super::health::Access;
 use super::objects::{Objects, UNPACKER};
 use super::settings::PluginLayout;
 use crate::layout::Malformed;
-use crate::layout::cipher::{KeyPair, Random, WrappedKey};
+use ottla_objects::cipher::{KeyPair, Random, WrappedKey};
 use crate::layout::manifest::MANIFEST_BYTES_MAX;
 use bytes::Bytes;
 use ottla_objects::blocking::on_thread;

@@ -6,7 +6,7 @@ use super::quota::Quota;
 use super::settings::{Compression, Layout, PluginLayout};
 use super::source::{Source, piece_bytes};
 use crate::layout::chunks::{ChunkIndex, Packing, Stored, VARIABLE_CHUNKS_MAX};
-use crate::layout::cipher::{OVERHEAD, WrappedKey};
+use ottla_objects::cipher::{OVERHEAD, WrappedKey};
 use crate::layout::custom::Custom;
 use crate::layout::indexes::{INDEX_BYTES_MAX, IndexKind, Indexes};
 use crate::layout::manifest::Manifest;

@@ -60,7 +60,7 @@ fn writer(host: &Host, own: &BrokerConfig, broker: &Broker, backups: Backups, sc
         name: broker_name(own.node_id.0) + if schedule.is_of_tier { "-tier" } else { "" },
         schedule,
         client: broker.own_client_settings().unwrap_or_default(),
-        place: broker.place(),
+        place: ottla_broker::place_of(host, own),
         is_in_broker: true,
         board: Board::new(host),
     }

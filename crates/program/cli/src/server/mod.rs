@@ -1,5 +1,6 @@
 //! `ottla` and `ottla server`: a broker in the foreground until a signal stops it.
 
+mod backup;
 mod balancer;
 mod banner;
 mod beside;

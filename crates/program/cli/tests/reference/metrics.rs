@@ -45,6 +45,7 @@ fn declared() -> BTreeMap<String, Declared> {
         "base/objects",
         "node/tier",
         "services/lake",
+        "services/backup",
         "program/cli",
     ] {
         sources(&root().join("crates").join(name).join("src"), &mut files);

@@ -86,6 +86,11 @@ fn lake_page_has_the_declared_settings() {
 }
 
 #[test]
+fn backup_page_has_the_declared_settings() {
+    keep_settings("backup", "settings", ottla_backup::settings::BackupConfig::rows());
+}
+
+#[test]
 fn topic_and_group_pages_have_the_declared_settings() {
     let rows = topic::ROWS.iter().chain(broker::lake::TOPIC_ROWS);
     keep_settings("topic", "settings", rows.map(|row| &row.setting).filter(|setting| !setting.internal));

@@ -18,9 +18,6 @@ pub struct Board {
 }
 
 impl Board {
-    /// The declarations of the metrics.
-    pub const METRICS: [&Metric; 3] = [&AGE, &BYTES, &COPIED];
-
     /// Returns the board of a writer that has not started.
     #[must_use]
     pub fn new(host: &Host) -> Board {

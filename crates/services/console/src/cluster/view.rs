@@ -180,6 +180,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         without_login: facts.without_login.iter().copied().filter(|_| names.describes_cluster).collect(),
         connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
         mirrors: Vec::new(),
+        backups: Vec::new(),
         tables: facts.tables.clone(),
         unlisted: BTreeMap::new(),
         is_registry_silent: facts.is_registry_silent,
@@ -190,13 +191,15 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
     };
     note_gaps(&mut reduced, facts, names);
     reduce_tables(&mut reduced, names);
-    // The troubles of a mirror may name any topic or group.
+    // The troubles of a mirror or a backup may name any topic or group.
     if names.describes_configs
         && reduced.topics.len() == facts.topics.len()
         && reduced.groups.len() == facts.groups.len()
     {
         reduced.mirrors.clone_from(&facts.mirrors);
+        reduced.backups.clone_from(&facts.backups);
     }
+    reduced.lacks(Gap::Backups, names.describes_configs && reduced.backups.len() < facts.backups.len());
     reduced.lacks(Gap::Mirrors, names.describes_configs && reduced.mirrors.len() < facts.mirrors.len());
     reduced
 }

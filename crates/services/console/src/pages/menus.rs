@@ -32,6 +32,7 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { label: "Brokers", path: "/brokers", key: 'b' },
     Section { label: "Access", path: "/access", key: 'a' },
     Section { label: "Transactions", path: "/transactions", key: 'x' },
+    Section { label: "Backups", path: "/backups", key: 'u' },
 ];
 
 /// A link to a topic leads to the first of these.

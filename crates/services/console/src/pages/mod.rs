@@ -1,5 +1,6 @@
 //! The pages and actions. Each page has `load`, which waits for brokers, and `render`, a pure function of what was loaded.
 
+mod backups;
 mod brokers;
 mod connectors;
 #[cfg(test)]
@@ -31,6 +32,7 @@ const ROUTES: &[&[Route]] = &[
     connectors::ROUTES,
     schemas::ROUTES,
     team::ROUTES,
+    backups::ROUTES,
 ];
 
 /// The pages of the gallery, a table for each noun.
@@ -46,6 +48,7 @@ const SAMPLES: &[&[gallery::Sample]] = &[
     connectors::SAMPLES,
     schemas::SAMPLES,
     team::SAMPLES,
+    backups::SAMPLES,
 ];
 
 pub(crate) fn routes() -> impl Iterator<Item = &'static Route> {

@@ -15,6 +15,8 @@ pub(crate) struct Services {
     pub(crate) registry: Option<Service>,
     /// The settings of the client that fetches the schemas of records from that registry.
     pub(crate) decoding: Option<BTreeMap<String, String>>,
+    /// The backup of the broker in this process.
+    pub(crate) backup: std::sync::OnceLock<ottla_backup::settings::BackupConfig>,
 }
 
 impl Services {
@@ -27,7 +29,7 @@ impl Services {
     pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Services, String> {
         let registry = Service::new(&registry::KIND, settings)?;
         let decoding = registry.as_ref().map(|_| serializer_settings(settings));
-        Ok(Services { connect: Service::new(&connect::KIND, settings)?, registry, decoding })
+        Ok(Services { connect: Service::new(&connect::KIND, settings)?, registry, decoding, backup: std::sync::OnceLock::new() })
     }
 }
 

@@ -49,6 +49,8 @@ pub struct Facts {
     pub connect: ConnectFacts,
     /// Empty without the right to see all names and the settings of the cluster.
     pub mirrors: Vec<MirrorView>,
+    /// The reports of the writers of backups, sorted by location.
+    pub backups: Vec<ottla_backup::status::Report>,
     /// The Iceberg tables by topic.
     pub tables: BTreeMap<Arc<str>, TableState>,
     /// By broker, the topics in its log directories that the metadata does not list.
@@ -86,6 +88,8 @@ pub enum Gap {
     Connectors,
     /// The settings of mirrors.
     Mirrors,
+    /// The reports of backups.
+    Backups,
     /// The states of Iceberg tables.
     Tables,
 }

@@ -78,5 +78,6 @@ fn name(gap: Gap) -> &'static str {
         Gap::Connectors => "connectors",
         Gap::Tables => "tables",
         Gap::Mirrors => "mirrors",
+        Gap::Backups => "backups",
     }
 }

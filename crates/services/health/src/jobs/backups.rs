@@ -14,8 +14,8 @@ const INCIDENT_MS: i64 = 24 * 3_600_000;
 /// The most causes that are named.
 const CAUSES_MAX: usize = 5;
 
-/// `reports` are those of all writers of one location.
-pub(super) fn backup(reports: &[Report], now: WallClock) -> Job {
+/// Returns the job of the writers of one location, of which there is at least one.
+pub fn backup(reports: &[Report], now: WallClock) -> Job {
     let location = &reports[0].location;
     let summary = newest_summary(reports);
     let trouble = |state, what: &str, reason| Trouble::new(state, format!("The backup in {location} {what}"), reason);
@@ -56,7 +56,7 @@ fn delay(reports: &[Report], now: WallClock, trouble: &dyn Fn(JobState, &str, St
     is_late.then(|| trouble(JobState::Waiting, "is behind", reason))
 }
 
-/// Returns None if all topics of the restore are whole or deleted.
+/// Returns None for another mirror, and if all topics of the restore are whole or deleted.
 pub(super) fn restore(view: &MirrorView) -> Option<Job> {
     let open = view.topics.iter().filter(|topic| topic.settings.state != State::Stopped);
     let names: Vec<String> = open.map(|topic| topic.name.clone()).collect();

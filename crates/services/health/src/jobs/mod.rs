@@ -1,10 +1,12 @@
 //! Long-running work in one shape: it runs, waits for something, has stopped, or differs from its source.
 
+mod backups;
 mod connectors;
 mod mirrors;
 mod tables;
 mod tiers;
 
+pub use backups::backup as backup_job;
 pub use mirrors::BEHIND_MS as MIRROR_BEHIND_MS;
 
 use crate::facts::Facts;
@@ -37,6 +39,10 @@ pub enum JobKind {
     Table,
     /// A connector with its tasks.
     Connector,
+    /// The backup at one location.
+    Backup,
+    /// Topics on their way back from a backup.
+    Restore,
 }
 
 /// The states of a job, the worst first.
@@ -74,7 +80,9 @@ pub struct Trouble {
 /// Returns all jobs of a cluster.
 pub fn all(facts: &Facts) -> Vec<Job> {
     let mut jobs = Vec::from_iter(tiers::job(facts));
-    jobs.extend(facts.mirrors.iter().map(|view| mirrors::job(view, facts.at)));
+    jobs.extend(facts.mirrors.iter().filter(|view| !view.mirror.is_restore()).map(|view| mirrors::job(view, facts.at)));
+    jobs.extend(facts.mirrors.iter().filter_map(backups::restore));
+    jobs.extend(facts.backups.chunk_by(|one, other| one.location == other.location).map(|it| backup_job(it, facts.at)));
     jobs.extend(facts.tables.iter().map(|(topic, table)| tables::job(topic, table, facts.at)));
     jobs.extend(connectors::jobs(&facts.connect));
     jobs
@@ -93,7 +101,7 @@ impl Job {
 }
 
 impl JobKind {
-    pub(crate) const ALL: [JobKind; 4] = [JobKind::Tier, JobKind::Mirror, JobKind::Table, JobKind::Connector];
+    pub(crate) const ALL: [JobKind; 6] = [JobKind::Tier, JobKind::Mirror, JobKind::Table, JobKind::Connector, JobKind::Backup, JobKind::Restore];
 
     /// Returns the first part of the names of its findings.
     pub fn name(self) -> &'static str {
@@ -102,6 +110,8 @@ impl JobKind {
             JobKind::Mirror => "mirror",
             JobKind::Table => "table",
             JobKind::Connector => "connector",
+            JobKind::Backup => "backup",
+            JobKind::Restore => "restore",
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Reads the facts of a cluster, round after round.
 
 mod ages;
+mod backups;
 mod brokers;
 mod compare;
 mod connectors;
@@ -94,6 +95,7 @@ impl Rounds {
         Box::pin(self.tiers.fill(host, client, &mut topics, before)).await;
         facts.topics = topics.into_iter().map(Arc::new).collect();
         Box::pin(mirrors::fill(host, client, &mut self.reports, &mut facts)).await;
+        Box::pin(backups::fill(host, client, &mut facts)).await;
         Box::pin(tables::fill(host, &admin, &mut facts)).await;
         Box::pin(self.statuses.fill(host, client, &self.status_topics, &mut facts)).await;
         compare::with(before, &mut facts);

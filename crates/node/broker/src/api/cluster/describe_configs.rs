@@ -114,7 +114,7 @@ fn describe_topic(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Ref
     }
     let own = image.topic_configs(name);
     let layers = Layers { topic: own.map(|configs| &**configs), ..cx.cluster.control.rules().layers(&image) };
-    let rows = topic::ROWS.iter().filter(|row| !row.setting.internal).chain(broker::lake::described(&layers));
+    let rows = topic::described(layers.topic).chain(broker::lake::described(&layers));
     let of_mirror = own.into_iter().flat_map(|own| mirror::describe_topic(own));
     Ok(rows.map(|row| layers.describe_topic(row)).chain(of_mirror).collect())
 }

@@ -16,6 +16,7 @@ use ottla_messages::delete_records::{
 use ottla_metadata::acl::Resource;
 use ottla_metadata::concerns::tiered_topic;
 use ottla_metadata::internal::REMOTE_LOG_METADATA;
+use ottla_metadata::settings::topic::{DELETE_PROTECTION, is_protected};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::Offset;
 use std::sync::Arc;
@@ -88,6 +89,11 @@ fn admit(
     let hosted = cx.partitions.topic(name);
     if hosted.as_ref().is_some_and(|hosted| hosted.is_internal) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
+    }
+    // The response has no place for a reason.
+    if cx.cluster.image().topic_configs(name).is_some_and(|configs| is_protected(configs)) {
+        tracing::warn!("no records are deleted from {name}, because it has {DELETE_PROTECTION}=true");
+        return Err(ErrorCode::POLICY_VIOLATION);
     }
     // No remote segment could be found without its records. Kafka allows it, but its own code never sends the request.
     if name == REMOTE_LOG_METADATA

@@ -5,6 +5,7 @@
 //! connection until those batches are in the log (KIP-890).
 
 mod detached;
+mod restore;
 mod waits;
 
 use crate::api::call::{Call, Outcome};
@@ -65,6 +66,9 @@ pub(crate) async fn handle<'a>(
     cx: &RequestContext,
     call: Call<'a, ProduceRequest<'a>>,
 ) -> Result<ProduceResponse<'a>, Outcome> {
+    if call.request.acks == ottla_metadata::mirror::RESTORE_ACKS {
+        return Ok(Box::pin(restore::handle(cx, &call)).await);
+    }
     let topics = call.request.topic_data.len();
     let response = ProduceResponse { responses: Vec::with_capacity(topics), ..ProduceResponse::default() };
     let mut request = Request { response, batches: Vec::with_capacity(topics), openings: Vec::new() };

@@ -121,7 +121,7 @@ fn result<'a>(
 fn configs<'a>(cx: &RequestContext, created: &CreatedTopic) -> Vec<CreatableTopicConfigs<'a>> {
     let image = cx.cluster.image();
     let layers = Layers { topic: Some(&created.configs), ..cx.cluster.control.rules().layers(&image) };
-    let rows = topic::ROWS.iter().filter(|row| !row.setting.internal).chain(lake::described(&layers));
+    let rows = topic::described(layers.topic).chain(lake::described(&layers));
     let mut configs: Vec<_> = rows
         .map(|row| layers.describe_topic(row))
         .map(|config| CreatableTopicConfigs {

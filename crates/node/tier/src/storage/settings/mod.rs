@@ -2,7 +2,7 @@
 
 mod rows;
 
-use crate::layout::cipher::KeyPair;
+use ottla_objects::cipher::{KeyPair, PairFiles};
 use ottla_host::setting::{Fault, Setting, Settings, nearest};
 use ottla_host::{CollectTree, Disk, Host};
 use ottla_objects::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames};
@@ -13,7 +13,7 @@ use rows::{
 };
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,8 +32,6 @@ const PROVIDER_PACKAGE: &str = "software.amazon.awssdk.auth.credentials.";
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The size of the cache file if its setting is -1.
 const CACHE_BYTES_MAX: u64 = 64 << 30;
-/// Largest file of an RSA key.
-const PEM_BYTES_MAX: u64 = 64 << 10;
 /// Longest key prefix. The rest of a key has up to 360 bytes.
 const PREFIX_BYTES_MAX: usize = 512;
 
@@ -57,13 +55,6 @@ enum Backend {
     S3(Box<S3Config>),
     /// A bucket of Google or Azure.
     Cloud(Location),
-}
-
-#[derive(Clone)]
-struct PairFiles {
-    id: String,
-    public: PathBuf,
-    private: PathBuf,
 }
 
 /// Whose objects are read and written.
@@ -116,7 +107,7 @@ impl StorageSettings {
 
     fn read_usual(class_name: Option<&str>, mut given: BTreeMap<String, String>) -> Result<StorageSettings, Fault> {
         let rows = Rows::read(&given)?;
-        let pairs = rows.pairs.iter().map(|id| PairFiles::take(id, &mut given)).collect::<Result<_, _>>()?;
+        let pairs = rows.pairs.iter().map(|id| PairFiles::take(PAIRS, id, &mut given)).collect::<Result<_, _>>()?;
         let (backend, layout) = match class_name.map(str::trim) {
             None | Some(PLUGIN) => (backend(&rows, &given)?, Layout::Plugin(plugin_layout(&rows)?)),
             Some(LOCAL) if rows.encrypts => {
@@ -199,7 +190,31 @@ impl StorageSettings {
         }
     }
 
-    pub(super) fn key_pairs(&self, disk: &dyn Disk) -> Result<Vec<KeyPair>, Fault> {
+    /// Returns whether a cluster can be restored from the store.
+    #[must_use]
+    pub fn is_restorable(&self) -> bool {
+        matches!(self.layout, Layout::Plugin(_))
+    }
+
+    /// Returns the id of the key pair for new objects, if they are encrypted.
+    #[must_use]
+    pub fn pair_id(&self) -> Option<&str> {
+        let Layout::Plugin(layout) = &self.layout else { return None };
+        layout.pair_id.as_deref()
+    }
+
+    /// Returns the URL of the bucket, or the path of the directory.
+    #[must_use]
+    pub fn root(&self) -> String {
+        match &self.backend {
+            Backend::Directory(path) => path.display().to_string(),
+            Backend::S3(config) => format!("s3://{}", config.bucket),
+            Backend::Cloud(location) => location.to_string(),
+        }
+    }
+
+    /// Reads the key pairs.
+    pub fn key_pairs(&self, disk: &dyn Disk) -> Result<Vec<KeyPair>, Fault> {
         self.pairs.iter().map(|files| files.read(disk)).collect()
     }
 
@@ -216,29 +231,6 @@ impl StorageSettings {
 impl fmt::Debug for StorageSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("StorageSettings").finish_non_exhaustive()
-    }
-}
-
-impl PairFiles {
-    fn take(id: &str, given: &mut BTreeMap<String, String>) -> Result<PairFiles, Fault> {
-        if id.is_empty() || id.contains(':') {
-            return Err(Fault(format!("{PAIRS} has the id {id:?}; an id must not be empty or contain a colon")));
-        }
-        let mut file = |half: &str| {
-            let name = format!("{PAIRS}.{id}.{half}.key.file");
-            given.remove(&name).map(|path| PathBuf::from(path.trim())).ok_or_else(|| missing(&name))
-        };
-        Ok(PairFiles { id: id.to_owned(), public: file("public")?, private: file("private")? })
-    }
-
-    fn read(&self, disk: &dyn Disk) -> Result<KeyPair, Fault> {
-        let unusable = |why: String| Fault(format!("the key pair {} of {PAIRS} cannot be used: {why}", self.id));
-        let text = |path: &Path| match disk.read(path, PEM_BYTES_MAX) {
-            Ok(Some(bytes)) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
-            Ok(None) => Err(unusable(format!("{} does not exist", path.display()))),
-            Err(error) => Err(unusable(format!("{}: {error}", path.display()))),
-        };
-        KeyPair::read(&self.id, &text(&self.public)?, &text(&self.private)?).map_err(|why| unusable(why.0))
     }
 }
 

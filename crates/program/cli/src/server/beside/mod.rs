@@ -8,7 +8,8 @@ mod timers;
 pub(super) use running::{Node, Services};
 
 use super::service::{Embedded, Settings};
-use super::{connect, console, lake, registry, rest};
+use ottla_backup::settings::BackupConfig;
+use super::{backup, connect, console, lake, registry, rest};
 use crate::configuration;
 use crate::failure::Failure;
 use ottla_metadata::settings::BrokerConfig;
@@ -40,6 +41,7 @@ pub(super) struct Beside {
     rest: Option<Embedded>,
     worker: Option<Settings>,
     lake: lake::Taken,
+    backup: Option<BackupConfig>,
 }
 
 impl Quick {
@@ -85,6 +87,7 @@ pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Beside), Fa
     // The registry and the proxy read some settings of the console.
     let registry = registry::take(&mut settings)?;
     let lake = lake::take(&mut settings, registry.as_ref())?;
+    let backup = backup::take(&mut settings)?;
     let rest = rest::take(&mut settings, registry.as_ref())?;
     let console = console::take(&mut settings, registry.as_ref())?;
     let worker = if quick == Quick::Off { None } else { connect::take(&mut settings) };
@@ -102,7 +105,7 @@ pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Beside), Fa
     let of_registry = registry.as_ref().map_or(Ok(Vec::new()), |it| registry::warnings(it, &config))?;
     config.warnings.extend(of_registry);
     config.warnings.extend(rest.as_ref().map_or(Ok(Vec::new()), rest::warnings)?);
-    Ok((config, Beside { quick, registry, console, rest, worker, lake }))
+    Ok((config, Beside { quick, registry, console, rest, worker, lake, backup }))
 }
 
 #[cfg(test)]

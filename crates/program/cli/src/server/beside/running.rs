@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::server::banner::{self, Line};
 use crate::server::holder::holder;
 use crate::server::service::{Embedded, Settings, checked};
-use crate::server::{balancer, connect, console, lake, registry, rest};
+use crate::server::{backup, balancer, connect, console, lake, registry, rest};
 use ottla_broker::Broker;
 use ottla_connect::RunningWorker;
 use ottla_console::Console;
@@ -55,6 +55,7 @@ pub(in crate::server) struct Services<'a> {
     console: Option<Console>,
     balancer: Option<balancer::Running>,
     lake: Option<lake::Running>,
+    backup: Option<backup::Running>,
     timers: Timers,
 }
 
@@ -71,6 +72,7 @@ impl<'a> Services<'a> {
             console: None,
             balancer: None,
             lake: None,
+            backup: None,
             timers: Timers::of(node.host),
         };
         if let Some(embedded) = &beside.registry {
@@ -88,6 +90,8 @@ impl<'a> Services<'a> {
         let registry_url = services.registry_url();
         let is_local = beside.quick.is_local();
         services.lake = Box::pin(lake::open(node, &beside.lake, registry_url, is_local, &mut services.lines)).await?;
+        let registry_topic = beside.registry.as_ref().map(registry::topic);
+        services.backup = backup::start(node, beside.backup.as_ref(), registry_topic, &mut services.lines)?;
         services.balancer = balancer::start(node.config, node.broker)?;
         Ok(services)
     }
@@ -137,6 +141,7 @@ impl<'a> Services<'a> {
             console.stop().await;
         }
         self.balancer.into_iter().for_each(balancer::Running::stop);
+        drop(self.backup);
         drop(self.timers);
         ended
     }
@@ -235,6 +240,7 @@ impl<'a> Services<'a> {
         if let Some((part, worker)) = worker {
             own.set_own_worker(part.neighbour(broker, connect::config_topic(worker).to_owned()));
         }
+        self.beside.backup.iter().for_each(|backup| own.set_own_backup(backup));
         let ports = [registry.map(|(part, _)| part.port.clone()), worker.map(|(part, _)| part.port.clone())];
         let line = match embedded.open::<Console>(&own, broker, &with_ports(host, ports.into_iter().flatten())).await {
             Ok(console) => console::line(self.console.insert(console)),

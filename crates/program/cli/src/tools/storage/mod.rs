@@ -3,12 +3,14 @@
 mod credentials;
 mod format;
 mod info;
+mod platform;
 mod recover;
 mod restore;
 mod seed;
 mod voters;
 
 pub(crate) use format::{Founding, format_if_empty, format_node};
+pub(crate) use platform::platform_backups;
 
 use crate::configuration;
 use crate::failure::{Failure, While};

@@ -1,6 +1,6 @@
 //! `ottla storage format --from-tier`: formats a node of a cluster that continues from an object store.
 
-use super::seed;
+use super::{platform, seed};
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_host::Host;
@@ -71,16 +71,17 @@ pub(super) fn begin(
             "this restore has begun with --brokers {placed}; use those or another --cluster-id"
         )));
     }
+    let platform = platform::read(runtime, config, restored.former.as_deref(), &plan.cluster_id)?;
     if let Some(dir) = config.log_dirs.first().map(Path::new).filter(|_| config.roles.broker) {
         let write = || {
             host.disk.create_dir_all(dir)?;
             host.disk.open(&dir.join(MARKER), Open::Create)?;
             host.disk.sync_dir(dir)?;
-            seed::write(&*host.disk, dir, config.node_id, &restored)
+            seed::write(&*host.disk, dir, config.node_id, &restored, &platform)
         };
         write().during(|| format!("write the first records to {}", dir.display()))?;
     }
-    restored.report.iter().for_each(output::line);
+    restored.report.iter().chain(&platform.notes).for_each(output::line);
     output::line(format_args!(
         "The replicas are on the brokers {placed}. Format every node like this one before it starts."
     ));
@@ -101,7 +102,7 @@ fn require_empty(host: &Host, dir: &Path) -> Result<(), Failure> {
     let entries = list().during(|| format!("list {}", dir.display()))?;
     let has = |name: &str| entries.iter().any(|entry| entry.name == name);
     if has(MARKER) && !has(META_PROPERTIES) {
-        let mut written = entries.iter().filter(|entry| entry.name.starts_with("__"));
+        let mut written = entries.iter().filter(|entry| entry.name.rsplit_once('-').is_some_and(|(_, index)| index.parse::<u32>().is_ok()));
         let removed = written.try_for_each(|entry| host.disk.remove_dir_all(&dir.join(&entry.name)));
         return removed.during(|| format!("empty {}", dir.display()));
     }

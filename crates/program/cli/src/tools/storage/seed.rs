@@ -1,5 +1,7 @@
 //! The logs that a restored broker begins with. They depend only on the plan, so all replicas have the same bytes.
 
+use ottla_backup::platform::Platform;
+use ottla_host::CollectTree;
 use ottla_client::partition_of_key;
 use ottla_coordinator::group::Record;
 use ottla_host::Disk;
@@ -33,11 +35,12 @@ struct Entry {
 /// The records of a topic by partition.
 type Entries = BTreeMap<i32, Vec<Entry>>;
 
-/// Writes and syncs the replicas that `node` has of the metadata topic and of `__consumer_offsets`.
-pub(super) fn write(disk: &dyn Disk, dir: &Path, node: BrokerId, plan: &Plan) -> io::Result<()> {
+/// Writes and syncs the replicas that `node` has of the metadata topic, of `__consumer_offsets` and of the platform's topics.
+pub(super) fn write(disk: &dyn Disk, dir: &Path, node: BrokerId, plan: &Plan, platform: &Platform) -> io::Result<()> {
     let mut image = Image::default();
     image.apply(&plan.metadata.records).map_err(io::Error::other)?;
-    for (name, entries) in [(REMOTE_LOG_METADATA, segments(&image, plan)), (OFFSETS.name, offsets(plan))] {
+    let saved = image.topics().filter_map(|topic| Some((&*topic.name, Ok(saved(platform, topic.id)?))));
+    for (name, entries) in saved.chain([(REMOTE_LOG_METADATA, segments(&image, plan)), (OFFSETS.name, offsets(plan))]) {
         let entries = entries.map_err(io::Error::other)?;
         let Some(topic) = image.topic(name) else { continue };
         for (index, _) in topic.partitions.iter().filter(|(_, partition)| partition.replicas.contains(node)) {
@@ -46,6 +49,12 @@ pub(super) fn write(disk: &dyn Disk, dir: &Path, node: BrokerId, plan: &Plan) ->
         }
     }
     disk.sync_dir(dir)
+}
+
+fn saved(platform: &Platform, topic_id: Uuid) -> Option<Entries> {
+    let partitions = platform.topics.get(&topic_id.to_string())?.iter().cloned();
+    let entries = partitions.map(|saved| saved.into_iter().map(|it| Entry { key: Some(it.key), value: it.value }).collect());
+    Some((0..).zip(entries).collect_tree())
 }
 
 fn segments(image: &Image, plan: &Plan) -> Result<Entries, EncodeError> {

@@ -1,6 +1,9 @@
-//! Encryption as the plug-in does it: AES-256-GCM with one data key for each segment, which RSA-OAEP wraps.
+//! Encryption as Aiven's plug-in for tiered storage does it: AES-256-GCM with data keys that RSA-OAEP wraps.
 
-use super::segment::Malformed;
+use ottla_host::Disk;
+use ottla_host::setting::Fault;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rsa::pkcs1::DecodeRsaPrivateKey;
 use rsa::pkcs8::{DecodePrivateKey, DecodePublicKey};
@@ -16,11 +19,13 @@ pub const OVERHEAD: usize = NONCE_LEN + 16;
 const KEY_BYTES: usize = 32;
 /// OAEP with SHA3-512 needs 130 bytes beside the data key.
 const MODULUS_BYTES_MIN: usize = 2048 / 8;
+/// Largest file of an RSA key.
+const PEM_BYTES_MAX: u64 = 64 << 10;
 
 /// Fills a buffer with secret random bits.
 pub type Random<'a> = &'a dyn Fn(&mut [u8]);
 
-/// The key of one segment.
+/// The key of one segment, or of some objects of a backup.
 pub struct DataKey {
     key: LessSafeKey,
     aad: Vec<u8>,
@@ -43,10 +48,57 @@ pub struct KeyPair {
     private: PrivateKey,
 }
 
+/// The files of a key pair.
+#[derive(Clone)]
+pub struct PairFiles {
+    /// The setting that lists the pairs.
+    list: &'static str,
+    id: String,
+    public: PathBuf,
+    private: PathBuf,
+}
+
+/// Why a key or an encrypted part cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct CipherError(String);
+
 struct Rng<'a>(Random<'a>);
 
+impl From<&str> for CipherError {
+    fn from(what: &str) -> CipherError {
+        CipherError(what.to_owned())
+    }
+}
+
+impl PairFiles {
+    /// Takes the two settings of the pair `id`, which the setting `list` names.
+    pub fn take(list: &'static str, id: &str, given: &mut BTreeMap<String, String>) -> Result<PairFiles, Fault> {
+        if id.is_empty() || id.contains(':') {
+            return Err(Fault(format!("{list} has the id {id:?}; an id must not be empty or contain a colon")));
+        }
+        let mut file = |half: &str| {
+            let name = format!("{list}.{id}.{half}.key.file");
+            let missing = || Fault(format!("Missing required configuration \"{name}\" which has no default value."));
+            given.remove(&name).map(|path| PathBuf::from(path.trim())).ok_or_else(missing)
+        };
+        Ok(PairFiles { list, id: id.to_owned(), public: file("public")?, private: file("private")? })
+    }
+
+    /// Reads the pair.
+    pub fn read(&self, disk: &dyn Disk) -> Result<KeyPair, Fault> {
+        let unusable = |why: String| Fault(format!("the key pair {} of {} cannot be used: {why}", self.id, self.list));
+        let text = |path: &Path| match disk.read(path, PEM_BYTES_MAX) {
+            Ok(Some(bytes)) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+            Ok(None) => Err(unusable(format!("{} does not exist", path.display()))),
+            Err(error) => Err(unusable(format!("{}: {error}", path.display()))),
+        };
+        KeyPair::read(&self.id, &text(&self.public)?, &text(&self.private)?).map_err(|why| unusable(why.0))
+    }
+}
+
 impl DataKey {
-    fn new(key: &[u8], aad: Vec<u8>) -> Result<DataKey, Malformed> {
+    fn new(key: &[u8], aad: Vec<u8>) -> Result<DataKey, CipherError> {
         let key = UnboundKey::new(&AES_256_GCM, key).map_err(|_| "the data key does not have 256 bits")?;
         Ok(DataKey { key: LessSafeKey::new(key), aad })
     }
@@ -65,7 +117,7 @@ impl DataKey {
     }
 
     /// Decrypts in place, and returns the content.
-    pub fn open<'a>(&self, sealed: &'a mut [u8]) -> Result<&'a [u8], Malformed> {
+    pub fn open<'a>(&self, sealed: &'a mut [u8]) -> Result<&'a [u8], CipherError> {
         let (iv, rest) = sealed.split_first_chunk_mut().ok_or("an encrypted part is too short")?;
         let plain = self.key.open_in_place(Nonce::assume_unique_for_key(*iv), Aad::from(&self.aad), rest);
         Ok(plain.map_err(|_| "an encrypted part fails its authentication")?)
@@ -75,7 +127,7 @@ impl DataKey {
 impl KeyPair {
     /// Reads the two PEM files of a pair. A public key of another pair is refused, because nothing that it encrypts
     /// could be read.
-    pub fn read(id: &str, public_pem: &str, private_pem: &str) -> Result<KeyPair, Malformed> {
+    pub fn read(id: &str, public_pem: &str, private_pem: &str) -> Result<KeyPair, CipherError> {
         let public = PublicKey::from_public_key_pem(public_pem.trim());
         let public = public.map_err(|_| "the public key is no RSA key in PEM format (BEGIN PUBLIC KEY)")?;
         let private_pem = private_pem.trim();
@@ -109,9 +161,9 @@ impl KeyPair {
     }
 
     /// Unwraps a data key. This takes milliseconds.
-    pub fn unwrap_key(&self, key: &WrappedKey, random: Random<'_>) -> Result<DataKey, Malformed> {
+    pub fn unwrap_key(&self, key: &WrappedKey, random: Random<'_>) -> Result<DataKey, CipherError> {
         let plain = self.private.decrypt_blinded(&mut Rng(random), Oaep::<Sha3_512>::new(), &key.wrapped);
-        let plain = plain.map_err(|_| Malformed(format!("the key pair {} does not decrypt its data key", self.id)))?;
+        let plain = plain.map_err(|_| CipherError(format!("the key pair {} does not decrypt its data key", self.id)))?;
         DataKey::new(&plain, key.aad.clone())
     }
 }
