@@ -84,6 +84,8 @@ impl Cluster {
             longest: settings.ms(&client::RECONNECT_BACKOFF_MAX_MS),
         };
         let setup = settings.ms(&client::SOCKET_CONNECTION_SETUP_TIMEOUT_MS);
+        let longest = Some(&client::SOCKET_CONNECTION_SETUP_TIMEOUT_MAX_MS).filter(|row| settings.is_given(row));
+        let setup = Backoff::up_to(setup, longest.map_or(setup, |row| settings.ms(row).max(setup)));
         let names = [&client::REQUEST_TIMEOUT_MS, &client::SOCKET_TIMEOUT_MS];
         let request_timeout = names.into_iter().find(|row| settings.is_given(row)).unwrap_or(names[0]);
         let identity = Identity::new(settings.text(&client::CLIENT_ID)).secured(security);

@@ -35,7 +35,8 @@ pub(crate) type Address = (Arc<str>, u16);
 pub(crate) struct Nodes {
     host: Host,
     identity: Identity,
-    setup: Duration,
+    /// The timeout of an attempt, which doubles with each failure (KIP-601).
+    setup: Backoff,
     backoff: Backoff,
     /// That of new connections.
     era: Era,
@@ -58,7 +59,7 @@ struct State {
 }
 
 impl Nodes {
-    pub(crate) fn new(host: Host, identity: Identity, setup: Duration, backoff: Backoff) -> Nodes {
+    pub(crate) fn new(host: Host, identity: Identity, setup: Backoff, backoff: Backoff) -> Nodes {
         Nodes { host, identity, setup, backoff, era: Era::default(), slots: Mutex::default() }
     }
 
@@ -86,7 +87,7 @@ impl Nodes {
             let again = *at + self.backoff.jittered(state.failures, &*self.host.chance);
             self.host.tasks.sleep_until(again.min(deadline)).await;
         }
-        match self.open(address, deadline).await {
+        match self.attempt(address, deadline, self.setup.after(state.failures.saturating_add(1))).await {
             Ok(connection) => {
                 let connection = Arc::new(connection);
                 *state = State { open: Some(connection.clone()), ..State::default() };
@@ -130,7 +131,11 @@ impl Nodes {
 
     /// Opens a connection that nobody else uses.
     pub(crate) async fn open(&self, address: &Address, deadline: Monotonic) -> Result<Connection, OpenError> {
-        let deadline = deadline.min(self.host.clock.monotonic() + self.setup);
+        self.attempt(address, deadline, self.setup.longest).await
+    }
+
+    async fn attempt(&self, address: &Address, deadline: Monotonic, time: Duration) -> Result<Connection, OpenError> {
+        let deadline = deadline.min(self.host.clock.monotonic() + time);
         let era = self.era.now();
         let open = Connection::open(&self.host, (&address.0, address.1), &self.identity, deadline).await?;
         Ok(open.of(era))

@@ -66,6 +66,11 @@ pub const SOCKET_CONNECTION_SETUP_TIMEOUT_MS: Setting =
     Setting::new("socket.connection.setup.timeout.ms", Kind::Long, "10000")
         .valid(Valid::AtLeast(1))
         .doc("Timeout for connecting to a broker, including the exchange of API versions.");
+/// `socket.connection.setup.timeout.max.ms`.
+pub const SOCKET_CONNECTION_SETUP_TIMEOUT_MAX_MS: Setting =
+    Setting::new("socket.connection.setup.timeout.max.ms", Kind::Long, "30000")
+        .low()
+        .doc("If it is set, the timeout for connecting to a broker doubles after each failure, up to this.");
 /// `metadata.max.age.ms`.
 pub const METADATA_MAX_AGE_MS: Setting = Setting::new("metadata.max.age.ms", Kind::Long, "300000")
     .low()
@@ -99,8 +104,7 @@ pub const ROWS: &[Setting] = &[
     RECONNECT_BACKOFF_MS,
     RECONNECT_BACKOFF_MAX_MS,
     SOCKET_CONNECTION_SETUP_TIMEOUT_MS,
-    Setting::new("socket.connection.setup.timeout.max.ms", Kind::Long, "30000")
-        .without_effect("each attempt has socket.connection.setup.timeout.ms"),
+    SOCKET_CONNECTION_SETUP_TIMEOUT_MAX_MS,
     METADATA_MAX_AGE_MS,
     METADATA_RECOVERY_STRATEGY,
     METADATA_REBOOTSTRAP_TRIGGER_MS,

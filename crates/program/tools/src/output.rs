@@ -6,6 +6,7 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::fs::fstat;
 use std::fmt;
 use std::io::{ErrorKind, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The warning of an unoptimized build, for all output that has a speed or a size.
 pub const DEBUG_BUILD: Option<&str> =
@@ -14,16 +15,26 @@ pub const DEBUG_BUILD: Option<&str> =
 /// Exit code when standard output takes no more, as Kafka's tools have it for whatever went wrong.
 const FAILED: i32 = 1;
 
+static ENDS_WITH_READER: AtomicBool = AtomicBool::new(false);
+
 /// Prints a line.
 pub fn line(line: impl fmt::Display) {
     text(format_args!("{line}\n"));
 }
 
-/// Prints text. Whoever stops reading, as `head` does, has seen enough: the process ends well then.
+/// Lets the process end well once nobody reads its output, as after `| head`. That is for tools whose output has no end.
+pub(crate) fn end_with_reader() {
+    ENDS_WITH_READER.store(true, Ordering::Relaxed);
+}
+
+/// Prints text. Without a reader the tool goes on, so that it completes its changes and its exit code stays true.
 pub fn text(text: impl fmt::Display) {
     let Err(error) = write!(std::io::stdout().lock(), "{text}") else { return };
     if error.kind() == ErrorKind::BrokenPipe {
-        std::process::exit(0);
+        if ENDS_WITH_READER.load(Ordering::Relaxed) {
+            std::process::exit(0);
+        }
+        return;
     }
     note(format_args!("could not write to standard output: {error}"));
     std::process::exit(FAILED);

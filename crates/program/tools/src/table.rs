@@ -15,10 +15,19 @@ macro_rules! tools {
         pub fn run(tool: &Tool) -> Result<(), Failure> {
             warn_of_debug_build(tool);
             match tool {
-                $(Tool::$name(arguments) => $folder::$module::run(arguments),)+
+                $(Tool::$name(arguments) => {
+                    prepare_output(stringify!($folder));
+                    $folder::$module::run(arguments)
+                })+
             }
         }
     };
+}
+
+fn prepare_output(folder: &str) {
+    if folder == "records" {
+        output::end_with_reader();
+    }
 }
 
 fn warn_of_debug_build(tool: &Tool) {

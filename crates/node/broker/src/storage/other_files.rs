@@ -31,8 +31,13 @@ impl Storage {
         let mut all = OtherFiles::default();
         for dir in self.dirs().into_iter().filter(|dir| !dir.is_offline()) {
             let own = dir.clone();
-            // The next review tries again, and the directory's writers report a disk that fails.
-            let Ok(found) = on_directory_thread(&self.host, &dir, move || list(&own)).await else { return };
+            let found = match on_directory_thread(&self.host, &dir, move || list(&own)).await {
+                Ok(found) => found,
+                Err(error) => {
+                    tracing::warn!(%error, dir = %dir.path().display(), "stray logs are unknown until the directory can be listed");
+                    return;
+                }
+            };
             all.strays.extend(found.strays);
             all.journal_bytes = all.journal_bytes.max(found.journal_bytes);
         }

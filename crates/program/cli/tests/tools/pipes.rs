@@ -25,6 +25,15 @@ fn a_reader_that_stops_early_ends_a_tool_well() {
 }
 
 #[test]
+fn a_verdict_keeps_its_exit_code_without_a_reader() {
+    let server = Server::start_with(&[]);
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let status = tool(&server, "health", &["--connect-status-topic", "missing"]).stdout(writer).status().unwrap();
+    assert!(!status.success());
+}
+
+#[test]
 fn a_consumer_whose_reader_stops_early_leaves_its_group_and_commits_nothing_that_was_not_shown() {
     let server = Server::start_with(&["group.initial.rebalance.delay.ms=0"]);
     said(&server, "topics", &["--create", "--topic", "orders", "--partitions", "1"]);

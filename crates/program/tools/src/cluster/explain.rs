@@ -23,14 +23,20 @@ pub struct Arguments {
 /// Prints the state of the replicas, and then the findings that affect the topic or the partition.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let admin = arguments.bootstrap.admin()?;
-    let facts = Surveyor::connect(arguments.bootstrap.settings()?)?.all(StatusTopics::Named(Vec::new()))?;
-    let findings = findings(&facts, &arguments.name);
+    let survey =
+        || Ok::<_, Failure>(Surveyor::connect(arguments.bootstrap.settings()?)?.all(StatusTopics::Named(Vec::new()))?);
+    let facts = survey()?;
+    let mut findings = findings(&facts, &arguments.name);
     // Without a controller, the metadata calls dead replicas in sync, and reassignments cannot be listed.
     let details = if facts.lacks_controller() {
         Ok(Vec::new())
     } else {
         details(admin, &arguments.name, &verdict(&facts, &findings))
     };
+    // The details may have waited until a silent broker was fenced.
+    if !facts.lacks_controller() && facts.brokers.iter().any(|broker| !broker.is_down && broker.response_ms.is_none()) {
+        findings = self::findings(&survey()?, &arguments.name);
+    }
     let paragraphs: Vec<String> = details.iter().flatten().cloned().chain(findings.iter().map(paragraph)).collect();
     if !paragraphs.is_empty() {
         output::line(paragraphs.join("\n\n"));

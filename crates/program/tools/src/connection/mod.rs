@@ -29,6 +29,9 @@ const CLIENT_ID: &str = "ottla";
 const SETUP: &str = "socket.connection.setup.timeout.ms";
 /// The same at first, in ms, while there may be other nodes to try.
 const GLANCE_MS: u32 = 1000;
+/// A node that is far away or busy gets up to this long in the further attempts.
+const SETUP_MAX: &str = "socket.connection.setup.timeout.max.ms";
+const SLOW_NODE_MS: u32 = 10_000;
 
 /// Settings of clients by Kafka's names.
 pub type Properties = BTreeMap<String, String>;
@@ -226,7 +229,8 @@ fn connect([option, setting, addresses]: [&str; 3], properties: &Properties) -> 
 
 /// Connects if a node responds at once.
 fn glance(properties: &Properties) -> Option<Client> {
-    let config = waiting::config(properties).set(SETUP, GLANCE_MS).connect_timeout(Duration::ZERO);
+    let config =
+        waiting::config(properties).set(SETUP, GLANCE_MS).set(SETUP_MAX, SLOW_NODE_MS).connect_timeout(Duration::ZERO);
     config.connect().wait().ok()
 }
 
