@@ -11,7 +11,7 @@ import signal
 import tempfile
 import traceback
 
-from . import (answers, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
+from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, packages, processes, promises, quick,
                registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
                streams_random, tier, tools, transactions, typed)
@@ -222,6 +222,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "mirrors": mirrors.run,
     "mirrors-short": mirrors.run_short,
     "mirror-figures": mirrors.run_figures,
+    "backups": backups.run,
+    "backups-short": backups.run_short,
+    "backup-figures": backups.run_figures,
     "monitoring": monitoring.run,
     "monitoring-short": _part(monitoring.run, "rules"),
     "image": image.run,
@@ -248,7 +251,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
-GATE = ["answers", "console-short", "image-short", "examples", "databases-short", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
+GATE = ["answers", "backups-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
         "lake-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
         "promises", "kill9", "stored", "monitoring-short", "book"]
 

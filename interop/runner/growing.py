@@ -203,13 +203,13 @@ class Story:
         ends = self.tool("get-offsets --topic history")
         for program in self.programs:
             program.process.send_signal(signal.SIGSTOP)
-        self.while_stopped(lambda node: self.type(recipe("operate/backup.md", "Backup of a cluster"), node))
+        self.while_stopped(lambda node: self.type(recipe("operate/backup.md", "A copy of the disks"), node))
         self.tool("topics --delete --topic history")
 
         def put_back(node: Peer) -> None:
             shutil.rmtree(node.data)
             node.data.mkdir()
-            self.type(recipe("operate/backup.md", "Restore of a cluster"), node)
+            self.type(recipe("operate/backup.md", "Starting from such a copy"), node)
 
         self.while_stopped(put_back)
         assert self.tool("get-offsets --topic history") == ends

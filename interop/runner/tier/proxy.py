@@ -39,6 +39,7 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.faults = Faults()
         self.chance = random.Random(1)
         self.hits = 0
+        self.requests = 0
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     @contextlib.contextmanager
@@ -72,6 +73,7 @@ class _Exchange(http.server.BaseHTTPRequestHandler):
     def _pass(self) -> None:
         proxy, faults = self.server, self.server.faults
         is_dropped, is_busy, is_lost = (proxy.chance.random() < share for share in (faults.dropped, faults.busy, faults.lost))
+        proxy.requests += 1
         proxy.hits += is_dropped or is_busy or is_lost or faults.delay_s > 0
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         self.close_connection = is_dropped or is_lost

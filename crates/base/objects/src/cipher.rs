@@ -1,17 +1,17 @@
 //! Encryption as Aiven's plug-in for tiered storage does it: AES-256-GCM with data keys that RSA-OAEP wraps.
 
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ottla_host::Disk;
 use ottla_host::setting::Fault;
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rsa::pkcs1::DecodeRsaPrivateKey;
 use rsa::pkcs8::{DecodePrivateKey, DecodePublicKey};
 use rsa::rand_core::{TryCryptoRng, TryRng};
 use rsa::traits::PublicKeyParts;
 use rsa::{Oaep, PrivateKey, PublicKey};
 use sha3::Sha3_512;
+use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::path::{Path, PathBuf};
 
 /// Bytes that encryption adds to a chunk or an index: the IV before it and the tag behind it.
 pub const OVERHEAD: usize = NONCE_LEN + 16;
@@ -163,7 +163,8 @@ impl KeyPair {
     /// Unwraps a data key. This takes milliseconds.
     pub fn unwrap_key(&self, key: &WrappedKey, random: Random<'_>) -> Result<DataKey, CipherError> {
         let plain = self.private.decrypt_blinded(&mut Rng(random), Oaep::<Sha3_512>::new(), &key.wrapped);
-        let plain = plain.map_err(|_| CipherError(format!("the key pair {} does not decrypt its data key", self.id)))?;
+        let plain =
+            plain.map_err(|_| CipherError(format!("the key pair {} does not decrypt its data key", self.id)))?;
         DataKey::new(&plain, key.aad.clone())
     }
 }

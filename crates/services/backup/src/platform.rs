@@ -47,7 +47,9 @@ pub fn read<'a>(former: &'a Archive, new_cluster: &'a Archive) -> BoxFuture<'a, 
         let newest = former.newest().await?.state;
         let pin = former.key(PINS, new_cluster.cluster_id());
         former.create_once(&pin, newest.number.to_string().into()).await?;
-        let parse = |bytes: bytes::Bytes| String::from_utf8_lossy(&bytes).parse().map_err(|_| BackupError::damaged(&pin, "has no number"));
+        let parse = |bytes: bytes::Bytes| {
+            String::from_utf8_lossy(&bytes).parse().map_err(|_| BackupError::damaged(&pin, "has no number"))
+        };
         let number: u64 = former.read(&pin, 0..32, &parse).await?;
         let mut platform = Platform::default();
         let point = if number == 0 { None } else { former.state(number).await?.point };
@@ -56,11 +58,17 @@ pub fn read<'a>(former: &'a Archive, new_cluster: &'a Archive) -> BoxFuture<'a, 
         let catalog = Catalog::load(former, &packs, &point.spans().map(|span| span.history).collect_tree()).await?;
         for (name, topic) in point.topics.iter().filter(|(_, topic)| topic.role != Role::Records) {
             let mut partitions = Vec::new();
-            platform.notes.push(format!("Although it was not tiered, {name} comes back with its records as of {}.", time_text(point.completed_ms)));
+            platform.notes.push(format!(
+                "Although it was not tiered, {name} comes back with its records as of {}.",
+                time_text(point.completed_ms)
+            ));
             for span in &topic.spans {
                 let mut records = entries::read(former, &catalog, name, span).await?;
-                for connector in if topic.role == Role::Connectors { entries::connectors(&records) } else { Vec::new() } {
-                    platform.notes.push(format!("The connector {connector} is stopped. Its offsets may be ahead of the restored records."));
+                for connector in if topic.role == Role::Connectors { entries::connectors(&records) } else { Vec::new() }
+                {
+                    platform.notes.push(format!(
+                        "The connector {connector} is stopped. Its offsets may be ahead of the restored records."
+                    ));
                     records.push(entries::stop(&connector));
                 }
                 partitions.push(records);

@@ -1,11 +1,11 @@
 //! The settings of a backup, in a node's file or in that of `ottla backup` and `ottla restore`.
 
+use ottla_host::Disk;
 use ottla_host::setting::{Fault, Kind, Setting, Settings, Valid, nearest};
 use ottla_mirror::settings::Patterns;
 use ottla_objects::cipher::PairFiles;
 use ottla_objects::{Location, StoreSettings};
 use std::collections::BTreeMap;
-use ottla_host::Disk;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -84,7 +84,9 @@ impl BackupConfig {
         if disk.stat(&path).is_ok_and(|found| found.is_some()) {
             return Ok(());
         }
-        made.map_err(|error| Fault(format!("the directory {} cannot be made in {}: {error}", path.display(), parent.display())))
+        made.map_err(|error| {
+            Fault(format!("the directory {} cannot be made in {}: {error}", path.display(), parent.display()))
+        })
     }
 
     /// Reads the settings that begin with [`PREFIX`]. Returns None without a location.
@@ -103,7 +105,11 @@ impl BackupConfig {
         }
         if rows.location.is_empty() {
             let is_forgotten = !given.is_empty() && !given.contains_key(LOCATION);
-            return if is_forgotten { Err(Fault(format!("the settings {PREFIX}* have no effect without {LOCATION}"))) } else { Ok(None) };
+            return if is_forgotten {
+                Err(Fault(format!("the settings {PREFIX}* have no effect without {LOCATION}")))
+            } else {
+                Ok(None)
+            };
         }
         if rows.encrypts && rows.pair_id.as_ref().is_none_or(|id| !rows.pairs.contains(id)) {
             return Err(Fault(format!("{ENCRYPTS}=true needs {PAIR_ID} with one of {PAIRS}")));

@@ -149,7 +149,11 @@ pub fn listing(archive: &Archive) -> BoxFuture<'_, Result<Option<Listing>, Backu
             partitions: topic.spans.len(),
             offsets: topic.spans.iter().map(|span| span.end - span.start).sum(),
         });
-        Ok(Summary::of(&loaded.state).map(|summary| Listing { summary, topics: topics.collect(), damage: loaded.damage }))
+        Ok(Summary::of(&loaded.state).map(|summary| Listing {
+            summary,
+            topics: topics.collect(),
+            damage: loaded.damage,
+        }))
     })
 }
 
@@ -188,7 +192,9 @@ pub fn parse_time(text: &str, now_ms: i64) -> Result<i64, String> {
         now_ms.checked_sub(i64::try_from(length.as_millis()).ok()?)
     };
     let absolute = text.parse().ok().map(jiff::Timestamp::as_millisecond);
-    absolute.or_else(relative).ok_or_else(|| format!("{text:?} is no time; write 2026-12-24T18:00:00Z with its zone, or -2h"))
+    absolute
+        .or_else(relative)
+        .ok_or_else(|| format!("{text:?} is no time; write 2026-12-24T18:00:00Z with its zone, or -2h"))
 }
 
 #[cfg(test)]
@@ -198,7 +204,10 @@ mod tests {
     #[test]
     fn time_needs_its_zone_or_a_minus() {
         let read = |text| parse_time(text, 200_000_000).ok();
-        assert_eq!(["-90s", "-1d1m", "1970-01-01 01:00:05+01:00"].map(read), [199_910_000, 113_540_000, 5000].map(Some));
+        assert_eq!(
+            ["-90s", "-1d1m", "1970-01-01 01:00:05+01:00"].map(read),
+            [199_910_000, 113_540_000, 5000].map(Some)
+        );
         assert_eq!(["2h", "2026-12-24T18:00:00", "-"].map(read), [None; 3]);
         assert_eq!(parse_time(&time_text(1_798_000_000_123), 0), Ok(1_798_000_000_123));
     }

@@ -62,7 +62,8 @@ impl Verdict {
         self.check_states(archive, newest).await?;
         self.check_chunks(archive, &mut catalog, progress).await?;
         // Between them, these states name every history.
-        let numbers: BTreeSet<u64> = newest.retired.values().copied().chain([newest.oldest, newest.number]).collect_tree();
+        let numbers: BTreeSet<u64> =
+            newest.retired.values().copied().chain([newest.oldest, newest.number]).collect_tree();
         for number in numbers {
             let point = match archive.state(number).await {
                 Err(BackupError::Damaged { .. }) => None,
@@ -70,8 +71,17 @@ impl Verdict {
             };
             let Some(point) = point else { continue };
             for (name, topic) in &point.topics {
-                for (index, hole) in topic.spans.iter().enumerate().flat_map(|(index, span)| catalog.holes(span).into_iter().map(move |hole| (index, hole))) {
-                    self.faults.push(format!("The point of {} lacks {}.", time_text(point.completed_ms), offsets_of(format!("{name}-{index}"), &hole)));
+                for (index, hole) in topic
+                    .spans
+                    .iter()
+                    .enumerate()
+                    .flat_map(|(index, span)| catalog.holes(span).into_iter().map(move |hole| (index, hole)))
+                {
+                    self.faults.push(format!(
+                        "The point of {} lacks {}.",
+                        time_text(point.completed_ms),
+                        offsets_of(format!("{name}-{index}"), &hole)
+                    ));
                 }
             }
         }
@@ -85,7 +95,9 @@ impl Verdict {
         let mut bases = BTreeSet::new();
         while let Some(envelope) = envelopes.next().await {
             match envelope {
-                Ok(envelope) => bases.extend(envelope.header.base.map(|id| archive.base_keys(id)).into_iter().flatten()),
+                Ok(envelope) => {
+                    bases.extend(envelope.header.base.map(|id| archive.base_keys(id)).into_iter().flatten())
+                }
                 Err(error) => self.note(&error)?,
             }
         }
@@ -98,7 +110,12 @@ impl Verdict {
     }
 
     /// Removes the damaged chunks from the catalog.
-    async fn check_chunks(&mut self, archive: &Archive, catalog: &mut Catalog, progress: OnProgress<'_>) -> Result<(), BackupError> {
+    async fn check_chunks(
+        &mut self,
+        archive: &Archive,
+        catalog: &mut Catalog,
+        progress: OnProgress<'_>,
+    ) -> Result<(), BackupError> {
         let mut by_pack: BTreeMap<usize, Vec<Extent>> = BTreeMap::new();
         catalog.pieces.values().flatten().for_each(|piece| by_pack.entry(piece.pack).or_default().push(piece.extent));
         let total = by_pack.values().flatten().map(|extent| u64::from(extent.size)).sum();
@@ -110,7 +127,11 @@ impl Verdict {
                     self.bytes += u64::from(extent.size);
                     if let Err(error) = chunk {
                         self.note(&error)?;
-                        catalog.pieces.entry(extent.stretch.history).or_default().retain(|piece| piece.extent != *extent);
+                        catalog
+                            .pieces
+                            .entry(extent.stretch.history)
+                            .or_default()
+                            .retain(|piece| piece.extent != *extent);
                     }
                 }
                 progress(self.bytes, total);

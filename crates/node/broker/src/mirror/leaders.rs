@@ -158,7 +158,9 @@ impl Leaders {
     fn fetch(&mut self, mirrors: &[Mirror], led: &ById) {
         let mut former = std::mem::take(&mut self.fetching);
         let is_needed = |mirror: &&Mirror| led.values().any(|copy| copy.state.fetches() && *copy.mirror == mirror.name);
-        for mirror in mirrors.iter().filter(|mirror| !mirror.is_restore()).filter(is_needed).map(settings::of_connections) {
+        for mirror in
+            mirrors.iter().filter(|mirror| !mirror.is_restore()).filter(is_needed).map(settings::of_connections)
+        {
             let kept = former.remove(&mirror.name).filter(|fetching| fetching.mirror == mirror);
             let fetching = kept.unwrap_or_else(|| {
                 let wake = Arc::new(Notify::new());

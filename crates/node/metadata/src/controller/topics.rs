@@ -14,9 +14,9 @@ use super::{
     Answer, Controller, CreatedTopic, Decision, DeletedTopic, Moment, NewTopic, RECORDS_PER_COMMAND_MAX, Refusal,
     Repeated, Repeats, TopicChoice, mirrors, partitions,
 };
-use crate::settings::topic::{DELETE_PROTECTION, is_protected};
 use crate::image::{ConfigResource, Image};
 use crate::settings::describe::Configs;
+use crate::settings::topic::{DELETE_PROTECTION, is_protected};
 use crate::settings::topic_config;
 
 /// Replicas of a topic when neither the user nor the configuration gives a number and three brokers are registered.

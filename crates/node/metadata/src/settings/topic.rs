@@ -1,7 +1,7 @@
 //! The settings of a topic, each with the broker settings that give its default.
 
-use std::collections::BTreeMap;
 use ottla_host::setting::{Kind, Setting, Valid};
+use std::collections::BTreeMap;
 
 use super::Conversion::{self, Hours, Minutes, Same};
 use Travel::{Always, IfSet, Never};

@@ -1,7 +1,7 @@
 //! The chunks of a `.log` object: where they lie, and how they are packed.
 
-use ottla_objects::cipher::{DataKey, OVERHEAD};
 use super::segment::Malformed;
+use ottla_objects::cipher::{DataKey, OVERHEAD};
 use std::io;
 use std::ops::Range;
 

@@ -3,9 +3,9 @@
 //! None of the indexes has a checksum, and a wrong aborted transaction would show aborted records. So Ottla appends a
 //! trailer with the CRC of each file. The plug-in reads only the ranges in the manifest, and never sees it.
 
-use ottla_objects::cipher::DataKey;
 use super::segment::Malformed;
 use bytes::Bytes;
+use ottla_objects::cipher::DataKey;
 use ottla_wire::batch::crc;
 use std::ops::Range;
 

@@ -1,11 +1,11 @@
 //! The `.rsm-manifest` object, version 1. The plug-in refuses unknown fields, so nothing can be added.
 
 use super::chunks::{ChunkIndex, Stored, decode_sizes, encode_sizes};
-use ottla_objects::cipher::WrappedKey;
 use super::indexes::{INDEX_BYTES_MAX, IndexKind, Spans};
 use super::segment::{Malformed, SegmentFacts, SegmentRef};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use ottla_objects::cipher::WrappedKey;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::io;

@@ -5,7 +5,6 @@ use super::health::{Access, Health, News};
 use super::settings::Layout;
 use crate::layout::SegmentRef;
 use crate::layout::chunks::{ChunkIndex, Packing};
-use ottla_objects::cipher::{DataKey, KeyPair, WrappedKey};
 use crate::layout::indexes::{INDEX_BYTES_MAX, IndexKind, Indexes, Spans, TRAILER_BYTES};
 use crate::layout::manifest::{MANIFEST_BYTES_MAX, Manifest};
 use crate::layout::names::{PluginKeys, local_key};
@@ -13,6 +12,7 @@ use bytes::Bytes;
 use futures_util::future::{join, try_join_all};
 use ottla_host::{BoxFuture, Host};
 use ottla_objects::blocking::on_thread;
+use ottla_objects::cipher::{DataKey, KeyPair, WrappedKey};
 use ottla_objects::{Key, Parts, Put, Store, StoreError};
 use parking_lot::Mutex;
 use std::ops::Range;
@@ -184,7 +184,11 @@ impl Objects {
         };
         let pairs = self.pairs.clone();
         let chance = self.host.chance.clone();
-        let unwrap = move || pairs[found].unwrap_key(&wrapped, &|bytes| chance.fill("blinding", bytes)).map_err(Malformed::from);
+        let unwrap = move || {
+            pairs[found]
+                .unwrap_key(&wrapped, &|bytes| chance.fill("blinding", bytes))
+                .map_err(crate::layout::Malformed::from)
+        };
         on_thread(&self.host, UNPACKER, unwrap).await.map_err(RemoteError::damage_of(segment))
     }
 

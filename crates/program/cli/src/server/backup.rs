@@ -9,8 +9,8 @@ use ottla_backup::settings::{BackupConfig, PREFIX, Schedule};
 use ottla_backup::writer::{Board, Writer, broker_name};
 use ottla_backup::{Backups, platform};
 use ottla_broker::Broker;
-use ottla_host::real::Runtime;
 use ottla_host::Host;
+use ottla_host::real::Runtime;
 use ottla_metadata::settings::BrokerConfig;
 use ottla_mirror::settings::Patterns;
 use std::time::Duration;
@@ -67,7 +67,12 @@ fn writer(host: &Host, own: &BrokerConfig, broker: &Broker, backups: Backups, sc
 }
 
 /// This writer does nothing until the cluster has a topic for it.
-fn start_beside_tier(host: &Host, own: &BrokerConfig, broker: &Broker, registry_topic: Option<&str>) -> Result<(), Failure> {
+fn start_beside_tier(
+    host: &Host,
+    own: &BrokerConfig,
+    broker: &Broker,
+    registry_topic: Option<&str>,
+) -> Result<(), Failure> {
     let Some(backups) = platform_backups(host, own)? else { return Ok(()) };
     let mut selection = platform::USUAL_TOPICS.to_owned();
     let read = |selection: &str| Patterns::parse("kafkastore.topic", selection).map_err(Failure::of);

@@ -95,12 +95,15 @@ fn write(arguments: &Arguments, opened: &Opened) -> Result<(), Failure> {
         is_in_broker: false,
         board: Board::new(&host),
     };
-    let describe = |amount: Amount| format!("{} of {} offsets copied", count(amount.done.cast_signed()), count(amount.total.cast_signed()));
+    let describe = |amount: Amount| {
+        format!("{} of {} offsets copied", count(amount.done.cast_signed()), count(amount.total.cast_signed()))
+    };
     let mut display = Display { progress: Progress::new(describe), began_ms: when::now_ms(), shown: Vec::new() };
     let coverage = if arguments.anew { Coverage::Everything } else { Coverage::NewRecords };
     opened.runtime.block_on(async {
         let mut stop = Box::pin(ottla_host::real::stop_signal().during(|| "listen for signals".to_owned())?);
-        let mut work = Box::pin(async { if arguments.once { writer.once(coverage).await } else { match writer.run().await {} } });
+        let mut work =
+            Box::pin(async { if arguments.once { writer.once(coverage).await } else { match writer.run().await {} } });
         loop {
             let ended = host.within(LOOK_EVERY, &mut work).await;
             let report = writer.board.report();
@@ -109,7 +112,11 @@ fn write(arguments: &Arguments, opened: &Opened) -> Result<(), Failure> {
                 return ended.map_err(Failure::of).and_then(|()| conclude(&report));
             }
             if host.within(Duration::ZERO, &mut stop).await.is_some() {
-                return if arguments.once { Err(Failure::new("the point is not complete; the same command continues it")) } else { Ok(()) };
+                return if arguments.once {
+                    Err(Failure::new("the point is not complete; the same command continues it"))
+                } else {
+                    Ok(())
+                };
             }
         }
     })
@@ -122,7 +129,9 @@ impl Display {
         let mut lines = Vec::from_iter(match &report.problem {
             Some(problem) if !problem.is_retriable && current.is_none() => return Err(Failure::new(&problem.text)),
             Some(problem) => Some(format!("Waiting: {}", problem.text)),
-            None => current.filter(|it| it.lacks.is_empty()).map(|_| format!("The backup in {} is current.", report.location)),
+            None => current
+                .filter(|it| it.lacks.is_empty())
+                .map(|_| format!("The backup in {} is current.", report.location)),
         });
         if let Some(summary) = current {
             let incidents = summary.incidents.iter().filter(|incident| incident.time_ms >= self.began_ms);
@@ -140,17 +149,35 @@ impl Display {
 fn conclude(report: &Report) -> Result<(), Failure> {
     let summary = report.summary.clone().unwrap_or_default();
     let topics = counted(summary.topics, "topic");
-    output::line(format_args!("Copied {}. The point of {} has {topics}.", bytes(report.copied_bytes), time_text(summary.newest_ms)));
+    output::line(format_args!(
+        "Copied {}. The point of {} has {topics}.",
+        bytes(report.copied_bytes),
+        time_text(summary.newest_ms)
+    ));
     if summary.lacks.is_empty() { Ok(()) } else { Err(Failure::new("the point lacks what is named above")) }
 }
 
 fn print_listing(Listing { summary, topics, damage }: &Listing) {
-    let kept = if summary.retention_ms < 0 { "for ever".to_owned() } else { format!("for {}", span_ms(summary.retention_ms)) };
-    output::line(format_args!("Points from {} to {}, kept {kept}; {}.", time_text(summary.oldest_ms), time_text(summary.newest_ms), bytes(summary.bytes)));
-    summary.selection.iter().for_each(|selection| output::line(format_args!("It has only the topics that match {selection}.")));
-    let rows: Vec<_> = topics.iter().map(|it| [it.name.clone(), it.partitions.to_string(), it.offsets.to_string()]).collect();
+    let kept =
+        if summary.retention_ms < 0 { "for ever".to_owned() } else { format!("for {}", span_ms(summary.retention_ms)) };
+    output::line(format_args!(
+        "Points from {} to {}, kept {kept}; {}.",
+        time_text(summary.oldest_ms),
+        time_text(summary.newest_ms),
+        bytes(summary.bytes)
+    ));
+    summary
+        .selection
+        .iter()
+        .for_each(|selection| output::line(format_args!("It has only the topics that match {selection}.")));
+    let rows: Vec<_> =
+        topics.iter().map(|it| [it.name.clone(), it.partitions.to_string(), it.offsets.to_string()]).collect();
     output::table(&["TOPIC", "PARTITIONS", "OFFSETS"], &rows);
-    let rows: Vec<_> = summary.deleted.iter().map(|it| [it.name.clone(), time_text(it.last_point_ms), time_text(it.missed_ms)]).collect();
+    let rows: Vec<_> = summary
+        .deleted
+        .iter()
+        .map(|it| [it.name.clone(), time_text(it.last_point_ms), time_text(it.missed_ms)])
+        .collect();
     if !rows.is_empty() {
         output::table(&["DELETED TOPIC", "LAST POINT", "GONE BY"], &rows);
     }
@@ -162,7 +189,10 @@ fn print_listing(Listing { summary, topics, damage }: &Listing) {
 /// Returns whether the backup is whole.
 fn check(opened: &Opened, archive: &Archive) -> Result<bool, Failure> {
     let progress = Progress::new(bytes_done);
-    let verdict = opened.runtime.block_on(verify(archive, &|done, total| progress.show(Amount { done, total }))).map_err(Failure::of)?;
+    let verdict = opened
+        .runtime
+        .block_on(verify(archive, &|done, total| progress.show(Amount { done, total })))
+        .map_err(Failure::of)?;
     verdict.faults.iter().for_each(|fault| progress.line(fault));
     progress.line(match verdict.faults.is_empty() {
         true => format!("All points are whole; {} were read.", bytes(verdict.bytes)),

@@ -86,8 +86,14 @@ fn print_outline(outline: &Outline) {
     let Outline { cluster_id, point_ms, topics, groups, acls } = outline;
     let age = span_ms(when::now_ms().saturating_sub(*point_ms).max(0));
     let counts = [counted(topics.len(), "topic"), counted(*groups, "group"), counted(*acls, "ACL")].join(", ");
-    output::line(format_args!("The point of {} ({age} ago) of the cluster {cluster_id} brings {counts}.", time_text(*point_ms)));
-    let rows: Vec<_> = topics.iter().map(|it| [it.name.clone(), it.partitions.to_string(), it.offsets.to_string(), bytes(it.bytes)]).collect();
+    output::line(format_args!(
+        "The point of {} ({age} ago) of the cluster {cluster_id} brings {counts}.",
+        time_text(*point_ms)
+    ));
+    let rows: Vec<_> = topics
+        .iter()
+        .map(|it| [it.name.clone(), it.partitions.to_string(), it.offsets.to_string(), bytes(it.bytes)])
+        .collect();
     if !rows.is_empty() {
         output::table(&["TOPIC", "PARTITIONS", "OFFSETS", "SIZE"], &rows);
     }
@@ -95,7 +101,11 @@ fn print_outline(outline: &Outline) {
 
 fn explained(error: BackupError) -> Failure {
     match error {
-        BackupError::Damaged { .. } => Failure::new(format!("{error}. Put the object back, or restore the rest with --skip-damaged")),
-        BackupError::Store(_) | BackupError::Cluster(_) | BackupError::Superseded | BackupError::Refused(_) => Failure::of(error),
+        BackupError::Damaged { .. } => {
+            Failure::new(format!("{error}. Put the object back, or restore the rest with --skip-damaged"))
+        }
+        BackupError::Store(_) | BackupError::Cluster(_) | BackupError::Superseded | BackupError::Refused(_) => {
+            Failure::of(error)
+        }
     }
 }

@@ -39,7 +39,9 @@ impl StoreOptions {
         given.extend(flags.iter().filter_map(|(name, value)| Some(((*name).to_owned(), (*value)?.clone()))));
         let source = providers::resolve(&given, ottla_java::pattern::matches).map_err(Failure::of)?;
         let config = BackupConfig::read(&source.values).map_err(|fault| Failure::new(source.hide(&fault.0)))?;
-        let config = config.ok_or_else(|| Failure::new(format!("name the location with --to or --from, or with {LOCATION} in --config")))?;
+        let config = config.ok_or_else(|| {
+            Failure::new(format!("name the location with --to or --from, or with {LOCATION} in --config"))
+        })?;
         let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
         let backups = Backups::open(&runtime.host(), &config).map_err(|fault| Failure::new(source.hide(&fault.0)))?;
         Ok(Opened { config, backups, runtime })

@@ -37,7 +37,11 @@ pub(crate) struct Read {
 }
 
 impl Catalog {
-    pub(crate) async fn load(archive: &Archive, packs: &[Pack], wanted: &BTreeSet<History>) -> Result<Catalog, BackupError> {
+    pub(crate) async fn load(
+        archive: &Archive,
+        packs: &[Pack],
+        wanted: &BTreeSet<History>,
+    ) -> Result<Catalog, BackupError> {
         let mut catalog = Catalog::default();
         let mut indexes = stream::iter(packs.to_vec()).map(|pack| archive.index(pack)).buffered(REQUESTS_MAX);
         while let Some(index) = indexes.next().await {
@@ -129,7 +133,12 @@ mod tests {
         for (pack, words) in packs.iter().enumerate() {
             for (at, word) in (0..).zip(words.split(' ')) {
                 let digit = |place: usize| word.as_bytes()[place] - b'0';
-                let stretch = Stretch { history: History(digit(0).into()), from: digit(1).into(), end: digit(2).into(), oldest_ms: 0 };
+                let stretch = Stretch {
+                    history: History(digit(0).into()),
+                    from: digit(1).into(),
+                    end: digit(2).into(),
+                    oldest_ms: 0,
+                };
                 catalog.add(Piece { pack, extent: Extent { stretch, at, size: 1, crc: 0 } });
             }
         }
@@ -143,7 +152,8 @@ mod tests {
     #[test]
     fn partitions_share_their_reads_and_keep_their_order_after_a_merge() {
         let reads = catalog(&["124 224", "102 149 202 249"]).reads(&[span(1), span(2)]);
-        let firsts: Vec<Vec<i64>> = reads.iter().map(|read| read.extents.iter().map(|it| it.stretch.from).collect()).collect();
+        let firsts: Vec<Vec<i64>> =
+            reads.iter().map(|read| read.extents.iter().map(|it| it.stretch.from).collect()).collect();
         assert_eq!(firsts, [[0, 0], [2, 2], [4, 4]]);
     }
 

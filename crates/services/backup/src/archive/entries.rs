@@ -29,14 +29,21 @@ struct Replay {
 }
 
 /// Returns the entries of a partition of `topic` in the order of their offsets.
-pub(crate) async fn read(archive: &Archive, catalog: &Catalog, topic: &str, span: &Span) -> Result<Vec<Entry>, BackupError> {
+pub(crate) async fn read(
+    archive: &Archive,
+    catalog: &Catalog,
+    topic: &str,
+    span: &Span,
+) -> Result<Vec<Entry>, BackupError> {
     if let Some(hole) = catalog.holes(span).first() {
         return Err(BackupError::damaged(format!("with {}", offsets_of(topic, hole)), "is missing or damaged"));
     }
     let mut replay = Replay::default();
     for read in catalog.reads(&[*span]) {
         for chunk in archive.chunks(&catalog.packs[read.pack], &read.extents).await? {
-            replay.take(&chunk?, span).map_err(|error| BackupError::damaged(format!("with {topic}"), format!("has {error}")))?;
+            replay
+                .take(&chunk?, span)
+                .map_err(|error| BackupError::damaged(format!("with {topic}"), format!("has {error}")))?;
         }
     }
     let by_offset: BTreeMap<i64, Entry> = replay.last.into_values().collect_tree();
@@ -53,11 +60,15 @@ impl Replay {
             let producer = batch.header().producer_id().0;
             for record in batch.records(&mut inflated, INFLATED_BYTES_MAX)? {
                 let record = record?;
-                let entry = Entry { key: record.key.unwrap_or_default().to_vec(), value: record.value.map(<[u8]>::to_vec) };
+                let entry =
+                    Entry { key: record.key.unwrap_or_default().to_vec(), value: record.value.map(<[u8]>::to_vec) };
                 if !(span.start..span.copied).contains(&record.offset.0) {
                     continue;
                 } else if batch.header().is_control() {
-                    let ended = self.open.remove(&producer).filter(|_| ControlKind::parse(record.key) == Ok(ControlKind::Commit));
+                    let ended = self
+                        .open
+                        .remove(&producer)
+                        .filter(|_| ControlKind::parse(record.key) == Ok(ControlKind::Commit));
                     ended.into_iter().flatten().for_each(|(offset, entry)| self.commit(offset, entry));
                 } else if batch.header().is_transactional() {
                     self.open.entry(producer).or_default().insert(record.offset.0, entry);
@@ -78,7 +89,8 @@ impl Replay {
 
 /// Returns the names of the connectors in Connect's config topic.
 pub(crate) fn connectors(entries: &[Entry]) -> Vec<String> {
-    let names = entries.iter().filter(|entry| entry.value.is_some()).filter_map(|entry| entry.key.strip_prefix(b"connector-"));
+    let names =
+        entries.iter().filter(|entry| entry.value.is_some()).filter_map(|entry| entry.key.strip_prefix(b"connector-"));
     names.map(|name| String::from_utf8_lossy(name).into_owned()).collect()
 }
 

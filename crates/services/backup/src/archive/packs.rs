@@ -31,7 +31,11 @@ pub(crate) struct Index {
 
 impl Archive {
     /// Writes a pack for the state `number` while its chunks arrive. Returns None if there is no chunk.
-    pub(crate) async fn write_pack(&self, number: u64, mut chunks: BoxStream<'_, Chunk>) -> Result<Option<Pack>, BackupError> {
+    pub(crate) async fn write_pack(
+        &self,
+        number: u64,
+        mut chunks: BoxStream<'_, Chunk>,
+    ) -> Result<Option<Pack>, BackupError> {
         let Some(first) = chunks.next().await else { return Ok(None) };
         let mut pack = Pack { id: self.new_id(number), index_at: 0, size: 0 };
         let key = self.key(PACKS, pack.id);
@@ -85,7 +89,11 @@ impl Archive {
     }
 
     /// Reads ascending extents with one request. Returns the batches of each, or its damage.
-    pub(crate) async fn chunks(&self, pack: &OpenPack, extents: &[Extent]) -> Result<Vec<Result<Bytes, BackupError>>, BackupError> {
+    pub(crate) async fn chunks(
+        &self,
+        pack: &OpenPack,
+        extents: &[Extent],
+    ) -> Result<Vec<Result<Bytes, BackupError>>, BackupError> {
         let Some((first, last)) = extents.first().zip(extents.last()) else { return Ok(Vec::new()) };
         let start = if pack.whole.is_some() { 0 } else { first.at };
         let bytes = match &pack.whole {

@@ -42,7 +42,8 @@ impl Archive {
     /// Returns the numbers of all states, ascending.
     pub(crate) async fn state_numbers(&self) -> Result<Vec<u64>, BackupError> {
         let names = self.names(STATES).await?;
-        let mut numbers: Vec<u64> = names.iter().filter(|name| name.len() == 12).filter_map(|name| name.parse().ok()).collect();
+        let mut numbers: Vec<u64> =
+            names.iter().filter(|name| name.len() == 12).filter_map(|name| name.parse().ok()).collect();
         numbers.sort_unstable();
         Ok(numbers)
     }
@@ -109,7 +110,8 @@ impl Archive {
     pub(crate) async fn state(&self, number: u64) -> Result<State, BackupError> {
         let key = self.state_key(number);
         let envelope = self.envelope(&key).await?;
-        let [one, other] = self.base_keys(envelope.header.base.ok_or_else(|| BackupError::damaged(&key, "is no state"))?);
+        let [one, other] =
+            self.base_keys(envelope.header.base.ok_or_else(|| BackupError::damaged(&key, "is no state"))?);
         let base = match self.envelope(&one).await {
             Err(BackupError::Damaged { .. }) => self.envelope(&other).await?,
             base => base?,
@@ -119,7 +121,11 @@ impl Archive {
     }
 
     /// Creates a state. Of all writers that have read the state before it, only one succeeds.
-    pub(crate) async fn create_state(&self, state: &State, reference: &mut Option<Reference>) -> Result<(), BackupError> {
+    pub(crate) async fn create_state(
+        &self,
+        state: &State,
+        reference: &mut Option<Reference>,
+    ) -> Result<(), BackupError> {
         let json = to_json(state);
         let mut base = match reference.take() {
             Some(base) => base,

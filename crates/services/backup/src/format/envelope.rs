@@ -128,7 +128,8 @@ impl Keyring {
         let pair = self.pairs.iter().find(|pair| pair.id() == stored.pair);
         let pair = pair.ok_or_else(|| refused("which the settings lack"))?;
         let bytes = |text| BASE64_STANDARD.decode(text).unwrap_or_default();
-        let wrapped = WrappedKey { pair_id: stored.pair.clone(), wrapped: bytes(&stored.wrapped), aad: bytes(&stored.aad) };
+        let wrapped =
+            WrappedKey { pair_id: stored.pair.clone(), wrapped: bytes(&stored.wrapped), aad: bytes(&stored.aad) };
         let key = pair.unwrap_key(&wrapped, &|bytes| self.chance.fill("backup keys", bytes));
         let key = Arc::new(key.map_err(|_| refused("and the pair of that name is another one"))?);
         self.unwrapped.lock().insert(stored.clone(), key.clone());
@@ -149,7 +150,8 @@ impl Sealer {
     pub(crate) fn envelope(&mut self, mut header: Header, json: &[u8], base: &[u8]) -> Bytes {
         header.key = self.0.as_ref().map(|own| own.stored.clone());
         let header = to_json(&header);
-        let content = self.part(compress(json, base).expect("zstd compresses into memory with valid parameters").into());
+        let content =
+            self.part(compress(json, base).expect("zstd compresses into memory with valid parameters").into());
         let mut bytes = [&MAGIC[..], &[VERSION], &(header.len() as u32).to_be_bytes(), &header, &content].concat();
         bytes.extend(crc(&bytes).to_be_bytes());
         bytes.into()
@@ -181,7 +183,8 @@ impl Envelope {
     pub(crate) fn open(&self, keyring: &Keyring, base: &[u8]) -> Result<Vec<u8>, BackupError> {
         let compressed = keyring.opener(&self.header)?.part(self.content.clone());
         let compressed = compressed.ok_or_else(|| BackupError::damaged(&self.object, "fails its authentication"))?;
-        decompress(&compressed, base).map_err(|error| BackupError::damaged(&self.object, format!("cannot be unpacked: {error}")))
+        decompress(&compressed, base)
+            .map_err(|error| BackupError::damaged(&self.object, format!("cannot be unpacked: {error}")))
     }
 }
 
@@ -191,8 +194,9 @@ pub(crate) fn to_json(value: &impl Serialize) -> Vec<u8> {
 
 /// The checksum was right, so an error means another format and no damage.
 pub(crate) fn from_json<'a, T: Deserialize<'a>>(object: &Key, json: &'a [u8]) -> Result<T, BackupError> {
-    serde_json::from_slice(json)
-        .map_err(|error| BackupError::Refused(format!("the object {object} has an unknown format ({error}); use a newer Ottla")))
+    serde_json::from_slice(json).map_err(|error| {
+        BackupError::Refused(format!("the object {object} has an unknown format ({error}); use a newer Ottla"))
+    })
 }
 
 fn compress(json: &[u8], base: &[u8]) -> io::Result<Vec<u8>> {

@@ -49,7 +49,8 @@ impl Role {
         if CONFIG_KEYS.iter().any(|(prefix, field)| key.starts_with(prefix.as_bytes()) && value.get(field).is_some()) {
             return Some(Role::Connectors);
         }
-        let is_position = matches!(parsed.as_array().map(Vec::as_slice), Some([Value::String(_), Value::Object(_) | Value::Null]));
+        let is_position =
+            matches!(parsed.as_array().map(Vec::as_slice), Some([Value::String(_), Value::Object(_) | Value::Null]));
         Some(if is_position && value.is_object() { Role::SourceOffsets } else { Role::Records })
     }
 }

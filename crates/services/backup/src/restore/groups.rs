@@ -14,7 +14,9 @@ use std::collections::BTreeMap;
 impl Restore {
     /// ACLs and quotas go only to a cluster that takes the place of the original. There they would undo revocations.
     pub(super) fn replaces_cluster(&self) -> bool {
-        self.wish.topic.is_none() && !self.topics.is_empty() && !self.point.topics.keys().any(|name| self.is_original(name))
+        self.wish.topic.is_none()
+            && !self.topics.is_empty()
+            && !self.point.topics.keys().any(|name| self.is_original(name))
     }
 
     /// Returns the groups with their offsets in the topics that come back under their own names.
@@ -22,7 +24,10 @@ impl Restore {
         let mut groups = self.point.inventory.groups.clone();
         for group in groups.values_mut() {
             group.offsets.retain(|place, committed| {
-                let topic = self.topics.get(&place.topic).filter(|it| it.original == place.topic && it.state.is_none_or(|state| state.is_copy()));
+                let topic = self
+                    .topics
+                    .get(&place.topic)
+                    .filter(|it| it.original == place.topic && it.state.is_none_or(|state| state.is_copy()));
                 let span = topic.and_then(|topic| topic.saved.spans.get(usize::try_from(place.partition).ok()?));
                 span.map(|span| *committed = limited(committed, span.end)).is_some()
             });
@@ -35,7 +40,9 @@ impl Restore {
     /// Adds the notes on what does not come back.
     pub(super) fn note_omissions(&mut self) {
         self.notes.extend(self.point.lacks.iter().chain(&self.point.notes).cloned());
-        for name in self.groups().keys().filter(|name| self.here.groups.get(*name).is_some_and(|group| group.has_members)) {
+        for name in
+            self.groups().keys().filter(|name| self.here.groups.get(*name).is_some_and(|group| group.has_members))
+        {
             self.notes.push(format!("The group {name} has members. It gets its offsets only if they are stopped before the records are back."));
         }
         if !self.replaces_cluster() {
@@ -43,20 +50,32 @@ impl Restore {
         }
         let saved = &self.point.inventory;
         let users: Vec<&String> = saved.users.difference(&self.here.users).collect();
-        self.notes.extend((!users.is_empty()).then(|| format!("No client can read SCRAM passwords. Set them anew for {}.", listed(&users))));
+        self.notes.extend(
+            (!users.is_empty())
+                .then(|| format!("No client can read SCRAM passwords. Set them anew for {}.", listed(&users))),
+        );
         if !saved.acls.is_empty() && self.here.without_acl == WithoutAcl::NoAuthorizer {
-            self.notes.push("The ACLs are left out, because the cluster has no authorizer. Everyone can read the restored topics.".to_owned());
+            self.notes.push(
+                "The ACLs are left out, because the cluster has no authorizer. Everyone can read the restored topics."
+                    .to_owned(),
+            );
         }
         if self.point.topics.values().all(|topic| topic.role != Role::Schemas) {
-            self.notes.push("The backup has no schemas, because no registry had its topic among those of the backup.".to_owned());
+            self.notes.push(
+                "The backup has no schemas, because no registry had its topic among those of the backup.".to_owned(),
+            );
         }
-        self.notes.push("Delegation tokens, mirrors and the dynamic settings of brokers are not part of a backup.".to_owned());
+        self.notes.push(
+            "Delegation tokens, mirrors and the dynamic settings of brokers are not part of a backup.".to_owned(),
+        );
     }
 
     pub(super) async fn write_schemas(&self) -> Result<(), BackupError> {
         let mut records = Vec::new();
         for (topic, entries) in self.schema_additions().await? {
-            records.extend(entries.into_iter().map(|entry| NewRecord::to(topic).partition(0).key(entry.key).value(entry.value)));
+            records.extend(
+                entries.into_iter().map(|entry| NewRecord::to(topic).partition(0).key(entry.key).value(entry.value)),
+            );
         }
         if !records.is_empty() {
             let producer = self.client.producer().start().await.map_err(|error| schemas_refused(&error))?;
@@ -74,7 +93,12 @@ impl Restore {
         for (name, group) in self.groups() {
             let write = async {
                 if !self.here.groups.contains_key(&name) && !group.settings.overrides.is_empty() {
-                    copy::group_settings(&admin, &name, &Changes { set: group.settings.overrides.clone(), unset: Vec::new() }).await?;
+                    copy::group_settings(
+                        &admin,
+                        &name,
+                        &Changes { set: group.settings.overrides.clone(), unset: Vec::new() },
+                    )
+                    .await?;
                 }
                 copy::offsets(&admin, &name, &group, "").await
             };
@@ -82,7 +106,8 @@ impl Restore {
                 Ok(()) => {}
                 Err(error) if error.is_retriable() => return Err(error),
                 Err(error) => {
-                    let offsets: Vec<String> = group.offsets.iter().map(|(place, it)| format!("{place} at {}", it.offset)).collect();
+                    let offsets: Vec<String> =
+                        group.offsets.iter().map(|(place, it)| format!("{place} at {}", it.offset)).collect();
                     let has_members = self.here.groups.get(&name).is_some_and(|group| group.has_members);
                     let why = if has_members { "it has members".to_owned() } else { error.to_string() };
                     notes.push(format!("The group {name} is not restored ({why}). It had {}.", offsets.join(", ")));

@@ -49,10 +49,14 @@ impl Lane {
     /// producer would then make their records visible.
     pub(super) fn abort(&mut self, producers: &[ProducerState], epoch: LeaderEpoch) {
         for open in producers.iter().filter(|producer| producer.transaction_start.is_some()) {
-            let producer = Producer { id: open.producer, epoch: ProducerEpoch(open.producer_epoch as i16), base_sequence: -1 };
-            let mut batch = BatchBuilder::new(Offset(self.end)).leader_epoch(epoch).producer(producer).transactional().control();
+            let producer =
+                Producer { id: open.producer, epoch: ProducerEpoch(open.producer_epoch as i16), base_sequence: -1 };
+            let mut batch =
+                BatchBuilder::new(Offset(self.end)).leader_epoch(epoch).producer(producer).transactional().control();
             let end = EndTxn { coordinator_epoch: open.coordinator_epoch.unwrap_or(0) };
-            batch.append_control(open.last_timestamp_ms, ControlKind::Abort, &end.value()).expect("one small record fits");
+            batch
+                .append_control(open.last_timestamp_ms, ControlKind::Abort, &end.value())
+                .expect("one small record fits");
             self.queued.push(batch.finish().into());
             self.end += 1;
         }

@@ -92,7 +92,11 @@ struct Course {
 
 impl Restore {
     /// Chooses the point and checks all that can be known beforehand. It changes nothing.
-    pub fn prepare<'a>(backups: &'a Backups, client: &'a Client, wish: Wish) -> BoxFuture<'a, Result<Restore, BackupError>> {
+    pub fn prepare<'a>(
+        backups: &'a Backups,
+        client: &'a Client,
+        wish: Wish,
+    ) -> BoxFuture<'a, Result<Restore, BackupError>> {
         Box::pin(async move {
             let mut restore = plan::prepare(backups, client, wish).await?;
             restore.note_omissions();
@@ -131,10 +135,14 @@ impl Restore {
                 let result = self.persist(step, &mut course, report).await;
                 std::mem::take(&mut course.notes).into_iter().for_each(|note| report(Event::Note(note)));
                 let Err(error) = result else { continue };
-                let is_futile = is_new && step <= Step::Schemas && !error.is_retriable() && !matches!(error, BackupError::Store(_));
+                let is_futile =
+                    is_new && step <= Step::Schemas && !error.is_retriable() && !matches!(error, BackupError::Store(_));
                 report(Event::Note(match is_futile && self.undo().await.is_ok() {
                     true => "The cluster is as it was before.".to_owned(),
-                    false => "The restore is unfinished, and its topics serve no client. The same command continues it.".to_owned(),
+                    false => {
+                        "The restore is unfinished, and its topics serve no client. The same command continues it."
+                            .to_owned()
+                    }
                 }));
                 return Err(error);
             }
@@ -143,7 +151,12 @@ impl Restore {
     }
 
     /// Repeats a step while its failures are retriable and it has made progress lately.
-    async fn persist(&mut self, step: Step, course: &mut Course, report: &(dyn Fn(Event) + Sync)) -> Result<(), BackupError> {
+    async fn persist(
+        &mut self,
+        step: Step,
+        course: &mut Course,
+        report: &(dyn Fn(Event) + Sync),
+    ) -> Result<(), BackupError> {
         let host = self.archive.host().clone();
         let mut since = host.clock.monotonic();
         let mut pauses = PAUSE.pauses();
@@ -162,7 +175,8 @@ impl Restore {
             }
             let waited = host.clock.monotonic().since(since);
             // A request whose response was lost may have created the topic.
-            let may_be_own = matches!(&error, BackupError::Cluster(error) if error.code() == Some(ErrorCode::TOPIC_ALREADY_EXISTS));
+            let may_be_own =
+                matches!(&error, BackupError::Cluster(error) if error.code() == Some(ErrorCode::TOPIC_ALREADY_EXISTS));
             if !(error.is_retriable() && waited < PATIENCE || may_be_own && waited < QUIET) {
                 return Err(error);
             }
@@ -174,7 +188,12 @@ impl Restore {
         }
     }
 
-    async fn attempt(&mut self, step: Step, course: &mut Course, report: &(dyn Fn(Event) + Sync)) -> Result<(), BackupError> {
+    async fn attempt(
+        &mut self,
+        step: Step,
+        course: &mut Course,
+        report: &(dyn Fn(Event) + Sync),
+    ) -> Result<(), BackupError> {
         if course.is_catalog_old {
             self.load_catalog().await?;
             course.is_catalog_old = false;

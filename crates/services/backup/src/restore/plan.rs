@@ -54,15 +54,21 @@ pub(super) struct NewTopic {
 pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> Result<Restore, BackupError> {
     let admin = client.admin();
     if !admin.describe(Authorized::cluster()).await?.allows(Operation::AlterConfigs) {
-        return Err(BackupError::Refused("a restore needs the rights Describe and AlterConfigs on the cluster".to_owned()));
+        return Err(BackupError::Refused(
+            "a restore needs the rights Describe and AlterConfigs on the cluster".to_owned(),
+        ));
     }
     let rules = Rules::read(&Configs::new()).expect("the defaults are valid");
     let here = inventory::take(&admin, None, Scope { rules: &rules, topics: &|_| true, position_topics: &[] }).await?;
     let archive = wish.archive(backups, &here.cluster_id).await?;
     let newest = archive.newest().await?;
-    let incomplete = || BackupError::Refused(format!("the first point of the backup in {} is not complete", archive.location()));
+    let incomplete =
+        || BackupError::Refused(format!("the first point of the backup in {} is not complete", archive.location()));
     newest.state.point.as_ref().ok_or_else(incomplete)?;
-    let family = format!("{RESTORE_PREFIX}{:08x}-", ottla_wire::batch::crc(format!("{} {:?} {:?}", archive.cluster_id(), wish.topic, wish.new_name).as_bytes()));
+    let family = format!(
+        "{RESTORE_PREFIX}{:08x}-",
+        ottla_wire::batch::crc(format!("{} {:?} {:?}", archive.cluster_id(), wish.topic, wish.new_name).as_bytes())
+    );
     let mut notes = Vec::new();
     let state = match unfinished(&here, &family) {
         Some(number) => resumed(&archive, &newest.state, number, &wish, &mut notes).await?,
@@ -70,7 +76,18 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
     };
     let point = state.point.ok_or_else(incomplete)?;
     let mirror = format!("{family}{}", state.number);
-    let mut restore = Restore { archive, client: client.clone(), wish, point, here, mirror, catalog: Catalog::default(), topics: BTreeMap::new(), schemas: BTreeMap::new(), notes };
+    let mut restore = Restore {
+        archive,
+        client: client.clone(),
+        wish,
+        point,
+        here,
+        mirror,
+        catalog: Catalog::default(),
+        topics: BTreeMap::new(),
+        schemas: BTreeMap::new(),
+        notes,
+    };
     restore.choose_topics(&family)?;
     if !restore.topics.is_empty() {
         restore.load_catalog().await?;
@@ -84,25 +101,42 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
 
 /// Returns the state that an interrupted run of the same command has begun with.
 fn unfinished(here: &Inventory, family: &str) -> Option<u64> {
-    let mut copies = here.topics.values().filter_map(inventory::Topic::mirror).filter(|own| own.state != mirror::State::Stopped);
+    let mut copies =
+        here.topics.values().filter_map(inventory::Topic::mirror).filter(|own| own.state != mirror::State::Stopped);
     copies.find_map(|own| own.mirror.strip_prefix(family)?.parse().ok())
 }
 
-async fn resumed(archive: &Archive, newest: &State, number: u64, wish: &Wish, notes: &mut Vec<String>) -> Result<State, BackupError> {
+async fn resumed(
+    archive: &Archive,
+    newest: &State,
+    number: u64,
+    wish: &Wish,
+    notes: &mut Vec<String>,
+) -> Result<State, BackupError> {
     const REMEDY: &str = "delete its topics, which `ottla health` names, to restore another point";
     if number < newest.oldest {
-        return Err(BackupError::Refused(format!("an interrupted restore has begun with a point that has expired since; {REMEDY}")));
+        return Err(BackupError::Refused(format!(
+            "an interrupted restore has begun with a point that has expired since; {REMEDY}"
+        )));
     }
     let state = archive.state(number).await?;
     let completed_ms = state.point.as_ref().map_or(0, |point| point.completed_ms);
     if wish.until_ms.is_some_and(|until| until < completed_ms) {
-        return Err(BackupError::Refused(format!("an interrupted restore has begun with the point of {}; {REMEDY}", time_text(completed_ms))));
+        return Err(BackupError::Refused(format!(
+            "an interrupted restore has begun with the point of {}; {REMEDY}",
+            time_text(completed_ms)
+        )));
     }
     notes.push("This continues an interrupted restore, with its point.".to_owned());
     Ok(state)
 }
 
-async fn chosen(archive: &Archive, newest: &Loaded, wish: &Wish, notes: &mut Vec<String>) -> Result<State, BackupError> {
+async fn chosen(
+    archive: &Archive,
+    newest: &Loaded,
+    wish: &Wish,
+    notes: &mut Vec<String>,
+) -> Result<State, BackupError> {
     let Loaded { state, damage } = wish.state(archive, newest).await?;
     match damage.into_iter().next() {
         Some(error) if wish.skips_damage => notes.push(format!("A later point is passed over, because {error}.")),
@@ -112,11 +146,18 @@ async fn chosen(archive: &Archive, newest: &Loaded, wish: &Wish, notes: &mut Vec
     let earlier: Vec<_> = newest.state.deleted.iter().filter(|topic| topic.last_state < state.number).collect();
     if let Some(name) = &wish.topic {
         let times = earlier.iter().rfind(|topic| topic.name == *name).map(|topic| time_text(topic.last_point_ms));
-        notes.extend(times.map(|time| format!("An earlier topic {name} was deleted. --until {time} restores that one.")));
+        notes.extend(
+            times.map(|time| format!("An earlier topic {name} was deleted. --until {time} restores that one.")),
+        );
     } else {
-        notes.extend(state.selection.iter().map(|selection| format!("The backup has only the topics that match {selection}.")));
+        notes.extend(
+            state.selection.iter().map(|selection| format!("The backup has only the topics that match {selection}.")),
+        );
         let names = listed(earlier.iter().rev().map(|topic| &topic.name));
-        notes.extend((!earlier.is_empty()).then(|| format!("Topics that were deleted before this point need --topic or --until: {names}.")));
+        notes.extend(
+            (!earlier.is_empty())
+                .then(|| format!("Topics that were deleted before this point need --topic or --until: {names}.")),
+        );
     }
     Ok(state)
 }
@@ -135,7 +176,13 @@ impl Restore {
             let own = present.and_then(inventory::Topic::mirror).filter(|own| own.mirror.starts_with(family));
             let state = own.as_ref().map(|own| own.state).filter(|state| *state != mirror::State::Stopped);
             if present.is_none() || state.is_some() {
-                let topic = NewTopic { original: original.clone(), saved: saved.clone(), settings: Restored::default(), state, additions: Vec::new() };
+                let topic = NewTopic {
+                    original: original.clone(),
+                    saved: saved.clone(),
+                    settings: Restored::default(),
+                    state,
+                    additions: Vec::new(),
+                };
                 self.topics.insert(name.clone(), topic);
             } else if is_registry {
                 self.schemas.insert(name.clone(), Vec::new());
@@ -173,10 +220,16 @@ impl Restore {
         let mut holes = Vec::new();
         for topic in self.topics.values() {
             for (index, span) in topic.saved.spans.iter().enumerate() {
-                holes.extend(self.catalog.holes(span).iter().map(|hole| offsets_of(format!("{}-{index}", topic.original), hole)));
+                holes.extend(
+                    self.catalog.holes(span).iter().map(|hole| offsets_of(format!("{}-{index}", topic.original), hole)),
+                );
             }
         }
-        if holes.is_empty() || self.wish.skips_damage { Ok(()) } else { Err(costing(self.catalog.damage.first(), &listed(holes))) }
+        if holes.is_empty() || self.wish.skips_damage {
+            Ok(())
+        } else {
+            Err(costing(self.catalog.damage.first(), &listed(holes)))
+        }
     }
 
     /// Reads the connectors to stop, and the schemas to compare.
@@ -185,13 +238,18 @@ impl Restore {
         for (name, topic) in self.topics.iter_mut().filter(|(_, topic)| topic.saved.role == Role::Connectors) {
             match entries::read(&self.archive, &self.catalog, name, &topic.saved.spans[0]).await {
                 Err(error @ BackupError::Damaged { .. }) if self.wish.skips_damage => {
-                    self.notes.push(format!("{name} is left out, because its connectors could not be stopped: {error}."));
+                    self.notes
+                        .push(format!("{name} is left out, because its connectors could not be stopped: {error}."));
                     unreadable.push(name.clone());
                 }
                 entries => {
                     let connectors = entries::connectors(&entries?);
                     topic.additions = connectors.iter().map(|connector| entries::stop(connector)).collect();
-                    self.notes.extend(connectors.iter().map(|it| format!("The connector {it} is stopped, until PUT /connectors/{it}/resume.")));
+                    self.notes.extend(
+                        connectors
+                            .iter()
+                            .map(|it| format!("The connector {it} is stopped, until PUT /connectors/{it}/resume.")),
+                    );
                 }
             }
         }
@@ -207,8 +265,12 @@ impl Restore {
 
     fn choose_settings(&mut self, brokers: usize) {
         let now_ms = self.archive.host().clock.wall().0;
-        let fewer: Vec<&String> = self.topics.iter().filter(|(_, topic)| topic.saved.replicas > brokers).map(|(name, _)| name).collect();
-        self.notes.extend((!fewer.is_empty()).then(|| format!("The cluster has too few brokers for all replicas of {}.", listed(&fewer))));
+        let fewer: Vec<&String> =
+            self.topics.iter().filter(|(_, topic)| topic.saved.replicas > brokers).map(|(name, _)| name).collect();
+        self.notes.extend(
+            (!fewer.is_empty())
+                .then(|| format!("The cluster has too few brokers for all replicas of {}.", listed(&fewer))),
+        );
         for (name, topic) in &mut self.topics {
             topic.saved.replicas = topic.saved.replicas.min(brokers);
             let pieces = topic.saved.spans.iter().flat_map(|span| self.catalog.of(span));
@@ -225,7 +287,11 @@ impl Restore {
 
     /// Returns whether a topic of the target is the very one that was backed up.
     pub(super) fn is_original(&self, name: &str) -> bool {
-        self.here.topics.get(name).zip(self.point.topics.get(name)).is_some_and(|(here, saved)| here.id.to_string() == saved.id)
+        self.here
+            .topics
+            .get(name)
+            .zip(self.point.topics.get(name))
+            .is_some_and(|(here, saved)| here.id.to_string() == saved.id)
     }
 
     /// Returns the records that each registry of the target lacks at this moment.
@@ -238,10 +304,15 @@ impl Restore {
             // The original registry lacks only what was deleted on purpose.
             let is_other = !self.is_original(name);
             let is_wanted = |subject: &str| match schemas::topic_of(subject) {
-                Some(topic) => (is_other && self.wish.topic.is_none()) || self.topics.values().any(|it| it.original == topic),
+                Some(topic) => {
+                    (is_other && self.wish.topic.is_none()) || self.topics.values().any(|it| it.original == topic)
+                }
                 None => is_other,
             };
-            all.insert(name.as_str(), schemas::additions(saved, &present, &is_wanted).map_err(|why| schemas_refused(&why))?);
+            all.insert(
+                name.as_str(),
+                schemas::additions(saved, &present, &is_wanted).map_err(|why| schemas_refused(&why))?,
+            );
         }
         Ok(all)
     }
@@ -256,7 +327,11 @@ pub(super) fn schemas_refused(why: &dyn std::fmt::Display) -> BackupError {
 /// Returns the error for offsets that cannot be read.
 pub(super) fn costing(cause: Option<&BackupError>, offsets: &str) -> BackupError {
     match cause {
-        Some(BackupError::Damaged { object, fault }) => BackupError::damaged(object, format!("{fault}, and the backup lacks {offsets}")),
-        Some(_) | None => BackupError::damaged(format!("with {offsets}"), "was damaged, or has expired during the restore"),
+        Some(BackupError::Damaged { object, fault }) => {
+            BackupError::damaged(object, format!("{fault}, and the backup lacks {offsets}"))
+        }
+        Some(_) | None => {
+            BackupError::damaged(format!("with {offsets}"), "was damaged, or has expired during the restore")
+        }
     }
 }

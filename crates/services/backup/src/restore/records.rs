@@ -38,7 +38,11 @@ pub(super) struct Pass<'a> {
 }
 
 impl<'a> Pass<'a> {
-    pub(super) fn new(restore: &'a Restore, confirmed_damage: &'a BTreeSet<String>, losses: &'a mut BTreeSet<String>) -> Pass<'a> {
+    pub(super) fn new(
+        restore: &'a Restore,
+        confirmed_damage: &'a BTreeSet<String>,
+        losses: &'a mut BTreeSet<String>,
+    ) -> Pass<'a> {
         Pass { restore, lanes: BTreeMap::new(), confirmed_damage, losses }
     }
 
@@ -51,7 +55,8 @@ impl<'a> Pass<'a> {
         let mut done = total - rests.iter().map(|span| catalog.bytes(span)).sum::<u64>();
         let (sender, receiver) = mpsc::channel(1);
         let read = async move {
-            let fetch = |read: Read| async move { (archive.chunks(&catalog.packs[read.pack], &read.extents).await, read) };
+            let fetch =
+                |read: Read| async move { (archive.chunks(&catalog.packs[read.pack], &read.extents).await, read) };
             let mut reads = stream::iter(catalog.reads(&rests)).map(fetch).buffered(READS_AT_ONCE);
             while let Some(read) = reads.next().await
                 && sender.send(read).await.is_ok()
@@ -83,7 +88,10 @@ impl<'a> Pass<'a> {
                 let place = TopicPartition::new(name, index as i32);
                 let leader = found.partitions.get(index).and_then(|partition| partition.leader);
                 let leader = leader.ok_or_else(|| refused(&place, ErrorCode::LEADER_NOT_AVAILABLE, None))?;
-                self.lanes.insert(span.history, Lane { place, topic_id: found.id, leader, span: *span, confirmed: -1, end: -1, queued: Vec::new() });
+                self.lanes.insert(
+                    span.history,
+                    Lane { place, topic_id: found.id, leader, span: *span, confirmed: -1, end: -1, queued: Vec::new() },
+                );
             }
         }
         Ok(())
@@ -97,8 +105,17 @@ impl<'a> Pass<'a> {
         let stretch = extent.stretch;
         let batches = match chunk {
             // The next chunk finds the hole.
-            Err(BackupError::Damaged { object, .. }) if self.restore.wish.skips_damage && self.confirmed_damage.contains(&object) => return Ok(()),
-            Err(error) => return Err(costing(Some(&error), &offsets_of(&self.lane(stretch.history).place, &(stretch.from..stretch.end)))),
+            Err(BackupError::Damaged { object, .. })
+                if self.restore.wish.skips_damage && self.confirmed_damage.contains(&object) =>
+            {
+                return Ok(());
+            }
+            Err(error) => {
+                return Err(costing(
+                    Some(&error),
+                    &offsets_of(&self.lane(stretch.history).place, &(stretch.from..stretch.end)),
+                ));
+            }
             Ok(batches) => batches,
         };
         let end = self.lane(stretch.history).end;
@@ -118,7 +135,10 @@ impl<'a> Pass<'a> {
     async fn pass_hole(&mut self, history: History, to: i64, epoch: LeaderEpoch) -> Result<(), BackupError> {
         let place = self.lane(history).place.clone();
         if !self.restore.wish.skips_damage {
-            return Err(costing(self.restore.catalog.damage.first(), &offsets_of(&place, &(self.lane(history).end..to))));
+            return Err(costing(
+                self.restore.catalog.damage.first(),
+                &offsets_of(&place, &(self.lane(history).end..to)),
+            ));
         }
         self.send().await?;
         let found = self.restore.client.admin().describe(Producers::of([place.clone()])).await?.remove(&place);
@@ -154,7 +174,8 @@ impl<'a> Pass<'a> {
         for lane in self.lanes.values_mut().filter(|lane| lane.confirmed < 0 || !lane.queued.is_empty()) {
             by_leader.entry(lane.leader).or_default().push(lane);
         }
-        let calls: Vec<_> = by_leader.into_iter().map(|(leader, lanes)| call(&self.restore.client, leader, lanes)).collect();
+        let calls: Vec<_> =
+            by_leader.into_iter().map(|(leader, lanes)| call(&self.restore.client, leader, lanes)).collect();
         try_join_all(calls).await.map(drop)
     }
 }
@@ -167,13 +188,21 @@ async fn call(client: &Client, leader: BrokerId, mut lanes: Vec<&mut Lane>) -> R
         bytes
     };
     let bodies: Vec<Vec<u8>> = lanes.iter_mut().map(body).collect();
-    let mut request = ProduceRequest { transactional_id: None, acks: RESTORE_ACKS, timeout_ms: COMMIT_MS, topic_data: Vec::new() };
+    let mut request =
+        ProduceRequest { transactional_id: None, acks: RESTORE_ACKS, timeout_ms: COMMIT_MS, topic_data: Vec::new() };
     for (lane, body) in lanes.iter().zip(&bodies) {
-        let partition_data = vec![PartitionProduceData { index: lane.place.partition, records: Some(Records::Bytes(body)) }];
-        request.topic_data.push(TopicProduceData { name: lane.place.topic.clone().into(), topic_id: lane.topic_id, partition_data });
+        let partition_data =
+            vec![PartitionProduceData { index: lane.place.partition, records: Some(Records::Bytes(body)) }];
+        request.topic_data.push(TopicProduceData {
+            name: lane.place.topic.clone().into(),
+            topic_id: lane.topic_id,
+            partition_data,
+        });
     }
     let reply = Box::pin(client.call(&Route::Broker(leader), &request)).await?;
-    let response = reply.body().map_err(|error| BackupError::Refused(format!("the response of broker {leader} is malformed: {error}")))?;
+    let response = reply
+        .body()
+        .map_err(|error| BackupError::Refused(format!("the response of broker {leader} is malformed: {error}")))?;
     let mut results = response.responses.iter().flat_map(|topic| &topic.partition_responses);
     for lane in lanes {
         let result = results.next().ok_or_else(|| refused(&lane.place, ErrorCode::UNKNOWN_SERVER_ERROR, None))?;
@@ -181,7 +210,11 @@ async fn call(client: &Client, leader: BrokerId, mut lanes: Vec<&mut Lane>) -> R
             return Err(refused(&lane.place, ErrorCode::from_code(result.error_code), result.error_message.as_deref()));
         }
         if lane.confirmed >= 0 && result.base_offset != lane.end {
-            return Err(refused(&lane.place, ErrorCode::OFFSET_NOT_AVAILABLE, Some("Its log ends at another offset than expected.")));
+            return Err(refused(
+                &lane.place,
+                ErrorCode::OFFSET_NOT_AVAILABLE,
+                Some("Its log ends at another offset than expected."),
+            ));
         }
         lane.confirmed = result.base_offset;
         lane.end = result.base_offset;

@@ -44,12 +44,19 @@ impl Row<'_> {
 
 fn rows(entries: &[Entry]) -> Vec<Row<'_>> {
     let json = |bytes: &[u8]| serde_json::from_slice(bytes).ok();
-    entries.iter().filter_map(|entry| Some(Row { entry, key: json(&entry.key)?, value: json(entry.value.as_ref()?)? })).collect()
+    entries
+        .iter()
+        .filter_map(|entry| Some(Row { entry, key: json(&entry.key)?, value: json(entry.value.as_ref()?)? }))
+        .collect()
 }
 
 /// Returns the records that give the target the wanted subjects with all that they refer to, or why that would change the
 /// meaning of an id.
-pub(super) fn additions(saved: &[Entry], present: &[Entry], is_wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Entry>, String> {
+pub(super) fn additions(
+    saved: &[Entry],
+    present: &[Entry],
+    is_wanted: &dyn Fn(&str) -> bool,
+) -> Result<Vec<Entry>, String> {
     let saved = rows(saved);
     let present = rows(present);
     let versions = || present.iter().filter(|row| row.is_version());
@@ -68,9 +75,21 @@ pub(super) fn additions(saved: &[Entry], present: &[Entry], is_wanted: &dyn Fn(&
         }
         match (by_id.get(&row.id()), by_version.get(&row.version())) {
             (Some(other), _) if !other.is_same_schema(row) => {
-                return Err(format!("the schema id {} is {} in the backup, and another schema here: {}", row.id(), row.version(), other.version()));
+                return Err(format!(
+                    "the schema id {} is {} in the backup, and another schema here: {}",
+                    row.id(),
+                    row.version(),
+                    other.version()
+                ));
             }
-            (None, Some(other)) => return Err(format!("{} has the schema id {} in the backup, and {} here", row.version(), row.id(), other.id())),
+            (None, Some(other)) => {
+                return Err(format!(
+                    "{} has the schema id {} in the backup, and {} here",
+                    row.version(),
+                    row.id(),
+                    other.id()
+                ));
+            }
             (Some(_), Some(_)) => {}
             (_, None) => added.push(row.entry.clone()),
         }
@@ -79,7 +98,8 @@ pub(super) fn additions(saved: &[Entry], present: &[Entry], is_wanted: &dyn Fn(&
 }
 
 fn with_references(saved: &[Row<'_>], is_wanted: &dyn Fn(&str) -> bool) -> BTreeSet<String> {
-    let mut wanted: BTreeSet<String> = saved.iter().map(Row::subject).filter(|subject| is_wanted(subject)).map(str::to_owned).collect_tree();
+    let mut wanted: BTreeSet<String> =
+        saved.iter().map(Row::subject).filter(|subject| is_wanted(subject)).map(str::to_owned).collect_tree();
     loop {
         let count = wanted.len();
         for row in saved {
@@ -110,7 +130,8 @@ mod tests {
     fn registry(words: &str) -> Vec<Entry> {
         let entry = |word: &str| {
             let parts: Vec<&str> = word.split(':').collect();
-            let references: Vec<_> = parts[3..].iter().map(|subject| serde_json::json!({ "subject": subject })).collect();
+            let references: Vec<_> =
+                parts[3..].iter().map(|subject| serde_json::json!({ "subject": subject })).collect();
             let key = serde_json::json!({ "keytype": "SCHEMA", "subject": parts[0], "version": 1 });
             let value = serde_json::json!({ "id": parts[1].parse::<u8>().unwrap(), "schema": parts[2], "references": references });
             Entry { key: key.to_string().into(), value: Some(value.to_string().into()) }

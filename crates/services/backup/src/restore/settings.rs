@@ -48,16 +48,22 @@ pub(super) fn restored(name: &str, saved: Option<&Settings>, content: Content) -
         let in_sync = saved.overrides.get(MIN_INSYNC).and_then(|text| text.trim().parse::<usize>().ok());
         restored.first.extend(in_sync.map(|count| (MIN_INSYNC.to_owned(), count.min(content.replicas).to_string())));
     } else {
-        restored.notes.push(format!("The settings of {name} could not be backed up. It has the defaults, and keeps its records for ever."));
+        restored.notes.push(format!(
+            "The settings of {name} could not be backed up. It has the defaults, and keeps its records for ever."
+        ));
     }
-    restored.last.extend([RETENTION_MS, RETENTION_BYTES, DELETE_PROTECTION].iter().filter_map(|key| restored.first.remove_entry(*key)));
+    restored.last.extend(
+        [RETENTION_MS, RETENTION_BYTES, DELETE_PROTECTION].iter().filter_map(|key| restored.first.remove_entry(*key)),
+    );
     restored.first.extend([RETENTION_MS, RETENTION_BYTES].map(|key| (key.to_owned(), "-1".to_owned())));
     if restored.first.get("cleanup.policy").is_none_or(|policy| policy.contains("delete")) {
         restored.extend_retention(name, content);
     }
     if let Some(enabled) = restored.first.get_mut(lake::ENABLE).filter(|text| lake::is_true(text)) {
         "false".clone_into(enabled);
-        restored.notes.push(format!("{name} has {}=false, so that its table does not get the same rows again.", lake::ENABLE));
+        restored
+            .notes
+            .push(format!("{name} has {}=false, so that its table does not get the same rows again.", lake::ENABLE));
     }
     restored
 }
@@ -65,7 +71,11 @@ pub(super) fn restored(name: &str, saved: Option<&Settings>, content: Content) -
 impl Restored {
     fn extend_retention(&mut self, name: &str, content: Content) {
         let mut raise = |key: &str, wanted: &dyn Fn(i64) -> Option<i64>| {
-            let Some(limit) = self.last.get(key).and_then(|text| text.trim().parse::<i64>().ok()).filter(|limit| *limit >= 0) else { return };
+            let Some(limit) =
+                self.last.get(key).and_then(|text| text.trim().parse::<i64>().ok()).filter(|limit| *limit >= 0)
+            else {
+                return;
+            };
             let Some(raised) = wanted(limit) else { return };
             self.last.insert(key.to_owned(), raised.to_string());
             self.notes.push(format!("{name} has {key}={raised}, because {limit} would delete restored records at once. Set it back when they are read."));
@@ -85,7 +95,11 @@ mod tests {
 
     fn of(words: &str, age_ms: i64) -> Restored {
         let overrides = ottla_host::properties::parse(&words.replace(' ', "\n")).unwrap();
-        restored("t", Some(&Settings { overrides, ..Settings::default() }), Content { age_ms: Some(age_ms), bytes: 900, replicas: 1 })
+        restored(
+            "t",
+            Some(&Settings { overrides, ..Settings::default() }),
+            Content { age_ms: Some(age_ms), bytes: 900, replicas: 1 },
+        )
     }
 
     #[test]
@@ -99,7 +113,12 @@ mod tests {
     #[test]
     fn unfinished_topic_loses_nothing_and_reaches_no_table() {
         let topic = of("retention.ms=1 ottla.lake.enable=true ottla.delete.protection=true min.insync.replicas=2", 0);
-        assert_eq!(["retention.ms", "ottla.lake.enable", "min.insync.replicas"].map(|key| &topic.first[key]), ["-1", "false", "1"]);
-        assert!(!topic.first.contains_key("ottla.delete.protection") && topic.last.contains_key("ottla.delete.protection"));
+        assert_eq!(
+            ["retention.ms", "ottla.lake.enable", "min.insync.replicas"].map(|key| &topic.first[key]),
+            ["-1", "false", "1"]
+        );
+        assert!(
+            !topic.first.contains_key("ottla.delete.protection") && topic.last.contains_key("ottla.delete.protection")
+        );
     }
 }

@@ -48,14 +48,20 @@ impl Restore {
     pub(super) async fn open_topics(&mut self) -> Result<(), BackupError> {
         let admin = self.client.admin();
         for (name, topic) in self.topics.iter_mut().filter(|(_, topic)| topic.state.is_some_and(State::is_copy)) {
-            let last = topic.settings.last.iter().fold(Configs::topic(name), |configs, (key, value)| configs.set(key, value));
+            let last =
+                topic.settings.last.iter().fold(Configs::topic(name), |configs, (key, value)| configs.set(key, value));
             admin.alter(last.set(STATE, State::Stopping)).await?;
             topic.state = Some(State::Stopping);
         }
         self.renew_states().await?;
         if let Some((name, _)) = self.topics.iter().find(|(_, topic)| topic.state != Some(State::Stopped)) {
             let message = Some("Its records are back, and it takes writes once its replicas have them.".to_owned());
-            return Err(RequestError::Refused { subject: format!("topic {name}"), code: ErrorCode::NOT_ENOUGH_REPLICAS, message }.into());
+            return Err(RequestError::Refused {
+                subject: format!("topic {name}"),
+                code: ErrorCode::NOT_ENOUGH_REPLICAS,
+                message,
+            }
+            .into());
         }
         self.remove_mirror().await
     }

@@ -41,8 +41,14 @@ impl Wish {
         for archive in all {
             let state = archive.newest().await?.state;
             let Some(point) = &state.point else { continue };
-            choices.push(format!("{} ({} topics, newest point {})", archive.cluster_id(), point.topics.len(), time_text(point.completed_ms)));
-            let has_topic = |name: &String| point.topics.contains_key(name) || state.deleted.iter().any(|it| it.name == *name);
+            choices.push(format!(
+                "{} ({} topics, newest point {})",
+                archive.cluster_id(),
+                point.topics.len(),
+                time_text(point.completed_ms)
+            ));
+            let has_topic =
+                |name: &String| point.topics.contains_key(name) || state.deleted.iter().any(|it| it.name == *name);
             let is_own = archive.cluster_id() == own.cluster_id();
             // The backup of the target itself has something to restore only if it knows the topic, or a deleted one.
             if is_own && self.topic.as_ref().map_or(!state.deleted.is_empty(), has_topic) {
@@ -55,7 +61,11 @@ impl Wish {
             }
         }
         fitting.pop().filter(|_| fitting.is_empty()).ok_or_else(|| {
-            BackupError::Refused(format!("{} has the backups of several clusters; name one with --cluster: {}", backups.location(), choices.join(", ")))
+            BackupError::Refused(format!(
+                "{} has the backups of several clusters; name one with --cluster: {}",
+                backups.location(),
+                choices.join(", ")
+            ))
         })
     }
 
@@ -63,12 +73,15 @@ impl Wish {
     pub(super) async fn state(&self, archive: &Archive, newest: &Loaded) -> Result<Loaded, BackupError> {
         let State { oldest, oldest_ms, deleted, .. } = &newest.state;
         let number = archive.number_at(&newest.state, self.until_ms.unwrap_or(i64::MAX)).await?;
-        let number = number.ok_or_else(|| BackupError::Refused(format!("no point is that old; the oldest is from {}", time_text(*oldest_ms))))?;
+        let number = number.ok_or_else(|| {
+            BackupError::Refused(format!("no point is that old; the oldest is from {}", time_text(*oldest_ms)))
+        })?;
         let mut loaded = archive.at_or_before(number, *oldest).await?;
         // The next state may have been the one that is meant.
         if number == newest.state.number {
             loaded.damage.clone_from(&newest.damage);
-        } else if let Err(error @ BackupError::Damaged { .. }) = archive.envelope(&archive.state_key(number + 1)).await {
+        } else if let Err(error @ BackupError::Damaged { .. }) = archive.envelope(&archive.state_key(number + 1)).await
+        {
             loaded.damage.push(error);
         }
         let lacks = |name: &&String| loaded.state.point.as_ref().is_none_or(|point| !point.topics.contains_key(*name));

@@ -36,7 +36,9 @@ impl Attempt {
             for (index, partition) in topic.partitions.iter().enumerate() {
                 let mut task = task(state, name, topic, index, began_ms);
                 task.is_stale = is_stale(state, &task, topic, current_ms..began_ms);
-                let route = listed.and_then(|listed| listed.partitions.get(index)).and_then(|it| it.leader.zip(Some(it.leader_epoch)));
+                let route = listed
+                    .and_then(|listed| listed.partitions.get(index))
+                    .and_then(|it| it.leader.zip(Some(it.leader_epoch)));
                 match route.zip(partition.start.and(partition.end)) {
                     Some(((leader, epoch), target)) => task = Task { leader: leader.0, epoch: epoch.0, target, ..task },
                     None => task.phase = Phase::Failed("no leader serves it".to_owned()),
@@ -104,7 +106,10 @@ impl Attempt {
             self.begin_at(index, start);
         }
         if !truncated.is_empty() {
-            state.record(self.began_ms, format!("The cluster has lost records of {}. Only earlier points have them.", listed(truncated)));
+            state.record(
+                self.began_ms,
+                format!("The cluster has lost records of {}. Only earlier points have them.", listed(truncated)),
+            );
         }
     }
 
@@ -115,20 +120,28 @@ impl Attempt {
                 task.cursor.base.get_or_insert(Base { bytes: task.cursor.bytes, time_ms: self.began_ms });
                 self.is_disturbed |= task.is_raised;
             }
-            let copy = TopicCopy { id: tasks[0].topic_id.clone(), cursors: tasks.iter().map(|task| task.cursor).collect() };
+            let copy =
+                TopicCopy { id: tasks[0].topic_id.clone(), cursors: tasks.iter().map(|task| task.cursor).collect() };
             let role = copy.role();
             let former = state.copies.insert(tasks[0].topic.clone(), copy);
             self.is_disturbed |= role != former.map_or(Role::Records, |former| former.role());
         }
         if !self.missed.is_empty() {
             let missed = listed(std::mem::take(&mut self.missed));
-            state.record(self.began_ms, format!("No point has {missed}, which the cluster deleted before they were copied."));
+            state.record(
+                self.began_ms,
+                format!("No point has {missed}, which the cluster deleted before they were copied."),
+            );
         }
     }
 
     /// Returns the offsets that the open tasks have yet to copy.
     pub(super) fn offsets_left(&self) -> u64 {
-        self.tasks.iter().filter(|task| task.is_open()).map(|task| (task.target - task.cursor.end).max(0).unsigned_abs()).sum()
+        self.tasks
+            .iter()
+            .filter(|task| task.is_open())
+            .map(|task| (task.target - task.cursor.end).max(0).unsigned_abs())
+            .sum()
     }
 }
 
@@ -146,18 +159,27 @@ fn task(state: &mut State, name: &str, topic: &Topic, index: usize, now_ms: i64)
     let is_compacted = setting(topic, "cleanup.policy").is_some_and(|policy| policy.contains("compact"));
     let retention_ms = state.retention_ms.filter(|ms| *ms >= 0).unwrap_or(RETENTION_MS);
     let is_worn = |cursor: &Cursor| {
-        is_compacted && cursor.base.is_some_and(|base| cursor.bytes > 2 * base.bytes && now_ms - base.time_ms > retention_ms / 2)
+        is_compacted
+            && cursor.base.is_some_and(|base| cursor.bytes > 2 * base.bytes && now_ms - base.time_ms > retention_ms / 2)
     };
     let cursor = match state.copies.get(name).and_then(|copy| copy.cursors.get(index)).copied() {
         Some(cursor) if !is_worn(&cursor) => cursor,
         former => Cursor { role: former.and_then(|former| former.role), ..state.new_cursor() },
     };
-    Task { topic: name.to_owned(), topic_id: topic.id.to_string(), partition: index as i32, is_compacted, cursor, ..Task::default() }
+    Task {
+        topic: name.to_owned(),
+        topic_id: topic.id.to_string(),
+        partition: index as i32,
+        is_compacted,
+        cursor,
+        ..Task::default()
+    }
 }
 
 /// `pause` is the time since the last point was current.
 fn is_stale(state: &State, task: &Task, topic: &Topic, pause: std::ops::Range<i64>) -> bool {
-    let saved = state.point.as_ref().and_then(|point| point.topics.get(&task.topic)?.spans.get(task.partition as usize));
+    let saved =
+        state.point.as_ref().and_then(|point| point.topics.get(&task.topic)?.spans.get(task.partition as usize));
     let current_ms = saved.and_then(|span| span.behind_since_ms).unwrap_or(pause.start);
     let current_ms = current_ms.max(task.cursor.base.map_or(0, |base| base.time_ms));
     let kept_ms = setting(topic, "delete.retention.ms").and_then(|text| text.parse::<i64>().ok());

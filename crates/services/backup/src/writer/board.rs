@@ -6,9 +6,15 @@ use ottla_host::metric::{Collect, Metric, Scrape, Unit};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
-const AGE: Metric = Metric::gauge("ottla_backup_age_seconds", Unit::Seconds, "Time since the backup last had everything; absent until its first point");
-const BYTES: Metric = Metric::gauge("ottla_backup_bytes", Unit::Bytes, "Size of the records in the backup, for all its points");
-const COPIED: Metric = Metric::counter("ottla_backup_copied_bytes_total", Unit::Bytes, "Bytes that this broker has copied to the backup");
+const AGE: Metric = Metric::gauge(
+    "ottla_backup_age_seconds",
+    Unit::Seconds,
+    "Time since the backup last had everything; absent until its first point",
+);
+const BYTES: Metric =
+    Metric::gauge("ottla_backup_bytes", Unit::Bytes, "Size of the records in the backup, for all its points");
+const COPIED: Metric =
+    Metric::counter("ottla_backup_copied_bytes_total", Unit::Bytes, "Bytes that this broker has copied to the backup");
 
 /// Clones show the same writer.
 #[derive(Clone)]

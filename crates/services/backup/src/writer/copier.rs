@@ -54,7 +54,8 @@ impl Copier {
         let mut bytes = 0;
         while bytes < PACK_BYTES && clock.monotonic() < deadline {
             let Some(leader) = tasks.iter().find(|task| task.is_open()).map(|task| task.leader) else { return };
-            let mut led: Vec<&mut Task> = tasks.iter_mut().filter(|task| task.is_open() && task.leader == leader).collect();
+            let mut led: Vec<&mut Task> =
+                tasks.iter_mut().filter(|task| task.is_open() && task.leader == leader).collect();
             let count = led.len().min(PARTITIONS_PER_FETCH);
             let fetched = self.fetch(leader, &mut led[..count]).await.unwrap_or_else(|error| {
                 led.iter_mut().for_each(|task| task.phase = Phase::Failed(error.to_string()));
@@ -69,7 +70,11 @@ impl Copier {
         }
     }
 
-    async fn fetch(&mut self, leader: i32, tasks: &mut [&mut Task]) -> Result<Vec<Chunk>, Box<dyn Error + Send + Sync>> {
+    async fn fetch(
+        &mut self,
+        leader: i32,
+        tasks: &mut [&mut Task],
+    ) -> Result<Vec<Chunk>, Box<dyn Error + Send + Sync>> {
         let host = self.archive.host();
         let connection = match self.connections.remove(&leader).filter(Connection::is_open) {
             Some(connection) => connection,
@@ -78,7 +83,8 @@ impl Copier {
         let newest = connection.versions(ApiKey::Fetch).map_or(0, |both| both.max);
         let lacks_ids = tasks.iter().any(|task| topic_id(task).is_zero());
         let version = ApiVersion(if lacks_ids { newest.min(fetch::TOPIC_IDS.since - 1) } else { newest });
-        let reply = connection.call(&request(tasks, version), Some(version), host.clock.monotonic() + RESPONSE_TIME).await?;
+        let reply =
+            connection.call(&request(tasks, version), Some(version), host.clock.monotonic() + RESPONSE_TIME).await?;
         self.connections.insert(leader, connection);
         let response = reply.body()?;
         let pause = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
@@ -130,12 +136,17 @@ fn take_in(response: &FetchResponse<'_>, frame: &Bytes, tasks: &mut [&mut Task])
     // A broker responds at once if one partition has records or an error, also if it has yet to read remote records of another.
     let is_final = all().all(|(_, data)| {
         let batches = data.records.map(|records| records.bytes()).unwrap_or_default();
-        data.error_code == 0 && data.diverging_epoch.epoch < 0 && ottla_wire::batch::StoredBatches::new(batches).next().is_none()
+        data.error_code == 0
+            && data.diverging_epoch.epoch < 0
+            && ottla_wire::batch::StoredBatches::new(batches).next().is_none()
     });
     let mut chunks = Vec::new();
     for task in tasks {
         let found = by_place.get(&("", topic_id(task), task.partition));
-        let Some(data) = found.or_else(|| by_place.get(&(task.topic.as_str(), Uuid::ZERO, task.partition))).copied() else { continue };
+        let Some(data) = found.or_else(|| by_place.get(&(task.topic.as_str(), Uuid::ZERO, task.partition))).copied()
+        else {
+            continue;
+        };
         match ErrorCode::from_code(data.error_code) {
             ErrorCode::NONE if data.diverging_epoch.epoch >= 0 => task.phase = Phase::Truncated,
             ErrorCode::NONE => {

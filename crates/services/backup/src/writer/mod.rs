@@ -80,7 +80,9 @@ impl Writer {
                 }
             };
             let help = Box::pin(shares::help(&site.archive, &site.client, &site.team));
-            join4(Box::pin(self.lead(&site)), Box::pin(site.team.attend()), help, Box::pin(site.guard.clone().run())).await.0
+            join4(Box::pin(self.lead(&site)), Box::pin(site.team.attend()), help, Box::pin(site.guard.clone().run()))
+                .await
+                .0
         })
     }
 
@@ -95,9 +97,13 @@ impl Writer {
                 let mut failing_since = None;
                 loop {
                     let began = clock.monotonic();
-                    let Err(error) = Box::pin(self.one_point(&site, &mut coverage, &mut wanted_ms)).await else { return Ok(()) };
-                    let has_advanced = matches!(error, BackupError::Superseded) || clock.monotonic().since(began) > 2 * PATIENCE;
-                    let since = *failing_since.insert(failing_since.filter(|_| !has_advanced).unwrap_or(clock.monotonic()));
+                    let Err(error) = Box::pin(self.one_point(&site, &mut coverage, &mut wanted_ms)).await else {
+                        return Ok(());
+                    };
+                    let has_advanced =
+                        matches!(error, BackupError::Superseded) || clock.monotonic().since(began) > 2 * PATIENCE;
+                    let since =
+                        *failing_since.insert(failing_since.filter(|_| !has_advanced).unwrap_or(clock.monotonic()));
                     if !error.is_retriable() || clock.monotonic().since(since) > PATIENCE {
                         return Err(error);
                     }
@@ -130,17 +136,25 @@ impl Writer {
 
     async fn connect(&self) -> Result<Site, BackupError> {
         let host = self.backups.host();
-        let given = CLIENT_DEFAULTS.into_iter().chain(self.client.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        let given =
+            CLIENT_DEFAULTS.into_iter().chain(self.client.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         let config = given.fold(Client::config().host(host.clone()), |config, (name, value)| config.set(name, value));
-        let client = match Box::pin(config.set("client.id", "ottla-backup").connect_timeout(Duration::ZERO).connect()).await {
-            Ok(client) => client,
-            Err(ConnectError::Cluster(error)) => return Err(error.into()),
-            Err(error) => return Err(BackupError::Refused(error.to_string())),
-        };
+        let client =
+            match Box::pin(config.set("client.id", "ottla-backup").connect_timeout(Duration::ZERO).connect()).await {
+                Ok(client) => client,
+                Err(ConnectError::Cluster(error)) => return Err(error.into()),
+                Err(error) => return Err(BackupError::Refused(error.to_string())),
+            };
         let cluster_id = client.admin().describe(ClusterId).await?;
         let archive = self.backups.of(&cluster_id);
         let group = format!("ottla-backup.{:08x}", ottla_wire::batch::crc(archive.location().as_bytes()));
-        let guard = Guard::new(host, "the backup", archive.token(), Box::new(GroupLedger::new(&client, &group)), self.place.clone());
+        let guard = Guard::new(
+            host,
+            "the backup",
+            archive.token(),
+            Box::new(GroupLedger::new(&client, &group)),
+            self.place.clone(),
+        );
         *self.board.report.lock() = Report {
             writer: self.name.clone(),
             location: archive.location().to_owned(),
@@ -154,7 +168,15 @@ impl Writer {
         };
         let team = Team::new(host, &client, self.board.report.clone());
         let schedule = self.schedule.clone();
-        Ok(Site { archive: archive.guarded(&guard), guard, cluster_id, client, schedule, team, is_in_broker: self.is_in_broker })
+        Ok(Site {
+            archive: archive.guarded(&guard),
+            guard,
+            cluster_id,
+            client,
+            schedule,
+            team,
+            is_in_broker: self.is_in_broker,
+        })
     }
 
     async fn lead(&self, site: &Site) -> Infallible {

@@ -12,8 +12,13 @@ use std::collections::BTreeMap;
 
 pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i64) -> Point {
     let Attempt { began_ms, inventory, tasks, is_disturbed, .. } = attempt;
-    let open = inventory.transactions.iter().map(|it| format!("{}-{} from offset {}", it.topic, it.partition, it.first_offset));
-    let mut notes = Vec::from_iter((open.len() > 0).then(|| format!("Transactions that stayed open are aborted in {}.", listed(open))));
+    let open = inventory
+        .transactions
+        .iter()
+        .map(|it| format!("{}-{} from offset {}", it.topic, it.partition, it.first_offset));
+    let mut notes = Vec::from_iter(
+        (open.len() > 0).then(|| format!("Transactions that stayed open are aborted in {}.", listed(open))),
+    );
     if is_disturbed {
         notes.push("Retention or compaction ran throughout this point, so a few records may be newer than the groups' offsets.".to_owned());
     }
@@ -43,7 +48,14 @@ fn saved_topic(point: &Point, tasks: &[Task], former: Option<&Point>) -> Option<
     let span = |task: &Task| {
         let cursor = &task.cursor;
         let epoch = task.epoch.max(cursor.last.map_or(0, |last| last.epoch));
-        let own = Span { history: cursor.history, start: cursor.start, copied: cursor.end, end: cursor.end, epoch, behind_since_ms: None };
+        let own = Span {
+            history: cursor.history,
+            start: cursor.start,
+            copied: cursor.end,
+            end: cursor.end,
+            epoch,
+            behind_since_ms: None,
+        };
         if task.phase == Phase::Done {
             return Span { end: task.target.max(cursor.end), ..own };
         }
@@ -68,7 +80,9 @@ fn lacks(inventory: &Inventory, tasks: &[Task]) -> Vec<String> {
             by_cause.entry("the login lacks the right Read").or_default().push(task.place());
         }
     }
-    let records = by_cause.into_iter().map(|(cause, places)| format!("The records of {} could not be read: {cause}.", listed(places)));
+    let records = by_cause
+        .into_iter()
+        .map(|(cause, places)| format!("The records of {} could not be read: {cause}.", listed(places)));
     let unused = [Part::Ends, Part::Transactions, Part::BrokerSettings, Part::Users];
     let unseen = inventory.unseen.iter().filter(|unseen| unseen.cause.is_some() && !unused.contains(&unseen.part));
     records.chain(unseen.map(|unseen| format!("Not all {unseen} could be read."))).collect()
@@ -93,12 +107,14 @@ fn take_unseen(point: &mut Point, former: &Point) {
             take_group(point, former, name);
         }
         if !point.inventory.has_seen_of(Part::GroupSettings, name) {
-            point.inventory.groups.entry(name.clone()).or_default().settings = former.inventory.groups[name].settings.clone();
+            point.inventory.groups.entry(name.clone()).or_default().settings =
+                former.inventory.groups[name].settings.clone();
         }
     }
     let now = &mut point.inventory;
     for (name, topic) in now.topics.iter_mut().filter(|(_, topic)| topic.settings.is_none()) {
-        topic.settings = former.inventory.topics.get(name).filter(|it| it.id == topic.id).and_then(|it| it.settings.clone());
+        topic.settings =
+            former.inventory.topics.get(name).filter(|it| it.id == topic.id).and_then(|it| it.settings.clone());
     }
     if !now.has_seen(Part::Acls) {
         now.acls.clone_from(&former.inventory.acls);
@@ -121,7 +137,9 @@ fn hold_positions(point: &mut Point, former: &Point) {
             point.topics.insert(name.clone(), before.clone());
         }
     }
-    point.lacks.push("Groups and source connectors have their positions from before that, so that they skip nothing.".to_owned());
+    point.lacks.push(
+        "Groups and source connectors have their positions from before that, so that they skip nothing.".to_owned(),
+    );
 }
 
 /// Drops what no restore uses. The points of an idle cluster are equal then.
@@ -136,7 +154,9 @@ fn reduce(point: &mut Point) {
     for topic in inventory.topics.values_mut() {
         topic.partitions.clear();
         if let Some(settings) = &mut topic.settings {
-            settings.effective.retain(|name, _| topic_config::find(name).is_none_or(|row| matches!(row.travel, Travel::Always)));
+            settings
+                .effective
+                .retain(|name, _| topic_config::find(name).is_none_or(|row| matches!(row.travel, Travel::Always)));
         }
     }
 }

@@ -9,12 +9,12 @@ use super::task::Task;
 use super::team::Team;
 use super::upkeep::Upkeep;
 use crate::archive::{Archive, Backups};
-use ottla_guard::Guard;
 use crate::error::BackupError;
 use crate::settings::{RETENTION_MS, Schedule};
 use crate::status::Summary;
 use ottla_client::Client;
 use ottla_client::admin::{At, Brokers, LogOffsets};
+use ottla_guard::Guard;
 use ottla_host::Monotonic;
 use std::time::Duration;
 
@@ -50,13 +50,20 @@ impl<'a> Session<'a> {
         backups.announce(&site.archive).await?;
         let ledger = Ledger::load(&site.archive).await?;
         let current_ms = ledger.state.point.as_ref().map_or(0, |point| point.began_ms);
-        let session = Session { site, ledger, shares: Shares::new(&site.archive, &site.client), upkeep: Upkeep::default(), current_ms };
+        let session = Session {
+            site,
+            ledger,
+            shares: Shares::new(&site.archive, &site.client),
+            upkeep: Upkeep::default(),
+            current_ms,
+        };
         session.show();
         Ok(session)
     }
 
     fn show(&self) {
-        let summary = Summary::of(&self.ledger.state).map(|it| Summary { current_ms: self.current_ms, ..it.shortened() });
+        let summary =
+            Summary::of(&self.ledger.state).map(|it| Summary { current_ms: self.current_ms, ..it.shortened() });
         let mut own = self.site.team.own.lock();
         own.summary = summary;
         own.undeleted.clone_from(&self.upkeep.undeleted);
@@ -70,7 +77,9 @@ impl<'a> Session<'a> {
             let survey = Box::pin(survey(archive.host(), &client.admin(), &self.ledger.state, schedule)).await?;
             if survey.inventory.cluster_id != self.site.cluster_id {
                 let other = survey.inventory.cluster_id;
-                return Err(BackupError::Refused(format!("the address now leads to the cluster {other}; start the writer again to back that up")));
+                return Err(BackupError::Refused(format!(
+                    "the address now leads to the cluster {other}; start the writer again to back that up"
+                )));
             }
             let mut attempt = Attempt::plan(&mut self.ledger.state, survey, self.current_ms);
             Box::pin(self.copy(&mut attempt)).await?;
@@ -116,12 +125,15 @@ impl<'a> Session<'a> {
         // As an unsigned number, -1 is the longest.
         let wishes = others.iter().map(|other| other.retention_ms).chain([schedule.retention_ms]);
         let longest = wishes.map(|ms| ms.unwrap_or(stored_ms).cast_unsigned()).max().unwrap_or(u64::MAX);
-        let selection = schedule.selection.as_ref().filter(|_| others.iter().all(|other| other.selection == schedule.selection));
+        let selection =
+            schedule.selection.as_ref().filter(|_| others.iter().all(|other| other.selection == schedule.selection));
         let selection = selection.filter(|_| schedule.selection != state.selection);
         if longest == stored_ms.cast_unsigned() && selection.is_none() {
             return Ok(());
         }
-        let are_all = !is_in_broker || state.point.is_none() || client.admin().list(Brokers::all().with_fenced()).await?.len() <= others.len() + 1;
+        let are_all = !is_in_broker
+            || state.point.is_none()
+            || client.admin().list(Brokers::all().with_fenced()).await?.len() <= others.len() + 1;
         if !are_all && longest <= stored_ms.cast_unsigned() {
             return Ok(());
         }

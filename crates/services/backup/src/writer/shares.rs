@@ -33,10 +33,17 @@ impl Shares {
     }
 
     /// Advances the open tasks, and adds the packs with their batches to the state.
-    pub(super) async fn round(&mut self, team: &Team, ledger: &mut Ledger, tasks: &mut [Task]) -> Result<(), BackupError> {
+    pub(super) async fn round(
+        &mut self,
+        team: &Team,
+        ledger: &mut Ledger,
+        tasks: &mut [Task],
+    ) -> Result<(), BackupError> {
         let host = ledger.archive.host().clone();
         let own = team.own.lock().clone();
-        let is_ready = |name: &String| self.is_large && self.resting_until.get(name).is_none_or(|until| *until < host.clock.monotonic());
+        let is_ready = |name: &String| {
+            self.is_large && self.resting_until.get(name).is_none_or(|until| *until < host.clock.monotonic())
+        };
         let others = team.others().into_iter().filter(|other| other.key_pair == own.key_pair).map(|other| other.writer);
         let writers: Vec<String> = [own.writer.clone()].into_iter().chain(others.filter(is_ready)).collect();
         let mut shares = divide(tasks, &writers);
@@ -50,7 +57,8 @@ impl Shares {
         };
         let own_share = shares.remove(&0).unwrap_or_default();
         let mut own_job = job(&own_share);
-        let delegated: Vec<_> = shares.iter().map(|(writer, indexes)| team.delegate(&writers[*writer], job(indexes))).collect();
+        let delegated: Vec<_> =
+            shares.iter().map(|(writer, indexes)| team.delegate(&writers[*writer], job(indexes))).collect();
         let (done, results) = join(work(&mut self.copier, team, &mut own_job), join_all(delegated)).await;
         done?;
         let mut bytes = take_over(ledger, tasks, &own_share, own_job);

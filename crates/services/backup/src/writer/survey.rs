@@ -36,7 +36,12 @@ pub(super) struct Survey {
     pub(super) leaders: BTreeMap<String, TopicDescription>,
 }
 
-pub(super) async fn survey(host: &Host, admin: &Admin, state: &State, schedule: &Schedule) -> Result<Survey, BackupError> {
+pub(super) async fn survey(
+    host: &Host,
+    admin: &Admin,
+    state: &State,
+    schedule: &Schedule,
+) -> Result<Survey, BackupError> {
     let began_ms = host.clock.wall().0;
     let refused = |fault: ottla_host::setting::Fault| BackupError::Refused(fault.0);
     let selection = Patterns::parse(TOPICS, state.selection.as_deref().unwrap_or(".*")).map_err(refused)?;
@@ -45,9 +50,13 @@ pub(super) async fn survey(host: &Host, admin: &Admin, state: &State, schedule: 
     };
     let rules = Rules::read(&exclusions(schedule)).map_err(refused)?;
     let role = |topic: &str| state.copies.get(topic).map_or(Role::Records, |copy| copy.role());
-    let position_topics: Vec<String> = state.copies.keys().filter(|name| role(name) == Role::SourceOffsets).cloned().collect();
-    let mut inventory = inventory::take(admin, None, Scope { rules: &rules, topics: &is_selected, position_topics: &position_topics }).await?;
-    let is_restoring = |own: mirror::MirrorTopic| own.mirror.starts_with(RESTORE_PREFIX) && own.state != mirror::State::Stopped;
+    let position_topics: Vec<String> =
+        state.copies.keys().filter(|name| role(name) == Role::SourceOffsets).cloned().collect();
+    let mut inventory =
+        inventory::take(admin, None, Scope { rules: &rules, topics: &is_selected, position_topics: &position_topics })
+            .await?;
+    let is_restoring =
+        |own: mirror::MirrorTopic| own.mirror.starts_with(RESTORE_PREFIX) && own.state != mirror::State::Stopped;
     inventory.topics.retain(|_, topic| !topic.mirror().is_some_and(is_restoring));
     await_transactions(host, admin, &mut inventory).await?;
     renew_ends(admin, &mut inventory, &|topic| role(topic) != Role::SourceOffsets).await?;
@@ -82,7 +91,11 @@ async fn await_transactions(host: &Host, admin: &Admin, inventory: &mut Inventor
     Ok(())
 }
 
-async fn renew_ends(admin: &Admin, inventory: &mut Inventory, is_due: &(dyn Fn(&str) -> bool + Sync)) -> Result<(), BackupError> {
+async fn renew_ends(
+    admin: &Admin,
+    inventory: &mut Inventory,
+    is_due: &(dyn Fn(&str) -> bool + Sync),
+) -> Result<(), BackupError> {
     let due = inventory.partitions().filter(|(place, partition)| partition.end.is_some() && is_due(&place.topic));
     let places: Vec<_> = due.map(|(place, _)| place).collect();
     for (place, found) in admin.describe(LogOffsets::of(places, At::Latest)).await? {

@@ -149,7 +149,8 @@ impl Task {
                 self.phase = phase;
                 break;
             }
-            oldest_ms = Some(header.max_timestamp()).filter(|time| *time >= 0).map_or(oldest_ms, |time| time.min(oldest_ms));
+            oldest_ms =
+                Some(header.max_timestamp()).filter(|time| *time >= 0).map_or(oldest_ms, |time| time.min(oldest_ms));
             size += bytes.len();
         }
         let stretch = Stretch { history: self.cursor.history, from, end: self.cursor.end, oldest_ms };
@@ -183,9 +184,9 @@ impl Task {
 
 fn fingerprint(header: &StoredHeader<'_>) -> Fingerprint {
     let crc = match header {
-        StoredHeader::Current(batch) => {
-            (batch.record_count() > batch.last_offset_delta() && batch.delete_horizon_ms().is_none()).then(|| batch.crc())
-        }
+        StoredHeader::Current(batch) => (batch.record_count() > batch.last_offset_delta()
+            && batch.delete_horizon_ms().is_none())
+        .then(|| batch.crc()),
         StoredHeader::Legacy(_) => None,
     };
     Fingerprint { epoch: header.leader_epoch().0, crc }

@@ -93,8 +93,13 @@ impl Team {
     pub(super) fn others(&self) -> Vec<Report> {
         let own = self.own.lock().clone();
         let rows = self.heard.0.borrow();
-        let reports = rows.iter().filter(|(key, _)| key.starts_with(REPORT)).filter_map(|(_, json)| serde_json::from_slice(json).ok());
-        reports.filter(|it: &Report| it.location == own.location && it.writer != own.writer && self.is_fresh(it.time_ms)).collect()
+        let reports = rows
+            .iter()
+            .filter(|(key, _)| key.starts_with(REPORT))
+            .filter_map(|(_, json)| serde_json::from_slice(json).ok());
+        reports
+            .filter(|it: &Report| it.location == own.location && it.writer != own.writer && self.is_fresh(it.time_ms))
+            .collect()
     }
 
     pub(super) fn takes_points(&self) -> bool {
@@ -129,16 +134,25 @@ impl Team {
             self.send(REPORT, &report.writer, to_json(&report)).await?;
             Ok(link.following.catch_up().await?)
         };
-        let reported = self.host.within(REPORT_INTERVAL, Box::pin(work)).await.unwrap_or_else(|| Err("no leader serves it".into()));
+        let reported = self
+            .host
+            .within(REPORT_INTERVAL, Box::pin(work))
+            .await
+            .unwrap_or_else(|| Err("no leader serves it".into()));
         reported.inspect_err(|_: &Failure| drop(self.link.lock().take()))
     }
 
     async fn link(&self) -> Result<Arc<Link>, Failure> {
         let admin = self.client.admin();
         // An operator may delete the topic, and a producer would create it again without compaction.
-        if admin.describe(Topic::named(TOPIC)).await.is_err_and(|error| error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)) {
+        if admin
+            .describe(Topic::named(TOPIC))
+            .await
+            .is_err_and(|error| error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
+        {
             self.link.lock().take();
-            let topic = Topic::named(TOPIC).partitions(1).replicas(admin.list(Brokers::all()).await?.len().min(3) as i16);
+            let topic =
+                Topic::named(TOPIC).partitions(1).replicas(admin.list(Brokers::all()).await?.len().min(3) as i16);
             match admin.create(TOPIC_SETTINGS.iter().fold(topic, |topic, (name, value)| topic.set(name, value))).await {
                 Err(error) if error.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS) => return Err(error.into()),
                 Ok(_) | Err(_) => {}
@@ -156,7 +170,10 @@ impl Team {
     async fn send(&self, kind: &str, writer: &str, json: Vec<u8>) -> Result<(), Failure> {
         let link = self.link.lock().clone().ok_or("the topic of the reports cannot be used")?;
         let records = [NewRecord::to(TOPIC).partition(0).key(format!("{kind}{writer}")).value(json)];
-        self.host.within(REPORT_INTERVAL, Box::pin(link.producer.send_all(&records))).await.ok_or("no leader serves the topic of the reports")??;
+        self.host
+            .within(REPORT_INTERVAL, Box::pin(link.producer.send_all(&records)))
+            .await
+            .ok_or("no leader serves the topic of the reports")??;
         Ok(())
     }
 
@@ -177,8 +194,11 @@ impl Team {
         self.send(JOB, writer, to_json(&job)).await?;
         let deadline = self.host.clock.monotonic() + JOB_TIME;
         let key = format!("{RESULT}{writer}");
-        while self.host.clock.monotonic() < deadline && self.others().iter().any(|it| it.writer == writer && it.since_ms <= job.time_ms) {
-            if let Some(mut done) = self.host.within(LOOK_AGAIN, self.hear(&key, &|done| done.nonce == job.nonce)).await {
+        while self.host.clock.monotonic() < deadline
+            && self.others().iter().any(|it| it.writer == writer && it.since_ms <= job.time_ms)
+        {
+            if let Some(mut done) = self.host.within(LOOK_AGAIN, self.hear(&key, &|done| done.nonce == job.nonce)).await
+            {
                 return done.failure.take().map_or(Ok(done), |failure| Err(failure.into()));
             }
         }

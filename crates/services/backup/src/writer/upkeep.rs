@@ -80,7 +80,8 @@ impl Upkeep {
 
     async fn review(&mut self, ledger: &mut Ledger, deadline: Option<Monotonic>) -> Result<(), BackupError> {
         let mut rewrite = Rewrite::default();
-        let is_needed = |extent: &Extent| self.needs.get(&extent.stretch.history).is_some_and(|from| extent.stretch.end > *from);
+        let is_needed =
+            |extent: &Extent| self.needs.get(&extent.stretch.history).is_some_and(|from| extent.stretch.end > *from);
         while let Some(pack) = self.unreviewed.pop() {
             if !ledger.state.packs.contains(&pack) {
                 continue;
@@ -119,10 +120,13 @@ impl Upkeep {
             let is_dead = ObjectId::parse(&name).is_some_and(|id| id.state < state.number && !listed.contains(&id));
             keys.extend(is_dead.then(|| archive.key(PACKS, name)));
         }
-        let first_base = archive.envelope(&archive.state_key(state.oldest)).await.ok().and_then(|oldest| oldest.header.base);
+        let first_base =
+            archive.envelope(&archive.state_key(state.oldest)).await.ok().and_then(|oldest| oldest.header.base);
         for name in archive.names(BASES).await? {
             let id = COPIES.iter().find_map(|copy| ObjectId::parse(name.strip_suffix(copy)?));
-            keys.extend(id.zip(first_base).is_some_and(|(id, first)| id.state < first.state).then(|| archive.key(BASES, name)));
+            keys.extend(
+                id.zip(first_base).is_some_and(|(id, first)| id.state < first.state).then(|| archive.key(BASES, name)),
+            );
         }
         self.undeleted = archive.delete(keys).await.err().map(|error| error.to_string());
         Ok(())
@@ -132,7 +136,11 @@ impl Upkeep {
 /// Merges the small packs of one size class, so that the number of packs follows the bytes and not the points.
 async fn merge(ledger: &mut Ledger) -> Result<(), BackupError> {
     let mut classes: BTreeMap<u32, Vec<Pack>> = BTreeMap::new();
-    for pack in ledger.state.packs.iter().filter(|pack| (1..READ_BYTES).contains(&pack.size) && !ledger.state.damaged.contains_key(&pack.id.to_string())) {
+    for pack in
+        ledger.state.packs.iter().filter(|pack| {
+            (1..READ_BYTES).contains(&pack.size) && !ledger.state.damaged.contains_key(&pack.id.to_string())
+        })
+    {
         classes.entry((READ_BYTES / pack.size).ilog(MERGED as u64)).or_default().push(*pack);
     }
     let Some(packs) = classes.into_values().find(|packs| packs.len() >= MERGED) else { return Ok(()) };
@@ -148,7 +156,12 @@ async fn merge(ledger: &mut Ledger) -> Result<(), BackupError> {
 }
 
 /// Has all partitions fetched anew after damage, so that later points are whole. The pack stays while a history from before is needed.
-fn heal(ledger: &mut Ledger, pack: Pack, error: BackupError, needs: &BTreeMap<History, i64>) -> Result<(), BackupError> {
+fn heal(
+    ledger: &mut Ledger,
+    pack: Pack,
+    error: BackupError,
+    needs: &BTreeMap<History, i64>,
+) -> Result<(), BackupError> {
     let BackupError::Damaged { .. } = error else { return Err(error) };
     let now_ms = ledger.now_ms();
     let state = &mut ledger.state;
@@ -162,7 +175,10 @@ fn heal(ledger: &mut Ledger, pack: Pack, error: BackupError, needs: &BTreeMap<Hi
         None => {
             state.damaged.insert(name, state.last_history);
             state.copies.clear();
-            state.record(now_ms, format!("All topics are copied anew, because {error}. Earlier points may lack its records."));
+            state.record(
+                now_ms,
+                format!("All topics are copied anew, because {error}. Earlier points may lack its records."),
+            );
         }
     }
     Ok(())
@@ -178,10 +194,15 @@ impl Rewrite {
                 self.bytes += extent.size as usize;
                 match chunk {
                     // A slice would keep the dead bytes of its read in memory.
-                    Ok(batches) => self.chunks.push(Chunk { stretch: extent.stretch, batches: batches.to_vec().into() }),
+                    Ok(batches) => {
+                        self.chunks.push(Chunk { stretch: extent.stretch, batches: batches.to_vec().into() })
+                    }
                     Err(error) => {
                         let history = extent.stretch.history;
-                        ledger.state.copies.retain(|_, copy| copy.cursors.iter().all(|cursor| cursor.history != history));
+                        ledger
+                            .state
+                            .copies
+                            .retain(|_, copy| copy.cursors.iter().all(|cursor| cursor.history != history));
                         damage = Some(error);
                     }
                 }

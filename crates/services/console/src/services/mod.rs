@@ -29,7 +29,12 @@ impl Services {
     pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Services, String> {
         let registry = Service::new(&registry::KIND, settings)?;
         let decoding = registry.as_ref().map(|_| serializer_settings(settings));
-        Ok(Services { connect: Service::new(&connect::KIND, settings)?, registry, decoding, backup: std::sync::OnceLock::new() })
+        Ok(Services {
+            connect: Service::new(&connect::KIND, settings)?,
+            registry,
+            decoding,
+            backup: std::sync::OnceLock::new(),
+        })
     }
 }
 

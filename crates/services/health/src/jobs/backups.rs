@@ -24,7 +24,9 @@ pub fn backup(reports: &[Report], now: WallClock) -> Job {
     if let Some(Summary { lacks, incidents, .. }) = summary {
         let recent = incidents.iter().rev().filter(|it| now.0 - it.time_ms < INCIDENT_MS).map(|it| &it.sentence);
         let causes: Vec<&str> = lacks.iter().chain(recent).take(CAUSES_MAX).map(String::as_str).collect();
-        troubles.extend((!causes.is_empty()).then(|| trouble(JobState::Differs, "differs from the cluster", causes.join(" "))));
+        troubles.extend(
+            (!causes.is_empty()).then(|| trouble(JobState::Differs, "differs from the cluster", causes.join(" "))),
+        );
     }
     if let Some(why) = reports.iter().filter(|it| is_alive(it, now)).find_map(|report| report.undeleted.as_ref()) {
         let reason = format!("It grows without limit: {why}. If that is intended, set ottla.backup.retention.ms=-1.");
@@ -40,19 +42,34 @@ fn is_alive(report: &Report, now: WallClock) -> bool {
 
 fn delay(reports: &[Report], now: WallClock, trouble: &dyn Fn(JobState, &str, String) -> Trouble) -> Option<Trouble> {
     let current_ms = newest_summary(reports).map(|summary| summary.current_ms);
-    let loss = current_ms.map_or("Nothing can be restored yet".to_owned(), |ms| format!("A restore would lack the last {}", span_ms(now.0 - ms)));
+    let loss = current_ms.map_or("Nothing can be restored yet".to_owned(), |ms| {
+        format!("A restore would lack the last {}", span_ms(now.0 - ms))
+    });
     let alive = || reports.iter().filter(|report| is_alive(report, now));
     let Some(leader) = alive().min_by_key(|report| report.since_ms) else {
-        let reason = format!("{loss}, because no writer reports. Start one. If the backup is off on purpose, delete the topic {TOPIC}.");
+        let reason = format!(
+            "{loss}, because no writer reports. Start one. If the backup is off on purpose, delete the topic {TOPIC}."
+        );
         return Some(trouble(JobState::Stopped, "has stopped", reason));
     };
     let failed = alive().filter(|report| Some(report.since_ms) > current_ms);
-    if let Some((writer, problem)) = failed.filter_map(|report| Some((&report.writer, report.problem.as_ref()?))).min_by_key(|(_, it)| it.is_retriable) {
+    if let Some((writer, problem)) = failed
+        .filter_map(|report| Some((&report.writer, report.problem.as_ref()?)))
+        .min_by_key(|(_, it)| it.is_retriable)
+    {
         let reason = format!("{loss}. {writer}: {}.", problem.text.trim_end_matches('.'));
-        return Some(if problem.is_retriable { trouble(JobState::Waiting, "waits", reason) } else { trouble(JobState::Stopped, "has stopped", reason) });
+        return Some(if problem.is_retriable {
+            trouble(JobState::Waiting, "waits", reason)
+        } else {
+            trouble(JobState::Stopped, "has stopped", reason)
+        });
     }
-    let reason = format!("{loss}. {} has copied {} of the {} offsets of the next point.", leader.writer, leader.offsets_done, leader.offsets_due);
-    let is_late = now.0 - current_ms.unwrap_or(leader.since_ms) > BEHIND_MS + current_ms.map_or(0, |_| 2 * leader.interval_ms);
+    let reason = format!(
+        "{loss}. {} has copied {} of the {} offsets of the next point.",
+        leader.writer, leader.offsets_done, leader.offsets_due
+    );
+    let is_late =
+        now.0 - current_ms.unwrap_or(leader.since_ms) > BEHIND_MS + current_ms.map_or(0, |_| 2 * leader.interval_ms);
     is_late.then(|| trouble(JobState::Waiting, "is behind", reason))
 }
 
@@ -83,7 +100,12 @@ mod tests {
     const NOW: i64 = 1_000_000_000;
 
     fn writer(age_ms: i64) -> Report {
-        Report { time_ms: NOW, interval_ms: 10_000, summary: Some(Summary { current_ms: NOW - age_ms, ..Summary::default() }), ..Report::default() }
+        Report {
+            time_ms: NOW,
+            interval_ms: 10_000,
+            summary: Some(Summary { current_ms: NOW - age_ms, ..Summary::default() }),
+            ..Report::default()
+        }
     }
 
     fn state(reports: &[Report]) -> JobState {
@@ -100,7 +122,11 @@ mod tests {
 
     #[test]
     fn failure_counts_until_another_writer_has_a_later_point() {
-        let failed = Report { since_ms: NOW - 5000, problem: Some(Problem { text: "denied".into(), is_retriable: false }), ..writer(9000) };
+        let failed = Report {
+            since_ms: NOW - 5000,
+            problem: Some(Problem { text: "denied".into(), is_retriable: false }),
+            ..writer(9000)
+        };
         assert_eq!(state(&[failed.clone(), writer(9000)]), JobState::Stopped);
         assert_eq!(state(&[failed, writer(1000)]), JobState::Running);
     }
@@ -109,7 +135,10 @@ mod tests {
     fn gap_is_a_finding_for_a_day() {
         let after = |age_ms: i64| {
             let incidents = vec![Incident { time_ms: NOW - age_ms, sentence: "gap".into() }];
-            state(&[Report { summary: Some(Summary { current_ms: NOW, incidents, ..Summary::default() }), ..writer(0) }])
+            state(&[Report {
+                summary: Some(Summary { current_ms: NOW, incidents, ..Summary::default() }),
+                ..writer(0)
+            }])
         };
         assert_eq!([1000, 90_000_000].map(after), [JobState::Differs, JobState::Running]);
     }

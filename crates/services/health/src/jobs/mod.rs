@@ -101,7 +101,8 @@ impl Job {
 }
 
 impl JobKind {
-    pub(crate) const ALL: [JobKind; 6] = [JobKind::Tier, JobKind::Mirror, JobKind::Table, JobKind::Connector, JobKind::Backup, JobKind::Restore];
+    pub(crate) const ALL: [JobKind; 6] =
+        [JobKind::Tier, JobKind::Mirror, JobKind::Table, JobKind::Connector, JobKind::Backup, JobKind::Restore];
 
     /// Returns the first part of the names of its findings.
     pub fn name(self) -> &'static str {

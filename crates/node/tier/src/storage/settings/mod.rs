@@ -2,9 +2,9 @@
 
 mod rows;
 
-use ottla_objects::cipher::{KeyPair, PairFiles};
 use ottla_host::setting::{Fault, Setting, Settings, nearest};
 use ottla_host::{CollectTree, Disk, Host};
+use ottla_objects::cipher::{KeyPair, PairFiles};
 use ottla_objects::s3::{Credentials, Keys, Provider, Proxy, S3Config, SettingNames};
 use ottla_objects::{Bucket, Directory, Key, Location, PART_BYTES, Store, StoreSettings};
 use rows::{

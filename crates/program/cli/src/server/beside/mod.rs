@@ -8,10 +8,10 @@ mod timers;
 pub(super) use running::{Node, Services};
 
 use super::service::{Embedded, Settings};
-use ottla_backup::settings::BackupConfig;
 use super::{backup, connect, console, lake, registry, rest};
 use crate::configuration;
 use crate::failure::Failure;
+use ottla_backup::settings::BackupConfig;
 use ottla_metadata::settings::BrokerConfig;
 use std::path::Path;
 

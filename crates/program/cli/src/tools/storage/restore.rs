@@ -102,7 +102,9 @@ fn require_empty(host: &Host, dir: &Path) -> Result<(), Failure> {
     let entries = list().during(|| format!("list {}", dir.display()))?;
     let has = |name: &str| entries.iter().any(|entry| entry.name == name);
     if has(MARKER) && !has(META_PROPERTIES) {
-        let mut written = entries.iter().filter(|entry| entry.name.rsplit_once('-').is_some_and(|(_, index)| index.parse::<u32>().is_ok()));
+        let mut written = entries
+            .iter()
+            .filter(|entry| entry.name.rsplit_once('-').is_some_and(|(_, index)| index.parse::<u32>().is_ok()));
         let removed = written.try_for_each(|entry| host.disk.remove_dir_all(&dir.join(&entry.name)));
         return removed.during(|| format!("empty {}", dir.display()));
     }

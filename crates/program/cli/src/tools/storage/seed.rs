@@ -1,9 +1,9 @@
 //! The logs that a restored broker begins with. They depend only on the plan, so all replicas have the same bytes.
 
 use ottla_backup::platform::Platform;
-use ottla_host::CollectTree;
 use ottla_client::partition_of_key;
 use ottla_coordinator::group::Record;
+use ottla_host::CollectTree;
 use ottla_host::Disk;
 use ottla_log::dir::checkpoint::write_epochs;
 use ottla_log::dir::meta::write_partition_metadata;
@@ -53,7 +53,8 @@ pub(super) fn write(disk: &dyn Disk, dir: &Path, node: BrokerId, plan: &Plan, pl
 
 fn saved(platform: &Platform, topic_id: Uuid) -> Option<Entries> {
     let partitions = platform.topics.get(&topic_id.to_string())?.iter().cloned();
-    let entries = partitions.map(|saved| saved.into_iter().map(|it| Entry { key: Some(it.key), value: it.value }).collect());
+    let entries =
+        partitions.map(|saved| saved.into_iter().map(|it| Entry { key: Some(it.key), value: it.value }).collect());
     Some((0..).zip(entries).collect_tree())
 }
 

@@ -4,6 +4,7 @@
 //! 3. After a stop, no transaction hangs, and a new record is stored also under a producer id that the source has used.
 //! 4. Without a recovery, no committed record disappears above the log start.
 
+mod backups;
 mod batches;
 mod failures;
 mod scene;

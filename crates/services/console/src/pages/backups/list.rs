@@ -19,14 +19,17 @@ const AGES: [i64; 6] = [1, 10, 60, 6 * 60, 24 * 60, 72 * 60];
 pub(super) async fn show(cx: &PageContext) -> Outcome {
     let view = cx.view().await?;
     if view.gaps.contains(&Gap::Backups) {
-        return Err(Problem::unavailable("The reports of the backups cannot be read. That needs their topic, DescribeConfigs on the cluster, and Describe on all topics and groups."));
+        return Err(Problem::unavailable(
+            "The reports of the backups cannot be read. That needs their topic, DescribeConfigs on the cluster, and Describe on all topics and groups.",
+        ));
     }
     let course = cx.cluster.kept::<LastRestore>().0.lock().clone().filter(|_| !view.backups.is_empty());
     Ok(render(&cx.place, &view.backups, view.at, course.as_ref()).into())
 }
 
 pub(super) fn render(place: &PageAddress, reports: &[Report], at: WallClock, course: Option<&Course>) -> Page {
-    let backups: Vec<_> = reports.chunk_by(|one, other| one.location == other.location).filter(|it| !it[0].is_of_tier).collect();
+    let backups: Vec<_> =
+        reports.chunk_by(|one, other| one.location == other.location).filter(|it| !it[0].is_of_tier).collect();
     let body = html! {
         h1 { "Backups" }
         @if let Some(course) = course { (restoring(place, course)) }
@@ -90,7 +93,10 @@ fn deleted(place: &PageAddress, location: &str, summary: &Summary) -> Markup {
 
 fn points(place: &PageAddress, location: &str, summary: &Summary) -> Markup {
     let row = |name: Markup, ms| html! { tr { td.name { (name) } td { (second(WallClock(ms))) } (button(place, location, "", ms)) } };
-    let ages = AGES.into_iter().map(|minutes| minutes * 60_000).filter(|age| (summary.oldest_ms..summary.newest_ms).contains(&(place.now.0 - age)));
+    let ages = AGES
+        .into_iter()
+        .map(|minutes| minutes * 60_000)
+        .filter(|age| (summary.oldest_ms..summary.newest_ms).contains(&(place.now.0 - age)));
     let rows = html! {
         (row(html! { "Newest" }, summary.newest_ms))
         @for age in ages { (row(html! { (span_ms(age)) " ago" }, place.now.0 - age)) }

@@ -34,8 +34,15 @@ pub(super) async fn ask(cx: &PageContext) -> Outcome {
     let question = Question {
         title: "Restore a topic",
         consequence: html! { p { "It comes back with its offsets and settings. Stop its consumers first, so that their groups get their offsets too." } },
-        lacks: lacks(cx.rights(Resource::Cluster).await?.allows(Operation::AlterConfigs), "AlterConfigs on the cluster"),
-        form: if is_own { form::post(cx.place.here(), fields, Submit::Go("Restore")) } else { html! { p.empty { (ELSEWHERE) } } },
+        lacks: lacks(
+            cx.rights(Resource::Cluster).await?.allows(Operation::AlterConfigs),
+            "AlterConfigs on the cluster",
+        ),
+        form: if is_own {
+            form::post(cx.place.here(), fields, Submit::Go("Restore"))
+        } else {
+            html! { p.empty { (ELSEWHERE) } }
+        },
         command: &if is_own { String::new() } else { command(&|name| cx.query(name).to_owned()).text(cx) },
     };
     Ok(Page::new("Restore", html! { h1 { "Backups" } (question.render(&cx.place)) }).still().into())

@@ -27,10 +27,14 @@ impl LastRestore {
     pub(super) fn start(self: Arc<Self>, host: &Host, topic: &str, restore: Restore) -> Result<(), Problem> {
         let mut last = self.0.lock();
         if let Some(other) = last.as_ref().filter(|course| course.outcome.is_none()) {
-            return Err(Problem::bad(format!("This console still restores {}. Wait for that, or use ottla restore.", other.topic)));
+            return Err(Problem::bad(format!(
+                "This console still restores {}. Wait for that, or use ottla restore.",
+                other.topic
+            )));
         }
         let total_bytes = restore.outline().topics.iter().map(|topic| topic.bytes).sum();
-        *last = Some(Course { topic: topic.to_owned(), total_bytes, notes: restore.notes.clone(), ..Course::default() });
+        *last =
+            Some(Course { topic: topic.to_owned(), total_bytes, notes: restore.notes.clone(), ..Course::default() });
         drop(last);
         let work = async move {
             let outcome = restore.run(&|event| self.0.lock().get_or_insert_default().take_in(event)).await;

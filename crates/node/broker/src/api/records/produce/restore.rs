@@ -9,7 +9,10 @@ use crate::api::records::{self, outcome};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_log::log::FollowError;
-use ottla_messages::produce::{PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse};
+use ottla_messages::produce::{
+    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceData,
+    TopicProduceResponse,
+};
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::Refusal;
 use ottla_metadata::mirror::{Mirror, RestoredBatches};
@@ -71,10 +74,14 @@ async fn append_one(
         let bytes = data.records.map(|records| records.bytes()).unwrap_or_default();
         let (restored, batches) = RestoredBatches::split(bytes).ok_or(ErrorCode::INVALID_REQUEST)?;
         let time = Duration::from_millis(call.request.timeout_ms.clamp(0, WAIT_MAX_MS).unsigned_abs().into());
-        let appended = cx.host.within(time, Box::pin(append(&partition, restored, call.frame.slice_ref(batches)))).await;
-        appended.ok_or_else(|| Refusal::new(ErrorCode::REQUEST_TIMED_OUT, "Too few replicas have its records yet."))?.map_err(|error| refusal(&error))
+        let appended =
+            cx.host.within(time, Box::pin(append(&partition, restored, call.frame.slice_ref(batches)))).await;
+        appended
+            .ok_or_else(|| Refusal::new(ErrorCode::REQUEST_TIMED_OUT, "Too few replicas have its records yet."))?
+            .map_err(|error| refusal(&error))
     };
-    let mut response = PartitionProduceResponse { index: data.index, base_offset: -1, ..PartitionProduceResponse::default() };
+    let mut response =
+        PartitionProduceResponse { index: data.index, base_offset: -1, ..PartitionProduceResponse::default() };
     match work.await {
         Ok(end) => response.base_offset = end.0,
         Err(Refusal { code, message }) => {
@@ -98,7 +105,9 @@ async fn append(partition: &Arc<Partition>, restored: RestoredBatches, batches: 
         if partition.view().log_dir().lacks_room() {
             return Err(FollowError::Storage(ottla_log::Refusal::DiskFull).into());
         }
-        partition.append_fetched(FetchedRecords { epoch, from, batches, watermark: Offset(0), log_start: start }).await?;
+        partition
+            .append_fetched(FetchedRecords { epoch, from, batches, watermark: Offset(0), log_start: start })
+            .await?;
     }
     let end = partition.view().end();
     partition.committed_to(end, epoch).await?;
@@ -111,7 +120,9 @@ fn refusal(error: &CopyError) -> Refusal {
         CopyError::Unavailable(why) => outcome::unavailable(*why),
         CopyError::Changed => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         CopyError::Append(FollowError::Batch(_) | FollowError::Offset { .. }) => ErrorCode::INVALID_RECORD,
-        CopyError::Append(FollowError::Storage(_)) | CopyError::Truncate(_) | CopyError::Behind(_) => ErrorCode::KAFKA_STORAGE_ERROR,
+        CopyError::Append(FollowError::Storage(_)) | CopyError::Truncate(_) | CopyError::Behind(_) => {
+            ErrorCode::KAFKA_STORAGE_ERROR
+        }
     };
     Refusal::new(code, error.to_string())
 }

@@ -1,0 +1,9 @@
+//! A restore is a mirror whose source is a backup:
+//! 1. Every restored batch equals the original at its offset.
+//! 2. A point has all that was committed before it began, and shows no aborted record.
+//! 3. No group stands behind input whose output is missing.
+//! 4. Retention deletes nothing that a kept point needs.
+
+mod scenes;
+mod story;
+mod vault;

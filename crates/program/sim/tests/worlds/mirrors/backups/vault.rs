@@ -1,0 +1,103 @@
+//! A store with faults, and the commands of its operator.
+
+use crate::mirrors::site::{SECOND, Site};
+use ottla_backup::restore::{Event, Restore, Wish};
+use ottla_backup::settings::Schedule;
+use ottla_backup::status::{Summary, listing};
+use ottla_backup::writer::{Board, Coverage, Writer};
+use ottla_backup::{BackupError, Backups};
+use ottla_guard::Place;
+use ottla_objects::testing::{Faults, FaultyStore, MemoryStore};
+use ottla_objects::{Key, Opened, Put, Store, whole};
+use ottla_sim::Sim;
+use parking_lot::Mutex;
+use std::sync::Arc;
+
+pub(super) struct Vault {
+    sim: Sim,
+    pub(super) store: Arc<MemoryStore>,
+    pub(super) faults: Faults,
+    pub(super) schedule: Schedule,
+}
+
+impl Vault {
+    pub(super) fn new(sim: &Sim) -> Vault {
+        let schedule = Schedule { interval: 10 * SECOND, retention_ms: None, selection: None, is_of_tier: false };
+        Vault { sim: sim.clone(), store: Arc::default(), faults: Faults::default(), schedule }
+    }
+
+    fn open(&self, node: &str) -> Backups {
+        let store = Arc::new(FaultyStore::new(&self.sim.node("store").host(), self.store.clone(), self.faults.clone()));
+        Backups::new(
+            &self.sim.node(node).host(),
+            Opened { store, root: "memory".into(), prefix: String::new() },
+            Vec::new(),
+            None,
+        )
+        .unwrap()
+    }
+
+    pub(super) fn writer(&self, site: &Site, node: &str) -> Writer {
+        let address = site.nodes.iter().map(|node| format!("{}:9092", node.name())).collect::<Vec<_>>().join(",");
+        Writer {
+            backups: self.open(node),
+            schedule: self.schedule.clone(),
+            name: node.to_owned(),
+            place: Place::of_client("boot".into(), &address),
+            client: [("bootstrap.servers".to_owned(), address)].into(),
+            is_in_broker: false,
+            board: Board::new(&self.sim.node(node).host()),
+        }
+    }
+
+    /// Kills the writer on a node, and starts one.
+    pub(super) fn start(&self, site: &Site, node: &str) -> Board {
+        self.sim.node(node).restart();
+        let writer = self.writer(site, node);
+        let board = writer.board.clone();
+        self.sim.node(node).spawn("backup", async move { match writer.run().await {} });
+        board
+    }
+
+    /// Takes one point, and returns the backup with it.
+    pub(super) async fn point(&self, site: &Site) -> Summary {
+        self.sim.sleep(SECOND).await;
+        self.writer(site, "operator").once(Coverage::NewRecords).await.unwrap();
+        self.summary().await
+    }
+
+    pub(super) async fn summary(&self) -> Summary {
+        listing(&self.open("operator").find(None).await.unwrap()[0]).await.unwrap().unwrap().summary
+    }
+
+    pub(super) async fn verify(&self) -> Vec<String> {
+        ottla_backup::verify::verify(&self.open("operator").find(None).await.unwrap()[0], &|_, _| ())
+            .await
+            .unwrap()
+            .faults
+    }
+
+    /// Returns all notes of a restore.
+    pub(super) async fn restore(&self, site: &Site, wish: Wish) -> Result<String, BackupError> {
+        let restore = Restore::prepare(&self.open("operator"), &site.admin, wish).await?;
+        let notes = Mutex::new(restore.notes.join("\n"));
+        let report = |event| {
+            if let Event::Note(note) = event {
+                notes.lock().push_str(&note);
+            }
+        };
+        restore.run(&report).await?;
+        Ok(notes.into_inner())
+    }
+
+    pub(super) fn keys(&self, folder: &str) -> Vec<Key> {
+        self.store.keys().into_iter().filter(|key| key.as_str().contains(folder)).collect()
+    }
+
+    /// Inverts the tenth byte of an object, which a second call undoes.
+    pub(super) async fn damage(&self, key: &Key) {
+        let mut bytes = self.store.get(key, 0..1 << 30).await.unwrap().to_vec();
+        bytes[9] ^= 0xff;
+        self.store.put(key, whole(bytes.into()), Put::Replace).await.unwrap();
+    }
+}

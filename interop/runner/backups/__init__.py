@@ -1,0 +1,37 @@
+"""Backups: `ottla.backup.location`, `ottla backup` and `ottla restore`, with Ottla and Apache Kafka as sources."""
+import argparse
+import functools
+import pathlib
+from collections.abc import Callable
+
+from .. import processes
+from ..tally import Tally
+from . import apache, figures, lost, tiered
+
+PARTS: dict[str, Callable[[pathlib.Path, int], dict[str, Callable[[], None]]]] = {
+    "rehearsal": lost.rehearsal,
+    "tiered": tiered.story,
+    "lost": lost.three_nodes,
+    "apache": apache.story,
+}
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `backups`. `--only` takes some parts, with commas between them."""
+    return all(_tell(name, options.rounds, folder, tally) for name in (options.only.split(",") if options.only else PARTS))
+
+
+def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `backups-short`."""
+    return all(_tell(name, 0, folder, tally) for name in ("rehearsal", "tiered"))
+
+
+def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `backup-figures`."""
+    return bool(tally.check("a backup and a restore beside a mirror", functools.partial(figures.measure, folder, min(options.megabytes, 2000))))
+
+
+@processes.scope()
+def _tell(part: str, rounds: int, folder: pathlib.Path, tally: Tally) -> bool:
+    (folder / part).mkdir(parents=True)
+    return all(tally.check(f"{part}: {name}", check) for name, check in PARTS[part](folder / part, rounds).items())
