@@ -24,6 +24,7 @@ def story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
         equal(site.register("payments"), 1)
         site.create("payments", 1, "remote.storage.enable=true")
         until("the schemas are saved", is_saved, pause_s=0.5)
+        until("the topics are saved", lambda: list(store.glob("ottla/*/metadata")))
         node.stop()
         shutil.rmtree(node.data)
         node.format("ottla", ["--standalone", "--from-tier"])
