@@ -63,17 +63,36 @@ pub struct Resolved {
     secrets: BTreeSet<String>,
 }
 
+/// Texts up to this length are mostly numbers, ports and flags.
+const SHORT_BYTES_MAX: usize = 5;
+
 impl Resolved {
     /// Returns a message without the texts that providers gave, also where they are quoted with escapes.
+    /// A short text such as `1` is hidden only as a whole word, because it is a part of many other words by chance.
     #[must_use]
     pub fn hide(&self, message: &str) -> String {
+        self.hide_from_length(message, 1)
+    }
+
+    /// Like [`Resolved::hide`], for a message about something else than these settings. Short texts stay there.
+    #[must_use]
+    pub fn hide_long(&self, message: &str) -> String {
+        self.hide_from_length(message, SHORT_BYTES_MAX + 1)
+    }
+
+    fn hide_from_length(&self, message: &str, bytes_min: usize) -> String {
         let mut is_secret = vec![false; message.len()];
         // Settings are trimmed and lists are split, so that a message may show a single item or line.
         let parts = self.secrets.iter().flat_map(|secret| secret.split([',', '\n'])).map(str::trim);
-        for part in parts.filter(|part| !part.is_empty()) {
+        for part in parts.filter(|part| part.len() >= bytes_min) {
             let quoted = format!("{part:?}");
             for (at, found) in message.match_indices(part).chain(message.match_indices(&quoted[1..quoted.len() - 1])) {
-                is_secret[at..at + found.len()].fill(true);
+                let end = at + found.len();
+                let is_in_word =
+                    message[..at].ends_with(char::is_alphanumeric) || message[end..].starts_with(char::is_alphanumeric);
+                if part.len() > SHORT_BYTES_MAX || !is_in_word {
+                    is_secret[at..end].fill(true);
+                }
             }
         }
         let mut shown = String::new();

@@ -68,6 +68,8 @@ impl Route<'_> {
     }
 }
 
+const RESPONSE_HEADERS_MAX: usize = 500;
+
 /// Begins HTTP on a stream. The sender works while the connection is polled, which ends when the sender is dropped.
 ///
 /// # Errors
@@ -79,7 +81,12 @@ where
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
     // Without vectored writes, hyper would copy each body into its own buffer. Some servers know only Java's spelling of headers.
-    http1::Builder::new().writev(true).title_case_headers(true).handshake(HttpStream::new(stream)).await
+    let mut builder = http1::Builder::new();
+    builder.writev(true).title_case_headers(true);
+    // The server has carried the request out, so an odd header must not void its response (RFC 9112, 5.2).
+    builder.allow_obsolete_multiline_headers_in_responses(true).allow_spaces_after_header_name_in_responses(true);
+    builder.ignore_invalid_headers_in_responses(true).max_headers(RESPONSE_HEADERS_MAX);
+    builder.handshake(HttpStream::new(stream)).await
 }
 
 /// The error of TLS names the setting of a Kafka client.

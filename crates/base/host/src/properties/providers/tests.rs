@@ -105,4 +105,6 @@ fn providers_of_one_map_resolve_another_and_hide_their_texts() {
     let resolved = Providers::new(&settings(&dir, &[]), matches).unwrap().resolve(&config).unwrap();
     assert_eq!(resolved.values["url"], "db://me:t0ken@host");
     assert_eq!(resolved.hide("password t0ken is wrong"), "password [hidden] is wrong");
+    assert_eq!(resolved.hide("2 t0kens, 1 t0ken"), "2 t0kens, 1 [hidden]");
+    assert_eq!(resolved.hide_long("1 t0ken"), "1 t0ken");
 }
