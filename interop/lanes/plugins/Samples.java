@@ -40,6 +40,12 @@ public final class Samples {
         }
     }
 
+    /** Throws a checked exception that no signature declares, as Kotlin and Scala do. */
+    @SuppressWarnings("unchecked")
+    static <E extends Exception> void raise(Exception checked) throws E {
+        throw (E) checked;
+    }
+
     /** Writes `prefix` with each number below `end`. The word in the file `orders` makes it fail. */
     public static class Numbers extends SourceConnector {
         private Map<String, String> config;
@@ -121,7 +127,7 @@ public final class Samples {
                 throw new DataException("the record comes from " + consumed.originalTopic());
             }
             if (record.value().equals("bad")) {
-                throw new DataException("this text is bad");
+                raise(new java.io.IOException("this text is bad"));
             }
             return record.newRecord(record.topic(), record.kafkaPartition(), record.keySchema(), record.key(), record.valueSchema(),
                 record.value() + (String) config.get("suffix"), record.timestamp());

@@ -6,7 +6,7 @@ import pathlib
 from ..connect import Checks, run_checks
 from ..servers import Node
 from ..tally import Tally
-from . import basics, equal, failures, figures, originals
+from . import basics, equal, failures, figures, originals, probe
 from .site import JavaWorker
 
 
@@ -18,6 +18,7 @@ def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `java-plugins`."""
     return run_checks(options, folder, tally, _basics(10) | {
+        "a probe gets the same calls as from Apache's worker": probe.compare,
         "a task starts slowly, fails, exits, runs out of memory and hangs": failures.of_tasks,
         "the JVM halts if its worker freezes or dies": failures.of_worker,
         "no JVM runs while no Java plug-in is used": failures.no_idle_jvm,
@@ -28,6 +29,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "release 4.4 of Kafka's jars": functools.partial(failures.release, "4.4.0"),
         "original: MongoDB's source and sink": originals.mongodb,
         "original: Debezium hands over and back, with its router as a Java step": originals.debezium,
+        "original: a step comes from the folder of its connector": originals.step_folder,
         "original: Iceberg's sink commits to a table": originals.iceberg,
         "original: MirrorMaker copies a topic": originals.mirror,
     })

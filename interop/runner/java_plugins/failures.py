@@ -37,10 +37,10 @@ def of_tasks(node: Node) -> None:
         before = worker.running_jvm()
         orders.write_text("hang")
         worker.wait_for_log("the task hangs")
-        worker.call("PUT", "/connectors/faulty/pause")
-        worker.wait_for("faulty", "PAUSED", "PAUSED")
-        until("the JVM is killed", lambda: not is_alive(before), within_s=10)
-        worker.wait_for_log("task 0 of faulty has not stopped in time")
+        orders.unlink()
+        worker.configure("faulty", numbers("successor", 2))
+        worker.wait_for_log("task 0 of faulty has not stopped in time and is abandoned")
+        assert wait_for_values(node, "successor", 1) and is_alive(before)
         assert 'restarts_total{connector="bystander",task="0"} 0' in worker.call("GET", "/metrics").body
 
 
@@ -64,7 +64,7 @@ def no_idle_jvm(node: Node) -> None:
         worker.wait_for_log("no Java plug-in is in use")
         worker.stop()
         worker.start()
-        assert len(worker.call("GET", "/connector-plugins?runtime=java").body) == 6
+        assert len(worker.call("GET", "/connector-plugins?runtime=java").body) == 8
         assert worker.log.read_text().count("a JVM starts") == 1, "the cache has not saved the second scan"
         worker.configure("idle", numbers("idle", 1))
         worker.wait_for("idle", "RUNNING", "RUNNING")

@@ -1,6 +1,7 @@
 """Connectors of other projects, from an ordinary `plugin.path`."""
 import json
 import pathlib
+import shutil
 
 from ..databases.postgres import configs
 from ..databases.servers import Postgres
@@ -31,11 +32,9 @@ def mongodb(node: Node) -> None:
 
 def debezium(node: Node) -> None:
     """The connector goes from Java to the built-in one and back. In the middle, its router is a Java step."""
-    folder = plugin("debezium", "debezium-[aosuk]*", "debezium-config-*", "debezium-connect-*", "debezium-connector-[cp]*", "postgresql-*",
-                    "protobuf-*", "sketches-*", "jackson-*")
     router = {"transforms": "r", "transforms.r.type": "io.debezium.transforms.ByLogicalTableRouter",
               "transforms.r.topic.regex": r"dbz\.public\.part\d", "transforms.r.topic.replacement": "dbz.all"}
-    with Postgres(node.directory) as database, JavaWorker(node, "debezium", None, folder) as worker:
+    with Postgres(node.directory) as database, JavaWorker(node, "debezium", None, _debezium_for_postgres()) as worker:
         database.sql("create table part1 (id int primary key, price numeric(6, 2) default 1.5, day date default '2026-01-02');"
                      "create table part2 (like part1 including all); insert into part1 values (0)")
         worker.start()
@@ -56,6 +55,19 @@ def debezium(node: Node) -> None:
         assert keys[2]["schema"] == keys[4]["schema"] and values[2]["schema"] == values[4]["schema"], "the sides write other schemas"
 
 
+def step_folder(node: Node) -> None:
+    """Each folder has the converter, but it knows PostgreSQL only beside that connector."""
+    folders = node.directory / "step-folders"
+    for name, left_out in (("a", "*postgres*"), ("m", "none"), ("z", "*postgres*")):
+        shutil.copytree(_debezium_for_postgres() / "debezium", folders / name, ignore=shutil.ignore_patterns(left_out))
+    with Postgres(node.directory) as database, JavaWorker(node, "folders", None, folders) as worker:
+        database.sql("create table items (id int primary key); insert into items values (0)")
+        worker.start()
+        worker.configure("cloud", configs.config(database, "cloud", {"value.converter": "io.debezium.converters.CloudEventsConverter"}))
+        assert "specversion" in str(wait_for_values(node, "cloud.public.items", 1))
+        assert worker.call("GET", "/connectors/cloud/status").body["runtime"] == "mixed"
+
+
 def iceberg(node: Node) -> None:
     with JavaWorker(node, "iceberg", None, plugin("iceberg", "*.jar")) as worker:
         warehouse = worker.folder / "warehouse"
@@ -65,7 +77,7 @@ def iceberg(node: Node) -> None:
         worker.configure("lake", PLAIN_JSON | {
             "connector.class": "org.apache.iceberg.connect.IcebergSinkConnector", "topics": "to-lake", "iceberg.tables": "shop.orders",
             "iceberg.tables.auto-create-enabled": "true", "iceberg.catalog.type": "hadoop", "iceberg.catalog.warehouse": warehouse.as_uri(),
-            "iceberg.control.commit.interval-ms": "3000", "iceberg.kafka.bootstrap.servers": node.address})
+            "iceberg.control.commit.interval-ms": "3000"})
         until("the table has all rows", lambda: _rows(warehouse) == 100, lambda: worker.trace("lake"), pause_s=0.5)
 
 
@@ -78,9 +90,13 @@ def mirror(node: Node) -> None:
             "connector.class": "org.apache.kafka.connect.mirror.MirrorSourceConnector", "topics": "original",
             "source.cluster.alias": "west", "source.cluster.bootstrap.servers": node.address, "target.cluster.bootstrap.servers": node.address,
             "replication.factor": "1", "offset-syncs.topic.replication.factor": "1", "sync.topic.acls.enabled": "false",
-            "refresh.topics.interval.seconds": "2", "topics.exclude": "west.*", "key.converter": "ByteArrayConverter",
-            "value.converter": "ByteArrayConverter"})
+            "key.converter": "ByteArrayConverter", "value.converter": "ByteArrayConverter"})
         assert wait_for_values(node, "west.original", 3) == ["a", "b", "c"]
+
+
+def _debezium_for_postgres() -> pathlib.Path:
+    return plugin("debezium", "debezium-[aosuk]*", "debezium-config-*", "debezium-connect-*", "debezium-connector-[cp]*", "postgresql-*",
+                  "protobuf-*", "sketches-*", "jackson-*")
 
 
 def _produce(node: Node, topic: str, values: list[str]) -> None:

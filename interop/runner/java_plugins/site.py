@@ -12,11 +12,12 @@ from ..waiting import until
 
 SAMPLES = cache.INTEROP / "lanes" / "plugins"
 SERVICES = {
-    "org.apache.kafka.connect.source.SourceConnector": "Numbers",
-    "org.apache.kafka.connect.transforms.Transformation": "Suffix",
-    "org.apache.kafka.connect.transforms.predicates.Predicate": "IsShort",
-    "org.apache.kafka.connect.storage.Converter": "Backwards",
-    "org.apache.kafka.common.config.provider.ConfigProvider": "Safe",
+    "org.apache.kafka.connect.source.SourceConnector": ["Samples$Numbers", "Probe$In"],
+    "org.apache.kafka.connect.sink.SinkConnector": ["Probe$Out"],
+    "org.apache.kafka.connect.transforms.Transformation": ["Samples$Suffix", "Probe$Step"],
+    "org.apache.kafka.connect.transforms.predicates.Predicate": ["Samples$IsShort"],
+    "org.apache.kafka.connect.storage.Converter": ["Samples$Backwards"],
+    "org.apache.kafka.common.config.provider.ConfigProvider": ["Samples$Safe", "Probe$Logins"],
 }
 NUMBERS = "samples.Samples$Numbers"
 IN_JAVA = {"connector.runtime": "java"}
@@ -82,8 +83,8 @@ def samples() -> pathlib.Path:
         with zipfile.ZipFile(partial / "samples.jar", "w") as jar:
             for file in classes.rglob("*.class"):
                 jar.write(file, file.relative_to(classes))
-            for interface, name in SERVICES.items():
-                jar.writestr(f"META-INF/services/{interface}", f"samples.Samples${name}\n")
+            for interface, names in SERVICES.items():
+                jar.writestr(f"META-INF/services/{interface}", "".join(f"samples.{name}\n" for name in names))
 
     return pathlib.Path(cache.prepared(f"plugin-{classes.name}", pack))
 

@@ -136,6 +136,8 @@ settings! { pub(crate) struct SinkSettings {
     pub(crate) has_context: bool = Setting::new("errors.deadletterqueue.context.headers.enable", Kind::Boolean, "false")
         .form(ERRORS, 8, Medium, "Enable Error Context Headers")
         .doc("Whether dead letters get the headers `__connect.errors.*` with origin and reason."),
+    pub(crate) refusals_max: i64 = Setting::new("errors.consecutive.max", Kind::Long, "10").valid(Valid::Between(-1, 1_000_000)).internal()
+        .doc("If the target of a built-in sink refuses more records of a partition in a row, the task waits and does not skip them; -1 for no limit."),
     ;
     SUPPORT.internal(),
 } }

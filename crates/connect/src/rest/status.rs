@@ -16,6 +16,8 @@ pub(super) struct ConnectorStatus<'a> {
     connector: JobStatus,
     tasks: Vec<JobStatus>,
     r#type: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    runtime: Option<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -35,7 +37,13 @@ impl<'a> ConnectorStatus<'a> {
         let (stored, connector) =
             found.ok_or_else(|| Refusal::NotFound(format!("No status found for connector {name}")))?;
         let tasks = (0..stored.tasks.count()).filter_map(|task| JobStatus::of(herd, &Job::task(name, task))).collect();
-        Ok(ConnectorStatus { name, connector, tasks, r#type: type_of(herd, &stored) })
+        Ok(ConnectorStatus {
+            name,
+            connector,
+            tasks,
+            r#type: type_of(herd, &stored),
+            runtime: herd.runner.runtime(&stored.config),
+        })
     }
 }
 

@@ -3,10 +3,10 @@
 use super::job::Job;
 use super::metrics::Counts;
 use super::reports::{OffsetStore, Reports, State};
+use super::restarts::Recovery;
 use crate::Properties;
 use ottla_host::Monotonic;
 use parking_lot::Mutex;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
@@ -39,8 +39,10 @@ pub(super) struct Attempt<'a> {
     pub(super) status: &'a Status,
     /// When it has opened. Before that, it has nothing to commit and may be dropped.
     pub(super) running_since: OnceLock<Monotonic>,
-    /// Whether its fault is the end of a JVM that another connector has caused.
-    pub(super) is_blameless: AtomicBool,
+    /// Is set if its fault is not one of the usual kind.
+    pub(super) recovery: OnceLock<Recovery>,
+    /// Only a Java job pauses within an attempt.
+    pub(super) is_paused: watch::Sender<bool>,
     pub(super) is_stopping: watch::Sender<bool>,
 }
 

@@ -26,6 +26,7 @@ use crate::{Done, Properties};
 use attempt::Work;
 use job::{Job, Shared};
 use ottla_client::Client;
+use ottla_connector::Departure;
 use ottla_host::CollectTree;
 use ottla_host::metric::Scrape;
 use ottla_host::panics;
@@ -154,6 +155,17 @@ impl Runner {
     pub async fn forget_offsets(&self, config: &Properties, partitions: Option<&[crate::TopicPartition]>) -> Done {
         let job = Job::new(&self.0, config)?;
         job.context.run(job.call("forget", job.built_in()?.code.forget(job.config(), partitions))).await
+    }
+
+    /// Returns whether a source keeps something at its server that [`Runner::leave`] gives up.
+    pub(crate) fn leaves(&self, config: &Properties) -> bool {
+        matches!(self.0.plugin(config), Ok(java::Plugin::BuiltIn(connector)) if connector.code.leaves())
+    }
+
+    /// Gives up what the cursor of a source stands for at its server.
+    pub(crate) async fn leave(&self, config: &Properties, cursor: &Json, why: Departure) -> Done {
+        let job = Job::new(&self.0, config)?;
+        job.context.run(job.call("leave", job.built_in()?.code.leave(job.config(), cursor, why))).await
     }
 
     /// Returns a config with the values of providers, which the caller must not show.

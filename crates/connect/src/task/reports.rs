@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 pub enum State {
     /// It has opened.
     Running,
-    /// It is closed until it is resumed.
+    /// It moves no records until it is resumed.
     Paused,
     /// It opens again soon.
     Restarting,

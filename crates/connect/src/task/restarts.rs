@@ -23,8 +23,17 @@ pub(super) struct Failure {
     /// The time in the state RUNNING.
     pub(super) ran: Duration,
     pub(super) commits: u64,
-    /// Whether another connector has caused the fault.
-    pub(super) is_blameless: bool,
+    pub(super) recovery: Recovery,
+}
+
+/// How a task returns after a fault.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Recovery {
+    Usual,
+    /// Another connector has caused the fault, so the wait does not grow.
+    Blameless,
+    /// A restart could skip a record.
+    ByOperator,
 }
 
 impl Restarts {
@@ -33,9 +42,10 @@ impl Restarts {
         // An idle task commits nothing. It has recovered once it has outlived the time in which a hang is found.
         let idle = RECOVERY.max(limits.progress_timeout.saturating_mul(3));
         let has_recovered = failure.ran >= if failure.commits > 0 { RECOVERY } else { idle };
-        self.faults = if has_recovered || failure.is_blameless { 1 } else { self.faults.saturating_add(1) };
+        self.faults =
+            if has_recovered || failure.recovery == Recovery::Blameless { 1 } else { self.faults.saturating_add(1) };
         let failed = State::Failed(failure.fault.to_string());
-        if (0..i64::from(self.faults)).contains(&limits.restarts_max) {
+        if failure.recovery == Recovery::ByOperator || (0..i64::from(self.faults)).contains(&limits.restarts_max) {
             return (failed, None);
         }
         let wait = Backoff::up_to(limits.backoff, limits.backoff_max).after(self.faults);
@@ -57,8 +67,12 @@ mod tests {
         let limits = Limits::read(&ottla_host::properties::parse(settings).unwrap()).unwrap();
         let mut restarts = Restarts::default();
         let verdicts = attempts.iter().map(|&(seconds, commits)| {
-            let failure =
-                Failure { fault: fault("why".into()), ran: Duration::from_secs(seconds), commits, is_blameless: false };
+            let failure = Failure {
+                fault: fault("why".into()),
+                ran: Duration::from_secs(seconds),
+                commits,
+                recovery: Recovery::Usual,
+            };
             let (state, wait) = restarts.after(&failure, &limits);
             format!("{state:?}")[..1].to_owned() + &wait.map_or("-".into(), |wait| wait.as_secs().to_string())
         });

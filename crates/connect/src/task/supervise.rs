@@ -1,10 +1,10 @@
-//! The life of a connector or task: open, run, fail, wait, open again. A pause closes it like any other stop.
+//! The life of a connector or task: open, run, fail, wait, open again. A pause closes it, unless it runs in Java.
 
 use super::attempt::{Attempt, Status, Work};
 use super::java::{self, Plugin};
 use super::job::{Job, Shared};
 use super::reports::{Reports, State};
-use super::restarts::{Failure, Restarts};
+use super::restarts::{Failure, Recovery, Restarts};
 use super::{partitions, sink, source};
 use crate::config::rows::{Limits, NAME, RELOAD};
 use crate::{Done, Fault, Properties, Settings};
@@ -97,7 +97,7 @@ impl Supervisor {
     async fn run(self, mut orders: watch::Receiver<Orders>) {
         let (mut restarts, mut requests) = (Restarts::default(), 0);
         while orders.has_changed().is_ok() {
-            let Orders { target, restarts: requested } = *orders.borrow_and_update();
+            let given @ Orders { target, restarts: requested } = *orders.borrow_and_update();
             if std::mem::replace(&mut requests, requested) != requested {
                 restarts = Restarts::default();
                 self.status.show(State::Restarting);
@@ -114,11 +114,11 @@ impl Supervisor {
             };
             let verdict = match job {
                 Ok(job) => self
-                    .attempt(&job, target, &mut orders)
+                    .attempt(&job, given, &mut orders)
                     .await
                     .map(|failure| self.fail(&failure, &job.limits, &mut restarts)),
                 Err(fault) => Some(self.fail(
-                    &Failure { fault, ran: Duration::ZERO, commits: 0, is_blameless: false },
+                    &Failure { fault, ran: Duration::ZERO, commits: 0, recovery: Recovery::Usual },
                     &self.written_limits(),
                     &mut restarts,
                 )),
@@ -162,7 +162,7 @@ impl Supervisor {
                 tracing::warn!(fault = %failure.fault, ?wait, "failed, and restarts at its last commit after the wait")
             }
             None => {
-                tracing::error!(fault = %failure.fault, "failed; errors.restart.max is reached, so restart it by REST")
+                tracing::error!(fault = %failure.fault, "failed, and does not restart by itself; restart it by REST")
             }
         }
         self.status.show(state);
@@ -170,32 +170,34 @@ impl Supervisor {
     }
 
     /// Works until a fault, which it returns, or until the orders change or a value of a provider expires.
-    async fn attempt(&self, job: &Job, target: Target, orders: &mut watch::Receiver<Orders>) -> Option<Failure> {
+    async fn attempt(&self, job: &Job, given: Orders, orders: &mut watch::Receiver<Orders>) -> Option<Failure> {
         let attempt = Attempt {
             job,
             status: &self.status,
             running_since: OnceLock::new(),
-            is_blameless: false.into(),
+            recovery: OnceLock::new(),
+            is_paused: watch::Sender::new(false),
             is_stopping: watch::Sender::new(false),
         };
         let commits = attempt.counts().commits.get();
         // The type is erased, because the proof that the nested futures are `Send` exceeds the compiler's depth.
-        let work: BoxFuture<'_, Done> = Box::pin(self.work(&attempt, target));
+        let work: BoxFuture<'_, Done> = Box::pin(self.work(&attempt, given.target));
         let mut work = Box::pin(job.context.run(work));
         tokio::select! {
             biased;
-            _ = orders.changed() => attempt.is_stopping.send_replace(true),
+            () = self.follow(&attempt, given, orders) => attempt.is_stopping.send_replace(true),
             () = job.expired() => attempt.is_stopping.send_replace(true),
             never = job.context.waits.follow(|reasons| self.status.reports.waits(reasons)) => never,
             result = &mut work => {
                 let ran = attempt.running_since.get().map_or(Duration::ZERO, |since| attempt.now() - *since);
                 let commits = attempt.counts().commits.get() - commits;
-                return result.err().map(|fault| Failure { fault, ran, commits, is_blameless: attempt.is_blameless.load(Relaxed) });
+                let recovery = attempt.recovery.get().copied().unwrap_or(Recovery::Usual);
+                return result.err().map(|fault| Failure { fault, ran, commits, recovery });
             }
         };
         if !self.shared.is_built_in(job.config()) {
-            // A Java job stops in its own time, and ends its host if it is late.
-            job.host().within(java::stop_timeout(&self.shared, &self.work), work).await;
+            // A Java job limits the time of its stop itself.
+            drop(work.await);
         } else if matches!(self.work, Work::Task { .. }) && attempt.running_since.get().is_some() {
             let late = || Err(Fault::stuck("task.shutdown.graceful.timeout.ms has passed"));
             if let Err(fault) = job.host().within(self.shared.defaults.grace, work).await.unwrap_or_else(late) {
@@ -203,6 +205,23 @@ impl Supervisor {
             }
         }
         None
+    }
+
+    /// Returns when the orders end an attempt. As in Kafka, a Java job that has started stays open during a pause.
+    async fn follow(&self, attempt: &Attempt<'_>, given: Orders, orders: &mut watch::Receiver<Orders>) {
+        let stays_open = given.target == Target::Started && !self.shared.is_built_in(attempt.job.config());
+        while orders.changed().await.is_ok() && stays_open && orders.borrow().restarts == given.restarts {
+            let is_paused = orders.borrow().target == Target::Paused;
+            if !is_paused && Box::pin(self.is_outdated(attempt.job)).await {
+                return;
+            }
+            attempt.is_paused.send_replace(is_paused);
+        }
+    }
+
+    /// Returns whether a provider has other values than a task has started with. Kafka restarts it at a resume then.
+    async fn is_outdated(&self, job: &Job) -> bool {
+        matches!(self.work, Work::Task { .. }) && self.job().await.is_ok_and(|fresh| fresh.config() != job.config())
     }
 
     async fn work(&self, attempt: &Attempt<'_>, target: Target) -> Done {

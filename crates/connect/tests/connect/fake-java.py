@@ -35,6 +35,8 @@ def start(call: Json) -> None:
     script = config.get("script")
     if script == "fail":
         tell(failed=f"Exception: {call['task_config']['password']} is wrong")
+    elif script == "halt":
+        tell(halted="Tolerance exceeded\n")
     elif script == "exhaust":
         print("Terminating due to java.lang.OutOfMemoryError: Java heap space")
         sys.exit(3)
@@ -50,7 +52,7 @@ def start(call: Json) -> None:
 def main() -> None:
     with (HOME / "starts").open("a") as starts:
         print(os.getpid(), file=starts)
-    hanging = set()
+    scripts = {}
     for line in LINK:
         call = json.loads(line) if line.strip() else {}
         result: object = None
@@ -67,12 +69,13 @@ def main() -> None:
                 result = {"infos": {"name": "", "error_count": 0, "groups": [], "configs": []}, "errors": {}}
             case "start":
                 start(call)
-                if "task" in call and call["config"].get("script") == "hang":
-                    hanging.add(call["number"])
-            case "stop" if call["number"] in hanging:
+                scripts[call["number"]] = call["config"].get("script") if "task" in call else None
+            case "target":
+                send({"number": call["number"], "news": {"running": not call["is_paused"]}})
+            case "stop" if scripts.get(call["number"]) == "freeze":
                 continue
             case "stop":
-                result = True
+                result = scripts.get(call["number"]) != "hang"
         send({"id": call["id"], "result": result})
 
 

@@ -90,8 +90,9 @@ async fn jvm_runs_only_for_the_first_listing_and_while_a_plugin_is_used() {
     node.call("PUT /connectors/n/config", fake("")).await;
     node.until_tasks(&["RUNNING"]).await;
     node.call("PUT /connectors/n/pause", Json::Null).await;
-    site.until_ended(site.starts().len() - 1).await;
+    node.until_tasks(&["PAUSED"]).await;
     node.call("PATCH /connectors/n/config", json!({ "other": "value" })).await;
+    site.until_ended(site.starts().len() - 1).await;
     node.until_tasks(&["PAUSED"]).await;
 }
 
@@ -141,10 +142,31 @@ async fn long_start_shows_in_the_status() {
 }
 
 #[tokio::test]
-async fn task_that_does_not_stop_ends_its_jvm() {
+async fn task_that_does_not_stop_is_abandoned_in_its_jvm() {
     let site = Site::new().await;
     let node = site.worker(&[]).await;
     node.call("PUT /connectors/n/config", fake("hang")).await;
+    node.until_tasks(&["RUNNING"]).await;
+    let starts = site.starts();
+    node.call("PUT /connectors/n/config", fake("fail")).await;
+    trace_of_task(&node).await;
+    assert_eq!(site.starts(), starts);
+}
+
+#[tokio::test]
+async fn source_with_unwritten_records_waits_for_an_operator() {
+    let site = Site::new().await;
+    let node = site.worker(&[]).await;
+    node.call("PUT /connectors/n/config", fake("halt")).await;
+    assert!(trace_of_task(&node).await.contains("does not restart by itself"));
+    assert_eq!(node.until("/connectors/n/status", |_| true).await["runtime"], "java");
+}
+
+#[tokio::test]
+async fn jvm_that_does_not_reply_to_a_stop_is_killed() {
+    let site = Site::new().await;
+    let node = site.worker(&[]).await;
+    node.call("PUT /connectors/n/config", fake("freeze")).await;
     node.until_tasks(&["RUNNING"]).await;
     let start = site.starts().len() - 1;
     node.call("DELETE /connectors/n", Json::Null).await;

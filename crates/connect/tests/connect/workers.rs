@@ -94,10 +94,13 @@ pub(crate) struct Node {
 
 impl Node {
     pub(crate) async fn start(broker: &Broker, more: &[(&str, &str)]) -> Node {
+        Node::start_on(host(), broker, more).await
+    }
+
+    pub(crate) async fn start_on(host: Host, broker: &Broker, more: &[(&str, &str)]) -> Node {
         let mut settings = properties::parse(&format!("{WORKER}\nbootstrap.servers={}", broker.address())).unwrap();
         settings.extend(more.iter().map(|(name, value)| (name.to_string(), value.to_string())));
-        let worker =
-            Worker::new().source::<Numbers>().start(host(), Mode::Distributed, settings.clone()).await.unwrap();
+        let worker = Worker::new().source::<Numbers>().start(host, Mode::Distributed, settings.clone()).await.unwrap();
         let node = Node { worker, settings };
         node.call("GET /connectors", Json::Null).await;
         node

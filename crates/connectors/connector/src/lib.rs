@@ -20,6 +20,8 @@ pub mod pattern;
 #[doc(hidden)]
 pub mod plugin;
 #[doc(hidden)]
+pub mod refusals;
+#[doc(hidden)]
 pub mod secrets;
 mod sink;
 mod source;
@@ -39,5 +41,7 @@ pub use ottla_host::setting::{Kind, Setting, Settings, Valid, Width};
 pub use ottla_host::settings;
 pub use plugin::Connector;
 pub use sink::{Batch, Sink, Writer};
+#[doc(hidden)]
+pub use source::Departure;
 pub use source::{Reader, Room, Source};
 pub use waits::Wait;

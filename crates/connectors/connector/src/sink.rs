@@ -2,6 +2,7 @@
 
 use crate::author::{About, Done, Fault};
 use crate::data::Record;
+use crate::refusals::Refusals;
 use ottla_client::TopicPartition;
 use ottla_host::metric::Metric;
 use ottla_host::setting::Settings;
@@ -84,6 +85,12 @@ pub struct Batch {
     /// The text of the group's offset when `put` is called, and the writer's text when it returns.
     #[doc(hidden)]
     pub announcement: Option<Arc<str>>,
+    /// A text for the group's offset that goes with the next commit. Unlike after an announcement, the writer does not wait.
+    #[doc(hidden)]
+    pub remark: Option<Arc<str>>,
+    /// It passes from each batch of a partition to the next.
+    #[doc(hidden)]
+    pub refusals: Refusals,
 }
 
 impl Batch {
@@ -98,6 +105,8 @@ impl Batch {
             is_put_off: false,
             counts: Vec::new(),
             announcement: None,
+            remark: None,
+            refusals: Refusals::default(),
         }
     }
 

@@ -16,6 +16,9 @@ pub trait Source: Sized + Send + Sync + 'static {
     const JAVA_TASK: Option<&'static str> = None;
     /// Earlier names of its settings.
     const OLD_NAMES: &'static [crate::OldName] = &[];
+    /// Whether it keeps something at its server that [`Source::leave`] gives up.
+    #[doc(hidden)]
+    const LEAVES: bool = false;
     /// Declared with [`settings!`](crate::settings).
     type Settings: Settings + Send;
     /// An independent stream, such as a file. As a JSON object, it is the key in the offsets topic.
@@ -48,6 +51,21 @@ pub trait Source: Sized + Send + Sync + 'static {
     fn check_offset(_settings: &Self::Settings, _partition: &Json, _cursor: Option<&Json>) -> Done {
         Ok(())
     }
+
+    /// Gives up what a cursor stands for at the server. No task runs meanwhile.
+    #[doc(hidden)]
+    fn leave(_settings: Self::Settings, _cursor: Self::Cursor, _why: Departure) -> impl Future<Output = Done> + Send {
+        async { Ok(()) }
+    }
+}
+
+/// Why no task goes on at a cursor.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Departure {
+    /// The cursor is about to be deleted.
+    OffsetDeleted,
+    /// The cursor stays, and a new connector of the same name would find it.
+    ConnectorDeleted,
 }
 
 /// Reads one partition of a source.

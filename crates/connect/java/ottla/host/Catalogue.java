@@ -12,8 +12,10 @@ import java.util.Properties;
 import org.apache.kafka.common.config.ConfigTransformer;
 import org.apache.kafka.common.config.ConfigTransformerResult;
 import org.apache.kafka.common.config.provider.ConfigProvider;
+import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.connect.runtime.isolation.LoaderSwap;
+import org.apache.kafka.connect.runtime.isolation.PluginClassLoader;
 import org.apache.kafka.connect.runtime.isolation.PluginDesc;
 import org.apache.kafka.connect.runtime.isolation.Plugins;
 import org.slf4j.LoggerFactory;
@@ -26,6 +28,8 @@ final class Catalogue {
 
     final Plugins plugins;
     private final Map<String, ConfigProvider> providers = new HashMap<>();
+
+    private record SecretPath(String provider, String path) {}
 
     Catalogue(Map<String, String> settings) throws IOException {
         checkRelease(kafkaVersion());
@@ -72,11 +76,24 @@ final class Catalogue {
         found.forEach(plugin -> all.add(Map.of("class", plugin.className(), "type", type, "version", String.valueOf(plugin.version()))));
     }
 
-    Object instantiate(String name) throws ReflectiveOperationException {
-        Class<?> type = plugins.delegatingLoader().loadClass(name);
+    /** As in Kafka, the folder of the connector's class is searched first. The connector may be null. */
+    Object instantiate(String name, String connector) throws ReflectiveOperationException {
+        ClassLoader own = connector == null ? null : plugins.delegatingLoader().loadClass(connector).getClassLoader();
+        Class<?> type = (own instanceof PluginClassLoader ? own : plugins.delegatingLoader()).loadClass(name);
         try (LoaderSwap swap = plugins.withClassLoader(type.getClassLoader())) {
             return Utils.newInstance(type);
         }
+    }
+
+    /** From Kafka 4.1, a configured plug-in may count on a call of `withPluginMetrics` (KIP-877). */
+    static void giveMetrics(Object plugin) throws ReflectiveOperationException {
+        Class<?> wrapper;
+        try {
+            wrapper = Class.forName("org.apache.kafka.common.internals.Plugin");
+        } catch (ClassNotFoundException olderRelease) {
+            return;
+        }
+        wrapper.getMethod("wrapInstance", Object.class, Metrics.class, String.class).invoke(null, plugin, new Metrics(), "plugin");
     }
 
     /** Returns the text of each reference that its provider knows, the errors of providers, and when the texts expire. */
@@ -84,34 +101,46 @@ final class Catalogue {
         Map<String, String> texts = new HashMap<>();
         Map<String, String> errors = new HashMap<>();
         List<Long> lifetimes = new ArrayList<>();
-        for (JsonNode node : references) {
-            String reference = node.asText();
+        byPath(references).forEach((path, group) -> {
             try {
-                ConfigTransformerResult result = resolve(settings, reference);
+                ConfigTransformerResult result = resolve(settings, path.provider(), group);
                 texts.putAll(result.data());
-                texts.remove(reference, reference);
+                group.forEach(texts::remove);
                 lifetimes.addAll(result.ttls().values());
-            } catch (ReflectiveOperationException | RuntimeException | LinkageError error) {
-                errors.put(reference, Link.summary(error));
+            } catch (Exception | LinkageError error) {
+                group.keySet().forEach(reference -> errors.put(reference, Link.summary(error)));
             }
-        }
+        });
         return Map.of("texts", texts, "errors", errors, "lifetimes_ms", lifetimes);
     }
 
-    private ConfigTransformerResult resolve(Map<String, String> settings, String reference) throws ReflectiveOperationException {
-        String name = reference.substring("${".length(), reference.indexOf(':'));
+    /** A provider gets one call for all keys of a path, because it may issue another login at each call. */
+    private static Map<SecretPath, Map<String, String>> byPath(JsonNode references) {
+        Map<SecretPath, Map<String, String>> groups = new HashMap<>();
+        for (JsonNode node : references) {
+            String reference = node.asText();
+            String[] parts = reference.substring("${".length()).split(":", 3);
+            SecretPath path = new SecretPath(parts[0], parts.length == 3 ? parts[1] : "");
+            groups.computeIfAbsent(path, any -> new HashMap<>()).put(reference, reference);
+        }
+        return groups;
+    }
+
+    private ConfigTransformerResult resolve(Map<String, String> settings, String name, Map<String, String> group)
+            throws ReflectiveOperationException {
         ConfigProvider provider = provider(name, settings);
         try (LoaderSwap swap = plugins.withClassLoader(provider.getClass().getClassLoader())) {
-            return new ConfigTransformer(Map.of(name, provider)).transform(Map.of(reference, reference));
+            return new ConfigTransformer(Map.of(name, provider)).transform(group);
         }
     }
 
     private synchronized ConfigProvider provider(String name, Map<String, String> settings) throws ReflectiveOperationException {
         if (!providers.containsKey(name)) {
             String prefix = "config.providers." + name;
-            ConfigProvider provider = (ConfigProvider) instantiate(settings.get(prefix + ".class").trim());
+            ConfigProvider provider = (ConfigProvider) instantiate(settings.get(prefix + ".class").trim(), null);
             try (LoaderSwap swap = plugins.withClassLoader(provider.getClass().getClassLoader())) {
                 provider.configure(Utils.entriesWithPrefix(settings, prefix + ".param."));
+                giveMetrics(provider);
             }
             providers.put(name, provider);
         }

@@ -34,6 +34,7 @@ final class Embedded {
     Embedded(Plugins plugins, Map<String, String> settings, Offsets offsets) {
         this.plugins = plugins;
         config = settings.containsKey("group.id") ? new DistributedConfig(settings) : new StandaloneConfig(settings);
+        CommandLine.imitate(config instanceof DistributedConfig ? "ConnectDistributed" : "ConnectStandalone", settings);
         ConnectorClientConfigOverridePolicy policy = plugins.newPlugin(
             config.getString(WorkerConfig.CONNECTOR_CLIENT_POLICY_CLASS_CONFIG), config, ConnectorClientConfigOverridePolicy.class);
         worker = new Worker("ottla", Time.SYSTEM, plugins, config, offsets, policy);

@@ -4,6 +4,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
@@ -12,6 +13,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.common.config.ConfigException;
 import org.slf4j.LoggerFactory;
+import sun.misc.Signal;
 
 /** Runs Java plug-ins for an Ottla worker, which starts this program and sends it calls. */
 public final class Host {
@@ -27,12 +29,24 @@ public final class Host {
         System.setIn(InputStream.nullInputStream());
         System.setOut(Logs.printedLines());
         try {
+            ignoreStopSignals();
             new Host().serve();
         } catch (Throwable error) {
             error.printStackTrace();
         }
         // Shutdown hooks could let tasks go on, although another worker may have them by now.
         Runtime.getRuntime().halt(1);
+    }
+
+    /** systemd signals all processes of a service at once. The worker then stops each task, which needs this JVM to commit. */
+    private static void ignoreStopSignals() {
+        for (String name : List.of("TERM", "INT", "HUP")) {
+            try {
+                Signal.handle(new Signal(name), signal -> System.err.println("INFO The JVM ignores " + signal + ", and ends with its worker"));
+            } catch (IllegalArgumentException reserved) {
+                System.err.println("WARN SIG" + name + " ends the JVM before its tasks commit. Remove the option -Xrs");
+            }
+        }
     }
 
     private void serve() throws IOException {
@@ -73,9 +87,13 @@ public final class Host {
                 jobs.put(number, job);
                 return () -> job.start(embedded(line));
             }
+            case "target": {
+                Job job = jobs.get(number);
+                return () -> job.setTarget(line.get("is_paused").asBoolean());
+            }
             case "stop": {
                 Job job = jobs.remove(number);
-                return () -> job == null || job.stop();
+                return () -> job == null || job.stop(line.get("patience_ms").asLong());
             }
             case "stage": {
                 Stage stage = new Stage();

@@ -3,6 +3,7 @@ package ottla.host;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -10,9 +11,12 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.connect.errors.ConnectException;
 import org.apache.kafka.connect.runtime.CloseableConnectorContext;
 import org.apache.kafka.connect.runtime.ConnectorConfig;
 import org.apache.kafka.connect.runtime.ConnectorStatus;
@@ -31,6 +35,8 @@ import org.slf4j.LoggerFactory;
 final class Job {
     /** A start that takes longer than this is reported. */
     private static final long PATIENCE_NS = 15_000_000_000L;
+    /** The newest job of each name. Apache's worker knows jobs only by name, so a late stop would else hit the successor. */
+    private static final Map<String, Job> NEWEST = new ConcurrentHashMap<>();
 
     private final Link link;
     private final Executor threads;
@@ -41,9 +47,15 @@ final class Job {
     /** Null for a connector. */
     private final ConnectorTaskId task;
     private final CompletableFuture<Void> stopping = new CompletableFuture<>();
+    /** Complete when Apache's worker no longer has this job or an earlier one of its name. */
+    private final CompletableFuture<Void> removed = new CompletableFuture<>();
+    private final CompletableFuture<Void> predecessorRemoved;
     private final Object planning = new Object();
     /** Null until the job has started. */
     private volatile Embedded embedded;
+    /** Whether the plug-in's start() has returned, and no pause has followed. */
+    private volatile boolean isRunning;
+    private volatile boolean isContextClosed;
     private volatile Object pluginMetrics;
     private volatile Map<String, Long> reported = Map.of();
     /** The call into the plug-in that the worker waits for, or null. */
@@ -61,9 +73,13 @@ final class Job {
         config = Link.texts(order.get("config"));
         name = config.get("name");
         task = order.has("task") ? new ConnectorTaskId(name, order.get("task").asInt()) : null;
+        Job predecessor = NEWEST.put(threadName(), this);
+        predecessorRemoved = predecessor == null ? CompletableFuture.completedFuture(null) : predecessor.removed;
     }
 
     synchronized Object start(Embedded in) {
+        wait.set(new Wait("the end of an earlier start()", Thread.currentThread(), System.nanoTime()));
+        predecessorRemoved.join();
         if (stopping.isDone()) {
             return null;
         }
@@ -73,15 +89,18 @@ final class Job {
             startTask(in.worker, Link.texts(order.get("task_config")));
             return null;
         }
-        in.worker.startConnector(name, config, context(), listener(ConnectorStatus.Listener.class), TargetState.STARTED, (error, state) -> {
-            if (error == null) {
-                threads.execute(this::plan);
-            } else {
-                fail(error);
-            }
-        });
+        in.worker.startConnector(name, config, context(), listener(ConnectorStatus.Listener.class), TargetState.STARTED, Job::ignoreOutcome);
         return null;
     }
+
+    /** Pauses or resumes all jobs of the connector in this JVM. */
+    Object setTarget(boolean isPaused) {
+        embedded.worker.setTargetState(name, isPaused ? TargetState.PAUSED : TargetState.STARTED, Job::ignoreOutcome);
+        return null;
+    }
+
+    /** The listener gets each state and each failure. An error here may only mean that a later change has come first. */
+    private static void ignoreOutcome(Throwable error, TargetState state) {}
 
     private void startTask(Worker worker, Map<String, String> own) {
         ClusterConfigState state = new ClusterConfigState(0, null, Map.of(name, task.task() + 1), Map.of(name, config),
@@ -104,9 +123,12 @@ final class Job {
         }
     }
 
-    /** Sends the configs of the connector's tasks. */
+    /** Sends the configs of the connector's tasks. A request during its start is void, because a plan follows each start. */
     private void plan() {
         synchronized (planning) {
+            if (!isRunning || stopping.isDone()) {
+                return;
+            }
             wait.set(new Wait("taskConfigs()", Thread.currentThread(), System.nanoTime()));
             try {
                 embedded.plugins.compareAndSwapWithDelegatingLoader();
@@ -122,17 +144,36 @@ final class Job {
     }
 
     private void fail(Throwable error) {
-        link.tell(number, "failed", Link.trace(error));
+        link.tell(number, hasUnwrittenRecords(error) ? "halted" : "failed", Link.trace(error));
+    }
+
+    /**
+     * Returns whether a source has failed between two polled records. Apache's worker commits the offset of the earlier one,
+     * and the later one may have the same. A transaction is aborted instead, so only a refused record counts there.
+     */
+    private boolean hasUnwrittenRecords(Throwable error) {
+        Set<String> methods = embedded.config.exactlyOnceSourceEnabled()
+            ? Set.of("execAndHandleError")
+            : Set.of("sendRecords", "maybeThrowProducerSendException");
+        return order.path("kind").asText().equals("source") && Arrays.stream(error.getStackTrace())
+            .anyMatch(frame -> frame.getClassName().startsWith(Worker.class.getPackageName()) && methods.contains(frame.getMethodName()));
+    }
+
+    private void setRunning(boolean isNowRunning) {
+        isRunning = isNowRunning;
+        wait.updateAndGet(now -> now != null && now.call().equals("start()") ? null : now);
+        link.tell(number, "running", isNowRunning);
+        if (task == null) {
+            threads.execute(this::plan);
+        }
     }
 
     /** The herder learns each state too, because Apache's JMX metrics read it there. */
     private <T> T listener(Class<T> type) {
         return proxy(type, (self, method, arguments) -> {
             switch (method.getName()) {
-                case "onStartup" -> {
-                    wait.updateAndGet(now -> now != null && now.call().equals("start()") ? null : now);
-                    link.tell(number, "running", true);
-                }
+                case "onStartup", "onResume" -> setRunning(true);
+                case "onPause" -> setRunning(false);
                 case "onFailure" -> fail((Throwable) arguments[1]);
                 default -> { }
             }
@@ -143,9 +184,18 @@ final class Job {
     private CloseableConnectorContext context() {
         return proxy(CloseableConnectorContext.class, (self, method, arguments) -> {
             switch (method.getName()) {
-                case "requestTaskReconfiguration" -> threads.execute(this::plan);
-                case "raiseError" -> fail((Throwable) arguments[0]);
-                case "close" -> Utils.maybeCloseQuietly(pluginMetrics, "the metrics of " + name);
+                case "requestTaskReconfiguration" -> {
+                    checkContext();
+                    threads.execute(this::plan);
+                }
+                case "raiseError" -> {
+                    checkContext();
+                    fail((Throwable) arguments[0]);
+                }
+                case "close" -> {
+                    isContextClosed = true;
+                    Utils.maybeCloseQuietly(pluginMetrics, "the metrics of " + name);
+                }
                 case "pluginMetrics" -> {
                     if (pluginMetrics == null) {
                         Object metrics = embedded.worker.metrics();
@@ -161,17 +211,31 @@ final class Job {
         });
     }
 
+    /** As in Kafka, the exception ends a thread that a stopped connector has left behind. */
+    private void checkContext() {
+        if (isContextClosed) {
+            throw new ConnectException("This instance of the connector '" + name + "' has already been shut down.");
+        }
+    }
+
     private static <T> T proxy(Class<T> type, InvocationHandler handler) {
         return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, handler));
     }
 
-    /** Returns when the job's thread has ended. Apache's worker only cancels a job that is late, so that may be never. */
-    boolean stop() throws InterruptedException {
+    /** Returns whether the job has ended in time. As in Kafka, a late one is cancelled and abandoned, and the other jobs go on. */
+    boolean stop(long patienceMs) {
         stopping.complete(null);
-        synchronized (this) {
-            if (embedded == null) {
-                return true;
-            }
+        CompletableFuture<Boolean> removal = predecessorRemoved.thenApplyAsync(nothing -> remove(), threads);
+        removal.whenComplete((hasEnded, error) -> {
+            NEWEST.remove(threadName(), this);
+            removed.complete(null);
+        });
+        return removal.copy().completeOnTimeout(false, patienceMs, TimeUnit.MILLISECONDS).join();
+    }
+
+    private synchronized boolean remove() {
+        if (embedded == null) {
+            return true;
         }
         report(List.of(this));
         if (task == null) {
@@ -179,11 +243,12 @@ final class Job {
         } else {
             embedded.worker.stopAndAwaitTask(task);
         }
-        thread().ifPresent(late -> LoggerFactory.getLogger(Job.class).warn("{} has not stopped in time{}", late.getName(), Logs.frames(late)));
-        while (thread().isPresent()) {
-            Thread.sleep(100);
-        }
-        return true;
+        Optional<Thread> late = thread();
+        late.ifPresent(thread -> {
+            LoggerFactory.getLogger(Job.class).warn("{} is still at work{}", thread.getName(), Logs.frames(thread));
+            thread.setName("abandoned-" + threadName());
+        });
+        return late.isEmpty();
     }
 
     /** Apache's worker gives this name to the thread of a job until the job has ended. */

@@ -50,7 +50,7 @@ final class Stage {
                     configure(order);
                 }
                 return Map.of("infos", infos, "errors", Map.of());
-            } catch (RuntimeException error) {
+            } catch (Exception error) {
                 return Map.of("infos", infos, "errors", Map.of("", Link.summary(error)));
             }
         } finally {
@@ -61,11 +61,12 @@ final class Stage {
     synchronized Object open(Catalogue catalogue, JsonNode order) throws ReflectiveOperationException {
         instantiate(catalogue, order);
         configure(order);
+        Catalogue.giveMetrics(plugin);
         return null;
     }
 
     private void instantiate(Catalogue catalogue, JsonNode order) throws ReflectiveOperationException {
-        plugin = catalogue.instantiate(order.get("class").asText());
+        plugin = catalogue.instantiate(order.get("class").asText(), order.path("connector").textValue());
         Thread.currentThread().setContextClassLoader(plugin.getClass().getClassLoader());
     }
 
@@ -92,7 +93,7 @@ final class Stage {
                     applyOne(verb, input, output);
                 } catch (RetriableException | org.apache.kafka.common.errors.RetriableException outage) {
                     throw outage;
-                } catch (RuntimeException bad) {
+                } catch (Exception bad) {
                     output.refuseItem(Link.summary(bad));
                 }
                 output.endItem();

@@ -65,9 +65,15 @@ impl Herd {
     }
 
     pub(crate) async fn delete(self: &Arc<Self>, name: &str) -> Outcome {
-        let _turn = self.turn(name).await?;
-        self.connector(name)?;
-        self.write_configs(config::removal_entries(name)).await
+        let turn = self.turn(name).await?;
+        let connector = self.connector(name)?;
+        self.write_configs(config::removal_entries(name)).await?;
+        if self.runner.leaves(&connector.config)
+            && let Err(refusal) = Box::pin(self.leave(&turn, &connector)).await
+        {
+            tracing::error!("the deleted connector {name} has left something behind at its server: {refusal}");
+        }
+        Ok(())
     }
 
     pub(crate) async fn set_target(self: &Arc<Self>, name: &str, target: TargetState) -> Outcome {

@@ -7,6 +7,7 @@ use crate::herd::view::{Plan, View};
 use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::Job;
 use crate::store::config::{Connector, TargetState};
+use ottla_connector::Departure;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
@@ -43,10 +44,7 @@ impl Herd {
             )));
         }
         // A task commits once more while it stops, which would undo the change.
-        let has_tasks =
-            |plan: Arc<Plan>| plan.holders.range(Job::task(name, 0)..=Job::task(name, u32::MAX)).next().is_some();
-        self.until(|view: &View| !view.plan().is_ok_and(has_tasks)).await;
-        self.view.borrow().plan()?;
+        self.until_tasks_end(name).await?;
         if is_in_java {
             return self.change_java_offsets(&turn, &connector, change).await.map(Some);
         }
@@ -56,6 +54,24 @@ impl Herd {
             self.change_source_offsets(&turn, &connector, change).await?;
         }
         Ok(None)
+    }
+
+    async fn until_tasks_end(&self, name: &str) -> Outcome {
+        let has_tasks =
+            |plan: Arc<Plan>| plan.holders.range(Job::task(name, 0)..=Job::task(name, u32::MAX)).next().is_some();
+        self.until(|view: &View| !view.plan().is_ok_and(has_tasks)).await;
+        self.view.borrow().plan().map(drop)
+    }
+
+    /// Lets a deleted source give up what it has at its server. The turn holds back a new connector of its name.
+    pub(super) async fn leave(self: &Arc<Self>, turn: &Turn<'_>, deleted: &Connector) -> Outcome {
+        self.until_tasks_end(turn.name).await?;
+        let offsets = ConnectorOffsets::new(self, turn.name, deleted.config.clone());
+        offsets.catch_up().await?;
+        for (_, cursor) in offsets.all() {
+            self.runner.leave(&deleted.config, &cursor, Departure::ConnectorDeleted).await?;
+        }
+        Ok(())
     }
 
     async fn change_java_offsets(
@@ -91,6 +107,13 @@ impl Herd {
             OffsetChange::Alter(changed) => self.runner.check_offsets(&connector.config, changed)?,
             OffsetChange::Reset => offsets.all().into_iter().map(|(partition, _)| (partition, None)).collect(),
         };
+        for (partition, new) in &changed {
+            if let Some(cursor) =
+                offsets.get(partition).filter(|_| new.is_none() && self.runner.leaves(&connector.config))
+            {
+                self.runner.leave(&connector.config, &cursor, Departure::OffsetDeleted).await?;
+            }
+        }
         offsets.write(&changed).await
     }
 }

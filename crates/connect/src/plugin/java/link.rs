@@ -79,9 +79,12 @@ pub(crate) trait Listener: Send + Sync {
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum News {
+    /// False if it has paused.
     Running(bool),
     /// With Java's trace.
     Failed(String),
+    /// A source has failed with this trace while it had polled records that were not written.
+    Halted(String),
     /// It has called `System.exit`, with this trace.
     Exits(String),
     /// Where its start is stuck; empty if it has gone on.
@@ -248,9 +251,14 @@ impl Link {
         }
     }
 
+    /// A line from the thread of a connector or task begins with `[NAME|`.
     pub(super) fn hide(&self, text: &str) -> String {
         let secrets = self.state.lock().secrets.clone();
-        secrets.iter().fold(text.to_owned(), |text, secrets| secrets.hide(&text))
+        let author = text.strip_prefix('[').and_then(|rest| rest.split_once('|')).map(|(name, _)| name);
+        secrets.iter().fold(text.to_owned(), |text, config| {
+            let is_of_other = author.zip(config.values.get("name")).is_some_and(|(author, name)| author != name);
+            if is_of_other { config.hide_long(&text) } else { config.hide(&text) }
+        })
     }
 }
 

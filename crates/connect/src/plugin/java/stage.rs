@@ -2,7 +2,7 @@
 
 use super::batch::{Results, Schemas, Writer};
 use super::{JavaClass, Lease};
-use crate::{Done, Properties};
+use crate::Done;
 use serde_json::{Value as Json, json};
 
 /// A configured plug-in. It is closed when it is dropped.
@@ -14,10 +14,10 @@ pub(crate) struct Stage {
 }
 
 impl Stage {
-    pub(crate) async fn open(lease: Lease, class: JavaClass, settings: &Properties) -> Done<Stage> {
+    /// `arguments` name the class and its settings, as for the call `check`.
+    pub(crate) async fn open(lease: Lease, class: JavaClass, mut arguments: Json) -> Done<Stage> {
         let stage = Stage { number: lease.number(), lease, class: class.name, schemas: Schemas::default() };
-        let arguments =
-            json!({ "number": stage.number, "class": class.name, "kind": class.kind, "settings": settings });
+        arguments["number"] = stage.number.into();
         stage.lease.call::<Json>("stage", arguments).await?;
         Ok(stage)
     }

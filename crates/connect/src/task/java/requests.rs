@@ -120,10 +120,9 @@ impl Shared {
         class: JavaClass,
         secrets: &[Arc<Resolved>],
     ) -> Done<Checked> {
-        let call = json!({ "class": class.name, "kind": class.kind, "settings": step.settings });
         let lease = self.java().lease().await?;
         lease.conceal(secrets);
-        lease.call("check", call).await
+        lease.call("check", step.arguments(class)).await
     }
 }
 
@@ -146,6 +145,14 @@ impl Runner {
         let Some(class) = self.java().find(&kinds, plugin) else { return Ok(None) };
         let lease = self.java().lease().await?;
         lease.call("settings", arguments(&self.0, json!({ "class": class.name }))).await
+    }
+
+    /// Returns `java` for a Java connector, `mixed` for a built-in one with Java steps, and None if no record passes Java.
+    pub(crate) fn runtime(&self, config: &Properties) -> Option<&'static str> {
+        match self.0.plugin(config).ok()? {
+            Plugin::Java(_) => Some("java"),
+            Plugin::BuiltIn(_) => (!self.0.java_steps(config).is_empty()).then_some("mixed"),
+        }
     }
 
     /// Returns whether a connector runs in Java, after learning what its config needs from there.

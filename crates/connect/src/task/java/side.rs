@@ -7,6 +7,7 @@ use crate::task::job::{PARTS, Shared};
 use crate::transform::{PREDICATES, TRANSFORMS, aliases};
 use crate::{Connector, Done, Fault, Properties};
 use ottla_connector::class::{Invalid, below, is_named};
+use serde_json::{Value as Json, json};
 use std::time::Duration;
 
 const CONNECTORS: [PluginType; 2] = [PluginType::Source, PluginType::Sink];
@@ -31,6 +32,8 @@ pub(in crate::task) struct JavaStep {
     pub(in crate::task) settings: Properties,
     /// The built-in classes of its kind.
     built_in: Vec<&'static str>,
+    /// The Java original of its connector, in whose folder its class is searched first.
+    connector: Option<&'static str>,
 }
 
 impl Plugin<'_> {
@@ -119,7 +122,19 @@ impl Shared {
         converters
             .chain(family("transforms", PluginType::Transformation, TRANSFORMS.iter().map(|it| it.name).collect()))
             .chain(family("predicates", PluginType::Predicate, PREDICATES.iter().map(|it| it.name).collect()))
+            .map(|step| {
+                // As in Kafka, a default converter of the worker does not depend on the connector.
+                let connector = self.original(config).filter(|_| config.contains_key(&step.chooser));
+                JavaStep { connector, ..step }
+            })
             .collect()
+    }
+
+    /// Returns the installed Java class that a built-in connector replaces.
+    fn original(&self, config: &Properties) -> Option<&'static str> {
+        let written = config.get(CLASS.name)?.trim();
+        let mut names = [written].into_iter().chain(self.catalogue.find(written).ok()?.about.java.iter().copied());
+        names.find_map(|name| self.java().find(&CONNECTORS, name)).map(|class| class.name)
     }
 
     fn converter_step(&self, part: &str, config: &Properties) -> Option<JavaStep> {
@@ -170,7 +185,12 @@ impl JavaStep {
         }
         let mut settings = below(config, &prefix);
         settings.retain(|name, _| name != STEP_RUNTIME || !asks_for_java);
-        Some(JavaStep { prefix, chooser, kind, name, settings, built_in: built_in.to_vec() })
+        Some(JavaStep { prefix, chooser, kind, name, settings, built_in: built_in.to_vec(), connector: None })
+    }
+
+    /// Returns the arguments of the calls that make its plug-in.
+    pub(super) fn arguments(&self, class: JavaClass) -> Json {
+        json!({ "class": class.name, "kind": class.kind, "settings": self.settings, "connector": self.connector })
     }
 }
 

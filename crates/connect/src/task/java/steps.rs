@@ -78,7 +78,7 @@ impl<'a> Steps<'a> {
             let class = job.shared.java_class(step).map_err(Fault::stuck)?;
             let lease = job.shared.java().lease().await?;
             lease.conceal(&job.context.secrets);
-            let opened = job.call("configure", Stage::open(lease, class, &step.settings)).await;
+            let opened = job.call("configure", Stage::open(lease, class, step.arguments(class))).await;
             opened.map(Some).map_err(|fault| fault.map(|why| format!("{}: {why}", class.name)))
         };
         let mut steps = Steps { job, bodies: [None, None], headers: None, links: Vec::new() };

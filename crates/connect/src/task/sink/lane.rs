@@ -1,7 +1,10 @@
 //! The state of one partition in a sink task.
 
-use ottla_client::Batch as Consumed;
+use super::hold::Hold;
+use crate::Batch;
+use ottla_client::{Batch as Consumed, TopicPartition};
 use ottla_connector::plugin::AnyWriter;
+use ottla_connector::refusals::Refusals;
 use ottla_host::{Monotonic, WallClock};
 use ottla_wire::Uuid;
 use std::sync::Arc;
@@ -11,7 +14,7 @@ use std::time::Duration;
 const QUIET: Duration = Duration::from_millis(900);
 
 pub(super) struct Lane {
-    /// None while the writer works.
+    /// None while the writer works, and between the retries of a hold.
     pub(super) writer: Option<Box<dyn AnyWriter>>,
     /// Records that came while the writer worked.
     pub(super) waiting: Option<Consumed>,
@@ -26,6 +29,9 @@ pub(super) struct Lane {
     pub(super) is_announcing: bool,
     /// Whether the partition is paused until the writer has finished its batch.
     pub(super) is_paused: bool,
+    /// The batch has them while the writer works.
+    pub(super) refusals: Refusals,
+    pub(super) hold: Option<Hold>,
     last_put: Monotonic,
     /// The time of the first record in the last batch.
     timestamp: Option<i64>,
@@ -42,6 +48,8 @@ impl Lane {
             announcement: None,
             is_announcing: false,
             is_paused: false,
+            refusals: Refusals::default(),
+            hold: None,
             last_put: now,
             timestamp: None,
         }
@@ -68,6 +76,25 @@ impl Lane {
     /// Notes that the target has everything below `safe`.
     pub(super) fn advance(&mut self, safe: i64) {
         self.safe = self.safe.map(|before| before.max(safe));
+    }
+
+    /// Takes back what the runtime has lent to a batch, and the writer's remark.
+    pub(super) fn take_notes(&mut self, batch: &mut Batch) {
+        self.refusals = std::mem::take(&mut batch.refusals);
+        if !self.refusals.is_suspect() && self.hold.take().is_some() {
+            tracing::info!("the target accepts records again");
+        }
+        if let Some(remark) = batch.remark.take() {
+            self.announcement = Some(remark);
+            batch.announcement.clone_from(&self.announcement);
+        }
+    }
+
+    /// Goes back to the first of the records that the target has refused in a row, even if a commit has passed it.
+    pub(super) fn become_held(&mut self, place: &TopicPartition, barrier: i64, now: Monotonic) {
+        let from = self.safe.map_or(barrier, |safe| safe.min(barrier));
+        self.safe = Some(from);
+        self.hold.get_or_insert_with(|| Hold::begin(place, from, self.refusals.reason())).schedule_retry(now);
     }
 
     /// Notes the text that a writer has left in its batch. Returns whether it needs a commit.

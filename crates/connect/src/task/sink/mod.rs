@@ -7,9 +7,11 @@
 //! - Records that a writer puts off return to it before the waiting batch, or go with its lane.
 //! - A writer that has announced a text gets no call until the group has that text.
 //! - After a fault no writer gets another batch. New writers start at the target's offsets, or else at the group's.
+//! - If the target refuses too many records in a row, the offset returns to the first, and new writers try again there.
 //! - A topic that is created again gets new writers, and no offset of the old topic is committed for it.
 
 mod dead_letters;
+mod hold;
 mod inbox;
 mod lane;
 mod subscription;
@@ -25,6 +27,7 @@ use lane::Lane;
 use ottla_client::admin::{Group, Members, Topic};
 use ottla_client::{Admin, Batch as Consumed, Client, Committed, Consumer, Event, Partitions, RequestError, Start};
 use ottla_connector::plugin::{AnySink, AnyWriter};
+use ottla_connector::refusals::Refusals;
 use ottla_connector::waits;
 use ottla_host::{BoxFuture, CollectTree, Monotonic};
 use ottla_wire::{ErrorCode, Uuid};
@@ -51,6 +54,7 @@ struct SinkTask<'a> {
     unfinished: Vec<Put>,
     /// Whether a writer has announced a text since the last attempt to commit.
     has_news: bool,
+    refusals_max: Option<usize>,
 }
 
 /// A writer at work.
@@ -60,6 +64,8 @@ struct Put {
     batch: Batch,
     /// The records as they were consumed, for dead letters. None if the batch is empty for lack of records.
     consumed: Option<Consumed>,
+    /// The offset from which the target refuses every record. The writer ends with this batch.
+    barrier: Option<i64>,
 }
 
 /// The ids of a topic. They differ until the consumer learns that the topic was created again.
@@ -102,6 +108,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
         puts: FuturesUnordered::new(),
         unfinished: Vec::new(),
         has_news: false,
+        refusals_max: settings.refusals_max.try_into().ok(),
     };
     attempt.become_running();
     let result = task.work().await;
@@ -130,6 +137,15 @@ async fn remove_member(admin: &Admin, group: &str, client_id: &str) -> Result<()
     Ok(())
 }
 
+impl Put {
+    /// Takes the reasons of the bad records. Those from the barrier on are not bad, and come again.
+    fn take_rejected(&mut self) -> BTreeMap<i64, String> {
+        let mut rejected = std::mem::take(self.batch.rejected.get_mut());
+        rejected.retain(|offset, _| self.barrier.is_none_or(|barrier| *offset < barrier));
+        rejected
+    }
+}
+
 impl SinkTask<'_> {
     async fn work(&mut self) -> Done {
         let attempt = self.attempt;
@@ -149,6 +165,7 @@ impl SinkTask<'_> {
                 () = &mut tick => {
                     let replaced = self.lanes.keys().filter(|place| self.is_replaced(place)).cloned().collect_tree();
                     self.renew(replaced).await?;
+                    self.retry_held().await?;
                     self.subscription.check(attempt.now(), self.lanes.len())?;
                     self.commit().await;
                     self.tick();
@@ -217,8 +234,10 @@ impl SinkTask<'_> {
             }
             self.consumer.progress();
             let mut lane = Lane::new(writer, consumed, next, self.attempt.now());
+            lane.refusals = Refusals::up_to(self.refusals_max);
             let text = committed.remove(&place).map(|offset| offset.metadata);
-            lane.announcement = text.filter(|text| !text.is_empty() && otherwise.is_none()).map(Into::into);
+            lane.announcement =
+                text.filter(|text| !text.is_empty() && otherwise != Some(Start::Earliest)).map(Into::into);
             self.lanes.insert(place, lane);
         }
         Ok(())
@@ -253,6 +272,21 @@ impl SinkTask<'_> {
         if places.is_empty() { Ok(()) } else { Box::pin(self.open(places, Some(Start::Earliest))).await }
     }
 
+    /// Opens a writer for each held partition whose pause is over.
+    async fn retry_held(&mut self) -> Done {
+        let now = self.attempt.now();
+        let due = |(place, lane): (&TopicPartition, &mut Lane)| {
+            Some((place.clone(), lane.hold.take_if(|hold| hold.take_retry(now))?))
+        };
+        for (place, hold) in self.lanes.iter_mut().filter_map(due).collect::<Vec<_>>() {
+            Box::pin(self.open([place.clone()].into(), Some(Start::Offset(hold.from)))).await?;
+            let lane = self.lanes.get_mut(&place).expect("it was just opened");
+            lane.refusals = lane.refusals.for_retry();
+            lane.hold = Some(hold);
+        }
+        Ok(())
+    }
+
     /// Gives records to their writer, or lets them wait for it.
     async fn accept(&mut self, consumed: Consumed) -> Done {
         let place = consumed.place().clone();
@@ -264,13 +298,16 @@ impl SinkTask<'_> {
         };
         lane.begin(&consumed, self.attempt.now());
         let batch = self.inbox.convert(&consumed).await?;
-        self.put(Put { place, writer, batch, consumed: Some(consumed) });
+        self.put(Put { place, writer, batch, consumed: Some(consumed), barrier: None });
         Ok(())
     }
 
     fn put(&mut self, mut put: Put) {
         let job = self.attempt.job;
         put.batch.announcement = self.lanes.get(&put.place).and_then(|lane| lane.announcement.clone());
+        if let Some(lane) = self.lanes.get_mut(&put.place) {
+            put.batch.refusals = std::mem::take(&mut lane.refusals);
+        }
         self.puts.push(Box::pin(async move {
             let end = put.batch.end;
             let safe = job.call("put", put.writer.put(&mut put.batch)).await;
@@ -281,13 +318,20 @@ impl SinkTask<'_> {
     async fn finish(&mut self, mut put: Put, result: Done<i64>) -> Done {
         let safe = result.map_err(|fault| fault.map(|text| format!("{}: {text}", put.place)))?;
         self.attempt.counts().add_own(put.batch.counts.drain(..));
+        put.barrier = put.barrier.or(put.batch.refusals.barrier());
+        if let Some(lane) = self.lanes.get_mut(&put.place) {
+            lane.take_notes(&mut put.batch);
+        }
         if put.batch.is_given_back {
             return self.repeat(put).await;
+        }
+        if let Some(barrier) = put.barrier {
+            return self.hold(put, safe, barrier).await;
         }
         if std::mem::take(&mut put.batch.is_put_off) {
             return self.postpone(put, safe).await;
         }
-        let Put { place, writer, batch, consumed } = put;
+        let Put { place, writer, batch, consumed, .. } = put;
         self.inbox.reject(consumed.as_ref(), batch.rejected.into_inner()).await?;
         drop(batch.records);
         let Some(lane) = self.lanes.get_mut(&place) else { return Ok(()) };
@@ -301,9 +345,10 @@ impl SinkTask<'_> {
 
     /// Writes the dead letters of a batch that was given back, and puts its other records again.
     async fn repeat(&mut self, mut put: Put) -> Done {
-        let rejected = std::mem::take(put.batch.rejected.get_mut());
+        let rejected = put.take_rejected();
         let before = put.batch.records.len();
-        put.batch.records.retain(|(offset, _)| !rejected.contains_key(offset));
+        put.batch.end = put.barrier.unwrap_or(put.batch.end);
+        put.batch.records.retain(|(offset, _)| *offset < put.batch.end && !rejected.contains_key(offset));
         if put.batch.records.len() == before {
             return Err(Fault::Stuck(format!("{}: the connector gives a batch back but rejects no record", put.place)));
         }
@@ -315,11 +360,23 @@ impl SinkTask<'_> {
         Ok(())
     }
 
+    /// Drops a writer whose target refuses every record. The next records wait in the lane, until a retry discards them.
+    async fn hold(&mut self, mut put: Put, safe: i64, barrier: i64) -> Done {
+        let rejected = put.take_rejected();
+        self.inbox.reject(put.consumed.as_ref(), rejected).await?;
+        if let Some(lane) = self.lanes.get_mut(&put.place) {
+            lane.advance(safe);
+            lane.become_held(&put.place, barrier, self.attempt.now());
+        }
+        Ok(())
+    }
+
     /// Keeps the rest of a batch for the next turn of the task's loop, so that a drain does not wait for it.
     async fn postpone(&mut self, mut put: Put, safe: i64) -> Done {
         self.inbox.reject(put.consumed.as_ref(), std::mem::take(put.batch.rejected.get_mut())).await?;
         if let Some(lane) = self.lanes.get_mut(&put.place) {
-            lane.advance(safe);
+            // The rest of the batch may show that the target is at fault.
+            lane.advance(lane.refusals.cap(safe));
             self.has_news |= lane.announce(put.batch.announcement.take(), safe);
             // A writer that announces is busy for long. Its next records stay with the consumer, which bounds them.
             if lane.announcement.is_some()
@@ -362,6 +419,7 @@ impl SinkTask<'_> {
                     writer,
                     batch: Batch::new(Vec::new(), position.offset),
                     consumed: None,
+                    barrier: None,
                 });
             }
         }

@@ -80,6 +80,7 @@ impl Reader for Counter {
 settings! {
     /// Stores lines `offset:value` in a file for each partition. It rejects the value 13, gives a batch with 14 back, fails
     /// after it has stored `crash`, and before `wait` it waits for the file `go`. Until then it also puts `later` off.
+    /// While the file `broken` exists, its target refuses every record.
     pub(super) struct Table {
         path: PathBuf = Setting::new("directory", Kind::String, "").required(),
     }
@@ -119,6 +120,15 @@ impl Writer for Table {
             while value == "wait" && !self.path.with_file_name("go").exists() {
                 ottla_connect::sleep(std::time::Duration::from_millis(20)).await;
             }
+            if self.path.with_file_name("broken").exists() {
+                batch.refusals.note_refused(*offset, "it is broken");
+                if batch.refusals.barrier().is_some() {
+                    return Ok(*offset);
+                }
+                batch.reject(*offset, "it is broken")?;
+                continue;
+            }
+            batch.refusals.note_accepted(*offset);
             if value == "13" {
                 batch.reject(*offset, "unlucky")?;
                 continue;

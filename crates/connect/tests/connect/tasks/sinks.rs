@@ -135,6 +135,23 @@ async fn dead_letters_survive_a_fault_behind_the_commit_of_the_target() {
 }
 
 #[tokio::test]
+async fn target_that_refuses_every_record_gets_them_all_later() {
+    let world = world_with("a a a").await;
+    world.append("broken", "");
+    let (_task, news) = world.run(&format!("{TABLE} errors.tolerance=all"));
+    let admin = world.topics.client.admin();
+    let lags = async || admin.describe(Lag::of("connect-Table")).await.unwrap_or_default();
+    let is_at = async |offset| lags().await.iter().any(|lag| lag.committed == offset);
+    until("a few records pass for bad ones", async || is_at(3).await).await;
+    world.topics.send("t", 0, &["a"; 27].join(" ")).await;
+    until("the offset returns", async || is_at(0).await).await;
+    assert!(news.waits.lock().contains("refuses every record of t-0 from offset 0: it is broken"));
+    std::fs::remove_file(world.directory.path().join("broken")).unwrap();
+    assert_eq!(world.lines("t-0", 30).await, Vec::from_iter((0..30).map(|at| format!("{at}:a"))));
+    until("the wait ends", async || news.waits.lock().is_empty()).await;
+}
+
+#[tokio::test]
 async fn rejected_record_fails_the_task_without_tolerance() {
     let world = world_with("1 13 3").await;
     let (_task, news) = world.run(TABLE);

@@ -43,6 +43,7 @@ pub(super) struct Seen {
 pub(super) struct News {
     pub(super) states: Mutex<Vec<State>>,
     pub(super) tasks: Mutex<Vec<Properties>>,
+    pub(super) waits: Mutex<String>,
 }
 
 impl World {
@@ -173,6 +174,10 @@ impl OffsetStore for Topics {
 impl Reports for News {
     fn state(&self, state: State) {
         self.states.lock().push(state);
+    }
+
+    fn waits(&self, reasons: Option<String>) {
+        *self.waits.lock() = reasons.unwrap_or_default();
     }
 
     fn topic(&self, _: &str) {}

@@ -2,7 +2,7 @@
 
 mod native;
 
-use crate::{About, Batch, Done, OldName, Properties, Room, Setting, TopicPartition};
+use crate::{About, Batch, Departure, Done, OldName, Properties, Room, Setting, TopicPartition};
 use ottla_host::BoxFuture;
 use ottla_wire::Uuid;
 use serde::{Deserialize, Serialize};
@@ -51,6 +51,16 @@ pub trait Code: Send + Sync {
     /// Checks an operator's offset, and returns the partition as the connector spells it.
     fn check_offset(&self, _config: &Properties, partition: Json, _cursor: Option<&Json>) -> Done<Json> {
         Ok(partition)
+    }
+
+    /// Returns [`crate::Source::LEAVES`].
+    fn leaves(&self) -> bool {
+        false
+    }
+
+    /// Calls [`crate::Source::leave`].
+    fn leave<'a>(&'a self, _config: &'a Properties, _cursor: &'a Json, _why: Departure) -> BoxFuture<'a, Done> {
+        Box::pin(async { Ok(()) })
     }
 
     /// Deletes the offsets that a sink's target stores for these partitions, or for all.

@@ -3,7 +3,7 @@
 use super::{
     AnyReader, AnySink, AnySource, AnyWriter, Code, Connector, Instance, OpenWriter, Opened, PluginType, moved,
 };
-use crate::{Batch, Done, Fault, Properties, Reader, Room, Settings, Sink, Source, TopicPartition, Writer};
+use crate::{Batch, Departure, Done, Fault, Properties, Reader, Room, Settings, Sink, Source, TopicPartition, Writer};
 use ottla_host::BoxFuture;
 use ottla_wire::Uuid;
 use serde::de::DeserializeOwned;
@@ -60,6 +60,19 @@ impl<S: Source> Code for SourceCode<S> {
         Box::pin(async {
             let source = S::open(S::Settings::read(config).map_err(Fault::stuck)?).await?;
             Ok(Opened { is_exactly_once: source.is_exactly_once(), instance: Instance::Source(Box::new(source)) })
+        })
+    }
+
+    fn leaves(&self) -> bool {
+        S::LEAVES
+    }
+
+    fn leave<'a>(&'a self, config: &'a Properties, cursor: &'a Json, why: Departure) -> BoxFuture<'a, Done> {
+        Box::pin(async move {
+            let settings = S::Settings::read(config).map_err(Fault::stuck)?;
+            // An operator must be able to delete an offset that cannot be read.
+            let cursor = parse("offset", cursor).unwrap_or_default();
+            S::leave(settings, cursor, why).await
         })
     }
 
