@@ -32,8 +32,11 @@ def one_malformed(server: OpenSearch, node: Node) -> None:
         worker.sink("malformed", ELASTIC, settings | dead_letters("malformed-dead"))
         worker.wait_for_commit("malformed", 1000)
         check_thousand(server, node, "malformed")
+        server.call("PUT", "/malformed/_doc/k0?version=5000&version_type=external", {"n": 0})
+        produce(node, "malformed", [("k0", {"n": 1})])
+        worker.wait_for_commit("malformed", 1001)
         metrics = worker.call("GET", "/metrics").body
-        assert f'search_version_conflicts_total{{connector="malformed",task="0"}} {999 - MALFORMED}\n' in metrics, metrics
+        assert 'search_version_conflicts_total{connector="malformed",task="0"} 1\n' in metrics, metrics
 
 
 def waits(server: OpenSearch, node: Node) -> None:
@@ -103,3 +106,43 @@ def streams(server: OpenSearch, node: Node) -> None:
             assert server.count(name) == 10, name
     assert {stream["name"] for stream in server.call("GET", "/_data_stream")["data_streams"]} == {"open-events", "logs-shop-events"}
     assert all(hit["_routing"] == hit["_source"]["user"] for hit in server.hits("events-1"))
+
+
+def refusing_index(server: OpenSearch, node: Node) -> None:
+    """The index first needs a routing, and then takes no unknown field."""
+    server.change("PUT", "/strict-1", {"aliases": {"strict": {}}, "mappings": {"_routing": {"required": True}, "dynamic": "strict"}})
+    produce(node, "strict", ((f"k{n}", {"n": n}) for n in range(50)))
+    with SinkWorker(node, "strict") as worker:
+        worker.sink("strict", ELASTIC, {"connection.url": server.url, "errors.tolerance": "all"})
+        worker.wait_for_words("strict", "RUNNING", "routing_missing_exception")
+        server.change("PUT", "/strict-1/_alias/strict", {"routing": "one"})
+        worker.wait_for_words("strict", "RUNNING", "refuses every record of strict-0 from offset 0")
+        server.change("PUT", "/strict-1/_mapping", {"dynamic": True, "_routing": {"required": True}})
+        worker.wait_for_commit("strict", 50)
+    assert server.count("strict") == 50
+
+
+def deleted_by_hand(server: OpenSearch, node: Node) -> None:
+    with SinkWorker(node, "hand") as worker:
+        produce(node, "hand", [("a", {"n": 1})])
+        worker.sink("hand", ELASTIC, {"connection.url": server.url})
+        worker.wait_for_commit("hand", 1)
+        server.call("DELETE", "/hand/_doc/a")
+        produce(node, "hand", [("a", {"n": 2})])
+        worker.wait_for_commit("hand", 2)
+    assert server.documents("hand") == {"a": {"n": 2}}
+
+
+def rollover(server: OpenSearch, node: Node) -> None:
+    with SinkWorker(node, "rollover") as worker:
+        for method, updated in (("insert", {"new": 2}), ("upsert", {"old": 1, "new": 2})):
+            name = f"rolled-{method}"
+            server.change("PUT", f"/{name}-000001", {"aliases": {name: {"is_write_index": True}}})
+            produce(node, name, [("updated", {"old": 1}), ("deleted", {"old": 1})])
+            worker.sink(name, ELASTIC, {"connection.url": server.url, "write.method": method, "behavior.on.null.values": "delete"})
+            worker.wait_for_commit(name, 2)
+            server.change("POST", f"/{name}/_rollover")
+            produce(node, name, [("updated", {"new": 2}), ("deleted", None), ("added", {"new": 2})])
+            worker.wait_for_commit(name, 5)
+            assert server.documents(f"{name}-000001") == {"updated": updated}
+            assert server.documents(f"{name}-000002") == {"added": {"new": 2}}

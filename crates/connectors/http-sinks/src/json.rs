@@ -24,7 +24,13 @@ impl Decimals {
 impl Json {
     pub(crate) fn new(decimals: Decimals) -> Json {
         let format = if decimals == Decimals::Numeric { "NUMERIC" } else { "BASE64" };
-        let settings = [("converter.type", "value"), ("schemas.enable", "false"), ("decimal.format", format)];
+        // The task's converter has decided about nulls.
+        let settings = [
+            ("converter.type", "value"),
+            ("schemas.enable", "false"),
+            ("decimal.format", format),
+            ("replace.null.with.default", "false"),
+        ];
         let class = CONVERTERS.iter().find(|class| is_named(class.name, "Json")).expect("JsonConverter is built in");
         let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         Json((class.make)(&settings).expect("the settings are valid"))

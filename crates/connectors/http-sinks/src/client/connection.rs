@@ -3,6 +3,7 @@
 use super::{Reply, Server, Transport};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
 use hyper::header::{HeaderValue, USER_AGENT};
 use ottla_connector::{background, begin_wait, host};
@@ -88,28 +89,32 @@ impl Connection {
     ) -> Result<Reply, CallError> {
         let host = host();
         let timeout = self.transport.timeouts.response;
-        let replied = host.within(timeout, Box::pin(send(&mut sender, request, bytes_max))).await;
-        let reply = replied.ok_or(CallError::TimedOut(timeout))??;
+        let deadline = host.clock.monotonic() + timeout;
+        let sending = Box::pin(async {
+            sender.ready().await?;
+            sender.send_request(request).await
+        });
+        let (head, incoming) = host.within(timeout, sending).await.ok_or(CallError::TimedOut(timeout))??.into_parts();
+        let mut body = Vec::new();
+        let read =
+            host.within(deadline - host.clock.monotonic(), Box::pin(read_body(incoming, &mut body, bytes_max))).await;
+        let read = read.unwrap_or(Err(CallError::TimedOut(timeout)));
+        let is_whole = matches!(read, Ok(true));
+        let reply = Reply { status: head.status, headers: head.headers, body, is_whole, damage: read.err() };
         self.idle = reply.is_whole.then(|| Idle { sender, since: host.clock.monotonic() });
         Ok(reply)
     }
 }
 
-async fn send(
-    sender: &mut SendRequest<Full<Bytes>>,
-    request: hyper::Request<Full<Bytes>>,
-    bytes_max: usize,
-) -> hyper::Result<Reply> {
-    sender.ready().await?;
-    let (head, mut incoming) = sender.send_request(request).await?.into_parts();
-    let mut reply = Reply { status: head.status, headers: head.headers, body: Vec::new(), is_whole: true };
-    while reply.is_whole
-        && let Some(frame) = incoming.frame().await
-    {
+/// Returns false if the body is longer than `bytes_max`.
+async fn read_body(mut incoming: Incoming, body: &mut Vec<u8>, bytes_max: usize) -> Result<bool, CallError> {
+    while let Some(frame) = incoming.frame().await {
         let piece = frame?.into_data().unwrap_or_default();
-        let room = bytes_max - reply.body.len();
-        reply.is_whole = piece.len() <= room;
-        reply.body.extend_from_slice(&piece[..piece.len().min(room)]);
+        let room = bytes_max - body.len();
+        body.extend_from_slice(&piece[..piece.len().min(room)]);
+        if piece.len() > room {
+            return Ok(false);
+        }
     }
-    Ok(reply)
+    Ok(true)
 }

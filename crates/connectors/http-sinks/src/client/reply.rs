@@ -1,5 +1,6 @@
 //! A response, and what it means for the next attempt.
 
+use super::CallError;
 use hyper::header::RETRY_AFTER;
 use hyper::{HeaderMap, StatusCode};
 use jiff::fmt::rfc2822::DateTimeParser;
@@ -13,11 +14,23 @@ pub(crate) struct Reply {
     pub(crate) status: StatusCode,
     pub(super) headers: HeaderMap,
     pub(crate) body: Vec<u8>,
-    /// False if the body was cut at the caller's limit.
+    /// False if the body was cut at the caller's limit, or is damaged.
     pub(crate) is_whole: bool,
+    /// Why the body has not arrived to its end. The status counts nevertheless.
+    pub(super) damage: Option<CallError>,
 }
 
 impl Reply {
+    /// Fails if the body is damaged, for a caller that needs more than the status.
+    pub(crate) fn intact(mut self) -> Result<Reply, CallError> {
+        self.damage.take().map_or(Ok(self), Err)
+    }
+
+    /// Returns whether the server invites a repetition of the request.
+    pub(crate) fn has_retry_after(&self) -> bool {
+        self.headers.contains_key(RETRY_AFTER)
+    }
+
     /// Returns whether the status is 408, 429 or 5xx, whose cause may pass.
     pub(crate) fn is_passing(&self) -> bool {
         matches!(self.status.as_u16(), 408 | 429 | 500..)
@@ -44,7 +57,13 @@ mod tests {
     fn retry_after_is_seconds_or_a_date_and_has_a_limit() {
         let seconds = |text: &'static str| {
             let headers = HeaderMap::from_iter([(RETRY_AFTER, text.try_into().unwrap())]);
-            let reply = Reply { status: StatusCode::TOO_MANY_REQUESTS, headers, body: Vec::new(), is_whole: true };
+            let reply = Reply {
+                status: StatusCode::TOO_MANY_REQUESTS,
+                headers,
+                body: Vec::new(),
+                is_whole: true,
+                damage: None,
+            };
             reply.retry_after(WallClock(20_000)).as_secs()
         };
         let texts =

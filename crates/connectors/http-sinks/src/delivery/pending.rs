@@ -92,6 +92,24 @@ impl<'a> Pending<'a> {
         }
     }
 
+    pub(crate) fn note_accepted(&mut self, offset: i64) {
+        self.batch.refusals.note_accepted(offset);
+    }
+
+    /// Notes that the target itself refuses a record. After an error the record must stay, because the target refuses all.
+    pub(crate) fn note_refused(&mut self, offset: i64, bad: &Bad) -> Result<(), Setback> {
+        if !self.is_fatal(bad) {
+            self.batch.refusals.note_refused(offset, &bad.why);
+        }
+        self.batch.refusals.barrier().map_or(Ok(()), |_| Err(Setback::Stuck(bad.why.clone())))
+    }
+
+    /// Skips a record that the target has refused.
+    pub(crate) fn skip_refused(&mut self, offset: i64, bad: &Bad) -> Result<(), Setback> {
+        self.note_refused(offset, bad)?;
+        self.skip(offset, bad)
+    }
+
     /// Makes a dead letter of a record, or drops it. After an error, the record must stay.
     pub(crate) fn skip(&mut self, offset: i64, bad: &Bad) -> Result<(), Setback> {
         let Bad { why, policy: Policy { handling, remedy } } = bad;

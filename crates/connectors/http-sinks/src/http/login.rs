@@ -23,6 +23,7 @@ pub(super) struct Grant<'a> {
     pub(super) id: Parameter<'a>,
     pub(super) secret: Parameter<'a>,
     pub(super) scope: &'a str,
+    pub(super) audience: &'a str,
     /// `header` or `url`.
     pub(super) mode: &'a str,
     pub(super) headers: HeaderMap,
@@ -68,6 +69,7 @@ impl Login {
         secrets.add_target(&url.target);
         headers.iter().filter(|(name, _)| *name != CONTENT_TYPE).for_each(|(_, value)| secrets.add_header(value));
         let form = TokenRequest::default().headers(headers).field(kind.name, kind.value).field("scope", grant.scope);
+        let form = form.field("audience", grant.audience);
         let form = if grant.mode.eq_ignore_ascii_case("url") {
             form.field(id.name, id.value).field(secret.name, secret.value)
         } else {
@@ -103,7 +105,9 @@ impl Login {
         let Url { server, target } = &self.url;
         let request = self.form.post(target).expect("the URL is checked");
         let replied = Connection::new(server.clone(), transport.clone()).call(request, RESPONSE_BYTES_MAX).await;
-        let reply = replied.map_err(|error| Setback::later(format!("the provider of tokens {server} {error}")))?;
+        let reply = replied
+            .and_then(Reply::intact)
+            .map_err(|error| Setback::later(format!("the provider of tokens {server} {error}")))?;
         if !reply.status.is_success() {
             let remedy = format!("Check {}, oauth2.client.id and oauth2.client.secret", self.url_setting);
             return Err(Setback::of_reply(server, &reply, secrets, &remedy));

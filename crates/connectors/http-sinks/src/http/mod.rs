@@ -19,6 +19,7 @@ use data_encoding::BASE64URL_NOPAD;
 use options::Options;
 use ottla_connector::class::Configured;
 use ottla_connector::{About, Done, Properties, Settings, Sink, TopicPartition};
+use ottla_net::http::escape;
 use poster::Poster;
 use reporter::Reporter;
 use std::marker::PhantomData;
@@ -35,6 +36,8 @@ pub(crate) trait Original: Settings + Send + Sync + 'static {
 
 pub(crate) struct HttpSink<O> {
     options: Arc<Options>,
+    /// Begins each `Idempotency-Key`, so that a service does not take the requests of two connectors for repetitions.
+    key_prefix: String,
     /// It starts with the first writer, because it creates topics.
     reporter: OnceCell<Arc<Reporter>>,
     original: PhantomData<O>,
@@ -50,7 +53,8 @@ impl<O: Original> Sink for HttpSink<O> {
     async fn open(Configured { rows, given }: Configured<O>) -> Done<Self> {
         let options = Arc::new(rows.options(&given)?.checked()?);
         options.note_doubts();
-        Ok(HttpSink { options, reporter: OnceCell::new(), original: PhantomData })
+        let key_prefix = given.get("name").map(|name| format!("{}:", escape(name))).unwrap_or_default();
+        Ok(HttpSink { options, key_prefix, reporter: OnceCell::new(), original: PhantomData })
     }
 
     async fn write(&self, partition: &TopicPartition) -> Done<(Paced<Poster>, Option<i64>)> {
@@ -74,7 +78,7 @@ impl<O> HttpSink<O> {
             Some(reports) => Some(self.reporter.get_or_try_init(|| Box::pin(Reporter::start(reports))).await?.clone()),
             None => None,
         };
-        let source = format!("{topic}:{}", partition.partition);
+        let source = format!("{}{topic}:{}", self.key_prefix, partition.partition);
         let poster = Poster::new(self.options.clone(), partition.clone(), source, reporter);
         Ok((Paced::new(poster, self.options.first_pause), None))
     }

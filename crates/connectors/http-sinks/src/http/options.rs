@@ -20,12 +20,14 @@ pub(super) const PAUSE: Setting = Setting::new("retry.backoff.ms", Kind::Int, "3
     .valid(Valid::AtLeast(0))
     .doc("First pause before a request is repeated. It doubles up to 10 s.");
 pub(super) const STATUSES: Setting = Setting::new("retry.on.status.codes", Kind::String, "408,429,500-")
-    .doc("Statuses and ranges after which a request is repeated: 5xx without end, and others max.retries times. 408, 429 and 502 to 504 are always repeated without end.");
+    .doc("Statuses and ranges after which a request is repeated: 5xx without end, and others max.retries times. 402, 408, 425, 429 and 502 to 504 are always repeated without end.");
 pub(super) const TOKEN_URL_DOC: &str = "URL that gives tokens for the client credentials of OAuth 2.";
 pub(super) const CLIENT_ID: Setting =
     Setting::new("oauth2.client.id", Kind::String, "").doc("The client's id in OAuth 2.");
 pub(super) const CLIENT_SECRET: Setting =
     Setting::new("oauth2.client.secret", Kind::Password, "").doc("The client's secret in OAuth 2.");
+pub(super) const AUDIENCE: Setting = Setting::new("oauth2.client.audience", Kind::String, "")
+    .doc("Audience in the request for a token; none if it is empty.");
 
 pub(super) const fn retries(default: &'static str) -> Setting {
     Setting::new("max.retries", Kind::Int, default)

@@ -3,7 +3,7 @@
 use super::headers::Forwarder;
 use super::options::{Options, Tombstones};
 use super::reporter::{Report, Reporter, Subject};
-use crate::client::{Connection, Reply, Secrets};
+use crate::client::{CallError, Connection, Reply, Secrets};
 use crate::delivery::{Courier, Handling, Limit, Pending, Setback, describe};
 use crate::json::Json;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
@@ -18,6 +18,8 @@ const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const BODY_BYTES_MAX: usize = 5 << 20;
 /// The rest of a response is not read. Even as a JSON string, this much fits into a report.
 const RESPONSE_BYTES_MAX: usize = 128 << 10;
+/// The service may carry a request out each time that its response cannot be parsed.
+const UNREADABLE_MAX: u32 = 3;
 const JAVA_TEXT: &str =
     "values are sent as Java's text, such as {n=1} or Struct{n=1}. For JSON, set request.body.format=json";
 
@@ -32,6 +34,8 @@ pub(crate) struct Poster {
     limit: Limit,
     /// The repetitions of the first pending record that count against `max.retries`.
     retries: u32,
+    /// The responses in a row that were no HTTP.
+    unreadable: u32,
     /// The token of the last request.
     token: Option<HeaderValue>,
     reporter: Option<Arc<Reporter>>,
@@ -69,6 +73,7 @@ impl Poster {
             forwarder: Forwarder::new(),
             limit: Limit::new(options.records_max),
             retries: 0,
+            unreadable: 0,
             token: None,
             reporter,
             unreported: None,
@@ -147,7 +152,15 @@ impl Poster {
             self.token = Some(token);
         }
         let replied = self.connection.call(request, RESPONSE_BYTES_MAX).await;
-        replied.map_err(|error| Setback::of_call(&options.server, &error))
+        let is_unreadable = matches!(&replied, Err(CallError::Broken(error)) if error.is_parse());
+        self.unreadable = if is_unreadable { self.unreadable + 1 } else { 0 };
+        replied.map_err(|error| match self.unreadable {
+            ..UNREADABLE_MAX => Setback::of_call(&options.server, &error),
+            count => Setback::Stuck(format!(
+                "{} {error}. It may have carried the request out {count} times. Check {}, or correct the service",
+                options.server, options.url_setting
+            )),
+        })
     }
 
     fn secrets(&self) -> Secrets {
@@ -162,7 +175,9 @@ impl Poster {
         let secrets = self.secrets();
         let status = reply.status.as_u16();
         let is_listed = retried.has(status);
-        if matches!(status, 408 | 429 | 502..=504) {
+        // Some services send the header with every response, so it counts only where a wait can change the status.
+        let is_put_off = matches!(status, 403 | 409 | 413 | 420 | 423) && reply.has_retry_after();
+        if is_put_off || matches!(status, 402 | 408 | 425 | 429 | 502..=504) {
             return Err(Setback::busy(server, reply, &secrets));
         }
         if reply.is_passing() && is_listed {
@@ -181,7 +196,8 @@ impl Poster {
             404 if self.options.target.varies() => {
                 format!("Check {url_setting}, or set behavior.on.error=log to skip such records")
             }
-            ..=399 | 404 | 405 => format!("Check {url_setting} and the method"),
+            410 if self.options.target.varies() => return Ok(()),
+            ..=399 | 404 | 405 | 410 | 421 | 426 => format!("Check {url_setting} and the method"),
             401 | 403 | 407 => "Check the settings of the login, and the privileges that it has".to_owned(),
             415 => "Check the header Content-Type and the format of the body".to_owned(),
             _ => return Ok(()),
@@ -192,6 +208,10 @@ impl Poster {
     async fn refuse(&mut self, post: &Post, reply: &Reply, pending: &mut Pending<'_>) -> Result<(), Setback> {
         let secrets = self.secrets();
         let why = describe(&self.options.server, reply, &secrets);
+        // After a crash, a service may refuse many records in a row because it has them.
+        if !matches!(reply.status, StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED) {
+            pending.note_refused(pending.records[0].0, &self.options.refused.bad(&why))?;
+        }
         let response = secrets.excerpt(&reply.body);
         let headers = vec![
             ("response_content", response.clone()),
@@ -214,6 +234,7 @@ impl Poster {
     }
 
     async fn accept(&mut self, count: usize, reply: Reply, pending: &mut Pending<'_>) {
+        pending.note_accepted(pending.records[count - 1].0);
         let report = Report::Result { response: reply.body };
         for (offset, record) in pending.records.drain(..count) {
             self.report(offset, record.timestamp, &report).await;

@@ -1,5 +1,6 @@
 //! Turns a record into the lines of a bulk request. Its texts reach them only as JSON strings.
 
+use super::alias::Address;
 use super::document::Documents;
 use super::options::{Ids, Options, Routing, Tombstones};
 use crate::delivery::Bad;
@@ -12,6 +13,8 @@ use serde_json::Value as Json;
 const ID_BYTES_MAX: usize = 512;
 /// How often the server repeats an upsert that meets another writer's.
 const UPSERT_RETRIES: u8 = 5;
+/// About the bytes of an item beside its index, its id and its document.
+const HEAD_BYTES: usize = 80;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verb {
@@ -22,32 +25,44 @@ pub(super) enum Verb {
 }
 
 /// What a record does to a document.
-#[derive(Serialize)]
 pub(super) struct Action {
-    #[serde(skip)]
     pub(super) verb: Verb,
-    /// Whether the id is `topic+partition+offset`.
-    #[serde(skip)]
-    pub(super) has_place_id: bool,
-    #[serde(rename = "_index")]
+    /// Where its id comes from.
+    pub(super) ids: Ids,
+    /// The name of the topic's index, alias or data stream.
     pub(super) index: String,
-    #[serde(rename = "_id", skip_serializing_if = "Option::is_none")]
+    /// The indexes behind that name if it is an alias. The request has an item for each.
+    pub(super) addresses: Vec<Address>,
     pub(super) id: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    routing: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) routing: Option<String>,
     pub(super) version: Option<i64>,
+    /// Empty for a delete.
+    document: Vec<u8>,
+}
+
+/// The first line of an item.
+#[derive(Serialize)]
+struct Head<'a> {
+    #[serde(rename = "_index")]
+    index: &'a str,
+    #[serde(rename = "_id", skip_serializing_if = "Option::is_none")]
+    id: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    routing: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     version_type: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_on_conflict: Option<u8>,
 }
 
-/// The body of a bulk request.
-pub(super) struct Lines<'a> {
+/// Makes the actions of a bulk request.
+pub(super) struct Actions<'a> {
     pub(super) options: &'a Options,
     pub(super) documents: &'a mut Documents,
-    pub(super) bytes: Vec<u8>,
+    /// About the size of their lines.
+    pub(super) bytes: usize,
 }
 
 /// Returns None for a tombstone that does nothing.
@@ -67,9 +82,8 @@ pub(super) fn verb(options: &Options, record: &Record) -> Result<Option<Verb>, B
     }
 }
 
-impl Lines<'_> {
-    /// Appends the lines of a record, or nothing if it is bad.
-    pub(super) fn push(&mut self, verb: Verb, index: String, offset: i64, record: &Record) -> Result<Action, Bad> {
+impl Actions<'_> {
+    pub(super) fn make(&mut self, verb: Verb, index: String, offset: i64, record: &Record) -> Result<Action, Bad> {
         let options = self.options;
         let invalid = |bad| options.invalid.of(bad);
         let document = (verb != Verb::Delete).then(|| self.documents.encode(options, record));
@@ -84,28 +98,57 @@ impl Lines<'_> {
         let version = version(options, verb, offset, record).map_err(invalid)?;
         let action = Action {
             verb,
-            has_place_id: ids(options, record) == Ids::Place,
+            ids: ids(options, record),
+            addresses: Vec::new(),
             index,
             id: id(options, offset, record).map_err(invalid)?,
             routing: routing(&options.routing, record, document.as_deref()).map_err(invalid)?,
             version,
-            version_type: version.map(|_| "external"),
-            retry_on_conflict: (verb == Verb::Update).then_some(UPSERT_RETRIES),
+            document: document.unwrap_or_default(),
         };
-        self.write(&action, document.as_deref().unwrap_or_default());
+        self.bytes +=
+            HEAD_BYTES + action.index.len() + action.id.as_ref().map_or(0, String::len) + action.document.len();
         Ok(action)
     }
+}
 
-    fn write(&mut self, action: &Action, document: &[u8]) {
-        let [head, before, after] = match action.verb {
+impl Action {
+    /// Returns whether an earlier record may have written its document.
+    pub(super) fn may_meet_document(&self) -> bool {
+        self.ids == Ids::Key && self.verb != Verb::Create
+    }
+
+    pub(super) fn item_count(&self) -> usize {
+        self.addresses.len().max(1)
+    }
+
+    /// Appends its items to the body of a bulk request.
+    pub(super) fn write(&self, options: &Options, lines: &mut Vec<u8>) {
+        // A delete or an edit by hand raises the version by one, which may be the offset of the key's next record.
+        let version_type = if options.version_header.is_some() { "external" } else { "external_gte" };
+        for address in (0..self.item_count()).map(|at| self.addresses.get(at)) {
+            let head = Head {
+                index: address.map_or(&self.index, |address| &address.index),
+                id: self.id.as_deref(),
+                routing: self.routing.as_deref().or(address.and_then(|address| address.routing.as_deref())),
+                version: self.version,
+                version_type: self.version.map(|_| version_type),
+                retry_on_conflict: (self.verb == Verb::Update).then_some(UPSERT_RETRIES),
+            };
+            self.write_item(&head, lines);
+        }
+    }
+
+    fn write_item(&self, head: &Head<'_>, lines: &mut Vec<u8>) {
+        let [opening, before, after] = match self.verb {
             Verb::Index => [r#"{"index":"#, "}\n", "\n"],
             Verb::Create => [r#"{"create":"#, "}\n", "\n"],
             Verb::Update => [r#"{"update":"#, "}\n{\"doc_as_upsert\":true,\"doc\":", "}\n"],
             Verb::Delete => [r#"{"delete":"#, "}\n", ""],
         };
-        self.bytes.extend_from_slice(head.as_bytes());
-        serde_json::to_writer(&mut self.bytes, action).expect("a Vec takes all bytes");
-        [before.as_bytes(), document, after.as_bytes()].iter().for_each(|part| self.bytes.extend_from_slice(part));
+        lines.extend_from_slice(opening.as_bytes());
+        serde_json::to_writer(&mut *lines, head).expect("a Vec takes all bytes");
+        [before.as_bytes(), &self.document, after.as_bytes()].iter().for_each(|part| lines.extend_from_slice(part));
     }
 }
 

@@ -1,11 +1,12 @@
 //! Writes the records of one partition in bulk requests, one at a time.
 
-use super::action::{self, Action, Lines};
+use super::action::{self, Action, Actions};
+use super::alias::Alias;
 use super::cluster::{CHECK_LOGIN, Cluster};
 use super::collision::{Collisions, Sent};
 use super::document::{Documents, contains_decimals};
 use super::index;
-use super::options::Options;
+use super::options::{Ids, Options};
 use super::outcome::{self, Item, Outcome};
 use crate::client::CallError;
 use crate::delivery::{Bad, Courier, Limit, Pending, Setback, describe};
@@ -18,7 +19,7 @@ const PREPARED_MAX: usize = 4096;
 const CONFLICTS: Metric = Metric::counter(
     "kafka_connect_search_version_conflicts_total",
     Unit::Records,
-    "Records that were not written, because their document has the same or a higher version",
+    "Records that were not written, because their document exists or has a higher version",
 )
 .with_labels(&["connector", "task"]);
 const BASE64_DECIMALS: &str = "decimals are written as Base64, because the schema is ignored. \
@@ -33,6 +34,8 @@ pub(crate) struct Bulks {
     prepared: BTreeMap<String, bool>,
     /// Those that were prepared before a rest. The server would create a deleted one again without its mapping.
     rested: BTreeMap<String, bool>,
+    /// The prepared names that are known to be no alias.
+    plain: BTreeSet<String>,
     collisions: Collisions,
 }
 
@@ -49,10 +52,7 @@ enum Plan {
         index: String,
         schema: Option<Arc<Schema>>,
     },
-    Send {
-        steps: Vec<Step>,
-        lines: Vec<u8>,
-    },
+    Send(Vec<Step>),
 }
 
 /// What the results of one request add up to.
@@ -76,13 +76,14 @@ impl Bulks {
             limit,
             prepared: BTreeMap::new(),
             rested: BTreeMap::new(),
+            plain: BTreeSet::new(),
             collisions,
         }
     }
 
     fn plan(&mut self, pending: &Pending<'_>) -> Plan {
         let options = &*self.options;
-        let mut lines = Lines { options, documents: &mut self.documents, bytes: Vec::new() };
+        let mut actions = Actions { options, documents: &mut self.documents, bytes: 0 };
         let mut steps = Vec::new();
         for (offset, record) in pending.records.iter().take(self.limit.get()) {
             let named = |verb| index::name(&options.names, &record.topic).map(|index| (verb, index));
@@ -96,18 +97,18 @@ impl Bulks {
                         }
                         break;
                     }
-                    lines.push(verb, index, *offset, record).map_or_else(Step::Skip, Step::Send)
+                    actions.make(verb, index, *offset, record).map_or_else(Step::Skip, Step::Send)
                 }
                 Ok(None) => Step::Pass,
                 Err(bad) => Step::Skip(options.invalid.of(bad)),
             };
             let is_fatal = matches!(&step, Step::Skip(bad) if pending.is_fatal(bad));
             steps.push(step);
-            if is_fatal || lines.bytes.len() >= options.bytes_max {
+            if is_fatal || actions.bytes >= options.bytes_max {
                 break;
             }
         }
-        Plan::Send { steps, lines: lines.bytes }
+        Plan::Send(steps)
     }
 
     async fn prepare(&mut self, index: String, schema: Option<&Schema>) -> Result<(), Setback> {
@@ -121,12 +122,36 @@ impl Bulks {
         if self.prepared.len() == PREPARED_MAX {
             self.prepared.clear();
         }
+        self.plain.retain(|name| self.prepared.contains_key(name));
         self.prepared.insert(index, is_mapped);
         Ok(())
     }
 
-    async fn write(&mut self, steps: Vec<Step>, lines: Vec<u8>, pending: &mut Pending<'_>) -> Result<(), Setback> {
-        let count = steps.iter().filter(|step| matches!(step, Step::Send(_))).count();
+    /// An alias is read before each request, because it may roll over at any time.
+    async fn direct(&mut self, steps: &mut [Step]) -> Result<(), Setback> {
+        let mut by_name: BTreeMap<String, Vec<&mut Action>> = BTreeMap::new();
+        for step in steps {
+            if let Step::Send(action) = step
+                && action.may_meet_document()
+                && !self.plain.contains(&action.index)
+            {
+                by_name.entry(action.index.clone()).or_default().push(action);
+            }
+        }
+        for (name, mut actions) in by_name {
+            match Alias::read(&mut self.cluster, &self.options, &name).await? {
+                Some(alias) => alias.direct(&mut self.cluster, &mut actions).await?,
+                None => drop(self.plain.insert(name)),
+            }
+        }
+        Ok(())
+    }
+
+    async fn write(&mut self, mut steps: Vec<Step>, pending: &mut Pending<'_>) -> Result<(), Setback> {
+        Box::pin(self.direct(&mut steps)).await?;
+        let mut lines = Vec::new();
+        steps.iter().filter_map(Step::action).for_each(|action| action.write(&self.options, &mut lines));
+        let count = steps.iter().filter_map(Step::action).map(Action::item_count).sum();
         if count == 0 {
             return self.settle(steps, Vec::new(), pending);
         }
@@ -146,16 +171,18 @@ impl Bulks {
             // The halves of the request find the document.
             400 | 413 if steps.len() > 1 => Ok(()),
             _ if is_of_document => {
-                self.settle(vec![Step::Skip(self.options.malformed.bad(described))], Vec::new(), pending)
+                let bad = self.options.malformed.bad(described);
+                pending.note_refused(pending.records[0].0, &bad)?;
+                self.settle(vec![Step::Skip(bad)], Vec::new(), pending)
             }
             _ => Err(self.cluster.setback(&reply)),
         }
     }
 
-    /// Removes the records that are done. There is an item for each step that was sent.
+    /// Removes the records that are done.
     fn settle(&mut self, steps: Vec<Step>, items: Vec<Item>, pending: &mut Pending<'_>) -> Result<(), Setback> {
         let mut tally = Tally::default();
-        let mut items = items.into_iter();
+        let mut items = one_for_each_action(&steps, items, pending).into_iter();
         let count = steps.len();
         for step in steps {
             let (offset, record) = pending.records.pop_front().expect("each step has its record");
@@ -184,7 +211,7 @@ impl Bulks {
     fn note_collision(&mut self, sent: &Sent<'_>) {
         if sent.item.outcome(sent.action.verb) == Outcome::Conflict {
             self.collisions.refused(&self.options, sent);
-        } else if sent.action.has_place_id && sent.item.has_replaced() {
+        } else if sent.action.ids == Ids::Place && sent.item.has_replaced() {
             self.collisions.replaced(&self.options, sent);
         }
     }
@@ -204,7 +231,7 @@ impl Bulks {
         let settled = match (outcome, self.options.conflicts) {
             (Outcome::Stored, _) | (Outcome::Conflict, None) => Ok(()),
             (Outcome::Conflict, Some(policy)) => pending.skip(offset, &policy.bad(reason())),
-            (Outcome::Refused, _) => pending.skip(offset, &self.options.malformed.bad(reason())),
+            (Outcome::Refused, _) => pending.skip_refused(offset, &self.options.malformed.bad(reason())),
             (Outcome::Later, _) => Err(Setback::later(reason())),
             (Outcome::Forbidden, _) => Err(Setback::Stuck(format!("{}. {CHECK_LOGIN}", reason()))),
         };
@@ -230,7 +257,7 @@ impl Courier for Bulks {
     async fn send(&mut self, pending: &mut Pending<'_>) -> Result<(), Setback> {
         match self.plan(pending) {
             Plan::Prepare { index, schema } => self.prepare(index, schema.as_deref()).await,
-            Plan::Send { steps, lines } => self.write(steps, lines, pending).await,
+            Plan::Send(steps) => self.write(steps, pending).await,
         }
     }
 
@@ -241,12 +268,32 @@ impl Courier for Bulks {
     }
 }
 
+impl Step {
+    fn action(&self) -> Option<&Action> {
+        if let Step::Send(action) = self { Some(action) } else { None }
+    }
+}
+
 impl Tally {
     /// The first setback counts, so that the records before a fault are stored first.
     fn keep(&mut self, record: (i64, Record), setback: Option<Setback>) {
         self.kept.push(record);
         self.setback = self.setback.take().or(setback);
     }
+}
+
+/// Returns the worst item of each action. It notes the accepted records, so that the refused ones before them count as bad.
+fn one_for_each_action(steps: &[Step], items: Vec<Item>, pending: &mut Pending<'_>) -> Vec<Item> {
+    let mut items = items.into_iter();
+    let mut chosen = Vec::new();
+    for (at, action) in steps.iter().enumerate().filter_map(|(at, step)| Some((at, step.action()?))) {
+        let worst = items.by_ref().take(action.item_count()).max_by_key(|item| item.outcome(action.verb));
+        if worst.as_ref().is_some_and(|item| item.outcome(action.verb) == Outcome::Stored) {
+            pending.note_accepted(pending.records[at].0);
+        }
+        chosen.extend(worst);
+    }
+    chosen
 }
 
 fn warn_of_decimals(options: &Options, record: &Record) {

@@ -97,7 +97,7 @@ impl Cluster {
     }
 
     async fn send(&mut self, request: Request) -> Result<Reply, CallError> {
-        let replied = self.connection.call(request, RESPONSE_BYTES_MAX).await;
+        let replied = self.connection.call(request, RESPONSE_BYTES_MAX).await.and_then(Reply::intact);
         self.has_failed = !replied.as_ref().is_ok_and(|reply| !reply.status.is_server_error());
         replied
     }

@@ -1,7 +1,7 @@
 //! Tells the operator about records that meet a document with their id, where that can lose data.
 
 use super::action::{Action, Verb};
-use super::options::Options;
+use super::options::{Ids, Options};
 use super::outcome::Item;
 use ottla_connector::{Record, TopicPartition, Wait, begin_wait};
 
@@ -34,7 +34,7 @@ impl Collisions {
     pub(super) fn refused(&mut self, options: &Options, sent: &Sent<'_>) {
         let what = || format!("was not written ({})", options.secrets.excerpt(sent.item.reason().as_bytes()));
         let causes = match sent.action.verb {
-            Verb::Create if !sent.action.has_place_id => {
+            Verb::Create if sent.action.ids != Ids::Place => {
                 "Otherwise the data stream already has this key, and keeps only its first record: set key.ignore=true"
             }
             Verb::Index | Verb::Delete if options.version_header.is_some() => {

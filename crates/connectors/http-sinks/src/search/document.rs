@@ -56,11 +56,11 @@ fn contains_entries(schema: &Schema, is_compact: bool) -> bool {
     inner.any(|inner| contains_entries(inner, is_compact))
 }
 
-/// Returns the value without its schema, with the defaults in place and such maps as arrays of entries.
+/// Returns the value without its schema, with the defaults of required fields, and such maps as arrays of entries.
 fn with_entries(schema: &Schema, value: &Value, is_compact: bool) -> Value {
     let of = |schema: &Schema, value: &Value| with_entries(schema, value, is_compact);
     let name = |name: &str| Value::String(name.to_owned());
-    match (&schema.kind, if *value == Value::Null { &schema.default } else { value }) {
+    match (&schema.kind, if *value == Value::Null && !schema.is_optional { &schema.default } else { value }) {
         (Type::Array(item), Value::Array(items)) => Value::Array(items.iter().map(|value| of(item, value)).collect()),
         (Type::Struct(fields), Value::Struct(values)) => Value::Map(
             fields.iter().zip(values).map(|(field, value)| (name(&field.name), of(&field.schema, value))).collect(),

@@ -1,12 +1,13 @@
 //! The search sink: records become documents of OpenSearch or Elasticsearch.
 //!
 //! Why a record that is written again changes nothing:
-//! - If its key is the id, its offset is the document's external version, and the server refuses all but higher ones.
+//! - If its key is the id, its offset is the document's external version, and the server refuses lower ones.
 //! - If its place in the topic is the id, it replaces its own document.
 //! - Upserts have no version. Those of one id are repeated in their order, from the first that has failed.
 
 mod action;
 mod aiven;
+mod alias;
 mod bulk;
 mod cluster;
 mod collision;

@@ -7,11 +7,12 @@ use serde_json::Value as Json;
 /// The causes of errors that are shown.
 const CAUSES_MAX: usize = 4;
 /// Errors of a whole index, which would refuse each further document too, until an operator acts.
-const OF_INDEX: [&str; 5] = [
+const OF_INDEX: [&str; 6] = [
     "cluster_block_exception",
     "index_closed_exception",
     "index_not_found_exception",
     "invalid_index_name_exception",
+    "routing_missing_exception",
     "validation_exception",
 ];
 /// The same among the reasons of `illegal_argument_exception`.
@@ -36,7 +37,8 @@ pub(super) struct Item {
     error: Json,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// From the best to the worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Outcome {
     Stored,
     /// The index has this record's document or a newer one.

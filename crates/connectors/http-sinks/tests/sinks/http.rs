@@ -1,6 +1,6 @@
 use crate::log;
 use crate::mock::{Answer, Mock, closed_port, status, with_header};
-use crate::task::{Task, record, refusal};
+use crate::task::{Task, kept_null, record, refusal};
 use ottla_connector::{Data, Record};
 use std::time::{Duration, Instant};
 
@@ -137,6 +137,55 @@ async fn endless_response_counts_by_its_status() {
 }
 
 #[tokio::test]
+async fn response_of_an_odd_form_counts_by_its_status() {
+    let many = "A: b\r\n".repeat(200) + "C: d";
+    let headers =
+        ["Server: old\r\n gateway", "Server : old", "no colon", &many].map(|header| with_header(200, header, ""));
+    let chunks = Answer::Bytes("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nno size\r\n".into());
+    let service = Mock::answering([&headers[..], &[chunks]].concat());
+    open(&service, "/").await.put(letters("abcdef")).await.unwrap();
+    assert_eq!(service.bodies().concat(), "abcdef");
+}
+
+#[tokio::test]
+async fn responses_that_stay_unreadable_stop_the_task() {
+    let service = Mock::start(|_| with_header(200, "Content-Length: many", ""));
+    assert!(open(&service, "/ errors.tolerance=all").await.stuck(letters("ab")).await.contains("no valid response"));
+    assert_eq!(service.bodies().concat(), "aaa");
+}
+
+#[tokio::test]
+async fn status_about_the_account_or_the_moment_skips_no_record() {
+    let service = Mock::answering([status(402, ""), status(425, ""), with_header(409, "Retry-After: 0", "")]);
+    open(&service, "/ errors.tolerance=all").await.put(letters("ab")).await.unwrap();
+    assert_eq!(service.bodies().concat(), "aaaab");
+}
+
+#[tokio::test]
+async fn refusals_in_a_row_end_the_skipping_unless_they_are_conflicts() {
+    for (code, barrier, requests) in [(400, Some(0), 11), (409, None, 20)] {
+        let service = Mock::start(move |_| status(code, ""));
+        let mut task = open(&service, "/ behavior.on.error=log").await;
+        assert_eq!(task.put(letters(&"a".repeat(20))).await.is_ok(), barrier.is_none());
+        assert_eq!((task.batch.refusals.barrier(), service.seen().len()), (barrier, requests));
+    }
+}
+
+#[tokio::test]
+async fn key_of_a_request_names_its_connector() {
+    let service = Mock::answering([]);
+    open(&service, "/ name=mails:ü").await.put(letters("a")).await.unwrap();
+    assert_eq!(service.seen()[0].header("idempotency-key"), Some("mails%3A%C3%BC:t:0:0-0"));
+}
+
+#[tokio::test]
+async fn null_that_the_converter_has_kept_stays_in_the_body() {
+    let service = Mock::answering([]);
+    open(&service, "/ request.body.format=json").await.put([kept_null()]).await.unwrap();
+    assert_eq!(service.bodies(), [r#"[{"n":null}]"#]);
+}
+
+#[tokio::test]
 async fn refused_record_of_a_batch_is_the_only_dead_letter() {
     let service = Mock::start(|seen| if seen.text().contains('c') { status(422, "no\nc") } else { status(200, "") });
     let mut task = open(&service, "/ batch.max.size=5 errors.tolerance=all").await;
@@ -160,7 +209,7 @@ async fn listed_statuses_decide_what_is_repeated() {
 #[tokio::test]
 async fn wrong_setting_drains_no_topic_and_no_redirection_is_followed() {
     let other = Mock::answering([]);
-    for code in [301, 307, 401, 403, 404, 405, 415] {
+    for code in [301, 307, 401, 403, 404, 405, 410, 415, 421, 426] {
         let service = Mock::answering([with_header(code, &format!("Location: {}", other.url), "")]);
         let mut task = open(&service, "/ errors.tolerance=all behavior.on.error=log").await;
         assert!(task.stuck(letters("a")).await.contains(&format!("status {code}.")) && task.rejected().is_empty());
@@ -197,10 +246,12 @@ async fn provider_may_be_busy_but_not_refuse_or_redirect() {
         status(200, r#"{"t":"a\r\nb"}"#),
         status(200, r#"{"t":"good"}"#),
     ]);
-    let settings =
-        format!("{} oauth2.token.property=t oauth2.client.auth.mode=url oauth2.client.scope=", oauth(&provider));
+    let settings = format!(
+        "{} oauth2.token.property=t oauth2.client.auth.mode=url oauth2.client.scope= oauth2.client.audience=shop",
+        oauth(&provider)
+    );
     open(&service, &settings).await.put(letters("a")).await.unwrap();
-    assert_eq!(provider.bodies()[3], "grant_type=client_credentials&client_id=me&client_secret=hunter2");
+    assert_eq!(provider.bodies()[3], "grant_type=client_credentials&audience=shop&client_id=me&client_secret=hunter2");
     for code in [400, 307] {
         let provider = Mock::answering([with_header(code, &format!("Location: {}", service.url), "bad hunter2")]);
         let why = open(&service, &oauth(&provider)).await.stuck(letters("a")).await;

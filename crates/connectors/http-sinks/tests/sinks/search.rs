@@ -1,5 +1,5 @@
 use crate::mock::{Answer, Mock, Seen, closed_port, status, with_header};
-use crate::task::{Task, record, refusal};
+use crate::task::{Task, kept_null, record, refusal};
 use ottla_connector::data::{Field, Type};
 use ottla_connector::{Data, Record, Schema, Value};
 use serde_json::{Value as Json, json};
@@ -68,10 +68,43 @@ async fn key_is_the_id_and_offset_is_the_version_over_one_connection() {
     let mut task = open(CONFLUENT, &node, "behavior.on.null.values=delete batch.size=1").await;
     task.put([record("a", r#"{"n":1}"#), record("a", "null")]).await.unwrap();
     let bulks = bulks(&node);
-    let action = |version| json!({"_index": "t", "_id": "a", "version": version, "version_type": "external"});
+    let action = |version| json!({"_index": "t", "_id": "a", "version": version, "version_type": "external_gte"});
     assert_eq!(lines(&bulks[0]), [json!({"index": action(0)}), json!({"n": 1})]);
     assert_eq!(lines(&bulks[1]), [json!({"delete": action(1)})]);
     assert_eq!(bulks[0].connection, bulks[1].connection);
+}
+
+#[tokio::test]
+async fn null_that_the_converter_has_kept_stays_in_the_document() {
+    let node = node([]);
+    open(CONFLUENT, &node, "").await.put([kept_null()]).await.unwrap();
+    assert_eq!(lines(&bulks(&node)[0])[1], json!({"n": null}));
+}
+
+#[tokio::test]
+async fn refused_documents_are_bad_only_if_they_are_few_or_a_later_one_is_stored() {
+    let refused = "400:mapper_parsing_exception ".repeat(20);
+    let node = node([results(&format!("{refused} 201")), results(&refused)]);
+    let mut task = open(CONFLUENT, &node, "errors.tolerance=all").await;
+    task.put(documents(&"a".repeat(21))).await.unwrap();
+    assert_eq!(task.rejected().len(), 20);
+    task.stuck(documents(&"a".repeat(20))).await;
+    assert_eq!(task.batch.refusals.barrier(), Some(21));
+}
+
+#[tokio::test]
+async fn action_goes_to_each_index_behind_an_alias_that_has_its_document() {
+    let alias = json!({"old": {"aliases": {"t": {}}}, "new": {"aliases": {"t": {"is_write_index": true}}}});
+    let found = [true, false, false, false, true, true].map(|found| json!({"found": found}));
+    let node = Mock::start(move |seen| match &seen.line {
+        line if line.contains("/_bulk") => stored(seen),
+        line if line.contains("/_mget") => status(200, &json!({"docs": found}).to_string()),
+        _ => status(200, &alias.to_string()),
+    });
+    open(CONFLUENT, &node, "").await.put(documents("abc")).await.unwrap();
+    let indexes: Vec<_> =
+        lines(&bulks(&node)[0]).iter().step_by(2).map(|line| line["index"]["_index"].clone()).collect();
+    assert_eq!((sent(&node), json!(indexes)), ("abcc".into(), json!(["old", "new", "old", "new"])));
 }
 
 #[tokio::test]

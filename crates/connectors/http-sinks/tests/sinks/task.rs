@@ -1,8 +1,10 @@
 //! Calls a sink as the worker does.
 
 use ottla_connector::context::Context;
+use ottla_connector::data::{Field, Type};
 use ottla_connector::plugin::{AnySink, AnyWriter, Instance};
-use ottla_connector::{Batch, Data, Done, Fault, Properties, Record, TopicPartition};
+use ottla_connector::refusals::Refusals;
+use ottla_connector::{Batch, Data, Done, Fault, Properties, Record, Schema, TopicPartition, Value};
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 
@@ -20,6 +22,15 @@ pub(crate) struct Task {
 pub(crate) fn record(key: &str, json: &str) -> Record {
     let value: Data = serde_json::from_str::<serde_json::Value>(json).unwrap().into();
     Record { partition: Some(0), timestamp: Some(7), ..Record::new("t", value).with_key(key) }
+}
+
+/// Returns a record with null in the optional field `n`, whose default is 10.
+pub(crate) fn kept_null() -> Record {
+    let field = Field::new("n", Schema { default: Value::Int32(10), ..Schema::of(Type::Int32).optional() });
+    Record {
+        value: Data::new(Schema::of(Type::Struct([field].into())), Value::Struct(vec![Value::Null])),
+        ..record("a", "1")
+    }
 }
 
 /// Returns the fault of a config that must have one.
@@ -42,7 +53,11 @@ impl Task {
         let context = Context::current();
         let Instance::Sink(sink) = context.run(connector.code.open(&config)).await?.instance else { unreachable!() };
         let (writer, _) = context.run(sink.write(&TopicPartition::new("t", 0), None)).await?;
-        let batch = Batch { may_reject: config.contains_key("errors.tolerance"), ..Batch::new(Vec::new(), 0) };
+        let batch = Batch {
+            may_reject: config.contains_key("errors.tolerance"),
+            refusals: Refusals::up_to(Some(10)),
+            ..Batch::new(Vec::new(), 0)
+        };
         Ok(Task { context, sink, writer, batch, safe: 0 })
     }
 
