@@ -72,3 +72,22 @@ def refused(node: Node) -> None:
         until("the task has started again", lambda: server.log.read_text().count(", c0") > connections)
         server.publish("refused/a", [b"3", b"y" * 20_000, b"4"])
         worker.wait_for_values(["1", large, "2", "3", "4"])
+
+
+def shares(node: Node) -> None:
+    """A session is left by a reset of the offsets, by another client id, and by the deletion of its connector."""
+    shared = {"mqtt.topics": "$share/ottla/shares/#"}
+    with Mosquitto(node.directory / "shares") as server, SourceWorker(node, "shares") as worker:
+        worker.subscribe(server.uri, shared)
+        worker.call("PUT", "/connectors/shares/stop")
+        worker.wait_for("shares", "STOPPED")
+        assert worker.call("DELETE", "/connectors/shares/offsets").status == 200
+        worker.call("PUT", "/connectors/shares/resume")
+        until("the source has subscribed again", lambda: worker.offset().get("has_session"))
+        worker.configure("shares", worker.config(server.uri, shared | {"mqtt.client.id": "fixed"}))
+        until("the new id has subscribed", lambda: (offset := worker.offset())["client_id"] == "fixed" and offset["has_session"])
+        assert worker.call("DELETE", "/connectors/shares").status == 204
+        worker.name = "heir"
+        worker.subscribe(server.uri, shared)
+        server.publish("shares/a", [b"%d" % number for number in range(20)])
+        worker.wait_for_values([str(number) for number in range(20)])

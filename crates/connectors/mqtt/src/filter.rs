@@ -27,6 +27,10 @@ pub(crate) fn matches(filter: &str, topic: &str) -> bool {
     covers(unshared(filter), topic)
 }
 
+pub(crate) fn is_shared(filter: &str) -> bool {
+    unshared(filter) != filter
+}
+
 fn unshared(filter: &str) -> &str {
     let of_group = filter.strip_prefix("$share/").and_then(|rest| Some(rest.split_once('/')?.1));
     of_group.or(filter.strip_prefix("$queue/")).unwrap_or(filter)

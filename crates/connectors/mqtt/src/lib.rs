@@ -2,6 +2,7 @@
 #![forbid(unsafe_code)]
 
 mod filter;
+mod leave;
 mod link;
 mod login;
 mod options;
@@ -14,7 +15,7 @@ mod subscriber;
 use link::Broken;
 use options::Options;
 use ottla_connector::class::Configured;
-use ottla_connector::{About, Done, Fault, Source, host};
+use ottla_connector::{About, Departure, Done, Fault, Source, host};
 use serde::{Deserialize, Serialize};
 use session::{Cursor, new_client_id};
 use settings::MqttSettings;
@@ -46,6 +47,7 @@ impl Source for MqttSource {
         version: env!("CARGO_PKG_VERSION"),
     };
     const JAVA_TASK: Option<&'static str> = Some("io.confluent.connect.mqtt.MqttSourceTask");
+    const LEAVES: bool = true;
     type Settings = Configured<MqttSettings>;
     type Partition = Partition;
     type Cursor = Cursor;
@@ -86,6 +88,10 @@ impl Source for MqttSource {
             );
         }
         Ok(Subscriber::new(self.0.clone()))
+    }
+
+    async fn leave(Configured { rows, given }: Configured<MqttSettings>, cursor: Cursor, why: Departure) -> Done {
+        Box::pin(leave::leave(&Options::new(rows, &given)?, &cursor, why)).await
     }
 
     fn is_exactly_once(&self) -> bool {

@@ -22,12 +22,17 @@ use std::time::Duration;
 pub(crate) const TURN: Duration = Duration::from_millis(500);
 /// The longest wait while a commit is expected, because the reader learns of commits only between polls.
 const SHORT_TURN: Duration = Duration::from_millis(60);
+const ID_PREFIX: &str = "ottla";
+const ID_RANDOM_BYTES: usize = 9;
 
 /// The offset. It has no position, because the server keeps that in the session.
 #[derive(Serialize, Deserialize, Default, Clone, PartialEq, Eq)]
 #[serde(default)]
 pub(crate) struct Cursor {
     pub(crate) client_id: String,
+    /// The client id before a change of `mqtt.client.id`, until its session has given up its shared subscriptions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) former_id: Option<String>,
     /// The filters to which the session may be subscribed.
     pub(crate) filters: BTreeSet<String>,
     /// Whether the server has confirmed the subscriptions of a session that it is to keep.
@@ -60,9 +65,15 @@ struct Unacknowledged {
 
 /// Returns an id of at most 23 letters and digits, which every server must accept.
 pub(crate) fn new_client_id() -> String {
-    let mut bytes = [0; 9];
+    let mut bytes = [0; ID_RANDOM_BYTES];
     host().chance.fill("MQTT client id", &mut bytes);
-    format!("ottla{}", HEXLOWER.encode(&bytes))
+    format!("{ID_PREFIX}{}", HEXLOWER.encode(&bytes))
+}
+
+/// Returns whether an id is one of [`new_client_id`], which no other client uses.
+pub(crate) fn is_generated(id: &str) -> bool {
+    let random = id.strip_prefix(ID_PREFIX).and_then(|digits| HEXLOWER.decode(digits.as_bytes()).ok());
+    random.is_some_and(|bytes| bytes.len() == ID_RANDOM_BYTES)
 }
 
 impl Session {

@@ -1,5 +1,6 @@
 //! The reader. It connects again by itself, so that a server that is away causes no restart of the task.
 
+use crate::leave::give_up_shares;
 use crate::link::Broken;
 use crate::login::{Login, log_in};
 use crate::options::Options;
@@ -108,7 +109,8 @@ impl Subscriber {
     fn record(&mut self, cursor: &mut Cursor) {
         let settings = &self.options.settings;
         if !settings.client_id.is_empty() && settings.client_id != cursor.client_id {
-            cursor.client_id.clone_from(&settings.client_id);
+            let former = std::mem::replace(&mut cursor.client_id, settings.client_id.clone());
+            cursor.former_id = cursor.former_id.take().or(cursor.has_session.then_some(former));
             cursor.has_session = false;
         } else if cursor.client_id.is_empty() {
             cursor.client_id = new_client_id();
@@ -122,9 +124,17 @@ impl Subscriber {
 
     fn become_connecting(&mut self, pause: Duration, cursor: &Cursor) {
         let options = self.options.clone();
-        let client_id = cursor.client_id.clone();
+        let Cursor { client_id, former_id, filters, .. } = cursor.clone();
         let login = Box::pin(async move {
             host().sleep(pause).await;
+            if let Some(former) = former_id {
+                match give_up_shares(&options, &former, &filters).await {
+                    Err(Broken::Refused(why)) => tracing::error!(
+                        "the earlier session {former} still takes a share of the messages, because {why}. End it at the server"
+                    ),
+                    left => left?,
+                }
+            }
             log_in(&options, Identity { client_id: &client_id, is_clean: options.settings.is_clean }).await
         });
         self.state = State::Connecting { login, since: host().clock.monotonic() };
@@ -132,6 +142,7 @@ impl Subscriber {
 
     /// A lost session does not stop the task, because more messages would be lost without a subscription.
     fn become_connected(&mut self, login: Login, cursor: &mut Cursor) {
+        cursor.former_id = None;
         if cursor.has_session && !login.has_session {
             cursor.has_session = false;
             cursor.lost_sessions = cursor.lost_sessions.saturating_add(1);
