@@ -5,12 +5,13 @@ from functools import partial
 from ...connect import Checks
 from ..servers import EarlyMySql, MariaDb, MySql, Postgres
 from ..tables.bench import on_bench
-from . import certificates, matching, pooler, waits
+from . import certificates, demands, matching, pooler, waits
 
 
 def checks(_: argparse.Namespace) -> Checks:
     found: Checks = {
         "each sslmode does what psql does": on_bench(Postgres, certificates.OF_POSTGRES),
+        "options of the URL rule out servers and logins": on_bench(Postgres, [demands.options_are_honoured_or_refused]),
         "PgBouncer in transaction mode": on_bench(Postgres, pooler.STORIES),
         "a member of Group Replication delivers": waits.group_replication,
     }

@@ -4,7 +4,7 @@ import signal
 
 from ...connect.worker import Worker
 from ...waiting import until
-from .bench import WORKER, Bench, struct
+from .bench import JSON, WORKER, Bench, struct
 
 UPSERT = {"insert.mode": "upsert", "pk.mode": "record_key", "delete.enabled": "true"}
 UNAVAILABLE = "__debezium_unavailable_value"
@@ -67,6 +67,23 @@ def bad_rows_become_dead_letters(bench: Bench) -> None:
                          "errors.deadletterqueue.topic.replication.factor": "1"})
     bench.wait_for_rows("select n from picky order by n", [(at,) for at in range(len(bad))])
     assert len(bench.values("dead")) == len(bad), bench.values("dead")
+
+
+def table_that_refuses_every_row_drains_no_topic(bench: Bench) -> None:
+    bench.sql("create table closed (n int, constraint small check (n < 2))")
+    bench.send("closed", *((n, struct(n=n)) for n in range(5)))
+    bench.sink("closed", {"errors.tolerance": "all"})
+    bench.wait_for_rows("select count(*) from closed", [(2,)])
+    bench.send("closed", *((n, struct(n=n)) for n in range(5, 30)))
+    bench.fails_with("closed", "refuses every record", "from offset 2")
+    bench.sql("alter table closed drop constraint small")
+    bench.wait_for_rows("select n from closed order by n", [(n,) for n in range(30)])
+
+
+def null_stays_if_the_converter_keeps_it(bench: Bench) -> None:
+    bench.send("nulls", (1, struct(word=None).replace('"optional"', '"default": "usual", "optional"')))
+    bench.sink("nulls", {"auto.create": "true", "value.converter": JSON, "value.converter.replace.null.with.default": "false"})
+    bench.wait_for_rows("select word from nulls", [(None,)])
 
 
 def two_writers_apply_each_record_once(bench: Bench) -> None:
@@ -190,7 +207,8 @@ def restart_of_the_database_is_outlasted(bench: Bench) -> None:
 
 STORIES = [
     upserts_create_and_evolve_their_table, unavailable_values_stay, updates_add_no_rows, unique_values_change_their_owner,
-    bad_rows_become_dead_letters, two_writers_apply_each_record_once, frozen_writer_blocks_its_successor_only_for_a_while,
+    bad_rows_become_dead_letters, table_that_refuses_every_row_drains_no_topic, null_stays_if_the_converter_keeps_it,
+    two_writers_apply_each_record_once, frozen_writer_blocks_its_successor_only_for_a_while,
     changed_offsets_reach_the_target, user_of_a_java_connector_needs_no_further_privilege, bad_input_names_its_remedy,
     topic_that_is_made_anew_is_read_from_its_start, second_unique_index_merges_no_keys, generated_key_is_left_to_the_database,
     restart_of_the_database_is_outlasted,

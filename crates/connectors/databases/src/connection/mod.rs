@@ -2,6 +2,7 @@
 
 pub(crate) mod calendar;
 mod certificate;
+mod demands;
 mod dialect;
 pub(crate) mod mysql;
 mod pool;
@@ -12,6 +13,7 @@ mod tls;
 mod url;
 mod wait;
 
+pub(crate) use demands::Demands;
 pub(crate) use dialect::{Dialect, hex, unhex};
 pub(crate) use ottla_connector::class::Configured;
 pub(crate) use pool::Pool;
@@ -34,6 +36,8 @@ pub(crate) struct Endpoint {
     /// MySQL also connects without one.
     pub(crate) database: String,
     pub(crate) tls: Tls,
+    /// Only for PostgreSQL.
+    pub(crate) demands: Demands,
     /// Bounds the time from the first packet to the end of the login.
     pub(crate) connect_timeout: Duration,
     /// The name under which the server lists the session.

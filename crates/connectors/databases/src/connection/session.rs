@@ -24,6 +24,8 @@ pub(crate) struct Failure {
     pub(crate) cause: Cause,
     /// The server's text.
     pub(crate) message: String,
+    /// Whether a unique index has the values of the row already.
+    pub(crate) is_duplicate: bool,
     fault: Fault,
 }
 
@@ -163,7 +165,9 @@ impl Failure {
     pub(crate) fn of_postgres(endpoint: &Endpoint, error: ClientError) -> Failure {
         let refusal = match error {
             ClientError::Refused(refusal) => refusal,
-            ClientError::Broken(fault) => return Failure { cause: Cause::Server, message: fault.to_string(), fault },
+            ClientError::Broken(fault) => {
+                return Failure { cause: Cause::Server, is_duplicate: false, message: fault.to_string(), fault };
+            }
         };
         let state = refusal.sqlstate.as_str();
         let cause = match (state.get(..2), state) {
@@ -174,13 +178,13 @@ impl Failure {
             (Some("42" | "0A"), _) => Cause::Definition,
             _ => Cause::Server,
         };
-        Failure { cause, fault: refusal.fault(endpoint, &[]), message: refusal.message }
+        Failure { cause, is_duplicate: state == "23505", fault: refusal.fault(endpoint, &[]), message: refusal.message }
     }
 
     pub(crate) fn of_mysql(endpoint: &Endpoint, error: &mysql_async::Error) -> Failure {
         let fault = mysql::fault(endpoint, error);
         let mysql_async::Error::Server(server) = error else {
-            return Failure { cause: Cause::Server, message: error.to_string(), fault };
+            return Failure { cause: Cause::Server, is_duplicate: false, message: error.to_string(), fault };
         };
         let cause = match (server.state.get(..2), server.code) {
             (_, 1044 | 1142 | 1143 | 1227) => Cause::Privilege,
@@ -190,7 +194,7 @@ impl Failure {
             (Some("42"), _) => Cause::Definition,
             _ => Cause::Server,
         };
-        Failure { cause, message: server.message.clone(), fault }
+        Failure { cause, is_duplicate: server.code == 1062, message: server.message.clone(), fault }
     }
 
     /// Returns the fault, with a remedy if only a person can make the statement fit the tables.

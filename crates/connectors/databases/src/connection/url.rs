@@ -1,7 +1,7 @@
 //! The JDBC URLs of pgjdbc, Connector/J and MariaDB's driver.
 
 use super::tls::SYSTEM;
-use super::{Dialect, Endpoint, Identity, Names, SslMode, Store, Tls, is_host};
+use super::{Demands, Dialect, Endpoint, Identity, Names, SslMode, Store, Tls, is_host};
 use ottla_connector::{Done, Fault, Properties};
 use ottla_host::CollectTree;
 use std::time::Duration;
@@ -55,6 +55,7 @@ impl Url {
             password: parameters.any(&["password"]).unwrap_or_default(),
             database,
             tls: parameters.tls(url.starts_with("jdbc:mariadb:"))?,
+            demands: Demands::read("connection.url", |name| parameters.any(&[name]))?,
             connect_timeout: parameters.timeout(dialect),
             application: parameters.any(&["applicationname"]).unwrap_or_else(|| application.to_owned()),
             names: Names::JDBC,

@@ -1,7 +1,7 @@
 //! The settings of Debezium's connectors for MySQL and MariaDB that the other databases lack.
 
 use crate::changes::Patterns;
-use crate::connection::{Endpoint, Identity, Names, SslMode, Store, Tls};
+use crate::connection::{Demands, Endpoint, Identity, Names, SslMode, Store, Tls};
 use ottla_connector::{Done, Fault, Kind, Properties, Setting, Valid, settings};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -142,6 +142,7 @@ impl MySqlSettings {
             ..Tls::default()
         };
         Endpoint {
+            demands: Demands::default(),
             host: self.host.clone(),
             port: self.port,
             user: self.user.clone(),

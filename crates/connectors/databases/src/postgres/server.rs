@@ -46,7 +46,7 @@ pub(super) struct Stamp<'a> {
 impl Server {
     pub(super) async fn open(settings: PostgresSettings, common: Arc<Common>) -> Done<Server> {
         settings.check()?;
-        let endpoint = Arc::new(settings.endpoint());
+        let endpoint = Arc::new(settings.endpoint(&common.given)?);
         let facts =
             "SELECT current_setting('server_version_num'), current_setting('wal_level'), scale(0::money::numeric)";
         let [version, level, digits] = Connection::open(&endpoint, &[], &[]).await?.row(facts).await?;

@@ -3,8 +3,8 @@
 use super::types::{HstoreMode, IntervalMode};
 use crate::changes::choices;
 use crate::connection::unhex;
-use crate::connection::{Endpoint, Identity, Names, SslMode, Store, Tls};
-use ottla_connector::{Done, Fault, Kind, Setting, Valid, settings};
+use crate::connection::{Demands, Endpoint, Identity, Names, SslMode, Store, Tls};
+use ottla_connector::{Done, Fault, Kind, Properties, Setting, Valid, settings};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -123,7 +123,12 @@ impl PostgresSettings {
         }
     }
 
-    pub(super) fn endpoint(&self) -> Endpoint {
+    /// Debezium passes further settings under `database.` and `driver.` on to its driver.
+    pub(super) fn endpoint(&self, config: &Properties) -> Done<Endpoint> {
+        let option = |wanted: &str| {
+            let is_wanted = |name: &str| matches!(name.split_once('.'), Some(("database" | "driver", rest)) if rest.eq_ignore_ascii_case(wanted));
+            config.iter().rfind(|(name, _)| is_wanted(name)).map(|(_, value)| value.clone())
+        };
         let given = |path: &Option<PathBuf>| path.clone().filter(|path| !path.as_os_str().is_empty());
         let identity = given(&self.key).map(|key| Identity::Files {
             certificate: given(&self.certificate).unwrap_or_else(|| key.clone()),
@@ -131,7 +136,7 @@ impl PostgresSettings {
             password: self.key_password.clone(),
         });
         let trust = given(&self.trust).map(|path| Store { path, password: None });
-        Endpoint {
+        Ok(Endpoint {
             host: self.host.clone(),
             port: self.port,
             user: self.user.clone(),
@@ -141,12 +146,14 @@ impl PostgresSettings {
                 mode: SslMode::named(&self.ssl_mode).expect("the row lists the modes"),
                 trust,
                 identity,
-                ..Tls::default()
+                requires_binding: option("channelbinding")
+                    .is_some_and(|level| level.trim().eq_ignore_ascii_case("require")),
             },
+            demands: Demands::read("the config", option)?,
             connect_timeout: CONNECT_TIMEOUT,
             application: format!("Ottla changes {}", self.slot),
             names: Names::DEBEZIUM,
-        }
+        })
     }
 
     /// Returns the names and values of `slot.stream.params`.

@@ -56,7 +56,7 @@ impl Change {
             sql.push_str(if ends.is_empty() { "" } else { "," });
             let is_marked = !field.is_key && event.is_marked(field);
             let value = match event.value(field) {
-                Value::Null if options.uses_defaults => &field.schema.default,
+                Value::Null if options.uses_defaults.unwrap_or(!field.schema.is_optional) => &field.schema.default,
                 value => value,
             };
             let bad = |why: &dyn Display| BadRecord(format!("field {}: {why}", field.name));

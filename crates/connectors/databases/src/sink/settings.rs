@@ -67,7 +67,8 @@ settings! {
         quotes: bool = Setting::new("sql.quote.identifiers", Kind::Boolean, "true").doc("With false, PostgreSQL's names are in lower case."),
         text_column: String = Setting::new("string.output.value.column.name", Kind::String, "record_value")
             .valid(Valid::NotEmpty).doc("Column for values that are plain strings."),
-        uses_defaults: bool = Setting::new("replace.null.with.default", Kind::Boolean, "true").doc("Whether null becomes the default of its schema."),
+        uses_defaults: Option<bool> = Setting::new("replace.null.with.default", Kind::Boolean, "").null()
+            .doc("Whether null becomes the default of its schema. If it is not set, a null that the converter has kept in an optional field stays."),
         zone: String = Setting::new("db.timezone", Kind::String, "UTC").doc(ZONE),
         date_zone: String = Setting::new("date.timezone", Kind::String, "DB_TIMEZONE")
             .valid(Valid::OneOfAnyCase(&["DB_TIMEZONE", "UTC"])).doc("Time zone in which midnight UTC of a Date is taken as a day."),
@@ -163,7 +164,8 @@ pub(crate) struct Options {
     pub(super) excluded: Vec<String>,
     pub(super) quotes: bool,
     pub(super) text_column: String,
-    pub(super) uses_defaults: bool,
+    /// None for required fields only.
+    pub(super) uses_defaults: Option<bool>,
     pub(super) zone: TimeZone,
     pub(super) date_zone: TimeZone,
     pub(super) timestamp_fields: Vec<String>,
@@ -301,7 +303,7 @@ impl TryFrom<Debezium> for Options {
             excluded: given.excluded,
             quotes: given.quotes,
             text_column: "record_value".to_owned(),
-            uses_defaults: false,
+            uses_defaults: Some(false),
             zone: time_zone("use.time.zone", &given.zone.unwrap_or(given.old_zone))?,
             date_zone: TimeZone::UTC,
             timestamp_fields: Vec::new(),

@@ -10,6 +10,7 @@ use super::table::{Shape, Table};
 use super::unavailable::{departure, departure_length};
 use crate::connection::{Cause, Dialect, Failure, Pool, Session};
 use ottla_connector::data::BadRecord;
+use ottla_connector::refusals::Refusals;
 use ottla_connector::{Batch, Done, Fault, Record, Writer, host, sleep};
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,6 +51,27 @@ enum Care {
     Sifting,
 }
 
+/// How far a transaction takes the partition.
+struct Progress<'a> {
+    /// The offset behind its records.
+    next: i64,
+    refusals: &'a mut Refusals,
+}
+
+impl Progress<'_> {
+    /// Returns the offset to store. It stays before refused records that no change follows, because they may come again.
+    fn stored(&self, changes: &[Change]) -> i64 {
+        let capped = self.refusals.cap(self.next);
+        if changes.last().is_some_and(|last| last.offset >= capped) { self.next } else { capped }
+    }
+
+    fn note_accepted(&mut self, changes: &[Change]) {
+        if let Some(last) = changes.last() {
+            self.refusals.note_accepted(last.offset);
+        }
+    }
+}
+
 /// Why a transaction has not committed.
 enum Setback {
     Failed(Failure),
@@ -71,8 +93,10 @@ impl Writer for TableWriter {
         self.quiet_puts = if batch.records.is_empty() { self.quiet_puts.saturating_add(1) } else { 0 };
         let (now, later) = records.split_at(records.len() - self.waiting_length(&records));
         let next = later.first().map_or(batch.end, |(offset, _)| *offset);
-        let is_stored = now.is_empty() && self.claim.as_ref().is_none_or(|claim| claim.next.unwrap_or(0) == next);
-        let rejected = if is_stored { Vec::new() } else { self.commit(now, next).await? };
+        let stored = batch.refusals.cap(next);
+        let is_stored = now.is_empty() && self.claim.as_ref().is_none_or(|claim| claim.next.unwrap_or(0) == stored);
+        let mut progress = Progress { next, refusals: &mut batch.refusals };
+        let rejected = if is_stored { Vec::new() } else { self.commit(now, &mut progress).await? };
         if rejected.is_empty() {
             self.has_begun |= !records.is_empty();
             self.held = later.iter().copied().cloned().collect();
@@ -104,14 +128,11 @@ impl TableWriter {
     }
 
     /// Stores all records with the next offset, or stores nothing and returns bad records.
-    async fn commit(&mut self, records: &[&(i64, Record)], next: i64) -> Done<Vec<(i64, String)>> {
+    async fn commit(&mut self, records: &[&(i64, Record)], progress: &mut Progress<'_>) -> Done<Vec<(i64, String)>> {
         let pool = self.pool.clone();
         let mut session = pool.take().await?;
-        let rejected = Box::pin(self.store(&mut session, records, next)).await?;
+        let rejected = Box::pin(self.store(&mut session, records, progress)).await?;
         session.release().await;
-        if rejected.is_empty() {
-            self.claim.iter_mut().for_each(|claim| claim.next = Some(next));
-        }
         Ok(rejected)
     }
 
@@ -119,7 +140,7 @@ impl TableWriter {
         &mut self,
         session: &mut Session,
         records: &[&(i64, Record)],
-        next: i64,
+        progress: &mut Progress<'_>,
     ) -> Done<Vec<(i64, String)>> {
         let (mut care, mut attempts) = (Care::Usual, 0);
         loop {
@@ -127,7 +148,7 @@ impl TableWriter {
             if !rejected.is_empty() {
                 return Ok(rejected);
             }
-            let failure = match self.transact(session, &changes, next, care).await {
+            let failure = match self.transact(session, &changes, progress, care).await {
                 Ok(()) => return Ok(Vec::new()),
                 Err(Setback::Fenced(fault)) => return Err(fault),
                 Err(Setback::Rejected(rejected)) => {
@@ -231,21 +252,31 @@ impl TableWriter {
         self.shapes.push((signature, shape));
     }
 
-    async fn transact(&self, session: &mut Session, changes: &[Change], next: i64, care: Care) -> Result<(), Setback> {
+    async fn transact(
+        &mut self,
+        session: &mut Session,
+        changes: &[Change],
+        progress: &mut Progress<'_>,
+        care: Care,
+    ) -> Result<(), Setback> {
         // The server ends the transaction of a frozen worker after 30 s, because its locks would block its successor.
         let begin = match session.dialect() {
             Dialect::Postgres => "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '30s'",
             Dialect::MySql => "SET wait_timeout = 30; BEGIN",
         };
         session.execute(begin).await?;
+        let next = progress.stored(changes);
         if let Some(claim) = &self.claim {
             claim.advance(session, next).await?.map_err(Setback::Fenced)?;
         }
         match care {
             Care::Usual | Care::Fresh => self.apply(session, changes).await?,
-            Care::Sifting => self.sift(session, changes).await?,
+            Care::Sifting => self.sift(session, changes, progress).await?,
         }
-        Ok(end(session, "COMMIT").await?)
+        end(session, "COMMIT").await?;
+        self.claim.iter_mut().for_each(|claim| claim.next = Some(next));
+        progress.note_accepted(changes);
+        Ok(())
     }
 
     async fn apply(&self, session: &mut Session, changes: &[Change]) -> Result<(), Setback> {
@@ -275,7 +306,12 @@ impl TableWriter {
     }
 
     /// Applies the changes in their order, and halves each part that fails. A change is bad only if it fails alone.
-    async fn sift(&self, session: &mut Session, changes: &[Change]) -> Result<(), Setback> {
+    async fn sift(
+        &self,
+        session: &mut Session,
+        changes: &[Change],
+        progress: &mut Progress<'_>,
+    ) -> Result<(), Setback> {
         if session.dialect() == Dialect::Postgres {
             session.execute("SET CONSTRAINTS ALL IMMEDIATE").await?;
         }
@@ -290,9 +326,17 @@ impl TableWriter {
                 };
                 session.execute("ROLLBACK TO SAVEPOINT part").await?;
                 match part {
-                    [change] => rejected.push((change.offset, reason(change, &failure))),
+                    [change] => {
+                        let why = reason(change, &failure);
+                        if !failure.is_duplicate {
+                            progress.refusals.note_refused(change.offset, &why);
+                        }
+                        rejected.push((change.offset, why));
+                    }
                     _ => parts.extend([&part[part.len() / 2..], &part[..part.len() / 2]]),
                 }
+            } else {
+                progress.note_accepted(part);
             }
             session.execute("RELEASE SAVEPOINT part").await?;
         }

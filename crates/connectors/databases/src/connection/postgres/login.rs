@@ -48,8 +48,11 @@ impl Login<'_> {
         all.extend(parameters);
         self.connection.send(|buffer| frontend::startup_message(all, buffer)).await?;
         let password = endpoint.password.as_bytes();
-        loop {
+        for round in 0_u64.. {
             let (method, data) = self.challenge().await?;
+            if round == 0 || method != OK {
+                self.check_method(method)?;
+            }
             let can_bind = data.split(|byte| *byte == 0).any(|name| name == SCRAM_SHA_256_PLUS.as_bytes());
             if self.binding.is_some() && !(method == SASL && can_bind) {
                 return Err(endpoint.untrusted(&"channelBinding=require needs a login by scram-sha-256").into());
@@ -69,7 +72,45 @@ impl Login<'_> {
                 }
             }
         }
-        self.until(b'Z').await.map(drop)
+        self.until(b'Z').await?;
+        self.check_role().await
+    }
+
+    /// Comes before the password is sent.
+    fn check_method(&self, method: u32) -> Result<(), Fault> {
+        let name = match method {
+            OK => "none",
+            CLEAR_TEXT => "password",
+            MD5 => "md5",
+            SASL => "scram-sha-256",
+            _ => return Ok(()),
+        };
+        let endpoint = &self.connection.frames.endpoint;
+        if endpoint.demands.forbidden_methods.contains(&name) {
+            return Err(Fault::Stuck(format!(
+                "the database at {endpoint} uses the login method {name}, which requireAuth rules out. Correct pg_hba.conf or {}",
+                endpoint.names.address
+            )));
+        }
+        Ok(())
+    }
+
+    /// A wrong role is no lasting fault, because a failover changes it.
+    async fn check_role(&mut self) -> Result<(), Setback> {
+        let endpoint = self.connection.frames.endpoint.clone();
+        let Some(wanted) = endpoint.demands.is_read_only else { return Ok(()) };
+        self.connection.send(|buffer| frontend::query("SHOW transaction_read_only", buffer)).await?;
+        let is_read_only = self.until(b'D').await?.ends_with(b"on");
+        self.until(b'Z').await?;
+        if is_read_only == wanted {
+            return Ok(());
+        }
+        let role = if is_read_only { "secondary" } else { "primary" };
+        let address = endpoint.names.address;
+        Err(Fault::Retry(format!(
+            "the database at {endpoint} is a {role}, which targetServerType rules out. Check {address}"
+        ))
+        .into())
     }
 
     async fn scram(&mut self, password: &[u8]) -> Result<(), Setback> {

@@ -9,6 +9,7 @@ use crate::mysql::image::Damaged;
 use crate::mysql::place::Place;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use unicode_normalization::UnicodeNormalization;
 
 const HELD_BYTES_MAX: usize = 4 << 20;
 
@@ -123,7 +124,9 @@ impl Open {
         } else if let Some(name) = behind("SAVEPOINT ") {
             self.savepoints.insert(savepoint_name(&name), number);
         } else if let Some(name) = behind("ROLLBACK TO ") {
-            self.group.contents.undone.push(self.savepoint(&savepoint_name(&name))?..number);
+            // A savepoint from before the first change is not always logged.
+            let savepoint = self.savepoints.get(&savepoint_name(&name)).copied().unwrap_or(0);
+            self.group.contents.undone.push(savepoint..number);
         } else {
             return self.ending(sql).map(Some).ok_or(Damaged("it controls a transaction in an unknown way"));
         }
@@ -141,20 +144,26 @@ impl Open {
                 .or_else(|| behind("XA ROLLBACK ").map(Ending::RollbackPrepared)),
         }
     }
-
-    /// Returns the number of a savepoint's event. A savepoint from before the first change is not always logged.
-    fn savepoint(&self, name: &str) -> Result<u64, Damaged> {
-        // The server also ignores accents, so only a name in ASCII surely differs from all the others.
-        let is_unlogged = || self.savepoints.keys().all(|other| other.is_ascii() && name.is_ascii());
-        let number = self.savepoints.get(name).copied().or_else(|| is_unlogged().then_some(0));
-        number.ok_or(Damaged("it rolls back to a savepoint that was set in another spelling"))
-    }
 }
 
-/// Returns a name in lower case and without its quotes, which depend on the session's settings.
+/// Returns a name as the server compares it, and without its quotes, which depend on the session's settings.
 fn savepoint_name(text: &str) -> String {
     let inside = |quote: &str| Some(text.strip_prefix(quote)?.strip_suffix(quote)?.replace(&quote.repeat(2), quote));
-    inside("`").or_else(|| inside("\"")).as_deref().unwrap_or(text).to_lowercase()
+    inside("`").or_else(|| inside("\"")).as_deref().unwrap_or(text).chars().map(weight).collect()
+}
+
+/// Returns the same character for all that are equal in `utf8mb3_general_ci`, which ignores case and most accents.
+fn weight(letter: char) -> char {
+    let base = match letter {
+        'ß' => 's',
+        'ϲ' => 'σ',
+        'й' | 'Й' => letter,
+        // Latin, Greek and Cyrillic.
+        ..'\u{500}' | '\u{1e00}'..'\u{2000}' => letter.nfd().next().unwrap_or(letter),
+        _ => letter,
+    };
+    let mut capitals = base.to_uppercase();
+    capitals.next().filter(|_| capitals.next().is_none()).unwrap_or(base)
 }
 
 /// Returns whether a statement controls a transaction. The server writes these itself, always in this spelling.
@@ -230,8 +239,18 @@ mod tests {
     }
 
     #[test]
+    fn savepoint_is_found_by_the_collation_of_the_server() {
+        let start = |[set, named]: [&str; 2]| {
+            groups(&format!("BEGIN, row, SAVEPOINT {set}, ROLLBACK TO {named}, xid")).unwrap()[0].contents.undone[0]
+                .start
+        };
+        assert_eq!([["`étape`", "ETAPE"], ["maß", "mas"], ["ёж", "ЕЖ"], ["ώς", "ΩΣ"]].map(start), [2; 4]);
+        assert_eq!([["й", "и"], ["ø", "o"], ["が", "か"], ["maß", "mass"]].map(start), [0; 4]);
+    }
+
+    #[test]
     fn control_that_cannot_be_matched_is_damage() {
-        for script in ["BEGIN, row, SAVEPOINT é, ROLLBACK TO e", "XA START 1, row, prepare", "XA FORGET 1"] {
+        for script in ["XA START 1, row, prepare", "XA FORGET 1"] {
             assert!(groups(script).is_err(), "{script}");
         }
     }

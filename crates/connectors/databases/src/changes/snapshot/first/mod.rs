@@ -76,8 +76,8 @@ struct Scan {
 enum Pass {
     #[default]
     Write,
-    /// A changed table without a key is read twice, because its rows can be rewound only if their numbers are known.
-    Count,
+    /// A first reading of the whole table. It counts equal rows without a key, or finds the rows that have left their keys.
+    Survey,
     /// This many written rows are still to come. `sum` is the checksum of those before them.
     Skip { rows: u64, sum: u64 },
     /// The skipped rows were not the written ones, so the next scan writes all.
@@ -132,7 +132,8 @@ impl FirstCopier {
     pub(crate) fn turn(&self) -> Option<Turn> {
         let table = self.tables.front()?.held().table.clone();
         let place = self.progress.place.as_ref()?;
-        Some(Turn { table, after: place.after.clone(), keeps_order: place.key.is_empty() })
+        let after = place.after.clone().filter(|_| !matches!(self.scan.pass, Pass::Survey));
+        Some(Turn { table, after, keeps_order: place.key.is_empty() })
     }
 
     /// Returns the time of the first view.
@@ -159,8 +160,8 @@ impl FirstCopier {
                 let rows = undo.apply(rows);
                 self.skip(rows, count, sum)
             }
-            Pass::Count => {
-                undo.count(&rows);
+            Pass::Survey => {
+                undo.survey(&rows);
                 None
             }
             Pass::Discard => None,
@@ -199,7 +200,7 @@ impl FirstCopier {
     /// Chooses the pass behind one that has ended without writing.
     fn next_pass(&mut self) {
         let place = self.progress.place.as_mut().expect("a scan has a place");
-        if !matches!(self.scan.pass, Pass::Count) {
+        if !matches!(self.scan.pass, Pass::Survey) {
             tracing::warn!(
                 table = %place.table,
                 rows = place.rows,
@@ -209,7 +210,7 @@ impl FirstCopier {
             self.progress.sum = 0;
         }
         self.scan.pass = Pass::behind(place);
-        self.tables[0].start(None);
+        self.tables[0].start(place.after.as_deref());
     }
 
     /// Counts rows as written. Returns the rows before them.
@@ -257,7 +258,7 @@ impl FirstCopier {
             let has_own_order = select.as_ref().is_some_and(|select| order::has_own_order(select, table));
             let place = self.progress.enter(table, if has_own_order { &[] } else { &table.key });
             undo.start(place.after.as_deref());
-            self.scan.pass = if undo.needs_count() { Pass::Count } else { Pass::behind(place) };
+            self.scan.pass = if undo.needs_survey() { Pass::Survey } else { Pass::behind(place) };
             if undo.is_truncated() {
                 tracing::info!(table = %place.table, "a table was truncated before its snapshot had ended");
                 self.scan.pass = Pass::Write;

@@ -5,6 +5,7 @@
 //! | an insert, or an update to this key | no row | none |
 //! | any other, with the old row | that row | that row |
 //! | an update without the old row | unknown | the new row of that update, which is older than all others that are known |
+//! | an update to another key, without the old row | unknown | none, unless the log lacks a large value: then the new row under the old key, with that value from the view |
 //! | a delete without the old row | unknown | none |
 
 use super::{ENTRY_BYTES, Image, image, image_bytes, logged_digest, scanned_digest, whole};
@@ -12,7 +13,7 @@ use crate::changes::database::{Change, Operation, Row};
 use crate::changes::table::Table;
 use crate::changes::view::Held;
 use ottla_connector::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(super) struct Keyed {
@@ -25,6 +26,12 @@ pub(super) struct Keyed {
     ahead: Vec<(i128, usize)>,
     /// Whether the scan begins behind a key, so that an image that it does not meet may be of a written row.
     is_resumed: bool,
+    /// The images with gaps whose rows have left their keys, by the keys that the rows have now.
+    moved: BTreeMap<u128, usize>,
+    /// All images that have been in `moved`. Another row may have their key by now.
+    displaced: BTreeSet<usize>,
+    /// Those among them that the view has filled, and that the scan has not met under their old keys.
+    surveyed: BTreeSet<usize>,
 }
 
 impl Keyed {
@@ -34,7 +41,7 @@ impl Keyed {
         let digest = |row: &Row| logged_digest(held, &held.table.key, logged, row);
         let new = change.after.as_ref().map(digest);
         let old = change.before.as_ref().map(digest).or(new).filter(|_| change.operation != Operation::Create);
-        let mut bytes = 0;
+        let mut bytes = if held.logs_old_rows { 0 } else { self.follow(held, change, old, new) };
         // The old row of a delete may lack the key. If the key returns, its insert is its first change.
         if let Some(old) = old.filter(|old| held.logs_old_rows || new == Some(*old)) {
             let before = change.before.as_ref().filter(|_| held.logs_old_rows);
@@ -50,6 +57,26 @@ impl Keyed {
         bytes
     }
 
+    /// Follows a row whose large values only the view has from key to key. Returns the bytes that this has added.
+    fn follow(&mut self, held: &Held, change: &Change, old: Option<u128>, new: Option<u128>) -> usize {
+        let followed = old.or(new).and_then(|key| self.moved.remove(&key));
+        let (Some(old), Some(new), Some(after)) = (old, new, &change.after) else { return 0 };
+        let later = || image(held, &change.table, after, &change.unavailable);
+        if let Some(at) = followed {
+            self.moved.insert(new, at);
+            return self.fill(at, || Some(later()));
+        }
+        let Some(before) = change.before.as_ref().filter(|_| old != new && !change.unavailable.is_empty()) else {
+            return 0;
+        };
+        let Some(first) = with_key(held, later(), image(held, &change.table, before, &[])) else { return 0 };
+        let bytes = self.note(old, || Some(first));
+        if let Some(at) = self.firsts[&old].filter(|at| self.displaced.insert(*at)) {
+            self.moved.insert(new, at);
+        }
+        bytes + ENTRY_BYTES
+    }
+
     /// Keeps the first image of a key. A later one fills its gaps, so that no value is newer than a change behind it.
     fn note(&mut self, key: u128, image: impl FnOnce() -> Option<Image>) -> usize {
         let Some(first) = self.firsts.get(&key) else {
@@ -59,14 +86,30 @@ impl Keyed {
             self.images.extend(image.map(Some));
             return bytes;
         };
-        let Some(first) = first.and_then(|at| self.images[at].as_mut()).filter(|first| first.contains(&None)) else {
-            return 0;
-        };
+        first.filter(|at| !self.displaced.contains(at)).map_or(0, |at| self.fill(at, image))
+    }
+
+    fn fill(&mut self, at: usize, image: impl FnOnce() -> Option<Image>) -> usize {
+        let Some(first) = self.images[at].as_mut().filter(|first| first.contains(&None)) else { return 0 };
         let before = image_bytes(first);
         for (value, later) in first.iter_mut().zip(image().into_iter().flatten()) {
             *value = value.take().or(later);
         }
         image_bytes(first) - before
+    }
+
+    pub(super) fn has_moved_rows(&self) -> bool {
+        !self.moved.is_empty()
+    }
+
+    /// Fills the gaps of moved rows from the view.
+    pub(super) fn survey(&mut self, held: &Held, rows: &[Row]) {
+        for row in rows {
+            if let Some(at) = self.moved.remove(&scanned_digest(held, &held.table.key, row)) {
+                self.fill(at, || Some(row.iter().cloned().map(Some).collect()));
+                self.surveyed.insert(at);
+            }
+        }
     }
 
     pub(super) fn start(&mut self, held: &Held, after: Option<&[String]>) {
@@ -94,6 +137,9 @@ impl Keyed {
             match self.firsts.get(&scanned_digest(held, &table.key, &row)) {
                 None => rewound.push(row),
                 Some(first) => {
+                    if let Some(at) = first {
+                        self.surveyed.remove(at);
+                    }
                     let filled =
                         |image: Image| image.into_iter().zip(row).map(|(old, new)| old.unwrap_or(new)).collect();
                     // A table with an override may be scanned twice, and none of its rows is restored.
@@ -107,11 +153,15 @@ impl Keyed {
         rewound
     }
 
-    pub(super) fn rest(&mut self) -> Vec<Row> {
+    /// Of the rows that an override may select, only those are known that the survey has met.
+    pub(super) fn rest(&mut self, held: &Held) -> Vec<Row> {
         let mut rows = Vec::new();
         self.restore(i128::MAX, &mut rows);
-        if !self.is_resumed {
+        if held.select.is_none() && !self.is_resumed {
             rows.extend(self.images.drain(..).flatten().filter_map(whole));
+        } else if held.select.is_some() || integer_key(&held.table).is_none() {
+            // Such a row may have been written, but no change would bring its large values otherwise.
+            rows.extend(self.surveyed.iter().filter_map(|at| self.images[*at].take().and_then(whole)));
         }
         rows
     }
@@ -122,6 +172,14 @@ impl Keyed {
             rows.extend(self.images[at].take().and_then(whole));
         }
     }
+}
+
+/// Returns an image with the key of another one, or None if that lacks its key.
+fn with_key(held: &Held, mut image: Image, mut other: Image) -> Option<Image> {
+    for at in &held.table.key {
+        image[*at] = Some(other[*at].take().filter(|value| *value != Value::Null)?);
+    }
+    Some(image)
 }
 
 /// Returns the column of the key if that is one integer.

@@ -110,14 +110,20 @@ impl Undo {
         matches!(self.changes, Changes::Truncated)
     }
 
-    /// Returns whether [`Undo::count`] must get all rows first.
-    pub(super) fn needs_count(&self) -> bool {
-        matches!(&self.changes, Changes::Keyless(keyless) if !keyless.is_empty())
+    /// Returns whether [`Undo::survey`] must get all rows first.
+    pub(super) fn needs_survey(&self) -> bool {
+        match &self.changes {
+            Changes::Keyed(keyed) => keyed.has_moved_rows(),
+            Changes::Keyless(keyless) => !keyless.is_empty(),
+            Changes::Truncated => false,
+        }
     }
 
-    pub(super) fn count(&mut self, rows: &[Row]) {
-        if let Changes::Keyless(keyless) = &mut self.changes {
-            keyless.count(&self.held, rows);
+    pub(super) fn survey(&mut self, rows: &[Row]) {
+        match &mut self.changes {
+            Changes::Keyed(keyed) => keyed.survey(&self.held, rows),
+            Changes::Keyless(keyless) => keyless.count(&self.held, rows),
+            Changes::Truncated => {}
         }
     }
 
@@ -142,10 +148,9 @@ impl Undo {
     /// Returns the rows of the start that the scan has not met. The log cannot tell which of them an override selects.
     pub(super) fn rest(&mut self) -> Vec<Row> {
         match &mut self.changes {
-            _ if self.held.select.is_some() => Vec::new(),
-            Changes::Keyed(keyed) => keyed.rest(),
-            Changes::Keyless(keyless) => keyless.rest(),
-            Changes::Truncated => Vec::new(),
+            Changes::Keyed(keyed) => keyed.rest(&self.held),
+            Changes::Keyless(keyless) if self.held.select.is_none() => keyless.rest(),
+            Changes::Keyless(_) | Changes::Truncated => Vec::new(),
         }
     }
 }
@@ -232,6 +237,40 @@ mod tests {
         let mut rewind = Rewind::new(vec![held], None, None);
         rewind.add_change(Transaction::default(), &change);
         rewind.tables[0].has_other_key
+    }
+
+    /// Rows are `key:note`, and `?` is a value that the log lacks. A change is `old key>new row`.
+    fn rewound(changes: &str, view: &str, after: Option<&[String]>) -> String {
+        let table = table([["id", "Uuid"], ["note", "Xml"]]);
+        let row = |text: &str| text.split(':').map(|part| Value::String(part.into())).collect::<Row>();
+        let held =
+            Held { table: table.clone(), selected: vec![true; 2], has_rows: true, select: None, logs_old_rows: false };
+        let mut rewind = Rewind::new(vec![held], None, None);
+        for (old, new) in changes.split(' ').map(|change| change.split_once('>').unwrap()) {
+            let before = (!old.is_empty()).then(|| row(old));
+            let operation = if old.is_empty() { Operation::Create } else { Operation::Update };
+            let unavailable = Vec::from_iter(new.ends_with('?').then_some(1));
+            rewind.add_change(
+                Transaction::default(),
+                &Change { table: table.clone(), operation, before, after: Some(row(new)), unavailable },
+            );
+        }
+        let undo = &mut rewind.tables[0];
+        let mut view: Vec<Row> = view.split(' ').map(row).collect();
+        undo.survey(&view);
+        undo.start(after);
+        view.retain(|row| row[0].as_str() > after.map(|key| key[0].as_str()));
+        let rows = [undo.apply(view), undo.rest()].concat();
+        rows.iter().flatten().filter_map(Value::as_str).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn row_that_has_left_its_key_is_copied_with_its_large_value() {
+        assert_eq!(rewound("a>b:?", "b:large", None), "a large");
+        assert_eq!(rewound("a>a:? a>b:? b>c:? >a:new a>a:newer", "a:newer c:large", None), "a large");
+        assert_eq!(rewound("a>t:? b>a:? t>b:?", "a:second b:first", None), "a first b second");
+        assert_eq!(rewound("z>a:?", "a:large m:written", Some(&["m".into()])), "z large");
+        assert_eq!(rewound(">a:large a>b:?", "b:large", None), "");
     }
 
     #[test]
