@@ -7,7 +7,7 @@ from collections.abc import Callable
 from ..connect import run_checks
 from ..servers import Node
 from ..tally import Tally
-from . import beside, faults, figures, kills, logins, shards
+from . import beside, faults, figures, gaps, kills, logins, shards
 from .mongod import Mongod
 from .rig import Rig
 
@@ -28,6 +28,12 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "a stream goes on behind drops, and stops if its history is lost": faults.stream_survives,
         "deleted offsets replay a topic, also into a capped collection": faults.replay,
         "without its group, a sink writes again only to a new or missing collection": faults.reload,
+        "no gap: each partition fills a dropped collection again": gaps.dropped_collection,
+        "no gap: a database that has lost writes stops its sink": gaps.restored_database,
+        "no gap: a collection that refuses every document drains no topic": gaps.refusing_collection,
+        "no gap: a timeout in the URI keeps the majority": gaps.majority,
+        "no gap: a collection that is renamed during the copy is copied whole": gaps.renamed_collection,
+        "no gap: the fragments of a split event are one record": gaps.split_event,
         "a standalone server takes writes, and has no changes": faults.standalone,
         "logins by password and by certificate, and a user with few rights": logins.check,
         "a sharded cluster is written, copied and watched": shards.check,

@@ -9,7 +9,7 @@ pub(crate) use uri::Uri;
 
 use mongodb::bson::{Document, doc};
 use mongodb::options::{
-    ClientOptions, DriverInfo, ReadPreference, SelectionCriteria, ServerApi, ServerApiVersion, Tls,
+    Acknowledgment, ClientOptions, DriverInfo, ReadPreference, SelectionCriteria, ServerApi, ServerApiVersion, Tls,
 };
 use mongodb::{Client, error::ErrorKind};
 use ottla_connector::{Done, Fault, Kind, OldName, Properties, Setting, Valid, host};
@@ -84,6 +84,10 @@ impl Server {
         options.driver_info =
             Some(DriverInfo::builder().name("ottla").version(env!("CARGO_PKG_VERSION").to_owned()).build());
         options.server_api = stable_api(given)?;
+        if let Some(concern) = &mut options.write_concern {
+            // With only `wtimeoutMS` or `journal`, the server would take `w=1`.
+            concern.w.get_or_insert(Acknowledgment::Majority);
+        }
         // The driver reads these files once, when the client is made.
         let _files = match &mut options.tls {
             Some(Tls::Enabled(tls)) => tls::export(given, tls)?,

@@ -7,6 +7,7 @@
 
 mod chunk;
 mod options;
+mod receipt;
 mod settings;
 mod shape;
 mod store;

@@ -2,11 +2,12 @@
 
 use super::chunk::{Chunk, Step, runs};
 use super::options::Options;
+use super::receipt::Receipt;
 use super::shape::Namespace;
-use super::target::{Failure, Target};
+use super::target::{Failure, Stored, Target};
 use crate::server::{Server, Setback};
 use mongodb::bson::raw::cstr;
-use mongodb::bson::{Document, RawDocumentBuf, rawdoc};
+use mongodb::bson::{Document, RawBson, RawDocumentBuf, rawdoc};
 use ottla_connector::{Record, TopicPartition};
 use ottla_host::CollectTree;
 use std::collections::BTreeSet;
@@ -25,6 +26,9 @@ pub(super) struct Store {
     offset_id: RawDocumentBuf,
     /// The time series that exist.
     prepared: BTreeSet<Namespace>,
+    /// The collections that the writer has found to exist.
+    found: BTreeSet<Namespace>,
+    pub(super) receipt: Receipt,
     has_skipped: bool,
 }
 
@@ -49,6 +53,7 @@ pub(super) enum Cause {
     Refused {
         at: usize,
         why: String,
+        is_duplicate: bool,
     },
     /// The server will never take one of the records, and a smaller chunk will show which.
     RefusedOne,
@@ -72,6 +77,8 @@ impl Store {
         Ok(Store {
             target: Target::new(server).await?,
             mode: if is_plain { Mode::Plain } else { Mode::Unknown },
+            found: BTreeSet::new(),
+            receipt: Receipt::new(&format!("{} in {}", options.of(&place.topic).target, options.offsets)),
             options,
             writer_id,
             offset_id,
@@ -90,8 +97,10 @@ impl Store {
         self.target.abort().await;
         let cause = match failure {
             Failure::Setback(setback) => Cause::Setback(setback),
-            Failure::Refused { index, why } if index < run.len() => Cause::Refused { at: run[index].at, why },
-            Failure::RefusedOne(why) if run.len() == 1 => Cause::Refused { at: run[0].at, why },
+            Failure::Refused { index, why, is_duplicate } if index < run.len() => {
+                Cause::Refused { at: run[index].at, why, is_duplicate }
+            }
+            Failure::RefusedOne(why) if run.len() == 1 => Cause::Refused { at: run[0].at, why, is_duplicate: false },
             Failure::RefusedOne(_) => Cause::RefusedOne,
             Failure::Refused { why, .. } => Cause::Setback(Setback::Stuck(why)),
             Failure::NoTransaction(why) => {
@@ -135,6 +144,7 @@ impl Store {
         *run = &[];
         if self.mode == Mode::Transactions {
             Box::pin(self.target.commit()).await?;
+            self.receipt.confirm(records[chunk.count - 1].0 + 1);
         }
         Ok(())
     }
@@ -142,20 +152,40 @@ impl Store {
     /// Begins a transaction, and returns the steps that the server does not have yet.
     async fn begin<'a>(&mut self, chunk: &'a Chunk, records: &[(i64, Record)]) -> Result<&'a [Step], Failure> {
         let end = records[chunk.count - 1].0 + 1;
-        let next = self.target.begin(&self.options, &self.offset_id, end).await?;
+        let Stored { next, missing } = self.target.begin(&self.options, &self.offset_id, end).await?;
+        self.receipt.check(next, records[0].0)?;
+        self.mark_missing(chunk).await?;
+        let next = next.unwrap_or(0);
         let (written, new) = chunk.steps.split_at(chunk.steps.partition_point(|step| records[step.at].0 < next));
         if written.is_empty() {
             return Ok(new);
         }
         for namespace in written.iter().map(Step::namespace).collect_tree::<BTreeSet<_>>() {
-            if self.target.kind(namespace).await?.is_some() {
+            if !missing.contains(&namespace.to_string()) && self.target.kind(namespace).await?.is_some() {
                 self.note_skips(next);
                 return Ok(new);
             }
         }
-        tracing::info!("the records below offset {next} are written again, because their collection does not exist");
+        tracing::info!("the records below offset {next} are written again, because their collection was dropped");
         self.target.rewind(&self.options, &self.offset_id, end).await?;
         Ok(&chunk.steps)
+    }
+
+    /// Tells the other partitions about each collection that this transaction creates. If one of them creates it
+    /// meanwhile, the transactions conflict, so no offset is marked whose records the collection has.
+    async fn mark_missing(&mut self, chunk: &Chunk) -> Result<(), Setback> {
+        if self.found.len() >= PREPARED_MAX {
+            self.found.clear();
+        }
+        let unknown = chunk.steps.iter().map(Step::namespace).filter(|namespace| !self.found.contains(namespace));
+        for namespace in unknown.collect_tree::<BTreeSet<_>>() {
+            if self.target.kind(namespace).await?.is_some() {
+                self.found.insert(namespace.clone());
+            } else {
+                self.target.mark_missing(&self.options, namespace, self.offset_id.clone().into()).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn choose_mode(&mut self) -> Result<(), Failure> {
@@ -184,7 +214,10 @@ impl Store {
     async fn overcome(&mut self, namespace: &Namespace, why: &str) -> Result<(), Setback> {
         match self.target.kind(namespace).await? {
             _ if self.mode == Mode::Plain => Err(Setback::Stuck(why.to_owned())),
-            None => self.target.create(namespace, Document::new()).await.map(drop),
+            None => {
+                self.target.mark_missing(&self.options, namespace, RawBson::Null).await?;
+                self.target.create(namespace, Document::new()).await.map(drop)
+            }
             Some(_) => self.become_plain(why),
         }
     }

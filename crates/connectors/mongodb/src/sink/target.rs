@@ -5,11 +5,14 @@ use super::shape::{Namespace, Verb, Write};
 use crate::server::{Server, Setback, UNAUTHORIZED, code_of};
 use mongodb::ClientSession;
 use mongodb::bson::raw::cstr;
-use mongodb::bson::{Bson, Document, RawArrayBuf, RawBsonRef, RawDocumentBuf, doc, rawdoc};
+use mongodb::bson::{Bson, Document, RawArrayBuf, RawBson, RawBsonRef, RawDocumentBuf, doc, rawdoc};
 use mongodb::error::Error;
 use mongodb::options::{ReadConcern, ReadPreference, SelectionCriteria, WriteConcern};
 
 const EXISTS: i32 = 48;
+const DUPLICATE_KEY: i32 = 11000;
+/// The most names of missing collections that an offset keeps.
+const MISSING_MAX: i32 = 100;
 const NOT_IN_TRANSACTION: i32 = 263;
 /// The codes with which one statement makes its whole command fail: bad values, types, depths, sizes and names.
 const OF_STATEMENT: [i32; 8] = [2, 9, 14, 15, 22, 73, 10334, 13297];
@@ -23,6 +26,7 @@ pub(super) enum Failure {
     Refused {
         index: usize,
         why: String,
+        is_duplicate: bool,
     },
     /// The server will never take one of the statements. None is stored.
     RefusedOne(String),
@@ -30,6 +34,14 @@ pub(super) enum Failure {
     NoTransaction(String),
     /// The user has no rights for the offsets.
     NoOffsets(String),
+}
+
+/// The offset of a partition in MongoDB.
+pub(super) struct Stored {
+    /// The server has had all records below it.
+    pub(super) next: Option<i64>,
+    /// The collections that another writer has found missing since. That writer may have created them again.
+    pub(super) missing: Vec<String>,
 }
 
 pub(super) struct Target {
@@ -95,8 +107,8 @@ impl Target {
         Ok(if let Some(Bson::Document(previous)) = response.remove("value") { previous } else { Document::new() })
     }
 
-    /// Begins a transaction that moves an offset to `end`. Returns the offset below which the server has all records.
-    pub(super) async fn begin(&mut self, options: &Options, id: &RawDocumentBuf, end: i64) -> Result<i64, Failure> {
+    /// Begins a transaction that moves an offset to `end`. Returns the offset as it was.
+    pub(super) async fn begin(&mut self, options: &Options, id: &RawDocumentBuf, end: i64) -> Result<Stored, Failure> {
         let durability = self.server.client.write_concern().cloned().unwrap_or_else(WriteConcern::majority);
         let start = self.session.start_transaction().read_concern(ReadConcern::local()).write_concern(durability);
         start
@@ -104,7 +116,31 @@ impl Target {
             .await
             .map_err(|error| self.server.setback(&error))?;
         self.is_in_transaction = true;
-        Ok(self.modify(options, id, rawdoc! { "$max": { "next": end } }).await?.get_i64("next").unwrap_or(0))
+        let previous =
+            self.modify(options, id, rawdoc! { "$max": { "next": end }, "$unset": { "missing": 1 } }).await?;
+        let missing =
+            previous.get_array("missing").into_iter().flatten().filter_map(Bson::as_str).map(str::to_owned).collect();
+        Ok(Stored { next: previous.get_i64("next").ok(), missing })
+    }
+
+    /// Notes in the connector's offsets, apart from `except`, that a collection has none of the records below them.
+    pub(super) async fn mark_missing(
+        &mut self,
+        options: &Options,
+        namespace: &Namespace,
+        except: RawBson,
+    ) -> Result<(), Setback> {
+        let name = namespace.to_string();
+        let filter =
+            rawdoc! { "_id.connector": options.name.as_str(), "_id": { "$ne": except }, "next": { "$exists": true } };
+        let update = rawdoc! { "$push": { "missing": { "$each": [name], "$slice": -MISSING_MAX } } };
+        let command =
+            rawdoc! { "update": options.offsets.as_str(), "updates": [{ "q": filter, "u": update, "multi": true }] };
+        let response = self.run(&options.database, command).await.map_err(|error| self.server.setback(&error))?;
+        match response.get("writeErrors") {
+            Some(errors) => Err(Setback::Later(format!("the offsets cannot be changed: {errors}"))),
+            None => Ok(()),
+        }
     }
 
     /// Moves the offset back to `end` in the open transaction.
@@ -182,7 +218,9 @@ impl Target {
         Err(match (code(error), error.get_i32("index").ok().and_then(|index| index.try_into().ok())) {
             (NOT_IN_TRANSACTION, _) => Failure::NoTransaction(why),
             (code, _) if Setback::is_passing(code) => Setback::Later(why).into(),
-            (code, Some(index)) if !OF_SERVER.contains(&code) => Failure::Refused { index, why },
+            (code, Some(index)) if !OF_SERVER.contains(&code) => {
+                Failure::Refused { index, why, is_duplicate: code == DUPLICATE_KEY }
+            }
             _ => Setback::Stuck(why).into(),
         })
     }

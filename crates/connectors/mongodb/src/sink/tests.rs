@@ -1,7 +1,8 @@
 use super::chunk::{Chunk, runs};
 use super::*;
 use crate::json::Style;
-use ottla_connector::{Data, Fault, Record, Settings};
+use ottla_connector::data::{Field, Type};
+use ottla_connector::{Data, Fault, Record, Schema, Settings, Value};
 use serde_json::json;
 
 const BY_KEY: &str = "document.id.strategy=ProvidedInKeyStrategy\ndelete.on.null.values=true";
@@ -34,6 +35,13 @@ fn written(settings: &str, record: &Record) -> String {
 fn value_replaces_the_document_of_its_id_and_its_key_need_not_be_json() {
     let expected = "d.a.b {'q': {'_id': 1}, 'u': {'n': 2, '_id': 1}, 'upsert': true}";
     assert_eq!(written("", &record("plain", "{n: 2, _id: 1}")), expected);
+}
+
+#[test]
+fn null_that_the_converter_has_kept_stays() {
+    let field = Field::new("n", Schema { default: Value::Int32(10), ..Schema::of(Type::Int32).optional() });
+    let value = Data::new(Schema::of(Type::Struct([field].into())), Value::Struct(vec![Value::Null]));
+    assert!(written("", &Record::new("t", value)).contains("'n': null"));
 }
 
 #[test]

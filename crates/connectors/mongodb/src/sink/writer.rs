@@ -56,12 +56,19 @@ impl Writer for PartitionWriter {
             chunk.truncate(at);
         }
         if !chunk.bad.is_empty() {
-            return self.drop_bad(batch, &chunk.bad, 0);
+            return self.drop_bad(batch, &chunk.bad);
         }
+        self.store.receipt.read(batch.announced());
         let began = host().clock.monotonic();
-        match Box::pin(self.store_in_time(&chunk, batch)).await {
+        let outcome = Box::pin(self.store_in_time(&chunk, batch)).await;
+        let stored = outcome.as_ref().map_or_else(|halt| halt.stored, |()| chunk.count);
+        if let Some(last) = chunk.steps.iter().rfind(|step| step.at < stored) {
+            batch.refusals.note_accepted(batch.records[last.at].0);
+        }
+        match outcome {
             Ok(()) => {
                 self.note_success(&topic, chunk.count, host().clock.monotonic() - began);
+                batch.remark = self.store.receipt.text();
                 batch.records.drain(..chunk.count);
                 Ok(batch.put_off())
             }
@@ -107,13 +114,18 @@ impl PartitionWriter {
 
     async fn recover(&mut self, batch: &mut Batch, Halt { stored, cause }: Halt, tried: usize) -> Done<i64> {
         match cause {
-            Cause::Refused { at, .. } if at > 0 && self.fate(batch, at) == Fate::Stop => {
-                self.limit = (at - stored).max(1)
-            }
-            Cause::Refused { at, why } => {
+            // The records before a refused one are settled first, because it may stop the task or hold the partition.
+            Cause::Refused { at: at @ 1.., .. } => self.limit = (at - stored).max(1),
+            Cause::Refused { at, why, is_duplicate } => {
+                if !is_duplicate && self.fate(batch, at) != Fate::Stop {
+                    batch.refusals.note_refused(batch.records[at].0, &why);
+                }
+                if batch.refusals.barrier().is_some() {
+                    return Ok(batch.put_off());
+                }
                 self.patience.end();
-                self.limit = (at + 1).max(tried / 2);
-                return self.drop_bad(batch, &[(at, why)], stored);
+                self.limit = tried.div_ceil(2);
+                return self.drop_bad(batch, &[(at, why)]);
             }
             Cause::RefusedOne => self.limit = tried.div_ceil(2),
             Cause::Setback(setback) => {
@@ -135,8 +147,8 @@ impl PartitionWriter {
         }
     }
 
-    /// Removes bad records and the first `stored` ones. The dead letters are written before the next chunk moves an offset.
-    fn drop_bad(&mut self, batch: &mut Batch, bad: &[(usize, String)], stored: usize) -> Done<i64> {
+    /// Removes bad records. The dead letters are written before the next chunk moves an offset.
+    fn drop_bad(&mut self, batch: &mut Batch, bad: &[(usize, String)]) -> Done<i64> {
         for (at, why) in bad {
             let offset = batch.records[*at].0;
             let fate = self.fate(batch, *at);
@@ -157,9 +169,9 @@ impl PartitionWriter {
             }
         }
         let mut indexes = 0..;
-        batch.records.retain(|_| {
-            indexes.next().is_some_and(|at| at >= stored && bad.binary_search_by_key(&at, |(at, _)| *at).is_err())
-        });
+        batch
+            .records
+            .retain(|_| indexes.next().is_some_and(|at| bad.binary_search_by_key(&at, |(at, _)| *at).is_err()));
         Ok(batch.put_off())
     }
 

@@ -6,12 +6,14 @@
 //! - A token that has left the oplog stops the task.
 
 mod avro;
+mod fragments;
 mod infer;
 mod originals;
 mod plan;
 mod position;
 mod query;
 mod records;
+mod renames;
 mod settings;
 #[cfg(test)]
 mod tests;

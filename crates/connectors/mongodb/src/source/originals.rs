@@ -11,8 +11,14 @@ const STEPS_MAX: usize = 10_000_000;
 
 /// Returns them sorted by name.
 pub(super) async fn list(server: &Server, plan: &Plan) -> Result<Vec<Original>, Setback> {
+    select(all(server, plan).await.map_err(|error| server.setback(&error))?, plan)
+}
+
+/// Returns those that the settings ask for, sorted by name.
+pub(super) fn select(originals: Vec<Original>, plan: &Plan) -> Result<Vec<Original>, Setback> {
     let mut selected = Vec::new();
-    for original in all(server, plan).await.map_err(|error| server.setback(&error))? {
+    let only = (!plan.collection.is_empty()).then(|| format!("{}.{}", plan.database, plan.collection));
+    for original in originals.into_iter().filter(|original| only.as_ref().is_none_or(|only| *only == original.name)) {
         let mut steps = STEPS_MAX;
         match plan.copy_pattern.as_ref().map_or(Ok(true), |pattern| pattern.finds(&original.name, &mut steps)) {
             Ok(is_found) => selected.extend(is_found.then_some(original)),
@@ -32,6 +38,7 @@ async fn all(server: &Server, plan: &Plan) -> Result<Vec<Original>, Error> {
         return Ok(vec![Original {
             name: format!("{}.{}", plan.database, plan.collection),
             is_sorted: plan.keeps_ids(),
+            renamed_to: None,
         }]);
     }
     let databases = match plan.database.as_str() {
@@ -46,7 +53,7 @@ async fn all(server: &Server, plan: &Plan) -> Result<Vec<Original>, Error> {
             let name = entry.get_str("name")?;
             if !name.starts_with("system.") && name != OFFSETS_COLLECTION {
                 let is_sorted = plan.keeps_ids() && entry.get_str("type").is_ok_and(|kind| kind == "collection");
-                originals.push(Original { name: format!("{database}.{name}"), is_sorted });
+                originals.push(Original { name: format!("{database}.{name}"), is_sorted, renamed_to: None });
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use super::query::Request;
 use super::settings::SourceSettings;
-use crate::document::{ID, fields};
+use crate::document::{ID, fields, get};
 use crate::json;
 use crate::server::{check_collection, check_database};
 use mongodb::bson::raw::cstr;
@@ -15,6 +15,7 @@ const START_TIME: &str = "startup.mode.timestamp.start.at.operation.time";
 /// Without a limit, each response would take 16 MiB.
 const BATCH_SIZE: u32 = 4000;
 const AWAIT_MAX: Duration = Duration::from_secs(30);
+const RENAMES_AWAIT: Duration = Duration::from_millis(200);
 /// The server's spelling of the values for `fullDocument` and `fullDocumentBeforeChange`.
 const IMAGES: [&str; 4] = ["updateLookup", "whenAvailable", "required", "off"];
 
@@ -30,6 +31,8 @@ pub(super) struct Plan {
     pipeline: Vec<RawDocumentBuf>,
     /// Removes what no record uses from the events of the stream, so that fewer exceed the size of a document.
     trim: Option<RawDocumentBuf>,
+    /// The stage that splits large events. It must be the last, and only a change stream takes it.
+    split: Option<RawDocumentBuf>,
     collation: Option<RawDocumentBuf>,
     copy_pipeline: Vec<RawDocumentBuf>,
     may_use_disk: bool,
@@ -37,12 +40,14 @@ pub(super) struct Plan {
 }
 
 /// A collection or a view to copy.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Original {
     /// `db.collection`.
     pub(super) name: String,
     /// Whether it is read in the order of `_id`, so that a copy can go on behind an id.
     pub(super) is_sorted: bool,
+    /// The name under which it is read, if it was renamed during the copy.
+    pub(super) renamed_to: Option<String>,
 }
 
 impl Plan {
@@ -51,7 +56,8 @@ impl Plan {
         let mode = settings.mode.to_lowercase();
         let start_time = (!settings.start_time.is_empty()).then(|| start_time(&settings.start_time)).transpose()?;
         let copy_pattern = (!settings.copy_pattern.is_empty()).then(|| Finder::new(&settings.copy_pattern)).transpose();
-        let pipeline = json::list_setting("pipeline", &settings.pipeline)?;
+        let mut pipeline = json::list_setting("pipeline", &settings.pipeline)?;
+        let split = pipeline.pop_if(|stage| get(stage, "$changeStreamSplitLargeEvent").is_some());
         let is_trimmed =
             settings.documents_only && pipeline.is_empty() && !settings.key_format.eq_ignore_ascii_case("schema");
         Ok(Plan {
@@ -66,6 +72,7 @@ impl Plan {
             stream: stream_options(settings),
             trim: is_trimmed.then(|| rawdoc! { "$project": { "updateDescription": 0 } }),
             pipeline,
+            split,
             collation: json::document_setting("collation", &settings.collation)?,
             copy_pipeline: json::list_setting("startup.mode.copy.existing.pipeline", &settings.copy_pipeline)?,
             may_use_disk: settings.may_use_disk,
@@ -82,12 +89,27 @@ impl Plan {
             (None, Some(time)) => options.append(cstr!("startAtOperationTime"), RawBsonRef::Timestamp(time)),
             (None, None) => {}
         }
-        let stages: RawArrayBuf = [rawdoc! { "$changeStream": options }]
-            .iter()
-            .chain(&self.pipeline)
-            .chain(&self.trim)
-            .map(|it| &**it)
-            .collect();
+        self.stream_request(options, self.pipeline.iter().chain(&self.trim).chain(&self.split))
+    }
+
+    /// Like [`Plan::watch`], for the renamings of collections only.
+    pub(super) fn watch_renames(&self, after: &RawDocument) -> Request {
+        let mut options = rawdoc! { "startAfter": after.to_owned() };
+        if self.database.is_empty() {
+            options.append(cstr!("allChangesForCluster"), true);
+        }
+        let filter = rawdoc! { "$match": { "operationType": "rename" } };
+        Request { await_time: Some(RENAMES_AWAIT), ..self.stream_request(options, [&filter].into_iter()) }
+    }
+
+    fn stream_request<'a>(
+        &self,
+        options: RawDocumentBuf,
+        pipeline: impl Iterator<Item = &'a RawDocumentBuf>,
+    ) -> Request {
+        let mut stages = RawArrayBuf::new();
+        stages.push(rawdoc! { "$changeStream": options });
+        pipeline.for_each(|stage| stages.push(&**stage));
         let target = if self.collection.is_empty() { RawBson::Int32(1) } else { self.collection.as_str().into() };
         let mut command = rawdoc! { "aggregate": target, "pipeline": stages, "cursor": { "batchSize": 0 } };
         if let Some(collation) = &self.collation {
@@ -125,9 +147,13 @@ impl Plan {
             stages.push(rawdoc! { "$project": { "__": 0 } });
         }
         let stages: RawArrayBuf = stages.iter().map(|stage| &**stage).collect();
+        let present = original.renamed_to.as_ref().and_then(|name| name.split_once('.'));
+        let (database, collection) = present.unwrap_or((database, collection));
         let mut command =
             rawdoc! { "aggregate": collection, "pipeline": stages, "allowDiskUse": self.may_use_disk, "cursor": {} };
-        if let Some(time) = time_before(token) {
+        if let Some(Timestamp { time, increment }) = time_of(token) {
+            // The stream begins at the time of a first token, which the server may not have reached.
+            let time = Timestamp { time, increment: increment.saturating_sub(1) };
             command.append(cstr!("readConcern"), rawdoc! { "level": "majority", "afterClusterTime": time });
         }
         Request { database: database.to_owned(), command, batch_size: self.batch_size, await_time: None }
@@ -189,9 +215,9 @@ fn start_time(text: &str) -> Done<Timestamp> {
     })
 }
 
-/// Returns the last cluster time before the stream that begins at a first token. Servers of other vendors have other tokens.
-fn time_before(token: &RawDocument) -> Option<Timestamp> {
+/// Returns the cluster time of a token. Servers of other vendors have other tokens.
+pub(super) fn time_of(token: &RawDocument) -> Option<Timestamp> {
     let digits = token.get_str("_data").ok()?.strip_prefix("82")?;
     let part = |at| u32::from_str_radix(digits.get(at..at + 8)?, 16).ok();
-    Some(Timestamp { time: part(0)?, increment: part(8)?.saturating_sub(1) })
+    Some(Timestamp { time: part(0)?, increment: part(8)? })
 }

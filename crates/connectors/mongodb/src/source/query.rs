@@ -2,7 +2,7 @@
 
 use crate::server::Server;
 use futures_util::StreamExt;
-use mongodb::bson::{RawDocument, RawDocumentBuf};
+use mongodb::bson::{RawDocument, RawDocumentBuf, Timestamp};
 use mongodb::error::Error;
 use mongodb::options::RunCursorCommandOptions;
 use mongodb::raw_batch_cursor::{RawBatch, RawBatchCursor};
@@ -83,6 +83,11 @@ impl Response {
 
     pub(super) fn is_taken(&self) -> bool {
         self.left.is_empty()
+    }
+
+    /// Returns the server's time when it has responded.
+    pub(super) fn time(&self) -> Option<Timestamp> {
+        self.batch.as_raw_document().get_timestamp("operationTime").ok()
     }
 
     /// Returns the place in a change stream behind all documents of this response.

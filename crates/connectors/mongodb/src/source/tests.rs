@@ -73,7 +73,7 @@ fn offsets_of_the_original_are_understood() {
 
 #[test]
 fn copy_goes_on_behind_its_id_and_reads_no_later_than_the_servers_time() {
-    let original = Original { name: "d.c".to_owned(), is_sorted: true };
+    let original = Original { name: "d.c".to_owned(), is_sorted: true, renamed_to: None };
     let token = json::document("{_data: '820000000500000002'}").unwrap();
     let request = Plan::new(&settings("").0).unwrap().copy(&original, Some(&"$a".into()), &token);
     let command = Style::Strict.document(&request.command).unwrap();

@@ -1,11 +1,12 @@
 //! Reads the first copy and then the change stream.
 
-use super::originals;
+use super::fragments::Fragments;
 use super::plan::{Original, Plan};
 use super::position::{Copied, Cursor, Position};
 use super::query::{Query, Response};
 use super::records::Records;
 use super::settings::SourceSettings;
+use super::{originals, renames};
 use crate::document::{ID, get, lookup};
 use crate::json::Style;
 use crate::server::{Patience, Server, Setback, UNAUTHORIZED, code_of};
@@ -13,7 +14,7 @@ use mongodb::bson::{RawBson, RawDocument, RawDocumentBuf};
 use mongodb::error::Error;
 use ottla_connector::data::Type;
 use ottla_connector::{Data, Done, Fault, Metric, Reader, Record, Room, Schema, Unit, Value, host};
-use ottla_host::Monotonic;
+use ottla_host::{BoxFuture, Monotonic};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +48,11 @@ pub(crate) struct Watcher {
     position: Position,
     /// The collections that the copy has yet to finish. None until they are listed.
     originals: Option<VecDeque<Original>>,
+    /// The search for renamed collections that follows the last collection of a copy.
+    search: Option<BoxFuture<'static, Result<Vec<Original>, Setback>>>,
+    /// What the searches have found. None before the first.
+    renamed: Option<Vec<Original>>,
+    fragments: Fragments,
     query: Option<Query>,
     response: Option<Response>,
     /// When the query was begun, or last asked for a response.
@@ -108,6 +114,9 @@ impl Watcher {
             records,
             position,
             originals: None,
+            search: None,
+            renamed: None,
+            fragments: Fragments::default(),
             query: None,
             response: None,
             asked: None,
@@ -131,11 +140,12 @@ impl Watcher {
         let host = host();
         loop {
             if self.query.is_none() {
-                self.query = Some(self.begin().await?);
-                self.asked = None;
+                self.query = self.begin().await?;
+                self.asked.take_if(|_| self.query.is_some());
+                self.fragments.clear();
             }
             let asked = *self.asked.get_or_insert(host.clock.monotonic());
-            let query = self.query.as_mut().expect("it was just begun");
+            let Some(query) = &mut self.query else { return self.note_silence(host.clock.monotonic() - asked) };
             let Some(next) = host.within(POLL_TIME, query.next()).await else {
                 return self.note_silence(host.clock.monotonic() - asked);
             };
@@ -156,23 +166,48 @@ impl Watcher {
         }
     }
 
-    async fn begin(&mut self) -> Result<Query, Setback> {
-        if let Position { token: Some(token), copy: Some(copied) } = &mut self.position {
+    /// Returns None while the search for renamed collections goes on.
+    async fn begin(&mut self) -> Result<Option<Query>, Setback> {
+        while let Position { token: Some(token), copy: Some(copied) } = &mut self.position {
             if self.originals.is_none() {
                 let all = originals::list(&self.server, &self.plan).await?;
                 self.originals = Some(all.into_iter().filter(|original| original.name >= copied.namespace).collect());
             }
             if let Some(next) = self.originals.as_ref().and_then(VecDeque::front) {
-                if next.name != copied.namespace {
+                // The position stays behind the listed collections, so that a restart finds the renamed ones again.
+                if let Some(present) = &next.renamed_to {
+                    tracing::warn!(
+                        collection = next.name,
+                        present,
+                        "a collection was renamed during the copy, and is copied anew"
+                    );
+                } else if next.name != copied.namespace {
                     tracing::info!(collection = next.name, "the copy of a collection begins");
                     *copied = Copied { namespace: next.name.clone(), id: None };
                 }
-                return Ok(Query::begin(&self.server, self.plan.copy(next, copied.id.as_ref(), token)));
+                return Ok(Some(Query::begin(&self.server, self.plan.copy(next, copied.id.as_ref(), token))));
             }
+            let search = || Box::pin(renames::list(self.server.clone(), self.plan.clone(), token.clone())) as _;
+            let Some(found) = host().within(POLL_TIME, self.search.get_or_insert_with(search)).await else {
+                return Ok(None);
+            };
+            self.search = None;
+            self.take_renamed(found?);
+        }
+        Ok(Some(Query::begin(&self.server, self.plan.watch(self.position.token.as_deref()))))
+    }
+
+    /// Adds renamed collections to the copy, or ends it. After the first search, only those count that were renamed again.
+    fn take_renamed(&mut self, mut found: Vec<Original>) {
+        if let Some(earlier) = &self.renamed {
+            found.retain(|now| !earlier.contains(now) && earlier.iter().any(|before| before.name == now.name));
+        }
+        if found.is_empty() {
             tracing::info!("the copy is complete, and the changes since its begin follow");
             self.position.copy = None;
         }
-        Ok(Query::begin(&self.server, self.plan.watch(self.position.token.as_deref())))
+        self.renamed.get_or_insert_default().extend(found.clone());
+        self.originals = Some(found.into());
     }
 
     fn note_silence(&mut self, time: Duration) -> Result<(), Setback> {
@@ -190,25 +225,30 @@ impl Watcher {
     fn take(&mut self, room: &mut Room) -> Done {
         let Some(mut response) = self.response.take() else { return Ok(()) };
         let mut count: usize = 0;
-        for event in response.documents() {
-            match self.records.of(event) {
-                Ok(record) => room.extend(record),
-                Err(fault) if count == 0 => return Err(fault),
-                // The events before it are committed first.
-                Err(_) => break,
+        let mut last = None;
+        for document in response.documents() {
+            if let Some(event) = self.fragments.join(document)? {
+                match self.records.of(&event) {
+                    Ok(record) => room.extend(record),
+                    Err(fault) if count == 0 => return Err(fault),
+                    // The events before it are committed first.
+                    Err(_) => break,
+                }
+                self.fragments.clear();
+                last = Some(document);
             }
             count += 1;
             if room.is_full() || room.len() >= self.poll_size {
                 break;
             }
         }
-        if let Some(last) = count.checked_sub(1).and_then(|at| response.documents().nth(at)) {
+        if let Some(last) = last {
             self.pass(last)?;
         }
         response.advance(count);
         if !response.is_taken() {
             self.response = Some(response);
-        } else if !self.is_copying() {
+        } else if !self.is_copying() && self.fragments.is_empty() {
             self.position.token = response.end_token().map(ToOwned::to_owned).or(self.position.token.take());
             // The first response has brought the token, and the copy comes next.
             self.query.take_if(|_| self.position.copy.is_some());
@@ -222,8 +262,10 @@ impl Watcher {
     }
 
     fn pass(&mut self, event: &RawDocument) -> Done {
-        let is_sorted = self.originals.as_ref().and_then(VecDeque::front).is_some_and(|original| original.is_sorted);
+        let original = self.originals.as_ref().and_then(VecDeque::front);
+        let is_sorted = original.is_some_and(|original| original.is_sorted);
         match &mut self.position.copy {
+            Some(_) if original.is_some_and(|original| original.renamed_to.is_some()) => {}
             Some(copied) => copied.id = lookup(event, "_id._id").filter(|_| is_sorted).map(RawBson::from),
             None => {
                 let token = get(event, ID).and_then(|token| token.as_document());
@@ -249,7 +291,9 @@ impl Watcher {
             Some(UNAUTHORIZED) => {
                 format!("{why}. The source needs the actions find and changeStream on all that it watches")
             }
-            Some(TOO_LARGE) => format!("{why}. An event exceeds 16 MiB; remove large fields with $project in pipeline"),
+            Some(TOO_LARGE) => format!(
+                "{why}. An event exceeds 16 MiB; remove large fields with $project in pipeline, or end it with $changeStreamSplitLargeEvent"
+            ),
             _ => why,
         })
     }

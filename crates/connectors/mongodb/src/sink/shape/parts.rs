@@ -83,7 +83,8 @@ fn structure(schema: Option<&Schema>, values: &[Value]) -> Checked<RawDocumentBu
     let mut document = document::with_capacity((values.len() + 1) * FIELD_BYTES);
     for (field, value) in schema.ok_or_else(|| bad("a struct has no schema"))?.fields().iter().zip(values) {
         let name = document::name(&field.name)?;
-        let value = if matches!(value, Value::Null) { &field.schema.default } else { value };
+        let value =
+            if matches!(value, Value::Null) && !field.schema.is_optional { &field.schema.default } else { value };
         with(Some(&field.schema), value, |value| document.append(name, value))?;
     }
     Ok(document)

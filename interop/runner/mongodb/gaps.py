@@ -1,0 +1,108 @@
+"""What could leave a collection or a topic incomplete while its task runs."""
+import json
+
+from ..sinks.topics import SinkWorker
+from ..waiting import until
+from .faults import DOCUMENTS, numbered, numbers, stopped_offsets
+from .rig import Rig, wait_for_token
+
+COPY = DOCUMENTS | {"startup.mode": "copy_existing"}
+
+
+def dropped_collection(rig: Rig) -> None:
+    admin = rig.admin()
+    rig.node.create_topic("spread", 3)
+    rig.produce("spread", ((str(n), json.dumps({"n": n})) for n in range(30)))
+    with SinkWorker(rig.node, "spread") as worker:
+        for is_dropped in (False, False, True, False):
+            if is_dropped:
+                rig.client.spread.spread.drop()
+            # With small fetches, the partitions take turns, so that the first creates the collection before the last looks.
+            worker.configure("spread", rig.sink("spread", "spread", {"consumer.override.fetch.max.bytes": "1"}))
+            worker.wait_for_commit("spread", 30)
+            assert sorted(numbers(rig, "spread", "spread", 0)) == list(range(30))
+            worker.call("DELETE", "/connectors/spread")
+            until("the group is deleted", lambda: admin.delete_consumer_groups(["connect-spread"])["connect-spread"].exception() is None)
+
+
+def restored_database(rig: Rig) -> None:
+    rig.produce("restored", numbered(range(10)))
+    with SinkWorker(rig.node, "restored") as worker:
+        worker.configure("restored", rig.sink("restored", "restored"))
+        worker.wait_for_commit("restored", 10)
+        (offset,) = stopped_offsets(worker, "restored")
+        rig.client.restored.restored.delete_many({"n": {"$gte": 4}})
+        rig.client.restored.ottla_connect_offsets.update_one({"next": 10}, {"$inc": {"next": -6}})
+        rig.produce("restored", numbered(range(10, 12)))
+        worker.call("PUT", "/connectors/restored/resume")
+        until("the sink has decided", lambda: "FAILED" in worker.task("restored") or worker.committed("restored") == 12)
+        assert "has lost the records from offset 4 to 9" in worker.task("restored")
+        stopped_offsets(worker, "restored")
+        earlier = json.dumps({"offsets": [{"partition": offset["partition"], "offset": {"kafka_offset": 4}}]})
+        until("the offset is altered", lambda: worker.call("PATCH", "/connectors/restored/offsets", earlier).status == 200)
+        worker.call("PUT", "/connectors/restored/resume")
+        assert numbers(rig, "restored", "restored", 12) == list(range(12))
+        assert worker.task("restored") == "RUNNING: "
+
+
+def refusing_collection(rig: Rig) -> None:
+    rig.client.closed.create_collection("closed", validator={"n": {"$lt": 5}})
+    rig.produce("closed", numbered(range(50)))
+    with SinkWorker(rig.node, "closed") as worker:
+        worker.configure("closed", rig.sink("closed", "closed", {"errors.tolerance": "all"}))
+        until("the sink has decided", lambda: "refuses" in worker.task("closed") or worker.committed("closed") == 50)
+        assert "refuses every record of closed-0 from offset 5" in worker.task("closed")
+        rig.client.closed.command("collMod", "closed", validator={})
+        assert numbers(rig, "closed", "closed", 50) == list(range(50))
+
+
+def majority(rig: Rig) -> None:
+    rig.client.admin.command("profile", 0, slowms=-1)
+    rig.produce("majority", numbered(range(1)))
+    with SinkWorker(rig.node, "majority") as worker:
+        worker.configure("majority", rig.sink("majority", "majority", {"connection.uri": f"{rig.server.uri}/?wtimeoutMS=54321"}))
+        worker.wait_for_commit("majority", 1)
+    rig.client.admin.command("profile", 0, slowms=100)
+    commits = [line for line in rig.server.log.read_text().splitlines() if "commitTransaction" in line and '"wtimeout":54321' in line]
+    assert commits and all('"w":"majority"' in line for line in commits), commits
+
+
+def renamed_collection(rig: Rig) -> None:
+    """A document that does not fit the schema interrupts the copy."""
+    schema = {"type": "record", "name": "item", "fields": [{"name": "n", "type": "int"}]}
+    typed = {"output.format.value": "schema", "output.schema.value": json.dumps(schema)}
+    with SinkWorker(rig.node, "renamed") as worker:
+        for name, collection in (("one", "items"), ("whole", "")):
+            items = rig.client[name].items
+            items.insert_many([{"_id": n, "n": "five" if n == 5 else n} for n in range(10)])
+            worker.configure(name, rig.source(name, collection, COPY | typed))
+            worker.wait_for_words(name, "FAILED", "cannot become a record")
+            items.rename("archive")
+            items.insert_one({"_id": -1})
+            worker.configure(name, rig.source(name, collection, COPY))
+            assert keys_up_to(rig, f"{name}.items", -1) == set(range(-1, 10))
+
+
+def split_event(rig: Rig) -> None:
+    items = rig.client.split.create_collection("items", changeStreamPreAndPostImages={"enabled": True})
+    items.insert_one({"_id": 1, "old": "x" * (15 << 20)})
+    settings = {"pipeline": "[{$addFields: {first: '$fullDocumentBeforeChange'}}, {$addFields: {last: '$fullDocument'}}, {$project: {fullDocument: 0}}, "
+                            "{$addFields: {fullDocument: '$last'}}, {$changeStreamSplitLargeEvent: {}}]",
+                "change.stream.full.document.before.change": "whenAvailable"}
+    with SinkWorker(rig.node, "split") as worker:
+        worker.configure("split", rig.source("split", "items", DOCUMENTS | settings))
+        wait_for_token(worker, "split")
+        items.replace_one({"_id": 1}, {"n": 1})
+        items.insert_one({"_id": 2})
+        assert keys_up_to(rig, "split.items", 2) == {1, 2}
+        worker.configure("copied", rig.source("split", "items", COPY | settings | {"topic.prefix": "copied"}))
+        assert keys_up_to(rig, "copied.split.items", 2) == {1, 2}
+
+
+def keys_up_to(rig: Rig, topic: str, last: int) -> set[int]:
+    """Returns the ids in a topic once `last` is among them."""
+    def keys() -> set[int]:
+        return {json.loads(record.key or "")["_id"] for record in rig.consume(topic)}
+
+    until(f"{topic} has the id {last}", lambda: last in keys(), keys, pause_s=0.2)
+    return keys()
