@@ -162,6 +162,12 @@ impl Client {
         &self.cluster
     }
 
+    /// Returns the clocks, sockets and tasks that the client runs on.
+    #[must_use]
+    pub fn host(&self) -> &Host {
+        self.cluster().host()
+    }
+
     /// Checks the client's settings, replaced by `given`, against the rows of a producer, consumer or admin client.
     pub(crate) fn settings(&self, rows: &[Setting], given: &Given) -> Result<Settings, SettingError> {
         Settings::check(rows, &self.life.given.with(given))

@@ -2,6 +2,7 @@
 
 mod bearer;
 pub mod client;
+pub mod msk;
 mod plain;
 mod scram;
 pub mod server;

@@ -10,10 +10,16 @@ const OPENSSL: &str = "this client does not use OpenSSL, so remove the setting";
 const METRICS: &str = "this client has no such metrics";
 const SOCKETS: &str = "the kernel chooses the sizes of its buffers";
 
-/// Kafka's class that gets tokens for OAUTHBEARER, by its present name and by that before 4.0.
+/// Kafka's class that gets tokens for OAUTHBEARER, by its present name and by that before 4.0, and Amazon's.
 const TOKEN_HANDLERS: &[&str] = &[
     "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
     "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+    IAM_HANDLERS[1],
+];
+/// Amazon's classes for `AWS_MSK_IAM` and for OAUTHBEARER.
+const IAM_HANDLERS: &[&str] = &[
+    "software.amazon.msk.auth.iam.IAMClientCallbackHandler",
+    "software.amazon.msk.auth.iam.IAMOAuthBearerLoginCallbackHandler",
 ];
 
 /// `bootstrap.servers`.
@@ -109,7 +115,7 @@ pub const ROWS: &[Setting] = &[
         .without_effect("the client does not send the id of its cluster"),
     SECURITY_PROTOCOL,
     Setting::new("sasl.mechanism", Kind::String, "GSSAPI")
-        .doc("How the client logs in: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI (Kerberos)."),
+        .doc("How the client logs in: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI (Kerberos) or AWS_MSK_IAM."),
     Setting::new("sasl.jaas.config", Kind::Password, "")
         .null()
         .doc("Name and password, as in `org.apache.kafka.common.security.plain.PlainLoginModule required username=\"alice\" password=\"…\";`, or the options of `Krb5LoginModule`."),
@@ -122,11 +128,14 @@ pub const ROWS: &[Setting] = &[
     kerberos::JITTER,
     kerberos::PAUSE,
     kerberos::KINIT,
-    Setting::new("sasl.client.callback.handler.class", Kind::Class, "").null().refused(CLASSES),
+    Setting::new("sasl.client.callback.handler.class", Kind::String, "")
+        .null()
+        .valid(Valid::OneOf(IAM_HANDLERS))
+        .doc("Accepts the handlers of Amazon MSK, whose behaviour is built in and does not need this setting."),
     Setting::new("sasl.login.callback.handler.class", Kind::String, "")
         .null()
         .valid(Valid::OneOf(TOKEN_HANDLERS))
-        .doc("Accepts Kafka's own OAUTHBEARER handler, whose behaviour is built in and does not need this setting."),
+        .doc("Accepts Kafka's own OAUTHBEARER handler, whose behaviour is built in and does not need this setting. Amazon's handler selects the IAM login of MSK."),
     Setting::new("sasl.login.class", Kind::Class, "").null().refused(CLASSES),
     Setting::new("ssl.truststore.location", Kind::String, "")
         .null()

@@ -7,6 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::time::Duration;
 
+/// The login handler of Google's Managed Service for Apache Kafka, and the logins that the service has beside it.
+const GOOGLE_HANDLER: &str = "com.google.cloud.hosted.kafka.auth.GcpLoginCallbackHandler";
+const INSTEAD_OF_GOOGLE: &str = "use sasl.mechanism=PLAIN with a service account's address and its key in Base64, or mutual \
+    TLS, or Google's local token server in sasl.oauthbearer.token.endpoint.url";
+
 /// Settings as they were given, by Kafka's names. A later value replaces an earlier one.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Given {
@@ -109,6 +114,13 @@ impl Settings {
                 continue;
             };
             match row.effect {
+                Effect::Honoured if text.trim() == GOOGLE_HANDLER => {
+                    return Err(SettingError::Refused {
+                        name: row.name,
+                        value: text.clone(),
+                        remedy: INSTEAD_OF_GOOGLE,
+                    });
+                }
                 Effect::Honoured if given.provided.contains(name) => {
                     checked.insert(row.name, row.check_hidden(text)?);
                 }

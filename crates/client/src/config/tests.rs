@@ -53,6 +53,8 @@ fn unknown_protocol_and_java_classes_of_a_login_are_refused() {
     assert!(checked("sasl.login.class", "com.example.Mine").is_err());
     let handler = "sasl.login.callback.handler.class";
     assert!(checked(handler, "com.example.Mine").is_err());
+    let of_google = checked(handler, "com.google.cloud.hosted.kafka.auth.GcpLoginCallbackHandler").unwrap_err();
+    assert!(of_google.to_string().contains("sasl.mechanism=PLAIN"));
     assert!(checked(handler, "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler").is_ok());
 }
 

@@ -1,15 +1,18 @@
 //! Logging in by SASL, once a connection is open and before anything else is asked (KIP-152, KIP-368).
 
+use super::security::iam::{self, Iam};
 use super::security::{Credentials, NoToken, Tickets};
 use super::{CallError, Connection, OpenError};
 use ottla_auth::kerberos::Initiator;
 use ottla_auth::kerberos_files::with_moment;
-use ottla_auth::sasl::client::Exchange;
+use ottla_auth::sasl::client::{Exchange, ServerError};
+use ottla_auth::sasl::msk;
 use ottla_host::Monotonic;
 use ottla_messages::sasl_authenticate::SaslAuthenticateRequest;
 use ottla_messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_wire::ErrorCode;
-use ottla_wire::sasl::Mechanism;
+use ottla_wire::sasl::client::Login;
+use ottla_wire::sasl::{Mechanism, Secret};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,11 +35,18 @@ impl Connection {
             Credentials::Given(login) => login.clone(),
             Credentials::OfUser(login) => login.lock().clone(),
             Credentials::Fetched(tokens) => {
-                self.fetched(Mechanism::OauthBearer, tokens.login(&self.host), deadline).await?
+                self.fetched(Mechanism::OauthBearer.name(), tokens.login(&self.host), deadline).await?
             }
             Credentials::Tickets(tickets) => return Box::pin(self.log_in_by_ticket(tickets, broker, deadline)).await,
+            Credentials::Iam(iam) if iam.mechanism == iam::MECHANISM => {
+                return Box::pin(self.log_in_by_signature(iam, broker, deadline)).await;
+            }
+            Credentials::Iam(iam) => {
+                let login = iam.signed(&self.host, broker, |signer| Login::Bearer(Secret::new(signer.token())));
+                Box::pin(self.fetched(iam.mechanism, login, deadline)).await?
+            }
         };
-        let mechanism = login.mechanism();
+        let mechanism = login.mechanism().name();
         self.shake_hands(mechanism, deadline).await?;
         let (mut exchange, first) = Exchange::begin(login, &self.nonce());
         let step: Step<'_> = &mut |challenge| exchange.step(challenge).map_err(|error| error.to_string());
@@ -47,6 +57,21 @@ impl Connection {
         Ok(lifetime)
     }
 
+    async fn log_in_by_signature(
+        &self,
+        iam: &Iam,
+        broker: &str,
+        deadline: Monotonic,
+    ) -> Result<Option<Duration>, OpenError> {
+        self.shake_hands(iam.mechanism, deadline).await?;
+        let payload = iam.signed(&self.host, broker, |signer| signer.payload(broker));
+        let payload = self.fetched(iam.mechanism, payload, deadline).await?;
+        let step: Step<'_> = &mut |response| {
+            msk::is_consent(response).then_some(None).ok_or_else(|| ServerError::Unreadable.to_string())
+        };
+        self.authenticate(iam.mechanism, payload, step, deadline).await
+    }
+
     async fn log_in_by_ticket(
         &self,
         tickets: &Arc<Tickets>,
@@ -54,16 +79,16 @@ impl Connection {
         deadline: Monotonic,
     ) -> Result<Option<Duration>, OpenError> {
         // GSSAPI is the default, so a user who has forgotten `sasl.mechanism` first learns what the broker has.
-        self.shake_hands(Mechanism::Gssapi, deadline).await?;
+        self.shake_hands(Mechanism::Gssapi.name(), deadline).await?;
         let held = tickets.held(&self.host, broker);
         let was_held = held.is_some();
         let ticket = match held {
             Some(ticket) => ticket,
-            None => self.fetched(Mechanism::Gssapi, tickets.fetch(&self.host, broker), deadline).await?,
+            None => self.fetched(Mechanism::Gssapi.name(), tickets.fetch(&self.host, broker), deadline).await?,
         };
         let (mut initiator, first) = with_moment(&self.host, |moment| Initiator::begin(&ticket, moment));
         let step: Step<'_> = &mut |challenge| initiator.step(challenge).map_err(|error| error.to_string());
-        let outcome = self.authenticate(Mechanism::Gssapi, first, step, deadline).await;
+        let outcome = self.authenticate(Mechanism::Gssapi.name(), first, step, deadline).await;
         let Err(OpenError::Login { peer, reason, .. }) = outcome else { return outcome };
         tickets.forget(broker);
         let reason = format!("{reason}; the broker's log has the cause for the {ticket:?}");
@@ -71,13 +96,13 @@ impl Connection {
         Err(if was_held {
             OpenError::Connect { peer, error: io::Error::other(reason) }
         } else {
-            self.refused(Mechanism::Gssapi, reason)
+            self.refused(Mechanism::Gssapi.name(), reason)
         })
     }
 
-    async fn shake_hands(&self, mechanism: Mechanism, deadline: Monotonic) -> Result<(), OpenError> {
+    async fn shake_hands(&self, mechanism: &'static str, deadline: Monotonic) -> Result<(), OpenError> {
         let refused = |reason: String| self.refused(mechanism, reason);
-        let request = SaslHandshakeRequest { mechanism: mechanism.name().into() };
+        let request = SaslHandshakeRequest { mechanism: mechanism.into() };
         let reply = self.call(&request, None, deadline).await.map_err(|error| self.unopened(&error))?;
         let response = reply.body().map_err(|error| refused(error.to_string()))?;
         match ErrorCode::from_code(response.error_code) {
@@ -92,7 +117,7 @@ impl Connection {
     /// Exchanges tokens until `step` has no further one. Returns the lifetime of the session.
     async fn authenticate(
         &self,
-        mechanism: Mechanism,
+        mechanism: &'static str,
         mut token: Vec<u8>,
         step: Step<'_>,
         deadline: Monotonic,
@@ -117,7 +142,7 @@ impl Connection {
     /// Waits for a token or a ticket of a third party.
     async fn fetched<T>(
         &self,
-        mechanism: Mechanism,
+        mechanism: &'static str,
         fetching: impl Future<Output = Result<T, NoToken>>,
         deadline: Monotonic,
     ) -> Result<T, OpenError> {
@@ -132,8 +157,8 @@ impl Connection {
         }
     }
 
-    fn refused(&self, mechanism: Mechanism, reason: String) -> OpenError {
-        OpenError::Login { peer: self.peer.clone(), mechanism: mechanism.name(), reason }
+    fn refused(&self, mechanism: &'static str, reason: String) -> OpenError {
+        OpenError::Login { peer: self.peer.clone(), mechanism, reason }
     }
 
     fn unopened(&self, error: &CallError) -> OpenError {

@@ -1,10 +1,12 @@
 //! How connections are secured: `security.protocol` and the settings of TLS and SASL.
 
 mod bearer;
+pub(super) mod iam;
 mod kerberos;
 
 pub(super) use bearer::NoToken;
 use bearer::Tokens;
+use iam::Iam;
 pub(super) use kerberos::Tickets;
 use ottla_auth::jaas::JaasFile;
 use ottla_host::Host;
@@ -40,15 +42,18 @@ pub(super) enum Credentials {
     Fetched(Arc<Tokens>),
     /// The tickets of Kerberos.
     Tickets(Arc<Tickets>),
+    /// A signature with keys of AWS.
+    Iam(Arc<Iam>),
 }
 
 impl Credentials {
-    fn mechanism(&self) -> Mechanism {
+    fn mechanism(&self) -> &'static str {
         match self {
-            Credentials::Given(login) => login.mechanism(),
-            Credentials::OfUser(login) => login.lock().mechanism(),
-            Credentials::Fetched(_) => Mechanism::OauthBearer,
-            Credentials::Tickets(_) => Mechanism::Gssapi,
+            Credentials::Given(login) => login.mechanism().name(),
+            Credentials::OfUser(login) => login.lock().mechanism().name(),
+            Credentials::Fetched(_) => Mechanism::OauthBearer.name(),
+            Credentials::Tickets(_) => Mechanism::Gssapi.name(),
+            Credentials::Iam(iam) => iam.mechanism,
         }
     }
 }
@@ -57,8 +62,8 @@ impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Credentials::Given(login) => login.fmt(f),
-            Credentials::OfUser(_) | Credentials::Fetched(_) | Credentials::Tickets(_) => {
-                f.write_str(self.mechanism().name())
+            Credentials::OfUser(_) | Credentials::Fetched(_) | Credentials::Tickets(_) | Credentials::Iam(_) => {
+                f.write_str(self.mechanism())
             }
         }
     }
@@ -66,7 +71,7 @@ impl fmt::Debug for Credentials {
 
 impl fmt::Debug for Security {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let login = self.login.as_ref().map(|login| login.mechanism().name());
+        let login = self.login.as_ref().map(Credentials::mechanism);
         write!(f, "{} {}", if self.tls.is_some() { "TLS" } else { "PLAINTEXT" }, login.unwrap_or_default())
     }
 }
@@ -81,7 +86,9 @@ pub enum SecurityError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The mechanism is unknown or not spoken.
-    #[error("sasl.mechanism={0} is not served: it takes PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI")]
+    #[error(
+        "sasl.mechanism={0} is not served: it takes PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI and AWS_MSK_IAM"
+    )]
     Mechanism(String),
     /// The JAAS string cannot be read.
     #[error("sasl.jaas.config cannot be read: {0}")]
@@ -157,7 +164,10 @@ impl Security {
             ALLOWED_URLS => find(name).or_else(|| java.get(name).map(str::to_owned)),
             _ => find(name),
         })?;
-        if security.login.as_ref().is_some_and(|login| login.mechanism() == Mechanism::OauthBearer) {
+        if matches!(security.login, Some(Credentials::Iam(_))) {
+            java.check_login_module(iam::LOGIN_MODULE).map_err(|error| impossible_login(&error))?;
+        }
+        if matches!(security.login, Some(Credentials::Fetched(_))) {
             bearer::check_allowed(find, java)?;
         }
         Ok(security)
@@ -201,16 +211,20 @@ fn login_of_file(find: Lookup<'_>, java: &SystemProperties) -> Result<Option<Str
     let has_sasl = given("security.protocol").to_uppercase().starts_with("SASL_");
     let named = given("sasl.mechanism");
     let mechanism = if named.is_empty() { Some(Mechanism::Gssapi) } else { Mechanism::of_name(&named) };
-    let Some(mechanism) = mechanism.filter(|_| has_sasl) else { return Ok(None) };
-    java.check_login_module(mechanism.login_module())?;
-    let without_jaas = if mechanism == Mechanism::Gssapi { "sasl.kerberos.keytab" } else { "sasl.username" };
+    let class = if named == iam::MECHANISM { Some(iam::LOGIN_MODULE) } else { mechanism.map(Mechanism::login_module) };
+    let Some(class) = class.filter(|_| has_sasl) else { return Ok(None) };
+    java.check_login_module(class)?;
+    let without_jaas = if mechanism == Some(Mechanism::Gssapi) { "sasl.kerberos.keytab" } else { "sasl.username" };
     if !given("sasl.jaas.config").is_empty() || !given(without_jaas).is_empty() {
         return Ok(None);
     }
-    Ok(JaasFile::named_by(java)?.and_then(|file| file.login("KafkaClient", mechanism.login_module())))
+    Ok(JaasFile::named_by(java)?.and_then(|file| file.login("KafkaClient", class)))
 }
 
 fn login(given: Lookup<'_>) -> Result<Credentials, SecurityError> {
+    if let Some(iam) = Iam::read(given)? {
+        return Ok(Credentials::Iam(Arc::new(iam)));
+    }
     let name = given("sasl.mechanism").unwrap_or_else(|| "GSSAPI".to_owned());
     let mechanism = Mechanism::of_name(&name).ok_or_else(|| SecurityError::Mechanism(name.clone()))?;
     let module = given("sasl.jaas.config").map(|text| LoginModule::parse(&text)).transpose()?;
