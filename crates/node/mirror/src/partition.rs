@@ -30,6 +30,8 @@ use ottla_wire::ids::{LeaderEpoch, Offset};
 
 /// Times that a damaged batch is fetched again.
 const DAMAGE_RETRIES: u32 = 3;
+/// Looks without a batch after which a partition is fetched alone.
+const SILENT_LOOKS: u32 = 3;
 
 /// What the driver does next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,6 +51,17 @@ pub enum Step {
     Restart(Offset),
     /// Give the partition up until the next survey.
     Release,
+}
+
+/// How many looks in a row have found a partition waiting for a batch at the same offset.
+#[derive(Clone, Copy, Debug)]
+struct Silence {
+    at: Option<Offset>,
+    looks: u32,
+}
+
+impl Silence {
+    const NONE: Silence = Silence { at: None, looks: 0 };
 }
 
 /// One mirror partition in one of our leader epochs.
@@ -80,6 +93,7 @@ pub struct Follower {
     is_stale: bool,
     began_at: Monotonic,
     damaged: u32,
+    silence: Silence,
     markers: MarkerWatch,
 }
 
@@ -103,6 +117,7 @@ impl Follower {
             is_stale: false,
             began_at: now,
             damaged: 0,
+            silence: Silence::NONE,
             markers: MarkerWatch::Idle,
         }
     }
@@ -167,6 +182,7 @@ impl Follower {
         self.turn += 1;
         self.source = None;
         self.failed_on = None;
+        self.silence = Silence::NONE;
         self.markers = MarkerWatch::Idle;
         Some(route)
     }
@@ -322,6 +338,25 @@ impl Follower {
         if let Some(first) = self.source.and_then(|source| self.hear(now, log, source)) {
             self.fail(Failure::MissingMarker(first));
         }
+    }
+
+    /// Returns the fetch offset of a compacted partition that was behind at several calls in a row, and got no batch.
+    /// Other partitions have no gaps, and their empty responses come from slow remote storage.
+    pub fn silent_at(&mut self, log: &Log) -> Option<Offset> {
+        let is_behind = self.comparing.is_some() || self.source.is_some_and(|source| source.watermark > log.end);
+        let at = Some(self.position(log)).filter(|_| is_behind && self.rules.tombstone_time.is_some());
+        let looks = if at == self.silence.at { self.silence.looks % SILENT_LOOKS + 1 } else { 1 };
+        self.silence = Silence { at, looks };
+        at.filter(|_| looks == SILENT_LOOKS)
+    }
+
+    /// Returns what stands for the source's response if it has no batch from the fetch offset to `watermark`: a batch without
+    /// records over those offsets. It ends at a high watermark that was known before that fetch, so it covers no later record.
+    #[must_use]
+    pub fn filler(&self, log: &Log, watermark: Offset) -> Vec<u8> {
+        let end = self.source.map(|source| source.watermark.min(watermark));
+        let gap = end.zip(self.route).filter(|(end, _)| *end > log.end && self.comparing.is_none());
+        gap.map(|(end, route)| batches::filler(log.end..end, route.epoch)).unwrap_or_default()
     }
 
     /// Takes in that the batches of a response are in the log. Returns whether that ends a trouble or a failure.

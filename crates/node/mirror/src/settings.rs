@@ -24,6 +24,8 @@ pub const REQUEST: &str = "sync.request";
 pub const ADOPT_EMPTY: &str = "sync.adopt.empty";
 /// Key: the patterns of existing topics that the requested round adopts if they share their history with the source's.
 pub const ADOPT_RELATED: &str = "sync.adopt.related";
+/// Key: the `topics.include` of the file that `migrate` was last given. It is the default of `--topics`.
+pub const FILE_TOPICS: &str = "migrate.topics";
 /// Beginning of a key for each topic that a switch has closed on the source. It holds the former `max.message.bytes`.
 pub const FENCE: &str = "migrate.fence.";
 /// Beginning of a key for each switched topic. It holds the source's high watermarks at the switch.

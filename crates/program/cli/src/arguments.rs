@@ -20,6 +20,7 @@ use std::process::ExitCode;
 /// Packages are left out, because most classes have moved between releases.
 const SCRIPTS: &[(&str, &str, Option<&str>)] = &[
     ("connect-distributed", "connect-distributed", Some("ConnectDistributed")),
+    ("connect-mirror-maker", "connect-mirror-maker", None),
     ("connect-standalone", "connect-standalone", Some("ConnectStandalone")),
     ("kafka-server-start", "server", Some("Kafka")),
     ("kafka-server-stop", "server-stop", None),

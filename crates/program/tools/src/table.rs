@@ -108,6 +108,8 @@ tools! {
     Migrate => mirrors::migrate,
     /// Keep read-only copies of the topics of another cluster, and make them writable.
     ClusterMirrors => mirrors::cluster_mirrors,
+    /// Print the mirrors that replace the flows of MirrorMaker's mm2.properties.
+    ConnectMirrorMaker => mirrors::mirror_maker,
 
     /// Add, remove and list access control lists.
     Acls => access::acls,

@@ -3,6 +3,7 @@
 pub(crate) mod call;
 mod cluster;
 pub(crate) mod context;
+mod draining;
 mod forwarded;
 mod groups;
 pub(crate) mod meters;

@@ -12,7 +12,7 @@ use ottla_wire::ids::BrokerId;
 use pause::Pause;
 pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 pub(crate) use writes::PendingWrites;
 
@@ -51,6 +51,8 @@ pub(crate) struct ClientSession {
     pub(crate) pause: Pause,
     /// Partitions with unwritten batches from the connection's requests.
     pub(crate) writes: PendingWrites,
+    /// The monotonic time in nanoseconds before which produce requests do not wait for the end of a switch.
+    pub(crate) unheld_until: AtomicU64,
     /// The broker that sends its heartbeats by this connection.
     reporter: OnceLock<BrokerId>,
     /// Whether the other end has fetched as a follower, with the right to do so.
@@ -105,6 +107,7 @@ impl ClientSession {
             pipeline: Pipeline::default(),
             pause: Pause::default(),
             writes: PendingWrites::default(),
+            unheld_until: AtomicU64::new(0),
             reporter: OnceLock::new(),
             is_follower: AtomicBool::new(false),
             was_warned_of: AtomicBool::new(false),

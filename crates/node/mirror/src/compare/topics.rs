@@ -42,6 +42,10 @@ fn has_topic(inventory: &Inventory, name: &str) -> bool {
 }
 
 fn compare_topic(comparison: &mut Comparison<'_>, name: &str, theirs: &Topic, ours: &Topic) {
+    let origin = ours.mirror().filter(|mirror| mirror.state.is_copy()).and_then(|mirror| mirror.source_topic_id);
+    if origin.is_some_and(|id| id != theirs.id) {
+        return comparison.add_in(name, Kind::Recreated, "");
+    }
     if theirs.partitions.len() != ours.partitions.len() {
         let item = contrast("partitions", Some(theirs.partitions.len()), Some(ours.partitions.len()));
         comparison.add_in(name, Kind::Partitions, item);

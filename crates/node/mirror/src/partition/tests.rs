@@ -191,3 +191,30 @@ fn formats_0_and_1_are_copied_without_a_comparison() {
         Step::Fetch(Offset(10))
     );
 }
+
+#[test]
+fn empty_tail_of_a_compacted_log_is_filled_up_to_the_earlier_high_watermark() {
+    let mut follower = agreed(Rules { tombstone_time: Some(Duration::from_secs(60)), ..RULES });
+    fetched(&mut follower, &LOG, 12, &[]);
+    assert_eq!([(); 3].map(|()| follower.silent_at(&LOG)), [None, None, Some(Offset(10))]);
+    let filler = follower.filler(&LOG, Offset(15));
+    let header = ottla_wire::batch::BatchHeader::read(&filler).unwrap();
+    assert_eq!((header.base_offset(), header.last_offset(), header.record_count()), (Offset(10), Offset(11), 0));
+    assert!(matches!(fetched(&mut follower, &LOG, 15, &filler), Step::Append { skip: 0, .. }));
+}
+
+#[test]
+fn log_without_compaction_is_never_filled() {
+    let mut follower = agreed(RULES);
+    fetched(&mut follower, &LOG, 12, &[]);
+    assert_eq!([(); 9].map(|()| follower.silent_at(&LOG)), [None; 9]);
+}
+
+#[test]
+fn failback_into_a_log_with_an_empty_tail_accepts_the_filler() {
+    let log = Log { end: Offset(12), ..LOG };
+    let mut follower = routed(RULES, 5);
+    follower.aligned(&log, last(), parting(5, 12));
+    let filler = super::batches::filler(Offset(10)..Offset(12), LeaderEpoch(5));
+    assert!(matches!(fetched(&mut follower, &log, 12, &filler), Step::Append { skip, .. } if skip == filler.len()));
+}

@@ -34,7 +34,7 @@ pub(super) type Changes = BTreeMap<String, Option<String>>;
 
 /// A connection to the cluster.
 pub(super) struct Target {
-    client: Client,
+    pub(super) client: Client,
     pub(super) admin: Admin,
     reports: Reports,
     /// Whether the user knows that the reports cannot be read.
@@ -44,7 +44,9 @@ pub(super) struct Target {
 impl Target {
     /// Connects, and checks that the cluster has mirrors at all. Apache Kafka would store their settings and do nothing.
     pub(super) fn connect(bootstrap: &Bootstrap) -> Result<Target, Failure> {
-        let properties = bootstrap.properties()?;
+        let mut properties = bootstrap.properties()?;
+        // Brokers show the ends of draining topics to this client id.
+        properties.insert("client.id".to_owned(), "ottla-migrate".to_owned());
         let client = bootstrap.client(&properties, timeout(&properties, &DEFAULT_API_TIMEOUT_MS))?;
         let admin = client.admin();
         let mut troubles = Vec::new();

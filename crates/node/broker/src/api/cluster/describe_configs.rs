@@ -217,7 +217,9 @@ fn describe_broker(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Re
     let wrong = |text: String| (ErrorCode::INVALID_REQUEST, Some(text));
     match name.parse::<i32>() {
         Ok(id) if id == own => {
-            let settings = broker::all().filter(|setting| !setting.internal);
+            // As in Kafka, the authorizer's default is listed if the file has it. A mirror compares it with its own.
+            let is_given = |name: &str| name == "allow.everyone.if.no.acl.found" && cx.config.given.contains_key(name);
+            let settings = broker::all().filter(|setting| !setting.internal || is_given(setting.name));
             let changed = [layers.broker, layers.cluster].into_iter().flatten().flat_map(|configs| configs.keys());
             let foreign: BTreeSet<&String> = changed.filter(|name| broker::find(name).is_none()).collect();
             let foreign = foreign.into_iter().map(|name| layers.describe_foreign(name));

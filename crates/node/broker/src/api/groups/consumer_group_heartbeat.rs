@@ -6,6 +6,7 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::consumer::{self, Beat, Heartbeat, Looked, Unresolved, patterns};
 use crate::api::context::groups::{Answer, Command, Fault, Refused};
+use crate::api::draining;
 use crate::security::random_id::fresh_uuid_text;
 use crate::storage::threads::on_thread;
 use ottla_messages::consumer_group_heartbeat::{
@@ -40,6 +41,11 @@ pub(crate) async fn handle<'a>(
     let may_see = |topic: &str| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(topic));
     if !names.map(Cow::as_ref).all(may_see) {
         return refused(ErrorCode::TOPIC_AUTHORIZATION_FAILED, None);
+    }
+    if call.request.member_epoch == 0
+        && let Err(code) = draining::admit_member(cx, call.request.subscribed_topic_names.iter().flatten())
+    {
+        return refused(code, None);
     }
     match beat(cx, &call, &group).await {
         Ok(beat) => shown(&beat),

@@ -6,11 +6,13 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::classic::{self, Abilities, Join, Joined, Protocol};
 use crate::api::context::groups::{Answer, Command, Fault};
+use crate::api::draining;
 use crate::security::random_id::fresh_uuid_text;
 use ottla_messages::join_group::{
     self, JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse, JoinGroupResponseMember,
 };
-use ottla_wire::ErrorCode;
+use ottla_messages::records::consumer_protocol::ConsumerProtocolSubscription;
+use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -19,7 +21,7 @@ const NO_REASON: &str = "not provided";
 
 /// Returns the join result. The group leader's response lists all members.
 pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, JoinGroupRequest<'a>>) -> JoinGroupResponse<'a> {
-    let mut response = match admit(cx, &call, &call.request.group_id) {
+    let mut response = match admit(cx, &call, &call.request.group_id).and_then(|()| admit_newcomer(cx, &call.request)) {
         Err(code) => refused(call.request.member_id.clone(), code),
         Ok(()) => {
             let command = Command::Classic(classic::Command::Join(Box::new(join(cx, &call))));
@@ -34,6 +36,16 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, JoinGroupRequ
         response.protocol_name.get_or_insert_default();
     }
     response
+}
+
+fn admit_newcomer(cx: &RequestContext, request: &JoinGroupRequest<'_>) -> Result<(), ErrorCode> {
+    let first =
+        request.protocols.first().filter(|_| request.member_id.is_empty() && request.protocol_type == "consumer");
+    // Every version of a subscription begins with its number and the fields of the first.
+    let fields = first.and_then(|protocol| protocol.metadata.get(size_of::<i16>()..));
+    let subscription =
+        fields.and_then(|bytes| ConsumerProtocolSubscription::decode(&mut Cursor::new(bytes), ApiVersion(0)).ok());
+    subscription.map_or(Ok(()), |subscription| draining::admit_member(cx, &subscription.topics))
 }
 
 fn join(cx: &RequestContext, call: &Call<'_, JoinGroupRequest<'_>>) -> Join {

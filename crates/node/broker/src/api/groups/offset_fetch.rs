@@ -4,6 +4,7 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::offsets::{self, Fetch, FetchTopic, Fetched, FetchedTopic};
 use crate::api::context::groups::{Answer, Command, Fault};
+use crate::api::draining;
 use ottla_messages::offset_fetch::{
     self, OffsetFetchRequest, OffsetFetchResponse, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
@@ -62,14 +63,17 @@ async fn one<'a>(cx: &RequestContext, call: &Asking<'a>) -> OffsetFetchResponse<
         topics.iter().map(topic).collect()
     });
     let wanted = wanted(cx, call, &request.group_id, topics);
+    let has_top_code = call.version.can(offset_fetch::ALL_TOPICS);
+    let drained = draining::has_any(cx, wanted.fetch.topics.iter().flatten().map(|topic| &*topic.name));
     match told(cx, call, wanted).await {
         Ok(told) => {
             OffsetFetchResponse { topics: told.into_iter().map(shown_old).collect(), ..OffsetFetchResponse::default() }
         }
-        Err(code) if call.version.can(offset_fetch::ALL_TOPICS) => {
+        Err(code) if has_top_code && !drained => {
             OffsetFetchResponse { error_code: code.code(), ..OffsetFetchResponse::default() }
         }
-        // The oldest version has no top-level error code, so each partition carries the error.
+        // The oldest version has no top-level error code, so each partition carries the error. aiokafka reads only
+        // those errors in any version, and would take a missing partition for one without an offset.
         Err(code) => {
             let asked = request.topics.iter().flatten();
             let topics = asked.map(|topic| {
@@ -77,7 +81,8 @@ async fn one<'a>(cx: &RequestContext, call: &Asking<'a>) -> OffsetFetchResponse<
                 let partitions = topic.partition_indexes.iter().map(nothing).collect();
                 shown_old((Arc::from(&*topic.name), Uuid::ZERO, partitions))
             });
-            OffsetFetchResponse { topics: topics.collect(), ..OffsetFetchResponse::default() }
+            let error_code = if has_top_code { code.code() } else { 0 };
+            OffsetFetchResponse { error_code, topics: topics.collect(), ..OffsetFetchResponse::default() }
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use crate::api::call::Call;
 use crate::api::context::{Partition, RequestContext, TimestampOffset};
+use crate::api::draining;
 use crate::api::records::{fetch, led, outcome, replica};
 use crate::partitions::TopicReplicas;
 use crate::partitions::hand_over::{self, ANNOUNCEMENT};
@@ -146,6 +147,11 @@ async fn look(
     } else {
         led(cx, hosted, name, asked.partition_index, asked.current_leader_epoch)?
     };
+    let is_hidden =
+        call.request.replica_id == CLIENT && hosted.is_some_and(|topic| draining::hides(topic, call.client_id));
+    if is_hidden && mark != Mark::Earliest {
+        return Err(ErrorCode::LEADER_NOT_AVAILABLE);
+    }
     // Check this before reading the end offset, because the high watermark may rise in between.
     let is_known = is_end_known(call, &partition);
     // Clients see up to the high watermark or the last stable offset.

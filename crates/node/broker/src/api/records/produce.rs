@@ -11,6 +11,7 @@ use crate::api::call::{Call, Outcome};
 use crate::api::context::{
     AppendError, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
 };
+use crate::api::draining;
 use crate::api::records;
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::open_transaction::{self, Opening};
@@ -131,6 +132,9 @@ async fn submit_topic<'a>(
     request: &mut Request<'a>,
 ) {
     let found = admit_topic(cx, call, topic);
+    if let Some(hosted) = found.as_ref().ok().filter(|hosted| hosted.mirror.is_some()) {
+        Box::pin(draining::hold(cx, call, &hosted.name, topic)).await;
+    }
     let place = request.response.responses.len();
     let mut answers = Vec::with_capacity(topic.partition_data.len());
     for data in &topic.partition_data {

@@ -5,13 +5,13 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::share::{Answer, Beat, Command, Heartbeat};
 use crate::api::context::groups::{Fault, Refused};
+use crate::api::draining;
 use crate::api::groups::admission::client;
 use ottla_host::CollectTree;
 use ottla_messages::share_group_heartbeat::{
     Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
 };
 use ottla_metadata::acl::{Operation, Resource};
-use ottla_metadata::mirror::{MirrorTopic, State};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
@@ -46,10 +46,8 @@ fn check(cx: &RequestContext, call: &Beating<'_>) -> Result<(), ErrorCode> {
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
     // The last start offsets of a planned switch can be set only while the group has no members.
-    let drains = |topic: &str| MirrorTopic::state_of(&cx.cluster.image(), topic) == State::Draining;
-    if call.request.member_epoch == 0 && call.request.subscribed_topic_names.iter().flatten().any(|topic| drains(topic))
-    {
-        return Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
+    if call.request.member_epoch == 0 {
+        draining::admit_member(cx, call.request.subscribed_topic_names.iter().flatten())?;
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use crate::api::context::groups::streams::{
     self, Beat, Endpoint, Heartbeat, Hosted, Progress, Role, StatusCode, TaskId, TaskOffsets, Tasks, by_subtopology,
 };
 use crate::api::context::groups::{Answer, Command, Fault, Refused};
+use crate::api::draining;
 use crate::api::forwarded::principal;
 use crate::api::groups::admission::client;
 use crate::cluster::Asking;
@@ -43,6 +44,9 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>)
         }
         if !topics.iter().all(|topic| cx.access.allows(call.peer, Operation::Describe, Resource::Topic(topic))) {
             return refused(ErrorCode::TOPIC_AUTHORIZATION_FAILED, None);
+        }
+        if let Err(code) = draining::admit_member(cx, &topics) {
+            return refused(code, None);
         }
     }
     match beat(cx, &call).await {

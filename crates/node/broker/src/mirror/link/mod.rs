@@ -17,7 +17,7 @@ use ottla_client::Connection;
 use ottla_host::Monotonic;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{self, FetchResponse, PartitionData};
-use ottla_mirror::partition::{Failure, Fetched, Parting, SourceLog, Step};
+use ottla_mirror::partition::{Failure, Fetched, Follower, Parting, SourceLog, Step};
 use ottla_mirror::source::trouble_asking;
 use ottla_mirror::status::Trouble;
 use ottla_replica::fetch::{Event, Fetcher as Session, PartitionId, Position, Request, SessionError, common_end};
@@ -36,6 +36,11 @@ const WAIT_SHORT: Duration = Duration::from_millis(10);
 const SWEEP_INTERVAL: Duration = Duration::from_millis(100);
 /// Time after which a throttled link looks whether its limit has changed.
 const THROTTLE_LOOK: Duration = Duration::from_secs(1);
+
+/// Shortest time between two searches for partitions that are behind and get no batch.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Most partitions that one such search fetches.
+const PROBES_MAX: usize = 32;
 
 /// The task for one broker of a source.
 pub(super) struct Link {
@@ -56,6 +61,8 @@ pub(super) struct Link {
     /// A partition has joined, and knows nothing of the source's log yet.
     has_newcomers: bool,
     swept_at: Monotonic,
+    /// The time of the last probe, or of the last response that was too full to serve every partition.
+    probed_at: Monotonic,
 }
 
 impl Link {
@@ -74,6 +81,7 @@ impl Link {
             by_id: BTreeMap::new(),
             has_newcomers: false,
             swept_at: Monotonic::default(),
+            probed_at: Monotonic::default(),
         }
     }
 
@@ -114,6 +122,8 @@ impl Link {
                 self.align(&connection).await?;
             } else if !self.out_of_range.is_empty() {
                 self.bound(&connection).await?;
+            } else if self.now().since(self.probed_at) >= PROBE_INTERVAL {
+                Box::pin(self.probe(&connection)).await?;
             } else if let Some(request) = self.session.request(self.now()) {
                 self.fetch(&connection, &request).await?;
             } else {
@@ -231,10 +241,37 @@ impl Link {
         Ok(())
     }
 
-    async fn fetch(&mut self, connection: &Connection, wanted: &Request) -> Result<(), Trouble> {
+    /// Fetches each partition alone that is behind and gets no batch. No size limit applies to the first batch of a response
+    /// (KIP-74), so an empty one proves that compaction has left none before the high watermark.
+    async fn probe(&mut self, connection: &Connection) -> Result<(), Trouble> {
+        let version = self.version(connection);
+        let silent = self.fetching.iter().filter_map(|(id, held)| Some((*id, held.decide(Follower::silent_at)??)));
+        for (id, from) in silent.take(PROBES_MAX).collect::<Vec<_>>() {
+            let Some(held) = self.fetching.get(&id) else { continue };
+            let reply = requests::call(&self.around, connection, &requests::probe(held, from), Some(version)).await?;
+            let response = reply.body().map_err(|error| unreachable(&error))?;
+            let Some(data) = response.responses.first().and_then(|topic| topic.partitions.first()) else { continue };
+            let is_served = data.error_code == 0 && data.preferred_read_replica < 0 && response.throttle_time_ms == 0;
+            if is_served
+                && data.records.is_none_or(|records| records.bytes().is_empty())
+                && let Some(filler) = held.decide(|follower, log| follower.filler(log, Offset(data.high_watermark)))
+                && let Some(held) = self.take_out(id)
+            {
+                self.answer_one(held, data, filler.into(), true);
+            }
+        }
+        self.probed_at = self.now();
+        Ok(())
+    }
+
+    fn version(&self, connection: &Connection) -> ApiVersion {
         let newest = connection.versions(ApiKey::Fetch).map_or(0, |both| both.max);
         let lacks_ids = self.by_id.contains_key(&Uuid::ZERO);
-        let version = ApiVersion(if lacks_ids { newest.min(fetch::TOPIC_IDS.since - 1) } else { newest });
+        ApiVersion(if lacks_ids { newest.min(fetch::TOPIC_IDS.since - 1) } else { newest })
+    }
+
+    async fn fetch(&mut self, connection: &Connection, wanted: &Request) -> Result<(), Trouble> {
+        let version = self.version(connection);
         let is_hurried = std::mem::take(&mut self.has_newcomers) || !self.works.is_empty();
         let request =
             requests::fetch(&self.around, wanted, &self.names, version, if is_hurried { WAIT_SHORT } else { WAIT });
@@ -248,7 +285,11 @@ impl Link {
                 return Ok(());
             }
         }
+        let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0);
         let bytes = self.answer(&response, reply.frame(), version);
+        if bytes > bytes_max / 2 {
+            self.probed_at = self.now();
+        }
         // A source that throttles us leaves out all partitions, whatever has changed (KIP-219).
         if response.throttle_time_ms == 0 {
             self.sweep();

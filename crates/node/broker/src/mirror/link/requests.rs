@@ -25,6 +25,9 @@ const RESPONSE_MAX: Duration = Duration::from_secs(30);
 const CONSUMER: i32 = -1;
 /// The timestamp that stands for the log start.
 const EARLIEST: i64 = -2;
+/// The size limit of a probe, and the time that the source has to find a batch.
+const PROBE_BYTES: i32 = 1 << 16;
+const PROBE_WAIT_MS: i32 = 100;
 
 /// Results by topic and partition.
 pub(super) type Results<T> = BTreeMap<(String, i32), Result<T, ErrorCode>>;
@@ -122,6 +125,26 @@ pub(super) async fn starts(
         }
     }
     Ok(starts)
+}
+
+/// Builds a fetch of the first batches of one partition, outside of the session.
+pub(super) fn probe(held: &Held, from: Offset) -> FetchRequest<'_> {
+    let partitions = vec![FetchPartition {
+        partition: held.copy.partition.index().0,
+        current_leader_epoch: held.route.epoch.0,
+        fetch_offset: from.0,
+        partition_max_bytes: PROBE_BYTES,
+        ..FetchPartition::default()
+    }];
+    let topic =
+        FetchTopic { topic: (&**held.copy.partition.topic()).into(), topic_id: held.route.topic_id, partitions };
+    FetchRequest {
+        replica_id: CONSUMER,
+        max_wait_ms: PROBE_WAIT_MS,
+        min_bytes: 1,
+        topics: vec![topic],
+        ..FetchRequest::default()
+    }
 }
 
 /// Builds a fetch with `read_uncommitted`. `names` has the source's name for each of our topic ids.

@@ -5,7 +5,9 @@
 //! 4. Without a recovery, no committed record disappears above the log start.
 
 mod batches;
+mod draining;
 mod failures;
+mod inventories;
 mod scene;
 mod site;
 mod stops;

@@ -8,7 +8,7 @@ use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::mirror::{self, MirrorTopic};
-use ottla_mirror::status::{self, Key, PartitionReport, PartitionState};
+use ottla_mirror::status::{self, Key, PartitionReport, PartitionState, SyncReport};
 use ottla_objects::testing::MemoryStore;
 use ottla_raft::format::{Plan, Quorum, format};
 use ottla_sim::{Node, Sim};
@@ -89,6 +89,8 @@ async fn connect(sim: &Sim, nodes: &[Node], from: &str) -> Client {
     loop {
         let config = Client::config().host(sim.node(from).host()).bootstrap(&address(nodes));
         let config = config.set("metadata.max.age.ms", 5_000).set("request.timeout.ms", 3_000);
+        // The operator sees draining topics, as the tool does.
+        let config = config.set("client.id", if from == "operator" { "ottla-migrate" } else { from });
         if let Ok(client) = config.set("default.api.timeout.ms", 6_000).connect().await {
             return client;
         }
@@ -240,6 +242,22 @@ impl Site {
             _ => None,
         };
         table.into_iter().filter_map(report).collect()
+    }
+
+    /// Returns the report of a whole round of the mirror of `source` that begins now, with `further` keys.
+    pub(super) async fn round(&self, source: &Site, further: &str) -> SyncReport {
+        let request = self.sim.wall().0;
+        self.link(source, &format!("sync.request={request} {further}")).await;
+        self.until("the round ends", async || {
+            self.sync(source).await.filter(|it| it.request == request && it.failure.is_none())
+        })
+        .await
+    }
+
+    /// Returns the last report of the mirror of `source`.
+    pub(super) async fn sync(&self, source: &Site) -> Option<SyncReport> {
+        let key = serde_json::to_string(&Key::Sync { mirror: source.name.to_owned() }).unwrap();
+        serde_json::from_str(batches::table(&self.fetch(status::TOPIC).await?).get(&key)?).ok()
     }
 
     /// Waits for a report that fits.

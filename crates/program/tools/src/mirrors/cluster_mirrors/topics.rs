@@ -7,7 +7,7 @@ use crate::output;
 use ottla_host::CollectTree;
 use ottla_metadata::mirror::State;
 use ottla_mirror::overview::{Lag, MirrorView, PartitionView, TopicView};
-use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, ENDS, Patterns, TOPICS_EXCLUDE};
+use ottla_mirror::settings::{ADOPT_EMPTY, ADOPT_RELATED, ENDS, NO_ENDS, Patterns, TOPICS_EXCLUDE, TOPICS_INCLUDE};
 use ottla_mirror::status::{SyncReport, listed};
 use std::time::Duration;
 
@@ -34,6 +34,8 @@ pub(super) fn start(
         changes.insert(TOPICS_EXCLUDE.to_owned(), Some(extended(&rules.topics.exclude, &more)));
     }
     changes.extend([ADOPT_EMPTY, ADOPT_RELATED].map(|key| (key.to_owned(), Some(selected.texts().join(",")))));
+    let again = rules.switched.iter().filter(|topic| selected.matches(topic));
+    changes.extend(again.map(|topic| (format!("{ENDS}{topic}"), None)));
     let report = target.round(name, changes)?;
     let is_reported = |view: &MirrorView| view.partitions().all(|(_, partition)| has_outcome(partition));
     let view = target.view_until(name, selected, REPORTED_WITHIN, &is_reported)?;
@@ -82,9 +84,11 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
     if view.topics.is_empty() {
         output::line("No topic that matches is a copy any more.");
     } else {
-        // The ends of an earlier or unfinished switch say nothing about this stop.
+        // The ends of an earlier or unfinished switch say nothing about this stop. While patterns are left, the key
+        // keeps them from copying a topic again that is deleted here.
+        let value = view.mirror.get(TOPICS_INCLUDE).map(|_| NO_ENDS.to_owned());
         let ends = view.topics.iter().filter(|topic| topic.settings.state.is_copy());
-        let ends: Changes = ends.map(|topic| (format!("{ENDS}{}", topic.name), None)).collect_tree();
+        let ends: Changes = ends.map(|topic| (format!("{ENDS}{}", topic.name), value.clone())).collect_tree();
         target.change(name, &ends)?;
         stopping::stop(target, &view, selected)?;
         output::line(format_args!("Stopped {}. Producers can write now.", words::topics(&view.topics)));

@@ -41,6 +41,15 @@ pub(super) fn switch(job: &Job, view: &MirrorView, former: Option<&Values>) {
     job.say("");
 }
 
+/// Names the clients that cannot wait for long.
+pub(super) fn limits(job: &Job) {
+    job.say(
+        "  If stopping the old instances takes over 20 s, start the new ones after step 5: clients give up in the end.",
+    );
+    job.say("  Start consumers of Sarama after step 5, unless they call Consume again after an error.");
+    job.say("  Records with acks=0 wait here for 5 min. They are lost after that, with --abort, or if their producer exits.");
+}
+
 /// Asks on a terminal, and fails unless the answer is yes.
 pub(super) fn confirm() -> Result<(), Failure> {
     if !stdin().is_terminal() {

@@ -13,7 +13,7 @@ use ottla_metadata::mirror::{Mirror, SOURCE_CLUSTER_ID, State};
 use ottla_mirror::overview::{MirrorView, PartitionView};
 use ottla_mirror::plan::switch::LAG_MAX;
 use ottla_mirror::query;
-use ottla_mirror::settings::{ADOPT_EMPTY, Rules};
+use ottla_mirror::settings::{ADOPT_EMPTY, FILE_TOPICS, Rules, TOPICS_INCLUDE};
 use ottla_mirror::status::{SyncReport, listed};
 use std::time::{Duration, Instant};
 
@@ -44,11 +44,14 @@ pub(super) fn run(job: &mut Job, given: Given) -> Result<(), Failure> {
         Given::File(settings) => replacing(mirror, settings),
     };
     changes.insert(SOURCE_CLUSTER_ID.to_owned(), Some(job.source_id.clone()));
-    changes.extend(including(&rules(&changed(mirror, &changes))?, &job.selected));
+    match changes.get(TOPICS_INCLUDE).cloned() {
+        Some(of_file) => drop(changes.insert(FILE_TOPICS.to_owned(), of_file)),
+        None => changes.extend(including(&rules(&changed(mirror, &changes))?, &job.selected)),
+    }
     let rules = rules(&changed(mirror, &changes))?;
     changes.insert(ADOPT_EMPTY.to_owned(), Some(job.selected.texts().join(",")));
     let wanted = wanted(job, &rules)?;
-    if before.is_some_and(|view| wanted.iter().all(|topic| is_switched(&view, topic))) {
+    if before.is_some_and(|view| wanted.iter().all(|topic| is_switched(&view, &rules, topic))) {
         job.say("These topics are writable here already, and nothing is copied.");
         return Ok(());
     }
@@ -85,16 +88,17 @@ fn wanted(job: &Job, rules: &Rules) -> Result<Vec<TopicDescription>, Failure> {
     if topics.is_empty() {
         let patterns = job.selected.texts().join(",");
         return Err(Failure::new(format!(
-            "the source shows no topic that matches {patterns} and is not excluded. Its login needs Describe on the topics."
+            "the source shows no topic that matches {patterns} and the mirror's topics.include and topics.exclude. Its login needs Describe on the topics."
         )));
     }
     Ok(topics)
 }
 
-fn is_switched(view: &MirrorView, source: &TopicDescription) -> bool {
-    view.topics.iter().any(|topic| {
-        let is_same = topic.name == source.name && topic.settings.source_topic_id.is_none_or(|id| id == source.id);
-        is_same && topic.settings.state == State::Stopped
+/// Returns whether a topic is writable here, or was so until it was deleted.
+fn is_switched(view: &MirrorView, rules: &Rules, source: &TopicDescription) -> bool {
+    let own = view.topics.iter().find(|topic| topic.name == source.name);
+    own.map_or(rules.switched.contains(&source.name), |topic| {
+        topic.settings.source_topic_id.is_none_or(|id| id == source.id) && topic.settings.state == State::Stopped
     })
 }
 
@@ -103,7 +107,7 @@ pub(super) fn check(job: &mut Job, changes: &Changes) -> Result<MirrorView, Fail
     let mut report = round(job, changes)?;
     let reported = Instant::now();
     let view = until_caught_up(job)?;
-    if reported.elapsed() > ROUND_AGE_MAX {
+    if reported.elapsed() > ROUND_AGE_MAX || !report.positions.unplaced.is_empty() {
         report = round(job, &Changes::new())?;
     }
     job.refuse(&missing(job, &view)?)?;
@@ -111,7 +115,7 @@ pub(super) fn check(job: &mut Job, changes: &Changes) -> Result<MirrorView, Fail
     let topics = words::count(view.topics.iter().filter(|topic| topic.settings.state.is_copy()).count(), "topic");
     job.say(format_args!("Copied {topics} with {}, {}.", words::count(lag.known, "partition"), words::copied(&report)));
     job.say(format_args!("The lag is {} and {}.", crate::output::counted(lag.records, "record"), lag.seconds_text()));
-    report.all_notes().iter().for_each(|note| job.say(format_args!("Note: {note}")));
+    job.note_once(report.all_notes());
     let mut copies = view;
     copies.topics.retain(|topic| topic.settings.state.is_copy());
     Ok(copies)
@@ -126,7 +130,11 @@ pub(super) fn round(job: &mut Job, changes: &Changes) -> Result<SyncReport, Fail
             report = job.target.round(&job.name, changes.clone())?;
         }
     }
-    job.refuse(&words::obstacles(&report, &|topic| job.selected.matches(topic)))?;
+    let obstacles = words::obstacles(&report, &|topic| job.selected.matches(topic));
+    if !obstacles.is_empty() && report.failure.is_none() {
+        job.note_once(report.all_notes());
+    }
+    job.refuse(&obstacles)?;
     Ok(report)
 }
 
@@ -135,7 +143,7 @@ pub(super) fn missing(job: &Job, view: &MirrorView) -> Result<Vec<String>, Failu
     let rules = rules(&view.mirror)?;
     let topics = job.source.list(Topics::all().without_internal()).wait().map_err(|error| of_source(&error))?;
     let mut names: Vec<String> = topics.into_iter().map(|topic| topic.name).collect();
-    names.retain(|name| job.selected.matches(name) && rules.copies_topic(name));
+    names.retain(|name| job.selected.matches(name) && rules.copies_topic(name) && !rules.switched.contains(name));
     names.retain(|name| view.topics.binary_search_by(|topic| topic.name.cmp(name)).is_err());
     let why = "They are new, or the mirror's login may not see them, or they are mirrors of this cluster's topics.";
     Ok(Vec::from_iter(

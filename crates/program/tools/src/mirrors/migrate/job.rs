@@ -38,6 +38,8 @@ pub(super) struct Job {
     pub(super) progress: Progress,
     /// Present once an interrupt has something to explain.
     pub(super) stop: Option<Stop>,
+    /// The notes that were printed.
+    noted: Vec<String>,
     begun: Instant,
     timeout: Option<Duration>,
 }
@@ -70,6 +72,7 @@ impl Job {
             progress: Progress::new(|Amount { done, total }| format!("{done} of {total} records copied")),
             begun: Instant::now(),
             stop: None,
+            noted: Vec::new(),
             target,
             source,
             from,
@@ -83,6 +86,13 @@ impl Job {
     /// Prints a line. A closed output does not end the command.
     pub(super) fn say(&self, line: impl Display) {
         self.progress.line(line);
+    }
+
+    /// Prints those notes that are new.
+    pub(super) fn note_once(&mut self, mut notes: Vec<String>) {
+        notes.retain(|note| !self.noted.contains(note));
+        notes.iter().for_each(|note| self.say(format_args!("Note: {note}")));
+        self.noted.extend(notes);
     }
 
     /// Returns the mirror with the selected topics.

@@ -2,6 +2,7 @@
 //! that it can be interrupted and repeated.
 
 mod announce;
+mod compare;
 mod copy;
 mod fence;
 mod job;
@@ -17,6 +18,7 @@ use crate::units;
 use copy::Given;
 use job::Job;
 use ottla_metadata::mirror::BOOTSTRAP_SERVERS;
+use ottla_mirror::settings::{FILE_TOPICS, TOPICS_INCLUDE};
 use std::time::Duration;
 
 /// Copy the topics, offsets, ACLs, quotas and schemas of another cluster into this one. It ends with "Safe to switch", or
@@ -29,12 +31,15 @@ pub struct Arguments {
     /// A properties file with client settings for that cluster, and with settings of the mirror.
     #[arg(long, value_name = "FILE")]
     from_config: Option<String>,
-    /// Regular expressions of the topics to move, separated by commas; all if it is not given.
+    /// Regular expressions of the topics to move, separated by commas; without it, topics.include of --from-config, or else all.
     #[arg(long)]
     topics: Option<String>,
     /// Name of the mirror; that which copies this source already, or `source`.
     #[arg(long)]
     mirror: Option<String>,
+    /// Print each difference between the two clusters, and change nothing. It needs no mirror.
+    #[arg(long, conflicts_with_all = ["switch", "abort"])]
+    compare: bool,
     /// Wait until the source is quiet, close its topics, and make them writable in the target cluster.
     #[arg(long)]
     switch: bool,
@@ -57,15 +62,20 @@ pub struct Arguments {
     bootstrap: Bootstrap,
 }
 
-/// Copies, switches or aborts.
+/// Copies, compares, switches or aborts.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let selected = selection(arguments.topics.as_deref())?;
     let mut settings = arguments.from_config.as_deref().map_or(Ok(Properties::new()), file::read)?;
+    let selected = selection(arguments.topics.as_ref().or(settings.get(TOPICS_INCLUDE)).map(String::as_str))?;
     ottla_client::check_bootstrap(&arguments.from).map_err(|error| Failure::new(format!("--from: {error}")))?;
     set_nodes(&mut settings, BOOTSTRAP_SERVERS, &arguments.from);
     let target = Target::connect(&arguments.bootstrap)?;
     let job = &mut Job::open(target, &settings, arguments.mirror.as_deref(), selected, arguments.timeout)?;
-    if arguments.abort {
+    if job.has_mirror && arguments.topics.is_none() && arguments.from_config.is_none() {
+        job.selected = selection(job.target.mirror(&job.name)?.get(FILE_TOPICS))?;
+    }
+    if arguments.compare {
+        compare::run(job, arguments.from_config.as_ref().map(|_| settings))
+    } else if arguments.abort {
         switch::abort(job)
     } else if arguments.switch {
         let Arguments { force, no_fence, yes, .. } = *arguments;

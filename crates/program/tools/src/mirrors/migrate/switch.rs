@@ -13,7 +13,7 @@ use ottla_host::CollectTree;
 use ottla_metadata::mirror::{Mirror, State};
 use ottla_mirror::overview::{MirrorView, TopicView};
 use ottla_mirror::plan::switch::{End, FENCE_BYTES, Watch};
-use ottla_mirror::settings::{ENDS, FENCE, Filter};
+use ottla_mirror::settings::{ENDS, FENCE, Filter, NO_ENDS};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -22,6 +22,9 @@ const UNFINISHED: &str = "The switch has not ended: writes to this cluster wait,
     command to go on, or use --abort in place of --switch to undo it.";
 /// The record of a topic that had no value of its own before the fence.
 const DEFAULT: &str = "default";
+
+/// How often the last round is repeated if it leaves something behind.
+const REPEATS_MAX: u32 = 3;
 
 /// The options of a switch.
 #[derive(Clone, Copy)]
@@ -113,6 +116,7 @@ impl Switch {
         job.say(
             "Step 1 of 5: Applications can restart against this cluster now. They wait until the switch has ended.",
         );
+        announce::limits(job);
         if self.is_forced {
             job.say("Step 2 of 5: Not waiting for the source's clients, because of --force.");
         } else {
@@ -121,21 +125,39 @@ impl Switch {
         }
         self.close(job)?;
         job.say("Step 4 of 5: Waiting for the last records.");
-        let mut watch = watched.begin(job)?;
-        let ends = loop {
-            watched.until_whole(job, &mut watch)?;
-            let before = watch.last().clone();
-            copy::round(job, &Changes::new())?;
-            // The round has copied the offsets. They are final only if nothing has moved since before it.
-            watched.until_whole(job, &mut watch)?;
-            if watch.last().ends == before.ends && (self.is_forced || watch.last().readers == before.readers) {
-                break before.ends;
-            }
-            job.say("The source has changed during the last copy of the offsets, which is repeated.");
-        };
+        let ends = self.until_equal(job, &watched)?;
         self.refuse_newcomers(job)?;
         job.pause(Duration::ZERO)?;
         job.target.request(&job.name, ends_record(&ends)).map(drop)
+    }
+
+    /// Copies and compares until a round finds nothing behind, while the source stands still. Returns the source's ends.
+    fn until_equal(
+        &self,
+        job: &mut Job,
+        watched: &waits::Watched<'_>,
+    ) -> Result<BTreeMap<TopicPartition, End>, Failure> {
+        let mut watch = watched.begin(job)?;
+        let mut repeats = 0;
+        loop {
+            watched.until_whole(job, &mut watch)?;
+            let before = watch.last().clone();
+            let report = copy::round(job, &Changes::new())?;
+            // The round has copied the offsets. They are final only if nothing has moved since before it.
+            watched.until_whole(job, &mut watch)?;
+            if watch.last().ends != before.ends || !(self.is_forced || watch.last().readers == before.readers) {
+                job.say("The source has changed during the last copy of the offsets, which is repeated.");
+                continue;
+            }
+            let own =
+                report.lagging.iter().filter(|it| it.topic.as_ref().is_none_or(|topic| self.topics.contains(topic)));
+            let lagging: Vec<String> = own.map(|it| it.trouble.cause.clone()).collect();
+            if lagging.is_empty() || repeats == REPEATS_MAX {
+                job.note_once(report.all_notes());
+                return job.refuse(&lagging).map(|()| before.ends);
+            }
+            repeats += 1;
+        }
     }
 
     fn close(&self, job: &Job) -> Result<(), Failure> {
@@ -180,7 +202,7 @@ fn ends_record(ends: &BTreeMap<TopicPartition, End>) -> Changes {
 fn finish(job: &mut Job) -> Result<(), Failure> {
     let mut view = job.view()?;
     let mirror = view.mirror.clone();
-    let ends_of = |topic: &str| mirror.get(&format!("{ENDS}{topic}"));
+    let ends_of = |topic: &str| mirror.get(&format!("{ENDS}{topic}")).filter(|ends| *ends != NO_ENDS);
     view.topics.retain(|topic| ends_of(&topic.name).is_some() && topic.settings.state >= State::Draining);
     if view.topics.is_empty() {
         return Err(Failure::new("these topics were stopped without a switch, and are writable already"));

@@ -4,22 +4,43 @@ use super::follower;
 use super::look::{Follower, Looked, Withheld};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
+use crate::api::draining;
+use crate::peers::epoch_ends::DEBUGGING_REPLICA;
 use ottla_host::CollectTree;
 use ottla_messages::fetch::FetchRequest;
 use ottla_metadata::image::Broker;
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, Offset};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// The delay of a response that refuses a draining partition.
+const DRAINING_PAUSE: Duration = Duration::from_millis(100);
 
 /// Marks the partitions whose records are withheld from the caller.
 pub(super) async fn find(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
-    match follower(&call.request) {
-        Some(follower) => hold_back(cx, follower, looked),
-        None if cx.config.reads_by_rack && !call.request.rack_id.is_empty() => {
-            Box::pin(find_nearest(cx, call, looked)).await;
-        }
-        None => {}
+    if let Some(follower) = follower(&call.request) {
+        return hold_back(cx, follower, looked);
     }
+    if let Some(pause) = refuse_draining(call, looked) {
+        cx.host.sleep(pause).await;
+    }
+    if cx.config.reads_by_rack && !call.request.rack_id.is_empty() {
+        Box::pin(find_nearest(cx, call, looked)).await;
+    }
+}
+
+/// Refuses the partitions that drain. Returns a pause if there are any, because some clients fetch again at once.
+fn refuse_draining(call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) -> Option<Duration> {
+    let mut pause = None;
+    for one in looked.iter_mut().filter(|_| call.request.replica_id != DEBUGGING_REPLICA) {
+        if one.place.as_ref().is_ok_and(|place| draining::hides(&place.hosted, call.client_id)) {
+            one.place = Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+            pause = Some(DRAINING_PAUSE);
+        }
+    }
+    pause
 }
 
 fn hold_back(cx: &RequestContext, follower: Follower, looked: &mut [Looked]) {
