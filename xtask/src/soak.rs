@@ -91,6 +91,10 @@ const SUITES: &[(&str, &str)] = &[
         "Mirrors: 100 kills from each source, and ten failbacks",
         "interop/run mirrors --only secured,oldest,ottla,failback --rounds 100",
     ),
+    (
+        "Mirrors: random changes on both sides",
+        "cargo test --release -F ottla-host/planted -p ottla-sim --test worlds many_seeds_leave -- --ignored",
+    ),
     ("Figures of mirrors beside MirrorMaker", "interop/run mirror-figures"),
     ("Share groups: 30 kills", "interop/run share --only kills --rounds 30"),
     ("Figures of share groups and streams groups", "interop/run share-figures streams-groups-figures"),

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import belongings, failback, figures, interrupts, stories
+from . import belongings, failback, figures, interrupts, restarts, sources, stories
 
 # A story gets its folder and the number of rounds. It returns its checks in their order.
 Checks = dict[str, Callable[[], None]]
@@ -16,6 +16,9 @@ PARTS: dict[str, Story] = {
     "belongings": belongings.story,
     "interrupts": interrupts.story,
     "failback": failback.story,
+    "sources": sources.story,
+    "restarts": restarts.story,
+    "patience": functools.partial(restarts.story, steps=range(1, 2), pause_s=restarts.LONG_WAIT_S),
     "ottla": stories.from_ottla,
     "oldest": stories.from_oldest_kafka,
     "secured": stories.from_secured_kafka,

@@ -31,7 +31,7 @@ def story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
     }
 
 
-def _call(url: str, path: str, body: object = None, method: str | None = None) -> Any:
+def call(url: str, path: str, body: object = None, method: str | None = None) -> Any:
     """Returns the JSON of a registry's response, also of a refusal."""
     request = urllib.request.Request(url + path, json.dumps(body).encode() if body else None, {"Content-Type": "application/json"}, method=method)
     try:
@@ -80,7 +80,7 @@ class Move:
             site.create("taken", 1)
             site.create("empty", 1)
             records.write(site, "taken", [field], 1)
-            assert _call(registry, "/subjects/part/versions", {"schema": _record("Part", field)})["id"] == 1
+            assert call(registry, "/subjects/part/versions", {"schema": _record("Part", field)})["id"] == 1
         self.source.create("orders", records.PARTITIONS, "segment.ms=77777777", "min.insync.replicas=1")
         self.source.create("payments", 1)
         records.write(self.source, "empty", ["first"], 1)
@@ -95,7 +95,7 @@ class Move:
         records.check_bytes(self.source, self.target, "empty")
         self.target.tool("topics", "--delete", "--topic", "taken")
         for query in ("", "?permanent=true"):
-            assert _call(self.new, f"/subjects/part{query}", method="DELETE") == [1]
+            assert call(self.new, f"/subjects/part{query}", method="DELETE") == [1]
         assert "Safe to switch." in self._migrate()
         assert records.values(self.target, "taken", 1) == [["int"]]
 
@@ -110,9 +110,9 @@ class Move:
         source.tool("share-groups", "--group", "queue", "--topic", "orders:0", "--reset-offsets", "--to-latest", "--execute")
         reference = {"schema": _record("Whole", "Part"), "references": [{"name": "Part", "subject": "part", "version": 1}]}
         for subject, schema in (("a whole/1", reference), (":.eu:other", {"schema": _record("Other")}), ("gone", {"schema": '"long"'})):
-            assert "id" in _call(self.old, f"/subjects/{urllib.parse.quote(subject, safe='')}/versions", schema)
-        _call(self.old, "/subjects/gone", method="DELETE")
-        _call(self.old, "/config/part", {"compatibility": "FULL"}, "PUT")
+            assert "id" in call(self.old, f"/subjects/{urllib.parse.quote(subject, safe='')}/versions", schema)
+        call(self.old, "/subjects/gone", method="DELETE")
+        call(self.old, "/config/part", {"compatibility": "FULL"}, "PUT")
         said = self._migrate()
         assert "the offsets of 1 group, 2 ACLs, 2 quotas and 4 schema versions" in said and "for these users: bob." in said, said
         assert target.ends("orders") == [10, 10, 10, 0]
@@ -121,9 +121,9 @@ class Move:
         for words in (("acls", "--list"), ("configs", "--describe", "--user", "alice")):
             assert sorted(target.tool(*words).splitlines()) == sorted(source.tool(*words).splitlines())
         assert ["queue", "orders", "0", "10"] in [row.split()[:4] for row in target.tool("share-groups", "--describe", "--group", "queue").splitlines()]
-        old, new = ([{**version, "ts": 0} for version in _call(url, "/schemas?deleted=true&subjectPrefix=:*:")] for url in (self.old, self.new))
-        assert old == new and _call(self.new, "/config/part") == {"compatibilityLevel": "FULL"}, new
-        assert "error_code" in _call(self.new, "/subjects/own/versions", {"schema": '"bytes"'}), "the registry imports"
+        old, new = ([{**version, "ts": 0} for version in call(url, "/schemas?deleted=true&subjectPrefix=:*:")] for url in (self.old, self.new))
+        assert old == new and call(self.new, "/config/part") == {"compatibilityLevel": "FULL"}, new
+        assert "error_code" in call(self.new, "/subjects/own/versions", {"schema": '"bytes"'}), "the registry imports"
         errors: list[Any] = []
         client = target.producer()
         client.produce("orders", "for a copy", on_delivery=lambda error, _: errors.append(error and error.code()))
@@ -143,7 +143,7 @@ class Move:
         source.tool("configs", "--alter", "--topic", "orders", "--delete-config", "segment.ms")
         source.tool("consumer-groups", "--group", "billing", "--topic", "orders:0", "--reset-offsets", "--to-offset", "4", "--execute")
         target.restart(target.nodes[0])
-        assert "part" in _call(self.new, "/subjects")
+        assert "part" in call(self.new, "/subjects")
         self._migrate()
         acls, quotas = target.tool("acls", "--list"), target.tool("configs", "--describe", "--entity-type", "users")
         assert "User:local" in acls and "User:alice" in acls and "WRITE" not in acls, acls
@@ -195,7 +195,7 @@ class Move:
         assert "use --stop first" in target.mirrors("source", "--delete", code=1)
         said = target.mirrors("source", "--stop", "--topics", ".*")
         assert "Stopped 4 topics" in said and "takes new schemas again" in said, said
-        assert _call(self.new, "/subjects/own/versions", {"schema": '"bytes"'})["id"] > 10_003, "the next ids of the source stay unused"
+        assert call(self.new, "/subjects/own/versions", {"schema": '"bytes"'})["id"] > 10_003, "the next ids of the source stay unused"
         records.write(target, "orders", ["after the failover"], 1)
         read = target.tool("console-share-consumer", "--group", "queue", "--topic", "orders", "--max-messages", "1")
         assert "after the failover" in read, read

@@ -35,6 +35,8 @@ pub const NO_ENDS: &str = "unknown";
 
 /// Beginnings of the names of topics that belong to a server, and that only their whole name selects.
 const OF_SERVERS: [&str; 4] = ["__", "_ottla", "_confluent", "_redpanda"];
+/// The groups in which a cluster's own lake and backup keep their progress. A copy would overwrite the target's.
+const GROUPS_OF_SERVERS: &str = "ottla-(lake|backup)([-.].*)?";
 /// The topic of a schema registry, which only its whole name selects.
 pub const SCHEMAS_TOPIC: &str = "_schemas";
 /// Beginnings of keys that have no row of their own.
@@ -219,7 +221,11 @@ impl Rules {
         }
         Ok(Rules {
             topics: Filter::parse("topics", &keys.topics_include, &keys.topics_exclude)?,
-            groups: Filter::parse("groups", &keys.groups_include, &keys.groups_exclude)?,
+            groups: Filter::parse(
+                "groups",
+                &keys.groups_include,
+                &format!("{GROUPS_OF_SERVERS},{}", keys.groups_exclude),
+            )?,
             acls: Filter::parse("acls", &keys.acls_include, &keys.acls_exclude)?,
             quotas: Filter::parse("quotas", &keys.quotas_include, &keys.quotas_exclude)?,
             properties_exclude: Patterns::parse(TOPIC_PROPERTIES_EXCLUDE, &keys.properties_exclude)?,
@@ -320,6 +326,12 @@ pub(crate) mod tests {
         let rules = rules("topics.include=.*,_schemas,_ottla_mirrors topics.exclude=tmp-.*");
         let names = ["orders", "_own", "_schemas", "tmp-1", "__consumer_offsets", "_confluent-x", "_ottla_mirrors"];
         assert_eq!(names.map(|name| rules.copies_topic(name)), [true, true, true, false, false, false, false]);
+    }
+
+    #[test]
+    fn groups_of_the_lake_stay_in_their_cluster() {
+        let names = ["ottla-lake", "ottla-lake-orders", "tmp", "ottla-lakeside"];
+        assert_eq!(names.map(|name| rules("groups.exclude=tmp").groups.admits(name)), [false, false, false, true]);
     }
 
     #[test]

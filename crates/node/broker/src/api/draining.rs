@@ -10,13 +10,14 @@ use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduce
 use ottla_metadata::mirror::{MirrorTopic, State};
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::BatchHeader;
+use std::borrow::Cow;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Beginnings of the client ids that copy or watch a log, and derive no state from its end. They grant no right.
 const OBSERVERS: [&str; 7] =
     ["ottla-mirror", "ottla-migrate", "ottla-backup", "ottla-restore", "ottla-lake", "ottla-health", "ottla-console"];
-/// The longest hold of a produce request that gets a response. Clients wait about 30 s for one.
+/// The longest hold of a request that gets a response. Clients wait about 30 s for one.
 const HOLD_MAX: Duration = Duration::from_secs(20);
 /// The longest hold of a request with `acks=0`, whose records are lost after it.
 const SILENT_HOLD_MAX: Duration = Duration::from_secs(300);
@@ -37,6 +38,24 @@ pub(crate) fn admit_member(
     topics: impl IntoIterator<Item = impl AsRef<str>>,
 ) -> Result<(), ErrorCode> {
     if has_any(cx, topics) { Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) } else { Ok(()) }
+}
+
+/// Like [`admit_member`], and first waits for the end of the switch. Some clients repeat JoinGroup only a few times, but
+/// all expect it to be slow.
+pub(crate) async fn hold_member(
+    cx: &RequestContext,
+    topics: &[Cow<'_, str>],
+    timeout_ms: i32,
+) -> Result<(), ErrorCode> {
+    let deadline = cx.host.clock.monotonic() + longest_hold(timeout_ms);
+    while has_any(cx, topics) && cx.host.clock.monotonic() < deadline && !cx.partitions.is_stopping() {
+        cx.host.sleep(LOOK_AGAIN).await;
+    }
+    admit_member(cx, topics)
+}
+
+fn longest_hold(timeout_ms: i32) -> Duration {
+    HOLD_MAX.min(Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0)) * 3 / 4)
 }
 
 /// Returns whether a client gets neither the records nor the end of a topic.
@@ -60,12 +79,11 @@ pub(crate) async fn hold(
     name: &str,
     topic: &TopicProduceData<'_>,
 ) {
-    let timeout = Duration::from_millis(u64::try_from(call.request.timeout_ms).unwrap_or(0));
     let begun = cx.host.clock.monotonic();
     let patience = match call.request.acks {
         0 => SILENT_HOLD_MAX,
         -1 | 1 if begun.0 < call.peer.unheld_until.load(Ordering::Relaxed) => Duration::ZERO,
-        -1 | 1 if !topic.partition_data.iter().any(is_idempotent) => HOLD_MAX.min(timeout * 3 / 4),
+        -1 | 1 if !topic.partition_data.iter().any(is_idempotent) => longest_hold(call.request.timeout_ms),
         _ => return,
     };
     while is_switching(cx, name, topic) && !cx.partitions.is_stopping() {

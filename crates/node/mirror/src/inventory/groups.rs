@@ -30,6 +30,13 @@ pub(super) async fn read_details(
     }
     if may_hide_groups(admin).await {
         inventory.miss(Part::Groups, None, &"the login may describe neither the cluster nor every group");
+        for name in scope.rules.groups.include.texts().iter().filter(|_| !scope.rules.groups.admits(PROBE)) {
+            if scope.rules.groups.admits(name)
+                && let Err(error) = query::or_none(admin.describe(Offsets::of(name)).await)
+            {
+                inventory.miss(Part::Offsets, Some(name), &error);
+            }
+        }
     }
     // Kafka lists the groups with settings from 4.1 on. Classic groups have none that apply to them.
     let configured = admin.list(ConfigResources::of(ConfigKind::Group)).await.ok();

@@ -61,6 +61,7 @@ async fn try_copy(round: &mut Round<'_>, points: &mut Points, findings: &mut Fin
         round.journal.positions = Positions::default();
         return Ok(());
     }
+    let before = round.journal.positions.clone();
     let groups = in_copies(round.source.groups.clone(), &states);
     findings.groups = groups.len();
     let ends = round.source.partitions().map(|(place, partition)| (place, partition.end)).collect_tree();
@@ -71,17 +72,26 @@ async fn try_copy(round: &mut Round<'_>, points: &mut Points, findings: &mut Fin
         commit(round, released, &here, &states, findings).await?;
     }
     remove_deleted(round, &here, &states).await;
+    note_groups(round, &groups, &here, findings);
+    // A source often fails in part before it fails as a whole. What was known of a group then still holds.
+    let is_unseen = |name: &String| !round.source.has_seen_of(Part::Offsets, name);
+    round.journal.positions.ahead.extend(before.ahead.into_iter().filter(is_unseen));
+    round.journal.positions.unplaced.extend(before.unplaced.into_iter().filter(is_unseen));
+    Ok(())
+}
+
+/// Notes the groups that lack an offset here, and the share groups that would repeat records.
+fn note_groups(round: &mut Round<'_>, groups: &BTreeMap<String, Group>, here: &Here, findings: &mut Findings) {
     let copied = copied(round.journal);
     let is_placed = |name: &str, place| {
         copied.get(name).is_some_and(|all| all.contains_key(place)) || matches!(here.offset(name, place), Ours::At(_))
     };
     let unplaced = groups.iter().filter(|(name, group)| !group.offsets.keys().all(|place| is_placed(name, place)));
     round.journal.positions.unplaced = unplaced.map(|(name, _)| name.clone()).collect_tree();
-    let unfinished = groups.iter().filter(|(_, group)| group.is_share() && is_behind(group, &here));
+    let unfinished = groups.iter().filter(|(_, group)| group.is_share() && is_behind(group, here));
     let again = "These share groups get every record from their start offset again, also acknowledged ones, unless \
                  `ottla share-groups --reset-offsets` moves it on";
     findings.note_names(again, &unfinished.map(|(name, _)| name.clone()).collect_tree());
-    Ok(())
 }
 
 fn in_copies(mut groups: BTreeMap<String, Group>, states: &States) -> BTreeMap<String, Group> {

@@ -21,7 +21,7 @@ const NO_REASON: &str = "not provided";
 
 /// Returns the join result. The group leader's response lists all members.
 pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, JoinGroupRequest<'a>>) -> JoinGroupResponse<'a> {
-    let mut response = match admit(cx, &call, &call.request.group_id).and_then(|()| admit_newcomer(cx, &call.request)) {
+    let mut response = match admit_member(cx, &call).await {
         Err(code) => refused(call.request.member_id.clone(), code),
         Ok(()) => {
             let command = Command::Classic(classic::Command::Join(Box::new(join(cx, &call))));
@@ -38,14 +38,19 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, JoinGroupRequ
     response
 }
 
-fn admit_newcomer(cx: &RequestContext, request: &JoinGroupRequest<'_>) -> Result<(), ErrorCode> {
+async fn admit_member(cx: &RequestContext, call: &Call<'_, JoinGroupRequest<'_>>) -> Result<(), ErrorCode> {
+    let request = &call.request;
+    admit(cx, call, &request.group_id)?;
     let first =
         request.protocols.first().filter(|_| request.member_id.is_empty() && request.protocol_type == "consumer");
     // Every version of a subscription begins with its number and the fields of the first.
     let fields = first.and_then(|protocol| protocol.metadata.get(size_of::<i16>()..));
     let subscription =
         fields.and_then(|bytes| ConsumerProtocolSubscription::decode(&mut Cursor::new(bytes), ApiVersion(0)).ok());
-    subscription.map_or(Ok(()), |subscription| draining::admit_member(cx, &subscription.topics))
+    let Some(subscription) = subscription else { return Ok(()) };
+    let timeout_ms =
+        if request.rebalance_timeout_ms < 0 { request.session_timeout_ms } else { request.rebalance_timeout_ms };
+    draining::hold_member(cx, &subscription.topics, timeout_ms).await
 }
 
 fn join(cx: &RequestContext, call: &Call<'_, JoinGroupRequest<'_>>) -> Join {

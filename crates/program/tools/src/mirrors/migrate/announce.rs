@@ -43,10 +43,8 @@ pub(super) fn switch(job: &Job, view: &MirrorView, former: Option<&Values>) {
 
 /// Names the clients that cannot wait for long.
 pub(super) fn limits(job: &Job) {
-    job.say(
-        "  If stopping the old instances takes over 20 s, start the new ones after step 5: clients give up in the end.",
-    );
-    job.say("  Start consumers of Sarama after step 5, unless they call Consume again after an error.");
+    job.say("  Clients give up in the end: Sarama after 30 s, aiokafka, franz-go and kafka-go after 40 s, Java after 2 min.");
+    job.say("  If the old instances need longer to stop, start the new ones after step 5.");
     job.say("  Records with acks=0 wait here for 5 min. They are lost after that, with --abort, or if their producer exits.");
 }
 
