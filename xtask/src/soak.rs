@@ -91,6 +91,10 @@ const SUITES: &[(&str, &str)] = &[
         "Mirrors: 100 kills from each source, and ten failbacks",
         "interop/run mirrors --only secured,oldest,ottla,failback --rounds 100",
     ),
+    (
+        "Mirrors: random changes on both sides",
+        "cargo test --release -F ottla-host/planted -p ottla-sim --test worlds many_seeds_leave -- --ignored",
+    ),
     ("Figures of mirrors beside MirrorMaker", "interop/run mirror-figures"),
     ("Backups: a cluster that is lost after 20 kills, and Apache Kafka as a source", "interop/run backups --rounds 20"),
     ("Figures of backups beside a mirror", "interop/run backup-figures"),

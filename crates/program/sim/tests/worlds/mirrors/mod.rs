@@ -6,7 +6,9 @@
 
 mod backups;
 mod batches;
+mod draining;
 mod failures;
+mod inventories;
 mod scene;
 mod site;
 mod stops;

@@ -41,6 +41,13 @@ pub(super) fn switch(job: &Job, view: &MirrorView, former: Option<&Values>) {
     job.say("");
 }
 
+/// Names the clients that cannot wait for long.
+pub(super) fn limits(job: &Job) {
+    job.say("  Clients give up in the end: Sarama after 30 s, aiokafka, franz-go and kafka-go after 40 s, Java after 2 min.");
+    job.say("  If the old instances need longer to stop, start the new ones after step 5.");
+    job.say("  Records with acks=0 wait here for 5 min. They are lost after that, with --abort, or if their producer exits.");
+}
+
 /// Asks on a terminal, and fails unless the answer is yes.
 pub(super) fn confirm() -> Result<(), Failure> {
     if !stdin().is_terminal() {
