@@ -146,7 +146,8 @@ impl Candidate {
             (format, _) if format != stored.schema_type => false,
             (Format::Avro, true) => parsed.normalized() == self.parsed.normalized(),
             (Format::Avro, false) => {
-                self.version.references.is_empty() && parsed.formatted("resolved") == self.parsed.formatted("resolved")
+                self.version.references.is_empty()
+                    && written_out(&parsed).is_some_and(|whole| whole.normalized() == self.parsed.normalized())
             }
             (Format::Json | Format::Protobuf, same_references) => {
                 same_references && parsed.canonical() == self.version.schema
@@ -214,4 +215,9 @@ pub(super) fn parse_stored(call: &Call<'_>, version: &Version) -> Result<Schema,
 
 fn invalid(version: &Version, error: &InvalidSchema) -> RestError {
     RestError::InvalidSchema(format!("Invalid schema of type {}, details: {error}", version.schema_type.name()))
+}
+
+/// Returns an Avro schema with its references written out.
+fn written_out(schema: &Schema) -> Option<Schema> {
+    Schema::parse(Format::Avro, &schema.formatted("resolved")?, &[]).ok()
 }
