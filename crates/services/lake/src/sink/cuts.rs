@@ -15,6 +15,8 @@ use std::sync::Arc;
 
 /// A silent partition closes this much before its interval ends, because empty batches come only each second.
 const LEAD_MS: i64 = 2000;
+/// The most schemas with open files in one directory.
+const SCHEMAS_MAX: usize = 16;
 const WORD: &str = "s3-cut";
 
 /// What is announced of a cut.
@@ -51,8 +53,8 @@ pub(super) struct File {
 /// A cut that takes records.
 struct Filling {
     cut: Cut,
-    /// The index of the newest group of each directory.
-    directories: BTreeMap<String, usize>,
+    /// The indexes of the groups of each directory, the oldest first.
+    directories: BTreeMap<String, Vec<usize>>,
     records: u64,
     first_time: Option<i64>,
     /// The group of the last record, unless that is a tombstone.
@@ -194,9 +196,15 @@ impl Cutter {
         let open = self.filling.as_ref().map(|filling| filling.cut.bounds);
         let clock = self.repeated.or(open).map_or(now, |bounds| bounds.clock);
         self.options.names.locate(record, self.source.partition, clock, &mut self.place)?;
-        let known = self.filling.as_ref().and_then(|filling| filling.directories.get(&self.place.directory).copied());
-        let fitting = known.filter(|at| self.filling.as_ref().is_some_and(|it| self.fits(record, &it.cut.groups[*at])));
-        let ends_cut = self.repeated.is_none() && (known != fitting || self.ends_cut(record, known));
+        let groups = self.filling.as_ref().map_or(&[][..], |filling| &filling.cut.groups);
+        let known = self.filling.as_ref().and_then(|filling| filling.directories.get(&self.place.directory));
+        let known = known.map_or(&[][..], Vec::as_slice);
+        let fitting = known.iter().copied().rfind(|at| self.fits(record, &groups[*at]));
+        let is_superseded = |at: &usize| {
+            self.options.compatibility.supersedes(record.value.schema.as_deref(), groups[*at].schema.as_deref())
+        };
+        let changes_schema = fitting.is_none() && (known.len() >= SCHEMAS_MAX || known.iter().any(is_superseded));
+        let ends_cut = self.repeated.is_none() && (changes_schema || self.ends_cut(record, known));
         let at = match (&mut self.filling, fitting) {
             (Some(filling), Some(at)) if !ends_cut => {
                 filling.cut.groups[at].append(record, &mut self.encoders, &mut self.rows)?;
@@ -231,15 +239,16 @@ impl Cutter {
             && (!has_typed_keys || record.key.schema == group.key_schema)
     }
 
-    /// Returns whether the time or the directory of a record closes the open files. `group` is that of its directory.
-    fn ends_cut(&self, record: &Record, group: Option<usize>) -> bool {
+    /// Returns whether the time or the directory of a record closes the open files. `groups` are those of its directory.
+    fn ends_cut(&self, record: &Record, groups: &[usize]) -> bool {
         let Some(filling) = &self.filling else { return false };
         let Options { names, rotation, .. } = &*self.options;
         let span = self.place.time.zip(filling.first_time).map(|(time, first)| time.saturating_sub(first));
-        let has_moved =
-            rotation.follows_directory && !record.value.is_null() && filling.last.is_some() && filling.last != group;
+        let has_moved = rotation.follows_directory
+            && !record.value.is_null()
+            && filling.last.is_some_and(|last| !groups.contains(&last));
         rotation.interval_ms.is_some_and(|interval| names.is_timed() && (has_moved || span >= Some(interval)))
-            || (group.is_none() && filling.directories.len() >= rotation.files)
+            || (groups.is_empty() && filling.directories.len() >= rotation.files)
     }
 
     fn begin_group(&mut self, offset: i64, record: &Record) -> Result<Group, BadRecord> {
@@ -269,7 +278,7 @@ impl Cutter {
             last: None,
             scheduled: rotation.schedule_ms.and_then(|period| next_scheduled(now, period, &rotation.zone)),
         });
-        filling.directories.insert(self.place.directory.clone(), filling.cut.groups.len());
+        filling.directories.entry(self.place.directory.clone()).or_default().push(filling.cut.groups.len());
         filling.cut.groups.push(group);
         filling.cut.groups.len() - 1
     }

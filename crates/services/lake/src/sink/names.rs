@@ -291,7 +291,10 @@ fn nested<'a>(data: &'a Data, path: &str, setting: &str) -> Result<&'a Value, Ba
                 schema = schema.and_then(Schema::items).map(AsRef::as_ref);
             }
             (Value::Struct(values), Some((at, field))) => {
-                value = values.get(at).filter(|value| **value != Value::Null).unwrap_or(&field.schema.default);
+                value = values
+                    .get(at)
+                    .filter(|value| **value != Value::Null || field.schema.is_optional)
+                    .unwrap_or(&field.schema.default);
                 schema = Some(&field.schema);
             }
             _ => {

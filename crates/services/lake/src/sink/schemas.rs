@@ -1,12 +1,14 @@
 //! `schema.compatibility`: which values join a file of another schema, and how they are converted.
 
+use ottla_connector::convert::FIELD_ALIASES;
 use ottla_connector::data::{Field, Type};
 use ottla_connector::{Schema, Value};
 
 /// Each number can become one of those behind it.
 const NUMBERS: [Type; 6] = [Type::Int8, Type::Int16, Type::Int32, Type::Int64, Type::Float32, Type::Float64];
 /// The start of the parameters that only describe a schema.
-const DESCRIPTIONS: [&str; 4] = [
+const DESCRIPTIONS: [&str; 5] = [
+    FIELD_ALIASES,
     "io.confluent.connect.avro.record.doc",
     "io.confluent.connect.avro.field.doc.",
     "io.confluent.connect.avro.enum.doc.",
@@ -50,6 +52,12 @@ impl Compatibility {
             (Compatibility::Backward | Compatibility::Forward, None) => fits(own, file, Loss::Forbidden),
         }
     }
+
+    /// Returns whether a value that does not join a file closes it, because a file of its schema would take both kinds.
+    /// Otherwise both files stay open, since producers of two versions would cause a cut at each record.
+    pub(super) fn supersedes(self, own: Option<&Schema>, file: Option<&Schema>) -> bool {
+        self == Compatibility::None || own.zip(file).is_some_and(|(own, file)| own != file && self.converts(file, own))
+    }
 }
 
 fn fits(own: &Schema, file: &Schema, loss: Loss) -> bool {
@@ -88,7 +96,7 @@ fn position(fields: &[Field], wanted: &Field) -> Option<usize> {
 
 /// Converts a value for which [`Compatibility::converts`] holds.
 pub(super) fn project(value: &Value, own: &Schema, file: &Schema) -> Value {
-    let value = if *value == Value::Null { &own.default } else { value };
+    let value = if *value == Value::Null && !(own.is_optional && file.is_optional) { &own.default } else { value };
     match (value, &own.kind, &file.kind) {
         (Value::Null, ..) if !file.is_optional => file.default.clone(),
         (Value::Struct(values), Type::Struct(owns), Type::Struct(fields)) => {

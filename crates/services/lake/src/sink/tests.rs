@@ -301,6 +301,28 @@ async fn compatibility_decides_between_conversion_and_cut() {
     }
 }
 
+fn with_optional(name: &str, value: Value) -> Record {
+    let field = Field::new(name, Schema { default: Value::Int32(7), ..Schema::of(Type::Int32).optional() });
+    Record::new("t", Data::new(Schema::of(Type::Struct(vec![field])), Value::Struct(vec![value])))
+}
+
+#[tokio::test]
+async fn versions_with_different_fields_fill_their_files_side_by_side_also_after_a_crash() {
+    let log = (0..8).map(|n| with_optional(["a", "b"][n as usize % 2], Value::Int32(n))).collect();
+    let mut world = World::new("flush.size=4 schema.compatibility=BACKWARD", log);
+    world.deliver(8, 2).await;
+    world.run().await;
+    assert_eq!(world.starts(), [0, 1, 4, 5]);
+    assert_eq!(world.objects().await[1].1, "{\"b\":1}\n{\"b\":3}\n");
+}
+
+#[tokio::test]
+async fn null_does_not_become_the_default_in_a_file_or_in_its_name() {
+    let settings = "flush.size=1 partitioner.class=FieldPartitioner partition.field.name=a";
+    let objects = written(settings, vec![with_optional("a", Value::Null)]).await.objects().await;
+    assert_eq!(objects, [("topics/t/a=null/t+3+0000000000.json".to_owned(), "{\"a\":null}\n".to_owned())]);
+}
+
 #[tokio::test]
 async fn rows_beyond_the_buffer_come_back_from_the_disk() {
     let log: Vec<_> = (0..30).map(|letter| Record::new("t", vec![b'A' + letter; 100_000])).collect();

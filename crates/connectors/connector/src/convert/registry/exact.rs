@@ -8,6 +8,8 @@ pub const MICRO_INSTANT: &str = "ottla.time.MicroInstant";
 pub const NANO_INSTANT: &str = "ottla.time.NanoInstant";
 /// Names a number of microseconds since midnight.
 pub(super) const MICRO_TIME: &str = "io.debezium.time.MicroTime";
+/// The parameter with the aliases of an Avro field, separated by commas.
+pub const FIELD_ALIASES: &str = "ottla.field.aliases";
 
 /// The setting of the converters for Avro and Protobuf that selects these types.
 pub const EXACT_TYPES: Setting = Setting::new("ottla.exact.types", Kind::Boolean, "false").doc(

@@ -10,7 +10,7 @@ mod protobuf;
 mod tests;
 
 pub use avro::AvroEncoder;
-pub use exact::{EXACT_TYPES, MICRO_INSTANT, NANO_INSTANT};
+pub use exact::{EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT};
 
 use super::{Class, ConverterClass};
 use crate::{Setting, Settings};

@@ -74,13 +74,19 @@ impl Formats {
     pub(super) fn new(settings: &S3SinkSettings, given: &Properties) -> Done<Formats> {
         let views = [View::Value].into_iter().chain(settings.has_keys.then_some(View::Key));
         let views = views.chain(settings.has_headers.then_some(View::Headers));
+        // The converter of the records has already decided whether a default stands for null.
         let avro = [
+            ("ignore.default.for.nullables", true),
             ("enhanced.avro.schema.support", settings.is_enhanced),
             ("connect.meta.data", settings.has_metadata),
             ("allow.optional.map.keys", settings.allows_optional_keys),
         ];
-        let json =
-            [(CONVERTER_TYPE.name, "value"), ("schemas.enable", "false"), ("decimal.format", &settings.decimals)];
+        let json = [
+            (CONVERTER_TYPE.name, "value"),
+            ("schemas.enable", "false"),
+            ("replace.null.with.default", "false"),
+            ("decimal.format", &settings.decimals),
+        ];
         Ok(Formats {
             outputs: views.map(|view| Output::new(view, settings, given).map(Arc::new)).collect::<Done<_>>()?,
             avro: avro.map(|(name, flag)| (name.to_owned(), flag.to_string())).into(),

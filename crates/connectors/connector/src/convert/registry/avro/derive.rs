@@ -5,7 +5,7 @@ use super::settings::{
     Avro, ENUM, ENUM_DEFAULT, ENUM_DOC, FIELD_DEFAULT, FIELD_DOC, FIXED_SIZE, MAP_ENTRY, PRECISION_DEFAULT, RECORD_DOC,
     SHARED_PREFIX, UNION, UNNAMED,
 };
-use crate::convert::registry::exact::{MICRO_INSTANT, MICRO_TIME, NANO_INSTANT};
+use crate::convert::registry::exact::{FIELD_ALIASES, MICRO_INSTANT, MICRO_TIME, NANO_INSTANT};
 use crate::convert::registry::mapping::{Budget, Mapped, PRECISION, annotate, integer, only};
 use crate::data::{Field, Logical, Schema, Type, Value};
 use ottla_schema::avro::{self, AvroSchema, Kind, TypeId};
@@ -57,6 +57,11 @@ impl Deriver<'_> {
             if self.settings.has_metadata && !of.properties.contains_key("connect.default") {
                 schema.parameters.push((FIELD_DEFAULT.to_owned(), "true".to_owned()));
             }
+        }
+        if self.settings.is_exact && !field.aliases.is_empty() {
+            let aliases = field.aliases.join(",");
+            budget.spend(PARAMETER_BYTES + aliases.len());
+            schema.parameters.push((FIELD_ALIASES.to_owned(), aliases));
         }
         Ok(Field::new(field.name.as_str(), schema))
     }
