@@ -25,6 +25,7 @@ use crate::replication::shortened::disqualify;
 use crate::security::authentication::{Demand, SecurityError, add_system_properties};
 use crate::security::own_client;
 use crate::storage::Storage;
+use crate::storage::holds::Holds;
 use crate::storage::tasks;
 use crate::tier::open::open_tier;
 use crate::timings::traces::Collector;
@@ -158,6 +159,7 @@ impl Broker {
         let bounds = bounds::at_start(&host, &config).await?;
         let storage = Arc::new(Storage::new(host.clone(), config.clone(), (dirs, has_failed))?);
         let cx = connect_parts(&host, &config, &storage, store).map_err(StartError::Tier)?;
+        let holds = storage.holds.get_or_init(|| Holds::new(&host, &config, &cx.cluster.image_cell).into()).clone();
         let controllers = told(&config, &addresses, ListenerKind::Controller);
         let opened = cluster::open(&host, (&config, &cx.cluster.control), (&home, &metadata_dir), controllers).await?;
         cx.cluster.control.connect(opened.0.clone(), home.cluster_id.clone());
@@ -200,6 +202,7 @@ impl Broker {
             broker.server.begin_stop();
             return Err(error);
         }
+        broker.own_client_settings().into_iter().for_each(|settings| holds.connect_with(settings));
         broker.trace_to(collector);
         if config.roles.broker {
             let own_client = broker.own_client_settings();
@@ -449,6 +452,11 @@ impl Broker {
         Some(own_client::settings_toward(config, host, own.port))
     }
 
+    /// Lets retention and compaction wait for no table, because this node has no lake.
+    pub fn ignore_tables(&self) {
+        self.storage.holds.get().into_iter().for_each(|holds| holds.release());
+    }
+
     /// Hands over this broker's leaderships, if there are other brokers and a controller.
     async fn leave(&self) {
         let Some(registration) = self.registration.get() else { return };
@@ -469,6 +477,7 @@ impl Broker {
         let server = self.server;
         self.shown.accepting.store(false, Ordering::SeqCst);
         self.storage.abandon_opening();
+        self.storage.holds.get().into_iter().for_each(|holds| holds.stop());
         server.begin_stop();
         server.cx.partitions.storage.registry().begin_stop();
         server.cx.coordinators.finish().await;

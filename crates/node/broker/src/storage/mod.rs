@@ -6,6 +6,7 @@
 pub(crate) mod cleaner;
 mod directories;
 mod follow;
+pub(crate) mod holds;
 mod lanes;
 pub(crate) mod moves;
 mod open;
@@ -27,6 +28,7 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use cleaner::Cleaner;
 use directories::Misplaced;
 pub(crate) use directories::Placement;
+use holds::{Hold, Holds};
 use moves::Moves;
 use open::unique;
 use ottla_host::metric::Scrape;
@@ -103,6 +105,8 @@ pub(crate) struct Storage {
     replication: OnceLock<Arc<dyn Replication>>,
     /// None without `remote.log.storage.system.enable`.
     tier: OnceLock<Arc<dyn RemoteSegments>>,
+    /// The claims of Iceberg tables on records.
+    pub(crate) holds: OnceLock<Arc<Holds>>,
     misplaced: Misplaced,
     given_up: GivenUp,
     postponed: Postponed,
@@ -217,6 +221,7 @@ impl Storage {
             cleaner: Arc::default(),
             replication: OnceLock::new(),
             tier: OnceLock::new(),
+            holds: OnceLock::new(),
             misplaced: Misplaced::default(),
             given_up: GivenUp::default(),
             postponed: Postponed::default(),
@@ -272,6 +277,11 @@ impl Storage {
     /// Waits until a tiered partition has closed a segment or has a new leader epoch. Only one task may wait.
     pub(crate) async fn until_tier_due(&self) {
         self.context.tier_due.notified().await;
+    }
+
+    /// Returns the claim of a topic's table on the records of a partition.
+    pub(crate) fn hold_on(&self, partition: &Partition) -> Option<Hold> {
+        self.holds.get()?.on(partition.view())
     }
 
     /// Stops replication.

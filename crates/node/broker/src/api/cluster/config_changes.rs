@@ -1,6 +1,7 @@
 //! Code shared by AlterConfigs and IncrementalAlterConfigs: authorization, target broker checks and submission to the
 //! controller.
 
+use super::table_rights;
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::session::ListenerKind;
@@ -14,7 +15,6 @@ use ottla_metadata::ConfigResource;
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::{Answer, Command, ConfigChange, ConfigOperation, Refusal};
 use ottla_metadata::mirror::{PREFIX, SEALED};
-use ottla_metadata::settings::broker::lake;
 use ottla_metadata::settings::dynamic;
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ pub(super) fn check_setting_rights<R>(
     change: &ConfigChange,
 ) -> Result<(), Refusal> {
     if change.resource.kind == ConfigResource::TOPIC {
-        check_lake_right(cx, call, &change.resource.name, change.operations.iter().map(|(name, ..)| name.as_str()))?;
+        table_rights::check_change(cx, call, change)?;
     }
     check_mirror_right(cx, call, change)
 }
@@ -66,24 +66,6 @@ fn check_mirror_right<R>(cx: &RequestContext, call: &Call<'_, R>, change: &Confi
         }
     }
     Ok(())
-}
-
-/// Checks that the caller may read a topic if `names` has a setting of its table, because the lake reads as the broker.
-pub(crate) fn check_lake_right<'n, R>(
-    cx: &RequestContext,
-    call: &Call<'_, R>,
-    topic: &str,
-    mut names: impl Iterator<Item = &'n str>,
-) -> Result<(), Refusal> {
-    match names.find(|name| name.starts_with(lake::PREFIX)) {
-        Some(name) if !cx.access.allows(call.peer, Operation::Read, Resource::Topic(topic)) => Err(Refusal::new(
-            ErrorCode::TOPIC_AUTHORIZATION_FAILED,
-            format!(
-                "Setting {name} also needs the right Read on the topic {topic}, because its table shows the records."
-            ),
-        )),
-        Some(_) | None => Ok(()),
-    }
 }
 
 /// Checks that a per-node change targets this node, and that the node could run with the result. A broker checks before

@@ -13,6 +13,7 @@ pub(crate) mod incremental_alter_configs;
 pub(crate) mod list_config_resources;
 pub(crate) mod nodes;
 pub(crate) mod rights;
+pub(crate) mod table_rights;
 pub(crate) mod unregister_broker;
 pub(crate) mod unregister_controller;
 pub(crate) mod update_features;

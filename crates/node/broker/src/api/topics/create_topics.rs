@@ -3,8 +3,8 @@
 
 use super::within;
 use crate::api::call::Call;
-use crate::api::cluster::config_changes::check_lake_right;
 use crate::api::cluster::describe_configs::source_number;
+use crate::api::cluster::table_rights;
 use crate::api::context::RequestContext;
 use ottla_host::CollectTree;
 use ottla_messages::create_topics::{
@@ -28,7 +28,7 @@ pub(crate) async fn handle<'a>(
         if !may_create(cx, &call, topic) {
             return Err(Refusal::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, "Authorization failed."));
         }
-        check_lake_right(cx, &call, &topic.name, topic.configs.iter().map(|config| &*config.name))
+        table_rights::check_new(cx, &call, topic)
     };
     let mut allowed = Vec::new();
     let mut refused = Vec::new();

@@ -6,6 +6,7 @@ use super::facts::{InDir, by_dir};
 use super::retention;
 use crate::storage::Storage;
 use crate::storage::cleaner::{Look, Taken};
+use crate::storage::holds::Retention;
 use crate::storage::threads::on_thread;
 use ottla_host::Host;
 use ottla_host::reserves::MemoryUse;
@@ -14,6 +15,7 @@ use ottla_log::log::Swapped;
 use ottla_log::{Log, LogDir};
 use ottla_metadata::settings::config::cleaner::CleanerConfig;
 use ottla_replica::Partition;
+use ottla_wire::ids::Offset;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -128,11 +130,12 @@ impl Worker {
         let mut look = Look::default();
         for of_dir in by_dir(&self.storage) {
             let (partitions, now) = (of_dir.partitions.clone(), self.host.clock.wall());
+            let storage = self.storage.clone();
             let plans = move || {
                 let plan = |partition: Arc<Partition>| {
-                    let stable = partition.stable();
+                    let end = compactable_end(&storage, &partition);
                     let planned = partition.on_thread(|log| match log.config().compact {
-                        true => Ok(log.plan_compaction(stable, now)?.map(|plan| (plan, plan.is_due(log.config())))),
+                        true => Ok(log.plan_compaction(end?, now)?.map(|plan| (plan, plan.is_due(log.config())))),
                         false => Ok(None),
                     });
                     (partition, planned)
@@ -239,6 +242,15 @@ impl Worker {
         self.storage.doom(&dir, doomed);
         Ok(())
     }
+}
+
+/// Returns the last stable offset, or less if the topic's table needs records. The time of a tombstone begins with its
+/// first compaction, so the table sees each one.
+fn compactable_end(storage: &Storage, partition: &Partition) -> io::Result<Offset> {
+    let stable = partition.stable();
+    let Some(hold) = storage.hold_on(partition) else { return Ok(stable) };
+    let at_once = Retention { ms: Some(0), bytes: None };
+    Ok(stable.min(hold.first_local(partition.view(), at_once, storage.host().clock.wall())?))
 }
 
 fn bytes_of(compaction: &Compaction) -> u64 {

@@ -3,10 +3,12 @@
 use super::checkpoints;
 use super::facts::{InDir, by_dir};
 use crate::storage::Storage;
+use crate::storage::holds::Retention;
 use crate::storage::threads::on_thread;
-use ottla_log::{Log, removed};
+use ottla_log::{Log, LogConfig, removed};
 use ottla_replica::Partition;
 use ottla_wire::ids::Offset;
+use std::io;
 use std::sync::Arc;
 
 /// Deletes old segments of the logs that are not compacted, and of all if there is no compaction.
@@ -87,18 +89,36 @@ async fn delete(
 /// Raises the log start past expired segments, and returns whether there are any. Copied segments are removed at once,
 /// because the log start stays.
 fn expire(storage: &Storage, partition: &Partition, is_due: &impl Fn(&Partition, &Log) -> bool) -> bool {
-    let watermark = partition.watermark();
     let due = partition.on_thread(|log| is_due(partition, log).then(|| log.config().clone()));
     let Some(config) = due else { return false };
     let now = storage.host().clock.wall();
-    let pass = |log: &mut Log| if is_due(partition, log) { log.pass_expired(watermark, now) } else { Ok(false) };
+    let limit = match deletable_end(storage, partition, &config) {
+        Ok(limit) => limit,
+        Err(error) => {
+            partition.view().log_dir().fail_unless_full("find the segments that a table needs", &error);
+            return false;
+        }
+    };
+    let pass = |log: &mut Log| if is_due(partition, log) { log.pass_expired(limit, now) } else { Ok(false) };
     match partition.view().confirm_expired(&config, now).and_then(|()| partition.on_thread(pass)) {
         Ok(true) => return true,
-        Ok(false) if config.tiering.is_some() => remove_below(storage, partition, watermark, is_due),
+        Ok(false) if config.tiering.is_some() => remove_below(storage, partition, limit, is_due),
         Ok(false) => {}
         Err(error) => partition.view().log_dir().fail_unless_full("expire old segments", &error),
     }
     false
+}
+
+/// Returns the high watermark, or less if the topic's table needs records. It can read copied ones from the tier.
+fn deletable_end(storage: &Storage, partition: &Partition, config: &LogConfig) -> io::Result<Offset> {
+    let watermark = partition.watermark();
+    let is_final = config.delete && !config.tiering.is_some_and(|tiering| tiering.copies);
+    let Some(hold) = storage.hold_on(partition).filter(|_| is_final) else { return Ok(watermark) };
+    let retention = Retention {
+        ms: Some(config.retention_ms).filter(|ms| *ms >= 0),
+        bytes: config.retention_bytes.try_into().ok(),
+    };
+    Ok(watermark.min(hold.first_local(partition.view(), retention, storage.host().clock.wall())?))
 }
 
 /// Removes the old segments that end at or below `limit`, which is at most the high watermark.

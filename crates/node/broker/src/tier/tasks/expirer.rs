@@ -3,6 +3,7 @@
 use super::steps::StepError;
 use super::work::{Next, Work, key};
 use crate::storage::RemoteSegments;
+use crate::storage::holds::Retention;
 use crate::storage::tasks::write_log_starts;
 use crate::tier::name_of;
 use ottla_host::planted::{self, Bug};
@@ -48,7 +49,8 @@ fn leader(work: &Work, partition: &Partition) -> Option<Leader> {
 /// Returns whether anything is to be done by the metadata that is at hand. Most checks end here, without a request.
 fn has_work(work: &Work, partition: &Partition) -> bool {
     leader(work, partition).zip(work.tier.remote_log(partition)).is_some_and(|(leader, remote)| {
-        plan::expired_start(&leader, &remote) > leader.lineage.start || !doomed(work, &leader, &remote).is_empty()
+        expired_start(work, partition, &leader, &remote) > leader.lineage.start
+            || !doomed(work, &leader, &remote).is_empty()
     })
 }
 
@@ -79,7 +81,7 @@ async fn turn(work: &Work, partition: &Partition) -> Result<usize, StepError> {
 
 /// Raises the log start, and returns the segments that may then be deleted.
 async fn raise_start(work: &Work, partition: &Partition, before: &Leader, remote: &RemoteLog) -> Vec<Uuid> {
-    let start = plan::expired_start(before, remote);
+    let start = expired_start(work, partition, before, remote);
     if planted::active(Bug::HastyRemoteDeletion) {
         return doomed(
             work,
@@ -92,6 +94,17 @@ async fn raise_start(work: &Work, partition: &Partition, before: &Leader, remote
     }
     let after = leader(work, partition).filter(|after| after.rules == before.rules);
     after.map_or_else(Vec::new, |after| doomed(work, &after, remote))
+}
+
+/// Returns the log start that the retention calls for, or a lower one if the topic's table needs records.
+fn expired_start(work: &Work, partition: &Partition, leader: &Leader, remote: &RemoteLog) -> Offset {
+    let start = plan::expired_start(leader, remote);
+    let Some(hold) = work.storage.hold_on(partition) else { return start };
+    let retention = Retention { ms: leader.rules.retention_ms, bytes: leader.rules.retention_bytes };
+    start.min(hold.first_kept(retention, |Retention { ms, bytes }| {
+        let rules = plan::TierRules { retention_ms: ms, retention_bytes: bytes, ..leader.rules };
+        plan::expired_start(&Leader { rules, ..leader.clone() }, remote)
+    }))
 }
 
 fn doomed(work: &Work, leader: &Leader, remote: &RemoteLog) -> Vec<Uuid> {

@@ -10,7 +10,11 @@ use ottla_host::setting::{Fault, Kind, Setting, Valid};
 pub const PREFIX: &str = "ottla.lake.";
 /// The setting that turns a table on.
 pub const ENABLE: &str = "ottla.lake.enable";
-const TABLE: &str = "ottla.lake.table";
+/// The setting with the name of a table.
+pub const TABLE: &str = "ottla.lake.table";
+/// The setting with the time for which retention waits for a table.
+pub const HOLD: &str = "ottla.lake.hold.ms";
+const COLUMN_TYPES: &str = "ottla.lake.column.types";
 const PARTITION_BY: &str = "ottla.lake.partition.by";
 
 /// Declares the rows of topics and of nodes. A table's name has no default on the node.
@@ -42,6 +46,9 @@ rows! {
     "ottla.lake.mode", String, "auto", Valid::OneOf(&["auto", "append", "upsert"]), "Whether a table has a row for each record or for each key. `auto` chooses `upsert` for a compacted topic and for Debezium's changes.";
     "ottla.lake.errors", String, "table", Valid::OneOf(&["table", "skip", "stop"]), "What happens to a record that cannot become a row: it goes to the table `NAME_errors`, is only counted, or stops the table.";
     "ottla.lake.partition.by", String, "", Valid::Any, "Partitions a table by Iceberg's transforms of its columns, such as `day(_kafka_timestamp), bucket(8, id), country`.";
+    "ottla.lake.column.types", String, "", Valid::Any, "Fixes the types of fields in a table, such as `price:decimal(10,2), payload.repo:json`. The types are boolean, long, double, decimal, date, timestamptz, string and json.";
+    "ottla.lake.column.case", String, "keep", Valid::OneOf(&["keep", "lower"]), "Whether the columns of a table keep the case of their fields' names. Amazon Athena needs `lower`.";
+    "ottla.lake.hold.ms", Long, "259200000", Valid::AtLeast(0), "Longest time for which retention and compaction of a topic wait for its table, within twice `retention.bytes`. With 0 they do not wait.";
     "ottla.lake.retention.ms", Long, "-1", Valid::AtLeast(-1), "Age of its newest record at which a data file leaves its table; -1 keeps rows for ever.";
     "ottla.lake.snapshot.retention.ms", Long, "3600000", Valid::AtLeast(1000), "Time for which a replaced snapshot of a table and its files stay readable.";
     "ottla.lake.maintenance", Boolean, "true", Valid::Any, "Whether Ottla merges the files of a table, expires its snapshots and deletes its unused files.";
@@ -53,6 +60,13 @@ rows! {
 pub fn effective(layers: &Layers<'_>) -> Configs {
     let value = |row: &TopicSetting| (row.setting.name.to_owned(), layers.topic_value(row).unwrap_or_default());
     TOPIC_ROWS.iter().map(value).collect_tree()
+}
+
+/// Returns whether a topic has a table. The node's default leaves out the topics of the cluster and of the registry.
+#[must_use]
+pub fn has_table(topic: &str, layers: &Layers<'_>) -> bool {
+    let enable = |configs: Option<&Configs>| configs?.get(ENABLE).map(|text| is_true(text));
+    enable(layers.topic).unwrap_or_else(|| enable(layers.file) == Some(true) && !topic.starts_with('_'))
 }
 
 /// Returns the rows that DescribeConfigs shows. A topic without a table looks as it does in Kafka.
@@ -72,7 +86,7 @@ pub fn is_true(text: &str) -> bool {
 /// Checks the texts that have a syntax.
 ///
 /// # Errors
-/// The table's name or its partitioning is malformed, or several writers would share keys.
+/// The table's name, its partitioning or its types are malformed, or several writers would share keys.
 pub fn check(layers: &Layers<'_>) -> Result<(), Fault> {
     let values = effective(layers);
     let value = |name: &str| values.get(name).map_or("", |text| text.trim());
@@ -86,6 +100,11 @@ pub fn check(layers: &Layers<'_>) -> Result<(), Fault> {
                     truncate(N, COLUMN)";
         return Err(wrong(PARTITION_BY, rule));
     }
+    if !are_column_types(value(COLUMN_TYPES)) {
+        let rule = "write a list of FIELD:TYPE with the types boolean, long, double, decimal(DIGITS,SCALE) of at most 38 \
+                    digits, date, timestamptz, string and json";
+        return Err(wrong(COLUMN_TYPES, rule));
+    }
     if value("ottla.lake.mode") == "upsert" && value("ottla.lake.writers").parse() != Ok(1) {
         return Err(wrong("ottla.lake.writers", "a table with ottla.lake.mode=upsert has one writer"));
     }
@@ -96,6 +115,26 @@ fn is_table_name(text: &str) -> bool {
     let is_letter = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
     let is_part = |part: &str| (1..=248).contains(&part.len()) && part.bytes().all(is_letter);
     text.split_once('.').is_some_and(|(namespace, name)| is_part(namespace) && is_part(name))
+}
+
+fn are_column_types(text: &str) -> bool {
+    let mut entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
+    while let Some(entry) = entries.next() {
+        let Some((_, kind)) = entry.rsplit_once(':').filter(|(field, _)| !field.is_empty()) else { return false };
+        let is_type = match kind.trim().strip_prefix("decimal(") {
+            Some(digits) => {
+                let scale = entries.next().and_then(|end| end.strip_suffix(')')?.trim().parse::<u8>().ok());
+                scale
+                    .zip(digits.trim().parse().ok())
+                    .is_some_and(|(scale, digits)| (scale.max(1)..=38).contains(&digits))
+            }
+            None => ["boolean", "long", "double", "date", "timestamptz", "string", "json"].contains(&kind.trim()),
+        };
+        if !is_type {
+            return false;
+        }
+    }
+    true
 }
 
 fn is_partitioning(text: &str) -> bool {
@@ -139,6 +178,14 @@ mod tests {
         assert!(accepts("table", "shop.orders_2"));
         for wrong in ["orders", "a.b.c", "../a.b", "a/b.c", "A.b", ".b"] {
             assert!(!accepts("table", wrong), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn column_types_are_a_list_of_fields_with_types() {
+        assert!(accepts("column.types", "price: decimal(10, 2), dc:title:string,a.b:json"));
+        for wrong in ["price", ":long", "a:number", "a:decimal(10)", "a:decimal(39,0)", "a:decimal(2,3)"] {
+            assert!(!accepts("column.types", wrong), "{wrong}");
         }
     }
 
