@@ -43,6 +43,8 @@ pub struct TableState {
     pub bad_records: Option<i64>,
     /// The offsets that the topic had deleted before they were read.
     pub lost_offsets: Option<i64>,
+    /// Where queries differ from the topic, each with its remedy.
+    pub differences: Vec<String>,
     /// The time of its last commit.
     pub committed_ms: Option<i64>,
     /// The offsets of the topic that it lacks.
@@ -104,6 +106,7 @@ fn of_reports(offsets: &BTreeMap<TopicPartition, Committed>, is_enabled: bool, n
         bytes: contents["bytes"].as_i64(),
         bad_records: contents["bad_records"].as_i64(),
         lost_offsets: contents["lost_offsets"].as_i64(),
+        differences: contents["differences"].as_array().into_iter().flatten().filter_map(text).collect(),
         committed_ms: contents["committed_ms"].as_i64(),
         lag: None,
         delay_ms: since_ms.map(|since| (now_ms - since).max(0)).filter(|_| !is_off),

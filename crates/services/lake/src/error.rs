@@ -20,6 +20,11 @@ pub(crate) enum TableError {
     Refused(String),
     #[error("{path} cannot be used: {why}")]
     File { path: String, why: String },
+    /// `id` is that of the column which was to be replaced.
+    #[error(
+        "the column {column} cannot change its type, because {why}; change ottla.lake.column.types, or set ottla.lake.table to fill a new table"
+    )]
+    Unconvertible { id: i32, column: String, why: String },
 }
 
 impl TableError {
@@ -32,7 +37,7 @@ impl TableError {
         match self {
             TableError::Conflict | TableError::Unavailable(_) => false,
             TableError::Store(access) => matches!(access.error, StoreError::Refused(_)),
-            TableError::Refused(_) | TableError::File { .. } => true,
+            TableError::Refused(_) | TableError::File { .. } | TableError::Unconvertible { .. } => true,
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use crate::catalog::TableName;
 use crate::catalog::rest::RestSettings;
-use crate::plan::spec::{Term, parse_terms};
+use crate::columns::{FieldType, Shaping};
+use crate::plan::spec::{Term, parse_term};
 use crate::store::{LOCATION, S3Settings};
 use ottla_host::setting::{Fault, Kind, Setting, Settings, Valid, nearest};
 use ottla_net::http::Origin;
@@ -93,6 +94,7 @@ pub(crate) struct TableSettings {
     pub(crate) mode: Option<Mode>,
     pub(crate) on_error: OnError,
     pub(crate) terms: Vec<Term>,
+    pub(crate) shaping: Shaping,
     pub(crate) retention_ms: Option<i64>,
     pub(crate) snapshot_retention_ms: i64,
     pub(crate) is_maintained: bool,
@@ -220,6 +222,16 @@ pub(crate) fn name_of<T: PartialEq>(names: &[(&'static str, T)], wanted: &T) -> 
     names.iter().find(|(_, value)| value == wanted).map_or("", |(name, _)| name)
 }
 
+/// Reads the entries between the commas that are outside of parentheses.
+fn list<T>(text: &str, parse: fn(&str) -> Option<T>) -> Option<Vec<T>> {
+    let mut depth = 0;
+    let is_separator = |letter| {
+        depth += i32::from(letter == '(') - i32::from(letter == ')');
+        letter == ',' && depth == 0
+    };
+    text.split(is_separator).map(str::trim).filter(|entry| !entry.is_empty()).map(parse).collect()
+}
+
 impl TableSettings {
     /// Reads the value of every topic setting. The catalogue of the brokers has their defaults, and has checked them.
     pub(crate) fn read(namespace: &str, topic: &str, values: &Texts) -> Result<TableSettings, Fault> {
@@ -235,7 +247,11 @@ impl TableSettings {
             format: named(&Format::NAMES, text("format")),
             mode: named(&Mode::NAMES, text("mode")),
             on_error: named(&on_errors, text("errors")).ok_or_else(|| wrong("errors"))?,
-            terms: parse_terms(text("partition.by")).ok_or_else(|| wrong("partition.by"))?,
+            terms: list(text("partition.by"), parse_term).ok_or_else(|| wrong("partition.by"))?,
+            shaping: Shaping {
+                types: list(text("column.types"), FieldType::parse).ok_or_else(|| wrong("column.types"))?,
+                is_lower_case: text("column.case") == "lower",
+            },
             retention_ms: Some(number("retention.ms")?).filter(|millis| *millis >= 0),
             snapshot_retention_ms: number("snapshot.retention.ms")?,
             is_maintained: text("maintenance").eq_ignore_ascii_case("true"),

@@ -61,7 +61,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
                 known(nodes)
             ));
         }
-        state.problem.iter().for_each(|problem| output::line(format_args!("{topic}: {problem}")));
+        state
+            .problem
+            .iter()
+            .chain(&state.differences)
+            .for_each(|problem| output::line(format_args!("{topic}: {problem}")));
         if let Some(lost) = state.lost_offsets.filter(|lost| *lost > 0) {
             output::line(format_args!(
                 "{topic}: the table lacks {} that the topic had deleted before",

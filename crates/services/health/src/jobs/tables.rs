@@ -28,6 +28,10 @@ pub(super) fn job(topic: &Arc<str>, table: &TableState, now: WallClock) -> Job {
         let reason = format!("The topic had deleted {} before they were read.", counted(lost, "offset"));
         troubles.push(Trouble { since: None, ..trouble(JobState::Differs, "lacks records", reason) });
     }
+    if !table.differences.is_empty() && !is_paused {
+        let reason = format!("Queries can be wrong: {}.", table.differences.join(". Also, "));
+        troubles.push(Trouble { since: None, ..trouble(JobState::Differs, "differs from its topic", reason) });
+    }
     let command = format!("ottla tables --topic {topic}");
     Job { kind: JobKind::Table, name: topic.to_string(), is_paused, troubles, command }
 }

@@ -26,6 +26,16 @@ pub(crate) struct Loaded {
     pub(crate) folder: Folder,
     /// Only a table without a foreign catalog has it.
     version: Version,
+    pub(crate) grant: Grant,
+}
+
+/// What a foreign catalog has handed out with a table.
+#[derive(Clone, Default)]
+pub(crate) struct Grant {
+    /// The token for its commits.
+    token: Option<String>,
+    /// When the token and the keys of its folder are to be replaced.
+    pub(crate) renew_at_ms: Option<i64>,
 }
 
 pub(crate) enum Catalog {
@@ -61,6 +71,10 @@ impl fmt::Display for TableName {
 }
 
 impl Catalog {
+    pub(crate) fn is_foreign(&self) -> bool {
+        matches!(self, Catalog::Rest(_))
+    }
+
     /// Returns the newest version, or None if there is no such table.
     pub(crate) async fn load(&self, name: &TableName) -> Result<Option<Loaded>, TableError> {
         match self {

@@ -1,16 +1,16 @@
 //! Tables without a catalog. A commit creates `metadata/vN.metadata.json` if that name is free.
 
-use super::{Loaded, TableName};
+use super::{Grant, Loaded, TableName};
 use crate::error::{InFile, TableError};
 use crate::format::fields::Field;
-use crate::format::metadata::{Metadata, Properties, Update};
+use crate::format::metadata::{DELETES_VERSIONS, Metadata, Properties, Update};
 use crate::plan::planted::{Bug, active};
 use crate::store::{AccessError, Folder, normal};
 use bytes::Bytes;
 use ottla_host::Host;
 use ottla_objects::{Put, StoreError};
 
-/// The versions that stay.
+/// The versions that stay, unless the table asks for more.
 const VERSIONS_KEPT: u64 = 100;
 /// The first bytes of a version, which have the table's UUID, the time and the snapshot.
 const START_BYTES: usize = 256;
@@ -119,7 +119,7 @@ impl PathCatalog {
                 metadata.location
             )));
         }
-        Ok(Some(Loaded { metadata, folder, version }))
+        Ok(Some(Loaded { metadata, folder, version, grant: Grant::default() }))
     }
 
     pub(super) async fn create(
@@ -139,7 +139,7 @@ impl PathCatalog {
         if versions(&folder).await? != [1] {
             return Err(TableError::Conflict);
         }
-        Ok(Loaded { metadata, folder, version: Version { number: 1, oldest: 1, start } })
+        Ok(Loaded { metadata, folder, version: Version { number: 1, oldest: 1, start }, grant: Grant::default() })
     }
 
     pub(super) async fn repair(&self, name: &TableName, loaded: &Loaded) -> Result<(), TableError> {
@@ -162,11 +162,17 @@ impl PathCatalog {
         write_hint(&folder, number).await?;
         let mut oldest = base.version.oldest;
         // The deletions follow each other, and a failed one is repeated after the next commit.
-        while oldest + VERSIONS_KEPT <= number && folder.delete(&version_path(&folder, oldest)).await.is_ok() {
+        while number - oldest >= versions_kept(&metadata) && folder.delete(&version_path(&folder, oldest)).await.is_ok()
+        {
             oldest += 1;
         }
-        Ok(Loaded { metadata, folder, version: Version { number, oldest, start } })
+        Ok(Loaded { metadata, folder, version: Version { number, oldest, start }, grant: Grant::default() })
     }
+}
+
+fn versions_kept(metadata: &Metadata) -> u64 {
+    let previous = metadata.number("write.metadata.previous-versions-max").map_or(0, i64::unsigned_abs);
+    if metadata.forbids(DELETES_VERSIONS) { u64::MAX } else { VERSIONS_KEPT.max(previous + 1) }
 }
 
 async fn check_present(base: &Loaded) -> Result<(), TableError> {

@@ -1,24 +1,31 @@
 //! The client of a foreign catalog with Iceberg's REST protocol.
 
+mod commit;
+mod session;
+
 use super::path::Version;
-use super::{Loaded, TableName};
+use super::{Grant, Loaded, TableName};
 use crate::error::TableError;
 use crate::format::fields::{Field, schema_json};
-use crate::format::metadata::{MAIN, Metadata, Properties, Update};
+use crate::format::metadata::{Metadata, Properties, Update};
 use crate::store::{Folder, S3Settings, normal};
-use ottla_auth::oauth::{ACCESS_TOKEN, IssuedToken, TokenRequest};
+use commit::{requirements, updates};
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};
 use ottla_net::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
-use ottla_net::http::{HeaderMap, HttpEndpoint, Method, Response, StatusCode, escape, request};
+use ottla_net::http::{HeaderMap, HttpEndpoint, Method, Response, StatusCode, request};
 use ottla_objects::s3::Signer;
 use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
+use session::{Link, Session};
+use std::sync::Arc;
 use std::time::Duration;
 
 const URI: &str = "ottla.lake.catalog.uri";
 const SIGNED: &str = "ottla.lake.catalog.rest.sigv4-enabled";
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// What a catalog hands out with a table is replaced after half of its lifetime, or after this time.
+const GRANT_MS_MAX: i64 = 300_000;
 /// The characters of a catalog's message that an error repeats.
 const EXCERPT_CHARS: usize = 400;
 
@@ -34,7 +41,11 @@ ottla_host::settings! {
         credential: String = Setting::new("ottla.lake.catalog.credential", Kind::Password, "")
             .doc("`client_id:client_secret` with which tokens for the foreign catalog are obtained."),
         scope: String = Setting::new("ottla.lake.catalog.scope", Kind::String, "catalog").low()
-            .doc("OAuth scope of the tokens for the foreign catalog."),
+            .doc("OAuth scope of the tokens for the foreign catalog. Apache Polaris needs `PRINCIPAL_ROLE:ALL`."),
+        audience: String = Setting::new("ottla.lake.catalog.audience", Kind::String, "").low()
+            .doc("OAuth audience of the tokens for the foreign catalog."),
+        resource: String = Setting::new("ottla.lake.catalog.resource", Kind::String, "").low()
+            .doc("OAuth resource of the tokens for the foreign catalog."),
         token_uri: String = Setting::new("ottla.lake.catalog.oauth2-server-uri", Kind::String, "")
             .doc("URL that issues tokens for the foreign catalog. By default: its own `v1/oauth/tokens`."),
         is_signed: bool = Setting::new(SIGNED, Kind::Boolean, "false")
@@ -49,22 +60,13 @@ ottla_host::settings! {
 pub(crate) struct RestCatalog {
     host: Host,
     settings: RestSettings,
-    endpoint: HttpEndpoint,
-    issuer: HttpEndpoint,
-    headers: HeaderMap,
+    given: Properties,
     signer: Option<Signer>,
     /// Where new tables go. Without it the catalog chooses.
     lake: Option<Folder>,
     s3: S3Settings,
     /// A leaf lock.
-    session: Mutex<Option<Session>>,
-}
-
-#[derive(Clone)]
-struct Session {
-    token: String,
-    /// `/v1` with the catalog's prefix.
-    base: String,
+    session: Mutex<Option<Arc<Session>>>,
 }
 
 /// The method and the path of the request that a response belongs to.
@@ -126,15 +128,11 @@ fn headers(given: &Properties) -> Result<HeaderMap, Fault> {
 impl RestCatalog {
     pub(crate) fn new(host: &Host, config: &crate::LakeConfig, lake: Option<Folder>) -> Result<RestCatalog, Fault> {
         let settings = config.foreign.clone();
-        let [endpoint, issuer] = settings.endpoints(&config.given)?;
-        let headers = headers(&config.given)?;
         let signer = settings.is_signed.then(|| settings.signer(host, &config.s3)).transpose()?;
         Ok(RestCatalog {
             host: host.clone(),
             settings,
-            endpoint,
-            issuer,
-            headers,
+            given: config.given.clone(),
             signer,
             lake,
             s3: config.s3.clone(),
@@ -173,7 +171,7 @@ impl RestCatalog {
     pub(super) async fn commit(&self, name: &TableName, base: &Loaded, update: &Update) -> Result<Loaded, TableError> {
         let body =
             json!({"requirements": requirements(&base.metadata, update), "updates": updates(&base.metadata, update)});
-        let response = self.call(Method::POST, &table_path(name), &body).await?;
+        let response = self.call_with(base.grant.token.as_deref(), Method::POST, &table_path(name), &body).await?;
         if response.status() == StatusCode::NOT_FOUND {
             return Err(TableError::Conflict);
         }
@@ -181,6 +179,7 @@ impl RestCatalog {
             metadata: self.metadata(&self.accepted(&response)?)?,
             folder: base.folder.clone(),
             version: Version::default(),
+            grant: base.grant.clone(),
         })
     }
 
@@ -197,7 +196,11 @@ impl RestCatalog {
     fn loaded(&self, body: &Json) -> Result<Loaded, TableError> {
         let metadata = self.metadata(body)?;
         let location = normal(&metadata.location);
-        let vended = self.s3.with_vended(&[&body["storage-credentials"][0]["config"], &body["config"]]);
+        let general = self.session.lock().as_ref().map(|session| session.config.clone()).unwrap_or_default();
+        let configs = [storage_config(body, &location), &body["config"], &general["overrides"], &general["defaults"]];
+        let vended = self.s3.with_vended(&configs);
+        let token = body["config"]["token"].as_str().map(str::to_owned);
+        let renew_at_ms = (vended.is_some() || token.is_some()).then(|| renewal_ms(&configs, self.host.clock.wall().0));
         let folder = match self.lake.as_ref().filter(|_| vended.is_none()).and_then(|lake| lake.at(&location)) {
             Some(folder) => folder,
             None => {
@@ -209,53 +212,45 @@ impl RestCatalog {
                     .map_err(|fault| TableError::Refused(fault.0))?
             }
         };
-        Ok(Loaded { metadata, folder, version: Version::default() })
+        Ok(Loaded { metadata, folder, version: Version::default(), grant: Grant { token, renew_at_ms } })
     }
 
-    /// Sends a request. A refused token is renewed once.
     async fn call(&self, method: Method, path: &str, body: &Json) -> Result<Response, TableError> {
-        let known = self.session.lock().clone();
-        if let Some(Session { token, base }) = known {
-            let response = self.send(method.clone(), &format!("{base}{path}"), &token, body).await?;
-            if ![401, 419].contains(&response.status().as_u16()) {
-                return Ok(response);
-            }
+        self.call_with(None, method, path, body).await
+    }
+
+    /// Sends a request, with the token of a table if it has one. After a refusal it logs in anew, once.
+    async fn call_with(
+        &self,
+        token: Option<&str>,
+        method: Method,
+        path: &str,
+        body: &Json,
+    ) -> Result<Response, TableError> {
+        let known = self.session.lock().clone().filter(|session| session.token.is_fresh(self.host.clock.monotonic()));
+        let is_last = known.is_none() && token.is_none();
+        let session = match known {
+            Some(session) => session,
+            None => Box::pin(self.log_in()).await?,
+        };
+        let token = token.unwrap_or(&session.token.text);
+        let response = self.send(&session.link, method.clone(), &session.target(path), token, body).await?;
+        if is_last || ![401, 403, 419].contains(&response.status().as_u16()) {
+            return Ok(response);
         }
         let session = Box::pin(self.log_in()).await?;
-        *self.session.lock() = Some(session.clone());
-        self.send(method, &format!("{}{path}", session.base), &session.token, body).await
+        self.send(&session.link, method, &session.target(path), &session.token.text, body).await
     }
 
-    async fn log_in(&self) -> Result<Session, TableError> {
-        let RestSettings { warehouse, credential, .. } = &self.settings;
-        let token = if credential.is_empty() { self.settings.token.clone() } else { self.new_token().await? };
-        let query = if warehouse.is_empty() { String::new() } else { format!("?warehouse={}", escape(warehouse)) };
-        let config =
-            self.accepted(&self.send(Method::GET, &format!("/v1/config{query}"), &token, &Json::Null).await?)?;
-        let own = Some(self.settings.prefix.as_str()).filter(|prefix| !prefix.is_empty());
-        let prefix = config["overrides"]["prefix"].as_str().or(own).or(config["defaults"]["prefix"].as_str());
-        Ok(Session { token, base: format!("/v1/{}", prefix.unwrap_or_default()).trim_end_matches('/').to_owned() })
-    }
-
-    async fn new_token(&self) -> Result<String, TableError> {
-        let RestSettings { credential, scope, .. } = &self.settings;
-        let (id, secret) = credential.split_once(':').unwrap_or(("", credential));
-        let form = TokenRequest::client_credentials()
-            .field("client_id", id)
-            .field("client_secret", secret)
-            .field("scope", scope);
-        let mut headers = self.headers.clone();
-        headers.remove(CONTENT_TYPE);
-        let response = self.exchange(&self.issuer, form.post(&self.settings.issuer_parts().1), headers).await?;
-        self.accepted(&response)?;
-        let token = IssuedToken::read(response.body(), ACCESS_TOKEN).map(|issued| issued.token.reveal().to_owned());
-        token.ok_or_else(|| {
-            TableError::Refused("no token was issued; check ottla.lake.catalog.oauth2-server-uri".to_owned())
-        })
-    }
-
-    async fn send(&self, method: Method, target: &str, token: &str, body: &Json) -> Result<Response, TableError> {
-        let mut headers = self.headers.clone();
+    async fn send(
+        &self,
+        link: &Link,
+        method: Method,
+        target: &str,
+        token: &str,
+        body: &Json,
+    ) -> Result<Response, TableError> {
+        let mut headers = link.headers.clone();
         headers.extend(
             HeaderValue::try_from(format!("Bearer {token}"))
                 .ok()
@@ -263,16 +258,16 @@ impl RestCatalog {
                 .map(|value| (AUTHORIZATION, value)),
         );
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        self.exchange(&self.endpoint, request(method, target, body), headers).await
+        self.exchange(&link.endpoint, &link.settings.uri, request(method, target, body), headers).await
     }
 
     async fn exchange(
         &self,
         to: &HttpEndpoint,
+        uri: &str,
         request: Option<ottla_net::http::Request>,
         headers: HeaderMap,
     ) -> Result<Response, TableError> {
-        let uri = &self.settings.uri;
         let mut request =
             request.ok_or_else(|| TableError::Refused(format!("the prefix of the catalog {uri} is no path")))?;
         request.headers_mut().extend(headers);
@@ -292,13 +287,17 @@ impl RestCatalog {
     fn accepted(&self, response: &Response) -> Result<Json, TableError> {
         let body: Json = serde_json::from_slice(response.body()).unwrap_or_default();
         let status = response.status();
-        let message = body["error"]["message"].as_str().or(body["error"].as_str()).unwrap_or_default();
+        let message = [&body["error"]["message"], &body["error_description"], &body["error"]];
+        let message = message.into_iter().find_map(Json::as_str).unwrap_or_default();
         let message: String = message.chars().filter(|letter| !letter.is_control()).take(EXCERPT_CHARS).collect();
         let colon = if message.is_empty() { "" } else { ": " };
         let asked = response.extensions().get().map_or("", |Asked(asked)| asked);
         let text = format!("the catalog {} responds to {asked} with {status}{colon}{message}", self.settings.uri);
         match status.as_u16() {
             200..300 => Ok(body),
+            _ if body["error"] == "invalid_scope" => {
+                Err(TableError::Refused(format!("{text}; set ottla.lake.catalog.scope")))
+            }
             409 => Err(TableError::Conflict),
             401 | 403 if self.signer.is_some() => Err(TableError::Refused(format!(
                 "{text}; check the keys of ottla.lake.s3, their rights, and ottla.lake.catalog.rest.signing-name"
@@ -320,50 +319,24 @@ fn table_path(name: &TableName) -> String {
     format!("/namespaces/{}/tables/{}", name.namespace, name.name)
 }
 
-fn requirements(base: &Metadata, update: &Update) -> Vec<Json> {
-    let head = base.current().map(|current| current.snapshot_id);
-    let mut all = vec![
-        json!({"type": "assert-table-uuid", "uuid": base.table_uuid}),
-        json!({"type": "assert-ref-snapshot-id", "ref": MAIN, "snapshot-id": head}),
-        json!({"type": "assert-current-schema-id", "current-schema-id": base.current_schema_id}),
-    ];
-    if update.schema.is_some() {
-        all.push(json!({"type": "assert-last-assigned-field-id", "last-assigned-field-id": base.last_column_id}));
-    }
-    if update.spec.is_some() {
-        all.push(json!({"type": "assert-default-spec-id", "default-spec-id": base.default_spec_id}));
-        all.push(
-            json!({"type": "assert-last-assigned-partition-id", "last-assigned-partition-id": base.last_partition_id}),
-        );
-    }
-    // Removing a snapshot also removes its references, so none may have moved onto one.
-    for (name, reference) in base.refs.iter().filter(|(name, _)| !update.expired.is_empty() && *name != MAIN) {
-        all.push(json!({"type": "assert-ref-snapshot-id", "ref": name, "snapshot-id": reference["snapshot-id"]}));
-    }
-    all
+/// Returns the vended settings with the longest prefix of a location.
+fn storage_config<'a>(body: &'a Json, location: &str) -> &'a Json {
+    let folder = format!("{location}/");
+    let length = |entry: &&Json| {
+        Some(normal(entry["prefix"].as_str()?)).filter(|prefix| folder.starts_with(prefix)).map(|prefix| prefix.len())
+    };
+    body["storage-credentials"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .rev()
+        .max_by_key(length)
+        .map_or(&Json::Null, |entry| &entry["config"])
 }
 
-fn updates(base: &Metadata, update: &Update) -> Vec<Json> {
-    let mut all = Vec::new();
-    if let Some(schema) = &update.schema {
-        all.push(json!({"action": "add-schema", "schema": schema, "last-column-id": update.last_column_id}));
-        all.push(json!({"action": "set-current-schema", "schema-id": -1}));
-    }
-    if let Some(spec) = &update.spec {
-        let is_new = base.spec(spec.spec_id).is_none();
-        all.extend(is_new.then(|| json!({"action": "add-spec", "spec": spec})));
-        all.push(json!({"action": "set-default-spec", "spec-id": if is_new { -1 } else { spec.spec_id }}));
-    }
-    if let Some(snapshot) = &update.snapshot {
-        let mut main = base.main_at(snapshot.snapshot_id);
-        main["action"] = json!("set-snapshot-ref");
-        main["ref-name"] = json!(MAIN);
-        all.extend([json!({"action": "add-snapshot", "snapshot": snapshot}), main]);
-    }
-    all.extend(
-        (!update.properties.is_empty()).then(|| json!({"action": "set-properties", "updates": update.properties})),
-    );
-    // Older catalogs take only one snapshot in such an update.
-    all.extend(update.expired.iter().map(|id| json!({"action": "remove-snapshots", "snapshot-ids": [id]})));
-    all
+fn renewal_ms(configs: &[&Json], now_ms: i64) -> i64 {
+    let settings = configs.iter().filter_map(|config| config.as_object()).flatten();
+    let expiries = settings.filter(|(name, _)| name.contains("expires-at") || *name == "expiration-time");
+    let expiries = expiries.filter_map(|(_, time)| time.as_str()?.parse::<i64>().ok());
+    now_ms + expiries.map(|time| time.saturating_sub(now_ms) / 2).fold(GRANT_MS_MAX, i64::min)
 }

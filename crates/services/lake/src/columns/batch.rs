@@ -1,17 +1,18 @@
 //! Rows as the leaves of a schema.
 
 use super::leaf::{Leaf, Rows};
-use crate::format::fields::{Field, Primitive, Type};
+use crate::format::fields::{Field, Former, Primitive, Type};
+use foldhash::HashSet;
 use std::sync::Arc;
 
 /// A schema with the path of each leaf, in the order of Parquet's columns.
-#[derive(PartialEq, Debug)]
+#[derive(PartialEq, Eq, Debug)]
 pub(crate) struct Layout {
     pub(crate) fields: Vec<Field>,
     pub(crate) paths: Vec<Path>,
 }
 
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Path {
     pub(crate) id: i32,
     /// The names from the top, joined by dots.
@@ -23,10 +24,11 @@ pub(crate) struct Path {
     pub(crate) repeated: i16,
     /// The outermost comes first.
     pub(crate) ancestors: Vec<Ancestor>,
+    pub(crate) formers: Vec<Former>,
 }
 
 /// A struct, a list or a map, with the levels at which its parts are null.
-#[derive(Clone, Copy, PartialEq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Ancestor {
     pub(crate) id: i32,
     pub(crate) defined: i16,
@@ -50,21 +52,58 @@ impl Layout {
 
     /// Returns the leaves of the columns that a field of the records fills.
     pub(crate) fn leaves_of(&self, source: &[u8]) -> Vec<usize> {
-        let is_filled =
-            |id| self.fields.iter().any(|field| field.id == id && super::names::source_of(field, 0) == source);
+        let is_filled = |id| self.fields.iter().any(|field| field.id == id && is_filled_by(field, source));
         (0..self.paths.len()).filter(|leaf| is_filled(self.paths[*leaf].top())).collect()
     }
 
     /// Returns a layout with only the columns that some fields of the records fill.
     pub(crate) fn only(&self, sources: &[&[u8]]) -> Layout {
-        let is_wanted = |field: &&Field| sources.contains(&super::names::source_of(field, 0).as_slice());
+        let is_wanted = |field: &&Field| sources.iter().any(|source| is_filled_by(field, source));
         Layout::new(self.fields.iter().filter(is_wanted).cloned().collect())
     }
 
-    /// Returns the index of the leaf with this name.
-    pub(crate) fn find(&self, name: &str) -> Option<usize> {
-        self.paths.iter().position(|path| path.name == name)
+    /// Returns a layout with only some leaves. A map keeps both its keys and its values, or neither.
+    pub(crate) fn retaining(&self, is_wanted: impl Fn(&Path) -> bool) -> Layout {
+        let ids: HashSet<i32> = self.paths.iter().filter(|path| is_wanted(path)).map(|path| path.id).collect();
+        Layout::new(self.fields.iter().filter_map(|field| retained(field, &ids)).collect())
     }
+
+    pub(crate) fn by_id(&self) -> impl Iterator<Item = &Field> {
+        let mut fields: Vec<&Field> = self.fields.iter().collect();
+        fields.sort_by_key(|field| field.id);
+        fields.into_iter()
+    }
+
+    /// Returns whether both have the same columns, in whichever order.
+    pub(crate) fn has_columns_of(&self, other: &Layout) -> bool {
+        self.by_id().eq(other.by_id())
+    }
+
+    /// Returns the index of the leaf with this name, also if the table has it in lower case.
+    pub(crate) fn find(&self, name: &str) -> Option<usize> {
+        let lower = name.to_lowercase();
+        self.paths.iter().position(|path| path.name == name || path.name == lower)
+    }
+}
+
+fn is_filled_by(field: &Field, source: &[u8]) -> bool {
+    super::names::source_of(field, 0) == source || field.binding.names.iter().any(|name| name.as_bytes() == source)
+}
+
+fn retained(field: &Field, ids: &HashSet<i32>) -> Option<Field> {
+    let kind = match &field.kind {
+        Type::Primitive(_) => return ids.contains(&field.id).then(|| field.clone()),
+        Type::Struct(fields) => {
+            let kept: Vec<Field> = fields.iter().filter_map(|part| retained(part, ids)).collect();
+            (!kept.is_empty()).then_some(Type::Struct(kept))?
+        }
+        Type::List(element) => Type::List(retained(element, ids)?.into()),
+        Type::Map { key, value } => match retained(value, ids) {
+            Some(value) => Type::Map { key: key.clone(), value: value.into() },
+            None => retained(key, ids).map(|_| field.kind.clone())?,
+        },
+    };
+    Some(Field::new(field.id, &field.name, kind))
 }
 
 impl Path {
@@ -98,6 +137,7 @@ fn add_paths(field: &Field, name: &str, optional: i16, ancestors: &[Ancestor], p
                 defined,
                 repeated,
                 ancestors,
+                formers: field.binding.formers.clone(),
             });
         }
     }

@@ -3,9 +3,12 @@
 use super::batch::{Batch, Layout};
 use super::column::{Growth, Members, Place};
 use super::leaf::Levels;
+use super::shaping::Shaping;
 use super::tape::{Item, Tape};
 use super::{names, rest};
 use crate::format::fields::{Field, Primitive};
+use ottla_connector::data::Schema;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(crate) struct Builder {
@@ -17,11 +20,19 @@ pub(crate) struct Builder {
 
 impl Builder {
     /// Begins with the columns of a table, whose highest id ever is `last_id`.
-    pub(crate) fn new(fields: &[Field], last_id: i32) -> Builder {
-        let mut growth = Growth { last_id, last_written_id: last_id, ..Growth::default() };
-        let mut root = Members::new(fields, Place::default(), &Levels::default(), &mut growth);
+    pub(crate) fn new(fields: &[Field], last_id: i32, shaping: &Shaping) -> Builder {
+        let fields = shaping.columns(fields);
+        let mut growth =
+            Growth { last_id, last_written_id: last_id, is_lower_case: shaping.is_lower_case, ..Growth::default() };
+        let mut root = Members::new(&fields, Place::default(), &Levels::default(), &mut growth);
+        growth.leaves = shaping.leaves_in_use(&fields);
         let layout = Arc::new(Layout::new(root.take(&mut Vec::new())));
         Builder { root, growth, rows: 0, layout }
+    }
+
+    /// Keeps some columns from being replaced. A value of another type then gets a sibling column.
+    pub(crate) fn keep_types(&mut self, ids: &BTreeSet<i32>) {
+        self.growth.kept.extend(ids);
     }
 
     /// Returns about the bytes that the rows take in memory.
@@ -34,10 +45,17 @@ impl Builder {
         &self.layout
     }
 
-    /// Makes a column for each member of a struct, without adding a row.
-    pub(crate) fn declare(&mut self, tape: &Tape, at: usize) {
-        if matches!(tape.item(at), Item::Struct) {
-            self.root.declare(tape, at, &mut self.growth);
+    /// Finds or makes a column for each field of a schema, without adding a row.
+    pub(crate) fn declare(&mut self, schema: &Schema, shaping: &Shaping) {
+        let mut tape = Tape::default();
+        let sample = tape.add_sample(schema);
+        if matches!(tape.item(sample), Item::Struct) {
+            // A field whose sample does not convert gets its column with its first value.
+            _ = shaping.apply(&mut tape, sample);
+            self.root.follow_names(schema, &mut self.growth);
+            self.root.declare(&tape, sample, &mut self.growth);
+            // The new columns get their aliases and numbers.
+            self.root.follow_names(schema, &mut self.growth);
         }
     }
 
@@ -57,7 +75,7 @@ impl Builder {
         self.rows += 1;
     }
 
-    /// Returns the rows so far. The types of their columns can then only be widened.
+    /// Returns the rows so far. Their columns can then only be widened or replaced.
     pub(crate) fn take(&mut self) -> Batch {
         let mut leaves = Vec::new();
         let fields = self.root.take(&mut leaves);

@@ -1,21 +1,28 @@
 //! A column that takes values, and changes its type or gains members if a value needs that.
 
+mod renames;
+
+pub(crate) use renames::Declared;
+
+use super::convert::{Scalar, convert};
 use super::leaf::{Cell, Leaf, Levels, Values};
 use super::names;
 use super::tape::{Item, Tape};
-use crate::format::fields::{Field, Primitive, Type};
+use crate::format::fields::{Binding, Field, Former, Primitive, Type};
 use foldhash::{HashMap, HashSet};
 
-/// The most leaves of a table.
-const LEAVES_MAX: usize = 1000;
+/// The leaves of a table at which it takes no new field of the first level, of the second, and so on. Deep fields and objects
+/// whose names are data thus leave room for the fields above them.
+const LEAVES_BY_DEPTH: [usize; 5] = [LEAVES_MAX, 1750, 1500, 1250, MEMBERS_MAX];
+const LEAVES_MAX: usize = 2000;
+/// The most members of a struct. A table with fewer leaves takes every field.
+pub(super) const MEMBERS_MAX: usize = 1000;
 /// No column is added while the rows take more bytes, because it would begin with a null for each of them.
 const GROWING_BYTES_MAX: usize = 64 << 20;
 /// The most structs of one list times the columns that each of them may have to fill with null.
 const LIST_CELLS_MAX: usize = 8 << 20;
 /// A longer name makes no column.
 const NAME_BYTES_MAX: usize = 255;
-/// A double holds every integer up to this one.
-const EXACT_MAX: u64 = 1 << 53;
 
 /// What all columns of a table share.
 #[derive(Default)]
@@ -23,6 +30,9 @@ pub(super) struct Growth {
     pub(super) last_id: i32,
     /// No file has a column with a higher id, so its type is still free.
     pub(super) last_written_id: i32,
+    /// The columns that cannot be replaced.
+    pub(super) kept: HashSet<i32>,
+    pub(super) is_lower_case: bool,
     pub(super) leaves: usize,
     pub(super) has_changed: bool,
     /// The values of the present row that have no column.
@@ -39,10 +49,19 @@ pub(super) struct Place {
     depth: usize,
 }
 
+/// What may happen to a column that files have, so that it holds a value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Widen,
+    /// It may also get a new id and a type that Iceberg cannot widen it to. Its files are then rewritten.
+    Replace,
+}
+
 pub(super) struct Column {
     id: i32,
     name: String,
     doc: Option<String>,
+    binding: Binding,
     place: Place,
     shape: Shape,
 }
@@ -73,6 +92,12 @@ struct Member {
     is_filled: bool,
 }
 
+impl Growth {
+    fn spelled(&self, name: &str) -> String {
+        if self.is_lower_case { name.to_lowercase() } else { name.to_owned() }
+    }
+}
+
 impl Members {
     pub(super) fn new(fields: &[Field], place: Place, nulls: &Levels, growth: &mut Growth) -> Members {
         let mut members = Members { place, nulls: nulls.clone(), ..Members::default() };
@@ -84,7 +109,13 @@ impl Members {
 
     fn add(&mut self, source: Vec<u8>, field: &Field, growth: &mut Growth) -> usize {
         let place = Place { defined: self.place.defined + 1, depth: self.place.depth + 1, ..self.place };
-        let column = Column::new(field, place, &self.nulls, growth);
+        let mut column = Column::new(field, place, &self.nulls, growth);
+        if column.binding.names.is_empty() && !names::is_own(&source) {
+            column.binding.names.push(names::column_of(&source).to_owned());
+        }
+        for alias in column.binding.names.iter().skip(1) {
+            self.by_source.entry(alias.clone().into_bytes()).or_default().push(self.members.len());
+        }
         let siblings = self.by_source.entry(source.clone()).or_default();
         siblings.push(self.members.len());
         self.members.push(Member { source, column, is_first: siblings.len() == 1, is_filled: false });
@@ -99,34 +130,58 @@ impl Members {
         if let Some(member) = self.members.get_mut(guess)
             && member.is_first
             && member.source == name
-            && member.column.accepts(tape, at, growth)
+            && member.column.accepts(tape, at, Change::Widen, growth)
         {
             return Some(guess);
         }
-        let siblings = self.by_source.get(name).map_or(&[][..], Vec::as_slice);
-        let found = siblings.iter().copied().find(|index| self.members[*index].column.accepts(tape, at, growth));
-        found.or_else(|| self.grow(tape, at, growth))
+        self.accepting(tape, at, Change::Widen, growth).or_else(|| self.grow(tape, at, growth))
+    }
+
+    fn accepting(&mut self, tape: &Tape, at: usize, change: Change, growth: &mut Growth) -> Option<usize> {
+        let siblings = self.by_source.get(tape.name(at))?;
+        siblings.iter().copied().find(|index| self.members[*index].column.accepts(tape, at, change, growth))
     }
 
     #[cold]
     fn grow(&mut self, tape: &Tape, at: usize, growth: &mut Growth) -> Option<usize> {
-        let source = tape.name(at);
-        let is_full = growth.leaves >= LEAVES_MAX || growth.size > GROWING_BYTES_MAX;
-        if (is_full && !names::is_own(source)) || source.len() > NAME_BYTES_MAX {
+        let name = tape.name(at);
+        let has_room = names::is_own(name) || (name.len() <= NAME_BYTES_MAX && !self.is_full(growth));
+        if !has_room && !self.by_source.contains_key(name) {
             return None;
         }
-        let kind = type_of(tape, at, self.place.depth + 1)?;
-        let suffix = if self.by_source.contains_key(source) { names::suffix(&kind) } else { String::new() };
-        let taken: Vec<&str> = self.members.iter().map(|member| member.column.name.as_str()).collect();
-        let field = names::new_field(source, &suffix, self.place.depth, &taken, kind);
+        let field = Field::new(0, "", type_of(tape, at, self.place.depth + 1)?);
         // An array of mixed types fits no column, not even the one that is made for it.
         let mut trial = Growth::default();
-        if !Column::new(&field, self.place, &Levels::default(), &mut trial).accepts(tape, at, &mut trial) {
+        if !Column::new(&field, self.place, &Levels::default(), &mut trial).accepts(tape, at, Change::Widen, &mut trial)
+        {
             return None;
         }
+        self.accepting(tape, at, Change::Replace, growth).or_else(|| {
+            let index = has_room.then(|| self.add_new(name, field.kind, growth))?;
+            self.members[index].column.accepts(tape, at, Change::Widen, growth).then_some(index)
+        })
+    }
+
+    fn is_full(&self, growth: &Growth) -> bool {
+        let leaves_max = LEAVES_BY_DEPTH.get(self.place.depth).unwrap_or(&MEMBERS_MAX);
+        growth.leaves >= *leaves_max || self.members.len() >= MEMBERS_MAX || growth.size > GROWING_BYTES_MAX
+    }
+
+    fn first_of(&self, name: &[u8]) -> Option<&Member> {
+        Some(&self.members[*self.by_source.get(name)?.first()?])
+    }
+
+    fn add_new(&mut self, name: &[u8], kind: Type, growth: &mut Growth) -> usize {
+        let sibling = self.first_of(name);
+        let source = sibling.map_or(name, |sibling| &sibling.source).to_vec();
+        let suffix = sibling.map(|_| names::suffix(&kind)).unwrap_or_default();
+        let taken: Vec<&str> = self.members.iter().map(|member| member.column.name.as_str()).collect();
+        let mut field = names::new_field(&source, &suffix, self.place.depth, &taken, kind);
+        if let Some(sibling) = sibling {
+            field.binding.names.clone_from(&sibling.column.binding.names);
+        }
         growth.has_changed = true;
-        let index = self.add(source.to_vec(), &field, growth);
-        self.members[index].column.accepts(tape, at, growth).then_some(index)
+        self.add(source, &field, growth)
     }
 
     /// Makes the columns for the members of a struct, without a row.
@@ -152,9 +207,7 @@ impl Members {
             }
             guess = self.find(tape, part, guess.unwrap_or(0), growth).filter(|index| !self.members[*index].is_filled);
             let Some(index) = guess else {
-                if !is_blank(tape, part) || self.by_source.contains_key(tape.name(part)) {
-                    growth.homeless.push(part);
-                }
+                growth.homeless.push(part);
                 continue;
             };
             self.members[index].is_filled = true;
@@ -201,33 +254,59 @@ impl Column {
                 value: Column::new(value, inner(2), nulls, growth).into(),
             },
         };
-        Column { id, name: field.name.clone(), doc: field.doc.clone(), place, shape }
+        Column {
+            id,
+            name: growth.spelled(&field.name),
+            doc: field.doc.clone(),
+            binding: field.binding.clone(),
+            place,
+            shape,
+        }
     }
 
-    /// Returns whether the column holds a value exactly, after it has been widened if that helps.
-    fn accepts(&mut self, tape: &Tape, at: usize, growth: &mut Growth) -> bool {
-        let is_new = self.id > growth.last_written_id;
+    /// Returns whether the column holds a value exactly, after it has changed if that helps.
+    fn accepts(&mut self, tape: &Tape, at: usize, change: Change, growth: &mut Growth) -> bool {
         match (&mut self.shape, tape.item(at)) {
             (_, Item::Null) | (Shape::Struct(_), Item::Struct) => true,
-            (Shape::Leaf(primitive, leaf), item) => {
-                let Some(wide) =
-                    widened(*primitive, item).or_else(|| is_new.then(|| make_real(*primitive, leaf, item))?)
-                else {
-                    return false;
-                };
-                growth.has_changed |= std::mem::replace(primitive, wide) != wide;
-                true
+            (Shape::Leaf(primitive, _), _) => {
+                let Some(needed) = needed(*primitive, tape, at) else { return false };
+                if needed == *primitive || primitive.widened(needed).is_some() {
+                    growth.has_changed |= std::mem::replace(primitive, needed) != needed;
+                    return true;
+                }
+                (self.id > growth.last_written_id || change == Change::Replace) && self.retype(needed, growth)
             }
             // The first pass may turn the elements into doubles, which an earlier integer then does not fit.
             (Shape::List(element), Item::List) => {
-                (0..2).all(|_| tape.parts(at).all(|part| element.accepts(tape, part, growth)))
+                (0..2).all(|_| tape.parts(at).all(|part| element.accepts(tape, part, change, growth)))
             }
             (Shape::Map { key, value }, Item::Map) => tape.parts(at).enumerate().all(|(index, part)| match index % 2 {
-                0 => !matches!(tape.item(part), Item::Null) && key.accepts(tape, part, growth),
-                _ => value.accepts(tape, part, growth),
+                0 => !matches!(tape.item(part), Item::Null) && key.accepts(tape, part, Change::Widen, growth),
+                _ => value.accepts(tape, part, change, growth),
             }),
             (Shape::Struct(_) | Shape::List(_) | Shape::Map { .. }, _) => false,
         }
+    }
+
+    /// Gives a leaf another type, if none of its values in memory changes. If files have it, it also gets another id.
+    #[cold]
+    fn retype(&mut self, to: Primitive, growth: &mut Growth) -> bool {
+        let Shape::Leaf(primitive, leaf) = &mut self.shape else { return false };
+        let mut values = Values::of(to);
+        let push = |at| convert(leaf.values.get(at), *primitive, to).map(|value| values.push(value.cell()));
+        if growth.kept.contains(&self.id) || (0..leaf.values.len()).try_for_each(push).is_none() {
+            growth.kept.insert(self.id);
+            return false;
+        }
+        if self.id <= growth.last_written_id {
+            self.binding.formers.push(Former { id: self.id, primitive: *primitive });
+            growth.last_id += 1;
+            self.id = growth.last_id;
+        }
+        leaf.values = values;
+        *primitive = to;
+        growth.has_changed = true;
+        true
     }
 
     fn declare(&mut self, tape: &Tape, at: usize, growth: &mut Growth) {
@@ -253,9 +332,9 @@ impl Column {
         };
         let level = |index: usize| if index == 0 { repetition } else { repeated + 1 };
         match &mut self.shape {
-            Shape::Leaf(_, leaf) => {
+            Shape::Leaf(primitive, leaf) => {
                 leaf.levels.push(defined, repetition);
-                leaf.values.push(cell);
+                leaf.values.push(rescaled(tape.item(at), cell, *primitive).as_ref().map_or(cell, Scalar::cell));
                 growth.size += 12 + if let Cell::Bytes(bytes) = cell { bytes.len() } else { 0 };
             }
             Shape::Struct(members) => {
@@ -296,40 +375,22 @@ impl Column {
             Shape::List(element) => Type::List(element.take(leaves).into()),
             Shape::Map { key, value } => Type::Map { key: key.take(leaves).into(), value: value.take(leaves).into() },
         };
-        Field { id: self.id, name: self.name.clone(), kind, doc: self.doc.clone() }
+        Field { id: self.id, name: self.name.clone(), kind, doc: self.doc.clone(), binding: self.binding.clone() }
     }
 }
 
 /// Returns the type that a column needs for a value.
 #[inline]
-fn widened(column: Primitive, item: Item) -> Option<Primitive> {
-    match item {
-        Item::Integer(whole) if column == Primitive::Double => (whole.unsigned_abs() <= EXACT_MAX).then_some(column),
-        _ => column.widened(primitive_of(item)?),
-    }
+fn needed(column: Primitive, tape: &Tape, at: usize) -> Option<Primitive> {
+    let (own, cell) = tape.typed(at)?;
+    column.widened(own).or_else(|| column.joined(own).filter(|joined| convert(cell, own, *joined).is_some()))
 }
 
-fn primitive_of(item: Item) -> Option<Primitive> {
-    match item {
-        Item::Whole(primitive, _) | Item::Real(primitive, _) | Item::Bytes(primitive, _) => Some(primitive),
-        Item::Integer(_) => Some(Primitive::Long),
-        Item::Digits(_) => Some(Primitive::String),
-        Item::Null | Item::Raw(_) | Item::Struct | Item::List | Item::Map => None,
-    }
-}
-
-/// Turns the integers of a column that no file has into doubles, if a fraction comes and none of them changes.
-fn make_real(column: Primitive, leaf: &mut Leaf, item: Item) -> Option<Primitive> {
-    let (Primitive::Long, Values::Whole(wholes), Item::Real(Primitive::Double, _)) = (column, &leaf.values, item)
-    else {
-        return None;
-    };
-    // A large integer mostly is the last one, and each later fraction would search it again.
-    if wholes.iter().rev().any(|whole| whole.unsigned_abs() > EXACT_MAX) {
-        return None;
-    }
-    leaf.values = Values::Real(wholes.iter().map(|whole| *whole as f64).collect());
-    Some(Primitive::Double)
+/// Returns a decimal at the scale of its column, if it has another one.
+#[inline]
+fn rescaled(item: Item, cell: Cell<'_>, column: Primitive) -> Option<Scalar> {
+    let Item::Bytes(own @ Primitive::Decimal { .. }, _) = item else { return None };
+    column.widened(own).is_none().then(|| convert(cell, own, column))?
 }
 
 /// Returns the least type for a value. A struct gets its first member, and gains the others when it is written.
@@ -345,7 +406,7 @@ fn type_of(tape: &Tape, at: usize, depth: usize) -> Option<Type> {
             let key = tape.parts(at).step_by(2).find_map(|at| part("key", at))?;
             Some(Type::Map { key, value: tape.parts(at).skip(1).step_by(2).find_map(|at| part("value", at))? })
         }
-        item => primitive_of(item).map(Type::Primitive),
+        _ => tape.typed(at).map(|(primitive, _)| Type::Primitive(primitive)),
     }
 }
 
@@ -353,20 +414,10 @@ fn type_of(tape: &Tape, at: usize, depth: usize) -> Option<Type> {
 #[inline]
 fn is_too_sparse(tape: &Tape, at: usize, leaves: usize) -> bool {
     let nodes = &tape.nodes[at..tape.nodes[at].end];
-    if nodes.len() * LEAVES_MAX <= LIST_CELLS_MAX || matches!(tape.item(at), Item::Struct) {
+    if nodes.len() * LEAVES_MAX <= LIST_CELLS_MAX || !matches!(tape.item(at), Item::List | Item::Map) {
         return false;
     }
     let names: HashSet<&[u8]> = nodes.iter().map(|node| tape.slice(node.name)).collect();
     let elements = nodes.iter().filter(|node| matches!(node.item, Item::Struct | Item::List | Item::Null)).count();
     elements * (leaves + names.len()).min(LEAVES_MAX) > LIST_CELLS_MAX
-}
-
-/// Returns whether a value is null, an empty list, or a struct of such values.
-fn is_blank(tape: &Tape, at: usize) -> bool {
-    match tape.item(at) {
-        Item::Null => true,
-        Item::Struct => tape.parts(at).all(|part| is_blank(tape, part)),
-        Item::List | Item::Map => tape.parts(at).next().is_none(),
-        Item::Whole(..) | Item::Integer(_) | Item::Real(..) | Item::Bytes(..) | Item::Digits(_) | Item::Raw(_) => false,
-    }
 }

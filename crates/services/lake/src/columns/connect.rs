@@ -1,5 +1,6 @@
 //! Reads the values of Connect into a tape, with the meaning that Debezium's schema names give them.
 
+use super::convert::{instant, unscaled};
 use super::tape::{DEPTH_MAX, Item, Tape};
 use crate::format::fields::{DIGITS_MAX, Primitive};
 use ottla_connector::convert::{MICRO_INSTANT, NANO_INSTANT};
@@ -7,6 +8,10 @@ use ottla_connector::data::{Data, Decimal, Logical, Schema, Type, Value};
 
 /// The most values of a sample. A schema that reuses its types can describe billions.
 const SAMPLE_VALUES_MAX: usize = 10_000;
+/// The member of a struct whose type has no fields. Parquet has no empty groups, and such a value differs from null.
+const PRESENT: &[u8] = b"_present";
+/// From this number on, a time in milliseconds stands for infinity, as it does for PostgreSQL's driver.
+const INFINITE_MS: u64 = 9_223_372_036_825_200_000;
 
 /// What the name of a schema says about its values.
 #[derive(Clone, Copy)]
@@ -35,21 +40,18 @@ impl Tape {
     pub(crate) fn add_sample(&mut self, schema: &Schema) -> usize {
         let at = self.nodes.len();
         let mut values_left = SAMPLE_VALUES_MAX;
-        self.add_value(b"", Some(schema), &sample(schema, 0, &mut values_left), 0);
+        self.add_value(b"", Some(schema), &sample(schema, &mut Vec::new(), &mut values_left), 0);
         at
     }
 
     fn add_value(&mut self, name: &[u8], schema: Option<&Schema>, value: &Value, depth: usize) {
         let item = match (schema.map_or(Meaning::Plain, meaning), value) {
             (Meaning::Scaled { primitive, times, by }, _) => {
-                let scaled = value.as_i64().and_then(|number| number.checked_mul(times));
+                let scaled = value.as_i64().and_then(|number| multiplied(number, times));
                 scaled.map(|number| Item::Whole(primitive, number.div_euclid(by)))
             }
             (Meaning::ZonedTimestamp, Value::String(text)) => {
-                let micros = text.parse().ok().map(|time: jiff::Timestamp| time.as_nanosecond().div_euclid(1000));
-                micros
-                    .and_then(|micros| micros.try_into().ok())
-                    .map(|micros| Item::Whole(Primitive::TimestampTz, micros))
+                instant(text).map(|micros| Item::Whole(Primitive::TimestampTz, micros))
             }
             (Meaning::Uuid, Value::String(text)) => {
                 uuid(text).map(|bytes| Item::Bytes(Primitive::Uuid, self.keep(&bytes)))
@@ -83,7 +85,7 @@ impl Tape {
             Value::Decimal(number) => self.decimal(schema, number),
             Value::Date(days) => Item::Whole(Primitive::Date, (*days).into()),
             Value::Time(millis) => Item::Whole(Primitive::Long, i64::from(*millis) * 1000),
-            Value::Timestamp(millis) => match millis.checked_mul(1000) {
+            Value::Timestamp(millis) => match multiplied(*millis, 1000) {
                 Some(micros) => Item::Whole(Primitive::TimestampTz, micros),
                 None => Item::Whole(Primitive::Long, *millis),
             },
@@ -107,6 +109,7 @@ impl Tape {
         let items = schema.and_then(Schema::items).map(|items| &**items);
         match value {
             Value::Array(values) => values.iter().for_each(|value| self.add_value(b"", items, value, depth)),
+            Value::Struct(values) if values.is_empty() => _ = self.add(PRESENT, Item::Whole(Primitive::Boolean, 1)),
             Value::Struct(values) => {
                 for (field, value) in schema.map_or(&[][..], Schema::fields).iter().zip(values) {
                     self.add_value(field.name.as_bytes(), Some(&field.schema), value, depth);
@@ -138,13 +141,11 @@ impl Tape {
             let Logical::Decimal(scale) = schema?.logical()? else { return None };
             let declared = schema?.parameters.iter().find(|(name, _)| name == "connect.decimal.precision");
             let declared = declared.map_or(Some(DIGITS_MAX), |(_, digits)| digits.parse().ok())?;
-            let bytes = if number.scale() == scale { number.to_bytes() } else { number.with_scale(scale)?.to_bytes() };
-            let mut wide = [if *bytes.first()? >= 0x80 { 0xff } else { 0 }; 16];
-            wide.get_mut(16usize.checked_sub(bytes.len())?..)?.copy_from_slice(&bytes);
-            let digits = i128::from_be_bytes(wide).unsigned_abs().checked_ilog10().unwrap_or(0) as u8 + 1;
+            let wide = unscaled(number, scale)?;
+            let digits = wide.unsigned_abs().checked_ilog10().unwrap_or(0) as u8 + 1;
             let scale = u8::try_from(scale).ok()?;
             let precision = Some(declared.max(digits).max(scale)).filter(|digits| *digits <= DIGITS_MAX)?;
-            Some((Primitive::Decimal { precision, scale }, wide))
+            Some((Primitive::Decimal { precision, scale }, wide.to_be_bytes()))
         };
         match fixed() {
             Some((primitive, bytes)) => Item::Bytes(primitive, self.keep(&bytes)),
@@ -172,6 +173,10 @@ fn meaning(schema: &Schema) -> Meaning {
     }
 }
 
+fn multiplied(time: i64, factor: i64) -> Option<i64> {
+    time.checked_mul(factor).or_else(|| (time.unsigned_abs() >= INFINITE_MS).then_some(time.signum() * i64::MAX))
+}
+
 fn uuid(text: &str) -> Option<[u8; 16]> {
     let digits = Some(text.replace('-', "")).filter(|digits| digits.len() == 32 && !digits.starts_with('+'))?;
     u128::from_str_radix(&digits, 16).ok().map(u128::to_be_bytes)
@@ -182,13 +187,18 @@ fn variable_decimal(parts: &[Value]) -> Option<Decimal> {
     Decimal::from_bytes(bytes, *scale).ok()
 }
 
-fn sample(schema: &Schema, depth: usize, values_left: &mut usize) -> Value {
-    if depth > DEPTH_MAX || *values_left == 0 {
+/// `open` has the schemas around this one.
+fn sample<'a>(schema: &'a Schema, open: &mut Vec<&'a Schema>, values_left: &mut usize) -> Value {
+    // The converter ends a recursive message with a struct that has no fields.
+    let ends_recursion =
+        schema.fields().is_empty() && schema.name.is_some() && open.iter().any(|outer| outer.name == schema.name);
+    if open.len() > DEPTH_MAX || *values_left == 0 || ends_recursion {
         return Value::Null;
     }
     *values_left -= 1;
-    let mut part = |schema: &Schema| sample(schema, depth + 1, values_left);
-    match (schema.logical(), &schema.kind) {
+    open.push(schema);
+    let mut part = |schema: &'a Schema| sample(schema, open, values_left);
+    let value = match (schema.logical(), &schema.kind) {
         (Some(Logical::Decimal(scale)), _) => Decimal::new(0, scale).into(),
         (Some(Logical::Date), _) => Value::Date(0),
         (Some(Logical::Time), _) => Value::Time(0),
@@ -204,5 +214,7 @@ fn sample(schema: &Schema, depth: usize, values_left: &mut usize) -> Value {
         (None, Type::Array(items)) => Value::Array(vec![part(items)]),
         (None, Type::Map(keys, values)) => Value::Map(vec![(part(keys), part(values))]),
         (None, Type::Struct(fields)) => Value::Struct(fields.iter().map(|field| part(&field.schema)).collect()),
-    }
+    };
+    open.pop();
+    value
 }

@@ -3,7 +3,7 @@
 //! A column's source is the name of the field that fills it. The source of one of our own columns begins with a byte that
 //! UTF-8 lacks, so no field of a record can reach it.
 
-use crate::format::fields::{Field, Primitive, Type};
+use crate::format::fields::{Binding, Field, Primitive, Type};
 
 pub(crate) const PARTITION: &[u8] = b"\xff_kafka_partition";
 pub(crate) const OFFSET: &[u8] = b"\xff_kafka_offset";
@@ -46,9 +46,10 @@ pub(super) fn is_own(source: &[u8]) -> bool {
     source.first() == Some(&OWN)
 }
 
-/// Returns the source of a column in a struct at this depth.
+/// Returns the source of a column in a struct at this depth. Without a binding, its comment or its name shows it.
 pub(super) fn source_of(field: &Field, depth: usize) -> Vec<u8> {
-    match field.doc.as_deref().and_then(|doc| doc.strip_prefix(DOC_PREFIX)) {
+    let bound = field.binding.names.first().map(String::as_str);
+    match bound.or_else(|| field.doc.as_deref()?.strip_prefix(DOC_PREFIX)) {
         Some(source) => source.as_bytes().to_vec(),
         None if depth == 0 && field.name.starts_with(OWN_PREFIX) => [&[OWN], field.name.as_bytes()].concat(),
         None => field.name.as_bytes().to_vec(),
@@ -71,7 +72,8 @@ pub(super) fn new_field(source: &[u8], suffix: &str, depth: usize, taken: &[&str
         number += 1;
         name = format!("{wanted}_{number}");
     }
-    Field { id: 0, doc: (name != text).then(|| format!("{DOC_PREFIX}{text}")), name, kind }
+    let binding = Binding { names: Vec::from_iter((!is_own(source)).then(|| text.to_owned())), ..Binding::default() };
+    Field { id: 0, doc: (name != text).then(|| format!("{DOC_PREFIX}{text}")), name, kind, binding }
 }
 
 /// Returns what follows the name of a sibling column, such as `__list_double`.

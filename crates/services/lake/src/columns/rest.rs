@@ -18,6 +18,13 @@ pub(super) fn text(tape: &Tape, structs: &[usize], homeless: &[usize]) -> Vec<u8
     out
 }
 
+/// Returns a whole value.
+pub(super) fn json(tape: &Tape, at: usize) -> Vec<u8> {
+    let mut out = Vec::new();
+    write(tape, at, None, &mut out);
+    out
+}
+
 fn has_any(tape: &Tape, at: usize, homeless: &[usize]) -> bool {
     homeless.get(homeless.partition_point(|node| *node < at)).is_some_and(|node| *node < tape.nodes[at].end)
 }
@@ -45,6 +52,19 @@ fn write(tape: &Tape, at: usize, wanted: Option<&[usize]>, out: &mut Vec<u8>) {
             for member in tape.parts(at).filter(is_wanted) {
                 write_name(tape, member, out);
                 write(tape, member, wanted, out);
+            }
+            out.push(b'}');
+        }
+        Item::Map
+            if tape.parts(at).step_by(2).all(|key| matches!(tape.item(key), Item::Bytes(Primitive::String, _))) =>
+        {
+            out.push(b'{');
+            let entries = tape.parts(at).zip(tape.parts(at).skip(1)).step_by(2);
+            for (key, value) in entries.filter(|(_, value)| is_wanted(value)) {
+                separate(out);
+                write(tape, key, None, out);
+                out.push(b':');
+                write(tape, value, wanted, out);
             }
             out.push(b'}');
         }

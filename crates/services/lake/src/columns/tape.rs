@@ -1,5 +1,6 @@
 //! The values of one record as a flat list, whose memory is reused for the next record.
 
+use super::leaf::Cell;
 use crate::format::fields::Primitive;
 
 /// The most levels of structs, lists and maps that become columns.
@@ -107,6 +108,19 @@ impl Tape {
 
     pub(super) fn slice(&self, span: Span) -> &[u8] {
         &self.bytes[span.start..span.end]
+    }
+
+    /// Returns a value that has no parts, with its type.
+    #[inline]
+    pub(super) fn typed(&self, at: usize) -> Option<(Primitive, Cell<'_>)> {
+        match self.item(at) {
+            Item::Whole(primitive, whole) => Some((primitive, Cell::Whole(whole))),
+            Item::Integer(whole) => Some((Primitive::Long, Cell::Whole(whole))),
+            Item::Real(primitive, real) => Some((primitive, Cell::Real(real))),
+            Item::Bytes(primitive, span) => Some((primitive, Cell::Bytes(self.slice(span)))),
+            Item::Digits(span) => Some((Primitive::String, Cell::Bytes(self.slice(span)))),
+            Item::Null | Item::Raw(_) | Item::Struct | Item::List | Item::Map => None,
+        }
     }
 
     /// Returns the bytes of a string or of a binary value.

@@ -1,17 +1,18 @@
 //! Writes a Parquet file, one row group at a time.
 
-use super::read::{Footer, Window};
+use super::cursor::Group;
 use super::schema;
-use crate::columns::{Batch, Cell, Layout, Leaf, OFFSET, TIMESTAMP, Values, column_of};
+use crate::columns::{Batch, Cell, Layout, Leaf, OFFSET, Path, TIMESTAMP, Values, column_of};
+use crate::format::metadata::Properties;
 use bytes::Bytes;
-use parquet::basic::{Compression, Repetition, ZstdLevel};
+use parquet::basic::{Compression, GzipLevel, Repetition, ZstdLevel};
 use parquet::column::writer::{ColumnCloseResult, ColumnWriter, ColumnWriterImpl};
 use parquet::data_type::{ByteArray, DataType};
 use parquet::errors::Result;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesBuilder};
 use parquet::file::writer::SerializedFileWriter;
-use parquet::schema::types::TypePtr;
+use parquet::schema::types::{ColumnDescriptor, TypePtr};
 use std::ops::Range;
 
 /// The levels that are converted at a time.
@@ -31,6 +32,13 @@ pub(crate) enum Purpose {
 
 pub(crate) struct FileWriter(SerializedFileWriter<Vec<u8>>);
 
+/// A row group of another file, whose rows are written again.
+pub(crate) struct Piece<'a> {
+    pub(crate) group: Group<'a>,
+    /// Whether each row is left out. It is empty if none is.
+    pub(crate) deleted: Vec<bool>,
+}
+
 /// The end of a file.
 pub(crate) struct Finished {
     /// The bytes since the last [`FileWriter::drain`].
@@ -41,10 +49,17 @@ pub(crate) struct Finished {
 }
 
 impl FileWriter {
-    /// Begins a file that is compressed with zstd.
-    pub(crate) fn new(layout: &Layout, purpose: Purpose) -> Result<FileWriter> {
+    /// Begins a file of the table that has these properties.
+    pub(crate) fn new(layout: &Layout, purpose: Purpose, table: &Properties) -> Result<FileWriter> {
+        let compression = match table.get("write.parquet.compression-codec").map(|name| name.to_lowercase()).as_deref()
+        {
+            Some("snappy") => Compression::SNAPPY,
+            Some("gzip") => Compression::GZIP(GzipLevel::default()),
+            Some("uncompressed") => Compression::UNCOMPRESSED,
+            Some(_) | None => Compression::ZSTD(ZstdLevel::default()),
+        };
         let properties = WriterProperties::builder()
-            .set_compression(Compression::ZSTD(ZstdLevel::default()))
+            .set_compression(compression)
             .set_statistics_truncate_length((purpose == Purpose::Rows).then_some(BOUND_BYTES))
             .set_column_dictionary_enabled(column_of(OFFSET).into(), false)
             .set_column_dictionary_enabled(column_of(TIMESTAMP).into(), false);
@@ -84,25 +99,20 @@ impl FileWriter {
         group.close().map(drop)
     }
 
-    /// Returns whether a file has exactly the columns of this one.
-    pub(crate) fn can_copy(&self, footer: &Footer) -> bool {
-        footer.0.file_metadata().schema() == self.0.schema_descr().root_schema()
-    }
-
-    /// Copies a row group of such a file without decoding it.
-    pub(crate) fn copy(&mut self, footer: &Footer, group: usize, window: &Window) -> Result<()> {
-        let source = footer.0.row_group(group);
+    /// Writes some row groups as one, a column at a time. A single group's columns are copied if nothing changes in them.
+    pub(crate) fn join<'a>(&mut self, layout: &'a Layout, pieces: &[Piece<'a>]) -> Result<()> {
+        let descriptors = self.0.schema_descr().columns().to_vec();
         let mut target = self.0.next_row_group()?;
-        for column in source.columns() {
-            let closed = ColumnCloseResult {
-                bytes_written: column.compressed_size().unsigned_abs(),
-                rows_written: source.num_rows().unsigned_abs(),
-                metadata: column.clone(),
-                bloom_filter: None,
-                column_index: None,
-                offset_index: None,
-            };
-            target.append_column(window, closed)?;
+        for (path, descriptor) in layout.paths.iter().zip(descriptors) {
+            if let [only] = pieces
+                && let Some(closed) = only.unchanged(path, &descriptor)
+            {
+                target.append_column(&*only.group.window, closed)?;
+                continue;
+            }
+            let mut column = target.next_column()?.expect("the file has a column for each leaf");
+            pieces.iter().try_for_each(|piece| piece.write(path, column.untyped()))?;
+            column.close()?;
         }
         target.close().map(drop)
     }
@@ -116,6 +126,35 @@ impl FileWriter {
     pub(crate) fn finish(mut self) -> Result<Finished> {
         let footer = self.0.finish()?;
         Ok(Finished { bytes: self.drain()?, size: self.0.bytes_written() as u64, footer })
+    }
+}
+
+impl<'a> Piece<'a> {
+    fn unchanged(&self, path: &Path, descriptor: &ColumnDescriptor) -> Option<ColumnCloseResult> {
+        let Group { footer, number, .. } = self.group;
+        let chunk = footer.chunk(number, path.id)?;
+        (self.deleted.is_empty() && chunk.column_descr() == descriptor).then(|| ColumnCloseResult {
+            bytes_written: chunk.compressed_size().unsigned_abs(),
+            rows_written: footer.rows(number) as u64,
+            metadata: chunk.clone(),
+            bloom_filter: None,
+            column_index: None,
+            offset_index: None,
+        })
+    }
+
+    fn write(&self, path: &'a Path, column: &mut ColumnWriter<'_>) -> Result<()> {
+        let mut cursor = self.group.cursor(path)?;
+        for rows in self.group.steps(cursor.bytes) {
+            let mut leaf = cursor.read(rows.len())?;
+            if let Some(deleted) = self.deleted.get(rows) {
+                let all = std::mem::replace(&mut leaf, Leaf::new(path.primitive));
+                let found = all.rows(path.defined);
+                (0..deleted.len()).filter(|row| !deleted[*row]).for_each(|row| found.copy(row, &mut leaf));
+            }
+            write_leaf(column, leaf, path.defined)?;
+        }
+        Ok(())
     }
 }
 

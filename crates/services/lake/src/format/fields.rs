@@ -1,5 +1,6 @@
 //! Iceberg's fields with their types, and their JSON.
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::fmt;
 
@@ -7,7 +8,8 @@ use std::fmt;
 pub(crate) const DIGITS_MAX: u8 = 38;
 
 /// A type without parts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
 pub(crate) enum Primitive {
     Boolean,
     Int,
@@ -38,6 +40,29 @@ pub(crate) struct Field {
     pub(crate) name: String,
     pub(crate) kind: Type,
     pub(crate) doc: Option<String>,
+    pub(crate) binding: Binding,
+}
+
+/// Where the values of a column come from.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Binding {
+    /// The name of the field of the records, and then its former names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) names: Vec<String>,
+    /// The messages of Protobuf that have the field, each with its number.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) tags: Vec<String>,
+    /// The columns that this one has replaced, the newest last.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) formers: Vec<Former>,
+}
+
+/// A column whose type Iceberg could not change. Files of older snapshots still have it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Former {
+    pub(crate) id: i32,
+    pub(crate) primitive: Primitive,
 }
 
 /// A schema that another program has changed in a way that we cannot write.
@@ -64,7 +89,7 @@ const NAMED: [(&str, Primitive); 11] = [
 ];
 
 impl Primitive {
-    fn parse(text: &str) -> Option<Primitive> {
+    pub(crate) fn parse(text: &str) -> Option<Primitive> {
         let Some(digits) = text.strip_prefix("decimal(") else {
             return NAMED.iter().find(|(name, _)| *name == text).map(|(_, primitive)| *primitive);
         };
@@ -85,6 +110,34 @@ impl Primitive {
             _ => (self == other).then_some(self),
         }
     }
+
+    /// Returns the type for two kinds of numbers between which Iceberg cannot change a column.
+    pub(crate) fn joined(self, other: Primitive) -> Option<Primitive> {
+        use Primitive::{Decimal, Double, Float, Int, Long};
+        match (self, other) {
+            (Int | Long, Float | Double) | (Float | Double, Int | Long) => Some(Double),
+            (Decimal { precision, scale }, Decimal { precision: digits, scale: theirs }) => {
+                let whole = precision.saturating_sub(scale).max(digits.saturating_sub(theirs));
+                let scale = scale.max(theirs);
+                Some(Decimal { precision: whole.saturating_add(scale).min(DIGITS_MAX), scale })
+            }
+            _ => None,
+        }
+    }
+}
+
+impl From<Primitive> for String {
+    fn from(primitive: Primitive) -> String {
+        primitive.to_string()
+    }
+}
+
+impl TryFrom<String> for Primitive {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Primitive, String> {
+        Primitive::parse(&text).ok_or_else(|| format!("{text} is no type"))
+    }
 }
 
 impl fmt::Display for Primitive {
@@ -98,17 +151,12 @@ impl fmt::Display for Primitive {
 
 impl Field {
     pub(crate) fn new(id: i32, name: impl Into<String>, kind: Type) -> Field {
-        Field { id, name: name.into(), kind, doc: None }
+        Field { id, name: name.into(), kind, doc: None, binding: Binding::default() }
     }
 
     /// Returns the highest id of this field and its parts.
     pub(crate) fn last_id(&self) -> i32 {
-        self.id.max(match &self.kind {
-            Type::Primitive(_) => 0,
-            Type::Struct(fields) => last_id(fields),
-            Type::List(element) => element.last_id(),
-            Type::Map { key, value } => key.last_id().max(value.last_id()),
-        })
+        self.kind.parts().into_iter().map(Field::last_id).fold(self.id, i32::max)
     }
 
     fn to_json(&self) -> Json {
@@ -143,6 +191,24 @@ impl Field {
 }
 
 impl Type {
+    pub(crate) fn parts(&self) -> Vec<&Field> {
+        match self {
+            Type::Primitive(_) => Vec::new(),
+            Type::Struct(fields) => fields.iter().collect(),
+            Type::List(element) => vec![element],
+            Type::Map { key, value } => vec![key, value],
+        }
+    }
+
+    pub(crate) fn parts_mut(&mut self) -> Vec<&mut Field> {
+        match self {
+            Type::Primitive(_) => Vec::new(),
+            Type::Struct(fields) => fields.iter_mut().collect(),
+            Type::List(element) => vec![element],
+            Type::Map { key, value } => vec![key, value],
+        }
+    }
+
     fn to_json(&self) -> Json {
         match self {
             Type::Primitive(primitive) => json!(primitive.to_string()),

@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The branch that Ottla writes.
 pub(crate) const MAIN: &str = "main";
+/// The property with which a catalog deletes the metadata files that have left the table's log.
+pub(crate) const DELETES_VERSIONS: &str = "write.metadata.delete-after-commit.enabled";
 
 pub(crate) type Properties = BTreeMap<String, String>;
 
@@ -67,7 +69,7 @@ struct LogEntry {
 }
 
 /// What one commit changes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Update {
     /// The new current schema, with its id.
     pub(crate) schema: Option<Json>,
@@ -95,6 +97,43 @@ impl Metadata {
     pub(crate) fn schema(&self) -> &Json {
         let current = self.schemas.iter().find(|schema| schema["schema-id"] == self.current_schema_id);
         current.unwrap_or(&Json::Null)
+    }
+
+    pub(crate) fn number(&self, property: &str) -> Option<i64> {
+        self.properties.get(property)?.trim().parse().ok()
+    }
+
+    /// Returns whether a property is set, and is not true.
+    pub(crate) fn forbids(&self, property: &str) -> bool {
+        self.properties.get(property).is_some_and(|text| !text.trim().eq_ignore_ascii_case("true"))
+    }
+
+    /// Returns whether a partition spec or a sort order, also a former one, names a column.
+    pub(crate) fn arranges_by(&self, id: i32) -> bool {
+        let mut sorted = self.list("sort-orders").filter_map(|order| order["fields"].as_array()).flatten();
+        sorted.any(|field| field["source-id"] == id) || self.partition_sources().any(|source| source == id)
+    }
+
+    /// Returns the time of the oldest metadata file that a catalog still names.
+    pub(crate) fn oldest_version_ms(&self) -> Option<i64> {
+        self.list("metadata-log").filter_map(|entry| entry["timestamp-ms"].as_i64()).min()
+    }
+
+    fn list(&self, name: &str) -> impl Iterator<Item = &Json> {
+        self.other.get(name).and_then(Json::as_array).into_iter().flatten()
+    }
+
+    fn partition_sources(&self) -> impl Iterator<Item = i32> {
+        self.partition_specs.iter().flat_map(|spec| &spec.fields).map(|field| field.source_id)
+    }
+
+    /// Returns the newest schema with all columns of a spec. Another program may have dropped them since.
+    pub(crate) fn schema_of(&self, spec: &Spec) -> &Json {
+        fn has(of: &Json, id: i32) -> bool {
+            of["fields"].as_array().into_iter().flatten().any(|field| field["id"] == id || has(&field["type"], id))
+        }
+        let mut all = [self.schema()].into_iter().chain(self.schemas.iter().rev());
+        all.find(|schema| spec.fields.iter().all(|field| has(schema, field.source_id))).unwrap_or(self.schema())
     }
 
     pub(crate) fn next_schema_id(&self) -> i32 {
@@ -188,8 +227,11 @@ impl Metadata {
         // A gap in the log would send a query by time to the wrong snapshot.
         let last_gone = self.snapshot_log.iter().rposition(|entry| expired.contains(&entry.snapshot_id));
         self.snapshot_log.drain(..last_gone.map_or(0, |at| at + 1));
-        let used: BTreeSet<i32> = self.snapshots.iter().filter_map(|snapshot| snapshot.schema_id).collect_tree();
-        let is_used = |id: i64| id >= self.current_schema_id.into() || used.contains(&(id as i32));
+        self.refs.retain(|_, reference| reference["snapshot-id"].as_i64().is_none_or(|id| !expired.contains(&id)));
+        let of_specs = self.partition_specs.iter().filter_map(|spec| self.schema_of(spec)["schema-id"].as_i64());
+        let of_snapshots = self.snapshots.iter().filter_map(|snapshot| snapshot.schema_id).map(i64::from);
+        let used: BTreeSet<i64> = of_snapshots.chain(of_specs).collect_tree();
+        let is_used = |id: i64| id >= self.current_schema_id.into() || used.contains(&id);
         self.schemas.retain(|schema| schema["schema-id"].as_i64().is_none_or(is_used));
         for name in ["statistics", "partition-statistics"] {
             if let Some(Json::Array(files)) = self.other.get_mut(name) {

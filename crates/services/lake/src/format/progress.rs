@@ -22,6 +22,9 @@ pub(crate) struct Progress {
     /// The offsets that the topic had deleted before they were read.
     #[serde(default)]
     pub(crate) lost_offsets: u64,
+    /// Whether compaction has removed unread records so late that tombstones may have been among them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_lack_deletes: bool,
 }
 
 /// The next offset of a partition, and the leader epoch of the record before it, or -1.
@@ -89,5 +92,6 @@ impl Progress {
         self.partitions.extend(&step.partitions);
         self.bad_records += step.bad_records;
         self.lost_offsets += step.lost_offsets;
+        self.may_lack_deletes |= step.may_lack_deletes;
     }
 }

@@ -1,5 +1,6 @@
 //! The lake of one process: its threads, its part of the tables, and an owner for each of them.
 
+mod gaps;
 mod group;
 mod owner;
 mod positions;
@@ -29,8 +30,10 @@ pub struct LakeTopic {
     pub id: Uuid,
     /// The number of its partitions.
     pub partitions: i32,
-    /// Whether `cleanup.policy` has `compact`.
-    pub is_compacted: bool,
+    /// Whether it has `ottla.lake.enable` itself, and is not chosen by a default or a pattern.
+    pub is_named: bool,
+    /// Its `delete.retention.ms`, if `cleanup.policy` has `compact`.
+    pub tombstone_ms: Option<i64>,
     /// Its `retention.ms`; negative for no limit.
     pub retention_ms: i64,
     /// The value of each of the lake's topic settings.

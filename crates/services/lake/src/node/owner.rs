@@ -1,5 +1,6 @@
 //! The task that reads a topic and decides when its table is committed and tidied.
 
+use super::gaps::Gaps;
 use super::positions::{locate, probe, unreadable};
 use crate::error::TableError;
 use crate::format::progress::Next;
@@ -9,6 +10,7 @@ use crate::table::{Caches, Context, Job, Writer};
 use ottla_client::{Client, ConsumeError, Consumer, Start, TopicPartition};
 use ottla_host::{Backoff, CollectTree, Host, Monotonic, panics};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -50,6 +52,7 @@ struct Session<'a> {
     host: &'a Host,
     writer: Writer<'a>,
     consumer: Consumer,
+    gaps: Gaps<'a>,
     /// When the records that were taken are committed.
     commit_at: Option<Monotonic>,
     committed_at: Option<Monotonic>,
@@ -79,10 +82,15 @@ impl Owner {
                 }
             };
             failures += 1;
-            if failures > QUIET_FAILURES || !matches!(error, TableError::Conflict) {
+            // Keys from a catalog may have expired early, and the next session gets new ones.
+            let may_be_expiry =
+                failures == 1 && self.context.catalog.is_foreign() && matches!(error, TableError::Store(_));
+            let is_quiet = may_be_expiry || (failures <= QUIET_FAILURES && matches!(error, TableError::Conflict));
+            if !is_quiet {
                 self.report_failure(&error, failures);
             }
-            let pause = if error.needs_person() { RETRY.longest } else { RETRY.jittered(failures, &*host.chance) };
+            let pause =
+                if error.needs_person() && !is_quiet { RETRY.longest } else { RETRY.jittered(failures, &*host.chance) };
             if host.within(pause, stop.changed()).await.is_some() {
                 return;
             }
@@ -150,6 +158,7 @@ impl Owner {
             consumer.assign(&[TopicPartition::new(&self.job.topic, *partition)].into(), Start::Offset(*offset));
         }
         let host = &self.context.host;
+        let gaps = Box::pin(Gaps::new(&self.client, &self.job, &mut writer, host.clock.wall().0)).await?;
         // A table that has failed counts as running again after its first commit, or when it has nothing to read.
         let tidy_at = host.clock.monotonic() + SETTLE;
         let session = Session {
@@ -157,6 +166,7 @@ impl Owner {
             host,
             writer,
             consumer,
+            gaps,
             commit_at: None,
             committed_at: None,
             tidy_at,
@@ -222,7 +232,23 @@ impl Session<'_> {
             let since = records.first().map(|first| first.timestamp).filter(|time| (0..now_ms).contains(time));
             self.owner.status.send_modify(|status| _ = status.behind_since_ms.get_or_insert(since.unwrap_or(now_ms)));
         }
+        if let Some(first) = records.first()
+            && let Some(next) = self.writer.position(first.partition)
+            && let Some(offsets) = self.gaps.suspect(next.offset, records, self.host.clock.wall().0)
+        {
+            Box::pin(self.check_gap(first.partition, offsets)).await?;
+        }
         self.writer.take(records).await
+    }
+
+    async fn check_gap(&mut self, partition: i32, offsets: Range<i64>) -> Result<(), TableError> {
+        if let Some(topic_id) = self.consumer.topic_id(&self.owner.job.topic)
+            && self.writer.needs_tombstones()
+            && self.gaps.is_compacted(topic_id, partition, offsets).await?
+        {
+            self.writer.miss_tombstones();
+        }
+        Ok(())
     }
 
     /// Fails if the consumer reads another topic of the same name.
@@ -248,7 +274,14 @@ impl Session<'_> {
 
     async fn commit(&mut self) -> Result<(), TableError> {
         self.committed_at = Some(self.host.clock.monotonic());
-        self.passed().into_iter().for_each(|(partition, next)| self.writer.skip_to(partition, next, 0));
+        for (partition, next) in self.passed() {
+            if let Some(known) =
+                self.writer.position(partition).filter(|_| self.gaps.is_late(partition, self.host.clock.wall().0))
+            {
+                Box::pin(self.check_gap(partition, known.offset..next.offset)).await?;
+            }
+            self.writer.skip_to(partition, next, 0);
+        }
         self.writer.commit().await?;
         self.commit_at = None;
         self.publish();

@@ -67,7 +67,7 @@ pub(super) async fn probe(host: &Host, client: &Client, job: &Job) -> Result<(),
         .map(drop)
 }
 
-async fn offsets(client: &Client, job: &Job, at: At) -> Result<BTreeMap<i32, i64>, TableError> {
+pub(super) async fn offsets(client: &Client, job: &Job, at: At) -> Result<BTreeMap<i32, i64>, TableError> {
     let places = job.share().map(|partition| TopicPartition::new(&job.topic, partition));
     let found =
         Box::pin(client.admin().describe(LogOffsets::of(places.collect::<Vec<_>>(), at))).await.map_err(unreadable)?;

@@ -1,5 +1,5 @@
-//! Commits the offsets and the status of a writer to the group `ottla-lake-TOPIC`. Tools and dashboards read them there,
-//! and the lake never does.
+//! Commits the offsets and the status of a writer to the group `ottla-lake-TOPIC`. Tools, dashboards and the retention of
+//! the brokers read them there, and the lake never does.
 
 use super::LakeTopic;
 use crate::table::status::Status;
@@ -13,7 +13,7 @@ use tokio::sync::watch;
 const REPEAT: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(250);
 /// Brokers take 4,096 bytes of metadata.
-const PROBLEM_CHARS: usize = 700;
+const PROBLEM_BYTES: usize = 900;
 
 /// Reports until the sender of `status` is dropped.
 pub(super) async fn report(host: Host, client: Client, topic: LakeTopic, mut status: watch::Receiver<Status>) {
@@ -56,7 +56,7 @@ async fn commit(consumer: &Consumer, topic: &str, mut status: Status, now_ms: i6
         .map(|(partition, _)| place(partition))
         .collect_tree();
     let former = if unknown.is_empty() { BTreeMap::new() } else { consumer.committed(&unknown).await? };
-    status.problem = status.problem.map(|problem| problem.chars().take(PROBLEM_CHARS).collect());
+    status.problem = status.problem.map(|problem| problem[..problem.floor_char_boundary(PROBLEM_BYTES)].to_owned());
     let mut text = serde_json::to_value(&status).unwrap_or_default();
     text["reported_ms"] = now_ms.into();
     // Only the first partition of a writer has the status.

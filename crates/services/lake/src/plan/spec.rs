@@ -24,16 +24,7 @@ pub(crate) struct Misfit {
     what: String,
 }
 
-pub(crate) fn parse_terms(text: &str) -> Option<Vec<Term>> {
-    let mut depth = 0;
-    let is_separator = |letter| {
-        depth += i32::from(letter == '(') - i32::from(letter == ')');
-        letter == ',' && depth == 0
-    };
-    text.split(is_separator).map(str::trim).filter(|term| !term.is_empty()).map(parse_term).collect()
-}
-
-fn parse_term(text: &str) -> Option<Term> {
+pub(crate) fn parse_term(text: &str) -> Option<Term> {
     let Some((name, inside)) = text.strip_suffix(')').and_then(|call| call.split_once('(')) else {
         return Some(Term { transform: Transform::Identity, column: text.to_owned() });
     };
@@ -68,7 +59,7 @@ pub(crate) fn wanted(terms: &[Term], layout: &Layout, metadata: &Metadata) -> Re
         let known = known.find(|field| field.source_id == path.id && field.transform == transform).cloned();
         last_id += i32::from(known.is_none());
         fields.push(known.unwrap_or(SpecField {
-            name: field_name(term),
+            name: field_name(&Term { column: path.name.clone(), ..term.clone() }),
             transform,
             source_id: path.id,
             field_id: last_id,

@@ -24,7 +24,11 @@ pub(crate) enum Action {
 
 pub(super) fn is_envelope(tape: &Tape, root: usize) -> bool {
     let has = |name| tape.member(root, name).is_some();
-    operation(tape, root).is_some() && has("source") && (has("after") || has("before"))
+    operation(tape, root).is_some_and(|letter| has("source") && (letter == b't' || has("after") || has("before")))
+}
+
+pub(super) fn is_truncate(tape: &Tape, root: usize) -> bool {
+    operation(tape, root) == Some(b't') && is_envelope(tape, root)
 }
 
 fn operation(tape: &Tape, root: usize) -> Option<u8> {

@@ -1,6 +1,6 @@
 //! What `auto` chooses from the first records. The table stores it.
 
-use super::change::is_envelope;
+use super::change::{is_envelope, is_truncate};
 use super::registry::Frames;
 use super::{Decoder, Input, Refusal};
 use crate::columns::{Item, Tape};
@@ -20,6 +20,8 @@ pub(crate) struct Choice {
     pub(crate) mode: Mode,
     /// Whether keys are frames of the registry.
     pub(crate) has_key_schema: bool,
+    /// Whether the records were only tombstones and truncates, which do not show how rows and their keys look.
+    pub(crate) is_provisional: bool,
 }
 
 impl Choice {
@@ -39,6 +41,7 @@ impl Choice {
             format: settings.format.unwrap_or(format),
             mode,
             has_key_schema: text(KEY_FORMAT) == "registry",
+            is_provisional: false,
         }))
     }
 
@@ -79,16 +82,14 @@ impl Choice {
                 settings.name
             );
         }
-        let changes = match format {
-            Format::Registry => framed.changes,
-            Format::Json => json.changes,
-            Format::Bytes => 0,
+        let Counts { changes, truncates, .. } = match format {
+            Format::Registry => framed,
+            Format::Json => json,
+            Format::Bytes => Counts::default(),
         };
-        let mode = settings.mode.unwrap_or(if is_compacted || changes * 2 > sample.len() {
-            Mode::Upsert
-        } else {
-            Mode::Append
-        });
+        let rows = sample.len() - truncates;
+        let has_changes = changes * 2 > rows || (rows == 0 && truncates > 0);
+        let mode = settings.mode.unwrap_or(if is_compacted || has_changes { Mode::Upsert } else { Mode::Append });
         let subject = format!("{}-key", decoder.topic);
         let has_key_schema = match decoder.keys.as_mut().filter(|_| format == Format::Registry) {
             Some(keys) => {
@@ -97,7 +98,7 @@ impl Choice {
             }
             None => false,
         };
-        Ok(Choice { format, mode, has_key_schema })
+        Ok(Choice { format, mode, has_key_schema, is_provisional: rows == 0 })
     }
 }
 
@@ -107,6 +108,8 @@ struct Counts {
     read: usize,
     /// Those that are Debezium's envelopes and have a key.
     changes: usize,
+    /// Debezium's truncates, which have no key.
+    truncates: usize,
 }
 
 async fn count(sample: &[&Input<'_>], decoder: &mut Decoder, format: Format) -> Result<Counts, TableError> {
@@ -117,6 +120,7 @@ async fn count(sample: &[&Input<'_>], decoder: &mut Decoder, format: Format) -> 
         match decoder.value(format, record, &mut tape).await {
             Ok(Some(decoded)) if decoded.schema.is_some() || matches!(tape.item(decoded.root), Item::Struct) => {
                 counts.read += 1;
+                counts.truncates += usize::from(record.key.is_none() && is_truncate(&tape, decoded.root));
                 counts.changes += usize::from(record.key.is_some() && is_envelope(&tape, decoded.root));
             }
             // Such a record belongs in the errors table with its reason, and not in a column of bytes.

@@ -32,6 +32,12 @@ pub(crate) struct Decoded {
     pub(crate) schema: Option<Arc<Schema>>,
 }
 
+/// What stands in `_kafka_key`. A key with a schema is its JSON text.
+pub(crate) struct Key<'a> {
+    pub(crate) bytes: Cow<'a, [u8]>,
+    pub(crate) schema: Option<Arc<Schema>>,
+}
+
 impl Decoder {
     pub(crate) fn new(
         host: &Host,
@@ -114,12 +120,7 @@ impl Decoder {
         })
     }
 
-    /// Returns what stands in `_kafka_key`. A key with a schema is its JSON text, so that a new schema makes no new key.
-    pub(crate) async fn key<'a>(
-        &mut self,
-        choice: Choice,
-        record: &Input<'a>,
-    ) -> Result<Option<Cow<'a, [u8]>>, Refusal> {
+    pub(crate) async fn key<'a>(&mut self, choice: Choice, record: &Input<'a>) -> Result<Option<Key<'a>>, Refusal> {
         let Some(bytes) = record.key else { return Ok(None) };
         let data = if choice.has_key_schema {
             let frames = self.keys.as_mut().ok_or_else(|| Refusal::Unavailable(NO_REGISTRY.to_owned()))?;
@@ -130,8 +131,9 @@ impl Decoder {
         } else {
             bytes.starts_with(WITH_SCHEMA).then(|| with_schema(&mut *self.json_keys, bytes)).flatten()
         };
-        let text = data.map(|data| data.json()).transpose().map_err(|bad| Refusal::Bad(bad.0))?;
-        Ok(Some(text.map_or(bytes.into(), |text| text.into_bytes().into())))
+        let Some(data) = data else { return Ok(Some(Key { bytes: bytes.into(), schema: None })) };
+        let text = data.json().map_err(|bad| Refusal::Bad(bad.0))?;
+        Ok(Some(Key { bytes: text.into_bytes().into(), schema: data.schema }))
     }
 }
 

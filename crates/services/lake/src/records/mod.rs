@@ -3,11 +3,13 @@
 mod change;
 mod choice;
 mod decode;
+mod keys;
 mod registry;
 
 pub(crate) use change::{Action, placeholders};
 pub(crate) use choice::Choice;
-pub(crate) use decode::Decoder;
+pub(crate) use decode::{Decoder, Key};
+pub(crate) use keys::{KEY_FIELDS, KeyFields};
 
 use crate::columns::{HEADERS, Item, KEY, OFFSET, PARTITION, TIMESTAMP, Tape, VALUE};
 use crate::format::fields::Primitive;
@@ -43,6 +45,18 @@ impl<'a> From<ottla_client::Record<'a>> for Input<'a> {
 }
 
 impl Input<'_> {
+    /// Returns whether a Connect worker has stored its signing key or the settings of a connector in this record.
+    pub(crate) fn has_worker_secrets(&self) -> bool {
+        let key = self.key.unwrap_or_default();
+        let has = |pointer: &str| {
+            let value = serde_json::from_slice::<serde_json::Value>(self.value.unwrap_or_default());
+            value.is_ok_and(|value| value.pointer(pointer).is_some())
+        };
+        (key == b"session-key" && has("/creation-timestamp"))
+            || (key.starts_with(b"connector-") && has("/properties/connector.class"))
+            || (key.starts_with(b"task-") && has("/properties/task.class"))
+    }
+
     /// Adds a struct with the `_kafka` columns, and returns its index.
     pub(crate) fn add_to(&self, tape: &mut Tape, key: Option<&[u8]>) -> usize {
         let root = tape.add(b"", Item::Struct);

@@ -39,6 +39,8 @@ impl Frames {
             ("use.optional.for.nonrequired", "true"),
             ("optional.for.nullables", "true"),
             ("allow.optional.map.keys", "true"),
+            // Messages of different packages may have one name, and their numbers then mean different fields.
+            ("enhanced.protobuf.schema.support", "true"),
             (EXACT_TYPES.name, "true"),
         ];
         settings.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));

@@ -79,9 +79,11 @@ impl Deletes {
         self.rows.retain(|path, _| live.contains_key(path.as_bytes()));
         for file in files.iter().filter(|file| !self.read.contains(&file.path)) {
             let reader = Reader::open(table.folder(), file).await?;
-            for group in 0..reader.footer.groups() {
-                add(&reader.batch(group, &LAYOUT).await?, &live, &mut self.rows);
-            }
+            let take = |_, batch: &Batch| {
+                add(batch, &live, &mut self.rows);
+                Ok(())
+            };
+            reader.scan(&LAYOUT, take).await?;
         }
         self.read = files.iter().map(|file| file.path.clone()).collect_tree();
         Ok(())
@@ -108,7 +110,7 @@ pub(super) async fn write(
     positions: &Positions,
 ) -> Result<Arc<DataFile>, TableError> {
     let path = table.new_path(Kind::Deletes);
-    let mut writer = FileWriter::new(&LAYOUT, Purpose::Deletes).in_file(&path)?;
+    let mut writer = FileWriter::new(&LAYOUT, Purpose::Deletes, &table.metadata().properties).in_file(&path)?;
     let mut batch = Batch::empty(LAYOUT.clone());
     for (target, row) in positions.iter().flat_map(|(target, rows)| rows.iter().map(move |row| (target, row))) {
         if batch.rows == GROUP_ROWS {

@@ -9,6 +9,7 @@ use super::state::Table;
 use crate::columns::{Batch, KEY, PARTITION, TIMESTAMP};
 use crate::error::TableError;
 use crate::format::manifest::{Content, DataFile};
+use crate::records::KeyFields;
 use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 use foldhash::HashMap;
@@ -18,15 +19,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use twox_hash::XxHash3_128;
 
 const CACHE_BYTES: u64 = 16 << 20;
 
 /// The disk under the indexes of a process. It is opened when the first one has outgrown its memory.
 pub(crate) struct Indexes {
     directory: PathBuf,
-    /// The most keys that an index has in memory.
-    pub(super) keys_max: usize,
+    /// The most keys that one index has in memory. All together have less than twice as many.
+    keys_max: usize,
+    /// Each index with keys has a reference.
+    seats: Arc<()>,
     database: Mutex<Option<Database>>,
     keyspaces: AtomicU64,
 }
@@ -58,6 +60,9 @@ pub(super) struct Index {
     /// The files whose keys are entered, by number.
     files: BTreeMap<u32, Arc<DataFile>>,
     last_number: u32,
+    /// The hashes depend on them.
+    key_fields: Arc<KeyFields>,
+    seat: Option<Arc<()>>,
     memory: HashMap<u128, Slot>,
     disk: Option<Disk>,
 }
@@ -65,10 +70,6 @@ pub(super) struct Index {
 struct Disk {
     database: Database,
     keyspace: Keyspace,
-}
-
-pub(super) fn hash(key: &[u8]) -> u128 {
-    XxHash3_128::oneshot(key)
 }
 
 /// Filters and indexes are read in pieces. A whole one outgrows a shard of the cache, and each lookup then reads it again.
@@ -88,7 +89,7 @@ impl Origin {
 impl Indexes {
     /// What an earlier process has left in `directory` is deleted at the first use.
     pub(crate) fn new(directory: PathBuf, keys_max: usize) -> Indexes {
-        Indexes { directory, keys_max, database: Mutex::default(), keyspaces: AtomicU64::new(0) }
+        Indexes { directory, keys_max, seats: Arc::default(), database: Mutex::default(), keyspaces: AtomicU64::new(0) }
     }
 
     fn new_disk(&self) -> fjall::Result<Disk> {
@@ -180,7 +181,8 @@ impl Index {
         indexes: &Indexes,
     ) -> Result<(), TableError> {
         self.memory.insert(key, Slot { file, row: row as u32, origin });
-        if self.memory.len() < indexes.keys_max {
+        let seats = Arc::strong_count(self.seat.get_or_insert_with(|| indexes.seats.clone()));
+        if self.memory.len() * seats / 2 < indexes.keys_max {
             return Ok(());
         }
         self.spill(indexes).map_err(|error| self.fail(indexes, &error))
@@ -191,7 +193,7 @@ impl Index {
             Some(disk) => disk,
             None => indexes.new_disk()?,
         };
-        let mut entries: Vec<(u128, Slot)> = self.memory.drain().collect();
+        let mut entries: Vec<(u128, Slot)> = std::mem::take(&mut self.memory).into_iter().collect();
         entries.sort_unstable_by_key(|(key, _)| *key);
         let mut ingestion = self.disk.insert(disk).keyspace.start_ingestion()?;
         for (key, slot) in entries {
@@ -205,11 +207,11 @@ impl Index {
         self.head = table.head();
     }
 
-    /// Enters the rows of new files. After a rollback, that are all files.
+    /// Enters the rows of new files. After a rollback or with new fields of keys, these are all files.
     pub(super) async fn sync(&mut self, table: &Table, deletes: &mut Deletes) -> Result<(), TableError> {
         deletes.sync(table).await?;
-        if !table.descends_from(self.head) {
-            *self = Index::default();
+        if !table.descends_from(self.head) || self.key_fields != table.key_fields {
+            *self = Index { key_fields: table.key_fields.clone(), ..Index::default() };
         }
         self.stamp(table);
         let live: BTreeSet<&str> = table.files(Content::Rows).map(|entry| entry.file.path.as_str()).collect_tree();
@@ -222,10 +224,8 @@ impl Index {
             let reader = Reader::open(table.folder(), file).await?;
             // The file counts as known only when all its keys are entered.
             self.last_number += 1;
-            for (group, rows) in reader.groups().into_iter().enumerate() {
-                let is_live = |row: usize| !deletes.has(&file.path, row);
-                self.enter(&reader.batch(group, &layout).await?, rows.start, is_live, &table.context.indexes)?;
-            }
+            let is_live = |row: usize| !deletes.has(&file.path, row);
+            reader.scan(&layout, |first, batch| self.enter(batch, first, is_live, &table.context.indexes)).await?;
             self.files.insert(self.last_number, file.clone());
         }
         Ok(())
@@ -248,7 +248,7 @@ impl Index {
             let Some(key) = keys.bytes(row) else { continue };
             let timestamp = times.whole(row).map_or(-1, |micros| micros / 1000);
             let origin = Origin { partition: partitions.whole(row).unwrap_or(-1) as i32, timestamp };
-            self.insert(hash(key), self.last_number, first + row, origin, indexes)?;
+            self.insert(self.key_fields.hash(key), self.last_number, first + row, origin, indexes)?;
         }
         Ok(())
     }

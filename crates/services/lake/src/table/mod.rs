@@ -4,6 +4,7 @@ mod deletes;
 mod garbage;
 mod index;
 mod reader;
+mod retype;
 mod rewrite;
 mod staging;
 mod state;
@@ -45,7 +46,10 @@ pub(crate) struct Job {
     pub(crate) topic: String,
     pub(crate) topic_id: String,
     pub(crate) partitions: i32,
-    pub(crate) is_compacted: bool,
+    /// Whether the topic itself has `ottla.lake.enable`.
+    pub(crate) is_named: bool,
+    /// `delete.retention.ms`, if the topic is compacted.
+    pub(crate) tombstone_ms: Option<i64>,
     pub(crate) settings: TableSettings,
     /// Its number among the writers of the table. The first one also maintains the table.
     pub(crate) writer: i32,
@@ -59,6 +63,11 @@ impl Job {
 }
 
 impl Context {
+    /// Returns the most bytes of values that are collected for one row group.
+    fn group_bytes(&self) -> usize {
+        (self.memory_bytes / 8).min(16 << 20)
+    }
+
     pub(crate) fn new(
         host: &Host,
         catalog: Catalog,

@@ -2,7 +2,7 @@
 
 use crate::columns::{Batch, Layout};
 use crate::error::{InFile, TableError};
-use crate::files::{Footer, TAIL_BYTES, Window};
+use crate::files::{Footer, Group, TAIL_BYTES, Window};
 use crate::format::manifest::DataFile;
 use crate::store::Folder;
 use std::ops::Range;
@@ -49,15 +49,42 @@ impl Reader {
     }
 
     /// Fetches the columns of a layout in a row group.
-    pub(super) async fn window(&self, group: usize, layout: &Layout) -> Result<Window, TableError> {
-        let range = self.footer.range(group, layout);
-        if self.tail.covers(&range) || range.is_empty() {
-            return Ok(self.tail.clone());
-        }
-        Ok(Window { start: range.start, bytes: self.folder.read(&self.path, range).await? })
+    pub(super) async fn group<'a>(&'a self, number: usize, layout: &'a Arc<Layout>) -> Result<Group<'a>, TableError> {
+        let range = self.footer.range(number, layout);
+        let window = match self.tail.covers(&range) || range.is_empty() {
+            true => self.tail.clone(),
+            false => Window { start: range.start, bytes: self.folder.read(&self.path, range).await? },
+        };
+        Ok(Group { footer: &self.footer, number, layout, window: window.into() })
     }
 
-    pub(super) async fn batch(&self, group: usize, layout: &Arc<Layout>) -> Result<Batch, TableError> {
-        self.footer.read(group, &self.window(group, layout).await?, layout).in_file(&self.path)
+    /// Calls `take` with all rows in small batches, and with the position of the first row of each.
+    pub(super) async fn scan(
+        &self,
+        layout: &Arc<Layout>,
+        take: impl FnMut(usize, &Batch) -> Result<(), TableError>,
+    ) -> Result<(), TableError> {
+        self.scan_where(layout, |_| true, take).await
+    }
+
+    /// Does the same for the row groups whose positions are wanted.
+    pub(super) async fn scan_where(
+        &self,
+        layout: &Arc<Layout>,
+        is_wanted: impl Fn(Range<usize>) -> bool,
+        mut take: impl FnMut(usize, &Batch) -> Result<(), TableError>,
+    ) -> Result<(), TableError> {
+        for (number, rows) in self.groups().into_iter().enumerate() {
+            let mut first = rows.start;
+            if !is_wanted(rows) {
+                continue;
+            }
+            for batch in self.group(number, layout).await?.batches().in_file(&self.path)? {
+                let batch = batch.in_file(&self.path)?;
+                take(first, &batch)?;
+                first += batch.rows;
+            }
+        }
+        Ok(())
     }
 }

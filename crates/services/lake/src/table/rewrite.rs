@@ -1,11 +1,13 @@
 //! Writes the rows of some files that are not deleted as one file, while it is uploaded.
+//!
+//! It holds the compressed bytes of one new row group, and a few decoded rows of one column.
 
 use super::deletes::Deletes;
 use super::reader::Reader;
 use super::state::Table;
-use crate::columns::Batch;
+use crate::columns::Layout;
 use crate::error::{InFile, TableError};
-use crate::files::{FileWriter, Finished, Purpose, metrics};
+use crate::files::{FileWriter, Finished, Piece, Purpose, metrics};
 use crate::format::manifest::DataFile;
 use crate::plan::names::Kind;
 use bytes::Bytes;
@@ -15,47 +17,49 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Small row groups are joined up to so many bytes of values.
-const GROUP_BYTES: usize = 16 << 20;
-/// A row group with so many compressed bytes is copied as it is.
+/// A row group with so many compressed bytes is not joined with others.
 const COPIED_BYTES: u64 = 256 << 10;
+/// A wide one needs so many for each column, because the footer in memory has an entry for each column of each group.
+const COPIED_BYTES_PER_LEAF: u64 = 8 << 10;
+
+/// A row group of a source.
+struct Part<'a> {
+    reader: &'a Reader,
+    number: usize,
+    rows: Range<usize>,
+}
 
 struct Rewriter<'a> {
-    table: &'a Table,
+    layout: &'a Arc<Layout>,
     deletes: &'a Deletes,
     path: &'a str,
-    sources: std::slice::Iter<'a, Arc<DataFile>>,
-    reader: Option<Reader>,
-    /// The reader's row groups that are left, with their numbers.
-    groups: VecDeque<(usize, Range<usize>)>,
-    joined: Batch,
+    /// The parts of each row group that is still to be written.
+    groups: VecDeque<Vec<Part<'a>>>,
     writer: Option<FileWriter>,
     /// The end of the file, or why it has none.
     outcome: Option<Result<Finished, TableError>>,
 }
 
 /// Returns the new file, or None if all rows are deleted. The sources are of one partition.
+/// It has only the columns of `layout` that one of them has.
 pub(super) async fn rewrite(
     table: &Table,
+    layout: &Layout,
     deletes: &Deletes,
     sources: &[Arc<DataFile>],
 ) -> Result<Option<Arc<DataFile>>, TableError> {
     let rows = sources.iter().map(|file| file.rows - deletes.of(&file.path).map_or(0, |rows| rows.count)).sum();
     let Some(first) = sources.first().filter(|_| rows > 0) else { return Ok(None) };
+    let mut readers = Vec::new();
+    for source in sources {
+        readers.push(Reader::open(table.folder(), source).await?);
+    }
+    let layout =
+        Arc::new(layout.retaining(|leaf| readers.iter().any(|reader| !reader.footer.sources(leaf).is_empty())));
     let path = table.new_path(Kind::Rows);
-    let writer = Some(FileWriter::new(&table.layout, Purpose::Rows).in_file(&path)?);
-    let joined = Batch::empty(table.layout.clone());
-    let mut rewriter = Rewriter {
-        table,
-        deletes,
-        path: &path,
-        sources: sources.iter(),
-        reader: None,
-        groups: VecDeque::new(),
-        joined,
-        writer,
-        outcome: None,
-    };
+    let writer = Some(FileWriter::new(&layout, Purpose::Rows, &table.metadata().properties).in_file(&path)?);
+    let groups = groups(&readers, &layout, table.context.group_bytes() as u64);
+    let mut rewriter = Rewriter { layout: &layout, deletes, path: &path, groups, writer, outcome: None };
     let parts = Box::pin(stream::unfold(&mut rewriter, Rewriter::next_part));
     let upload = table
         .folder()
@@ -66,8 +70,32 @@ pub(super) async fn rewrite(
     let finished = finished.filter(|finished| finished.footer.file_metadata().num_rows() == rows);
     let finished =
         finished.ok_or_else(|| TableError::file(&path, "it does not have the rows of the files that it replaces"))?;
-    let columns = metrics(&finished.footer, &table.layout);
+    let columns = metrics(&finished.footer, &layout);
     Ok(Some(DataFile { path, rows, bytes: finished.size.cast_signed(), columns, ..DataFile::clone(first) }.into()))
+}
+
+/// Joins small neighbours while their compressed bytes, and the decoded ones of each column, stay within `bytes_max`.
+fn groups<'a>(readers: &'a [Reader], layout: &Layout, bytes_max: u64) -> VecDeque<Vec<Part<'a>>> {
+    let copied_bytes = COPIED_BYTES.max(COPIED_BYTES_PER_LEAF * layout.paths.len() as u64);
+    let mut groups = VecDeque::<Vec<Part<'a>>>::new();
+    let mut room = 0;
+    for reader in readers {
+        for (number, rows) in reader.groups().into_iter().enumerate() {
+            let Range { start, end } = reader.footer.range(number, layout);
+            let decoded = layout.paths.iter().map(|path| reader.footer.decoded_bytes(number, path));
+            let bytes = if end - start >= copied_bytes { bytes_max } else { decoded.fold(end - start, u64::max) };
+            let part = Part { reader, number, rows };
+            match groups.back_mut().filter(|_| bytes < room) {
+                Some(group) => group.push(part),
+                None => {
+                    groups.push_back(vec![part]);
+                    room = bytes_max;
+                }
+            }
+            room = room.saturating_sub(bytes);
+        }
+    }
+    groups
 }
 
 impl Rewriter<'_> {
@@ -89,39 +117,23 @@ impl Rewriter<'_> {
         Some((last, self))
     }
 
-    /// Takes row groups until one is written, and returns its bytes. Returns None after the last one.
+    /// Writes the next row group, and returns its bytes. Returns None after the last one.
     async fn step(&mut self, writer: &mut FileWriter) -> Result<Option<Bytes>, TableError> {
-        let layout = &self.table.layout;
-        loop {
-            let Some(((group, rows), reader)) = self.groups.pop_front().zip(self.reader.as_ref()) else {
-                let Some(source) = self.sources.next() else {
-                    return write_joined(&mut self.joined, writer).in_file(self.path).map(|()| None);
-                };
-                let reader = self.reader.insert(Reader::open(self.table.folder(), source).await?);
-                self.groups = reader.groups().into_iter().enumerate().collect();
-                continue;
-            };
-            let deleted = self.deletes.of(&reader.path);
-            let live: Vec<usize> =
-                (0..rows.len()).filter(|row| deleted.is_none_or(|set| !set.contains(rows.start + row))).collect();
-            let range = reader.footer.range(group, layout);
-            if live.len() == rows.len() && range.end - range.start >= COPIED_BYTES && writer.can_copy(&reader.footer) {
-                write_joined(&mut self.joined, writer).in_file(self.path)?;
-                writer.copy(&reader.footer, group, &reader.window(group, layout).await?).in_file(&reader.path)?;
+        while let Some(parts) = self.groups.pop_front() {
+            let mut pieces = Vec::new();
+            for Part { reader, number, rows } in &parts {
+                let set = self.deletes.of(&reader.path).filter(|set| rows.clone().any(|row| set.contains(row)));
+                let deleted: Vec<bool> =
+                    set.map_or_else(Vec::new, |set| rows.clone().map(|row| set.contains(row)).collect());
+                if deleted.len() < rows.len() || deleted.contains(&false) {
+                    pieces.push(Piece { group: reader.group(*number, self.layout).await?, deleted });
+                }
+            }
+            if let Some(first) = parts.first().filter(|_| !pieces.is_empty()) {
+                writer.join(self.layout, &pieces).in_file(&format!("{} or a neighbour", first.reader.path))?;
                 return writer.drain().in_file(self.path).map(Some);
             }
-            self.joined.append(&reader.batch(group, layout).await?, &live);
-            if self.joined.size() >= GROUP_BYTES {
-                return write_joined(&mut self.joined, writer)
-                    .and_then(|()| writer.drain())
-                    .in_file(self.path)
-                    .map(Some);
-            }
         }
+        Ok(None)
     }
-}
-
-fn write_joined(joined: &mut Batch, writer: &mut FileWriter) -> parquet::errors::Result<()> {
-    let batch = std::mem::replace(joined, Batch::empty(joined.layout.clone()));
-    if batch.rows == 0 { Ok(()) } else { writer.write(batch) }
 }

@@ -4,15 +4,17 @@ use super::{Context, Job};
 use crate::catalog::{Loaded, TableName};
 use crate::columns::Layout;
 use crate::error::{InFile, TableError};
+use crate::format::bindings::{self, BINDINGS};
 use crate::format::fields::{Field, parse_fields};
 use crate::format::manifest::{self, Content, Entry, Status};
 use crate::format::manifest_list::{self, ManifestFile};
-use crate::format::metadata::{Metadata, Properties, Snapshot, Update};
+use crate::format::metadata::{DELETES_VERSIONS, Metadata, Properties, Snapshot, Update};
 use crate::format::partition::Partitioning;
 use crate::format::progress::{OFFSETS, OFFSETS_BEFORE, Progress};
 use crate::plan::commit::{self, Change, Manifest, Numbers};
 use crate::plan::names::{self, Kind};
 use crate::plan::spec;
+use crate::records::{KEY_FIELDS, KeyFields};
 use crate::store::Folder;
 use ottla_objects::Put;
 use std::sync::Arc;
@@ -22,6 +24,8 @@ use std::time::Duration;
 const ATTEMPTS_MAX: u32 = 10;
 /// The pause between two of them is random, up to this time for each attempt so far.
 const PAUSE_MS: u64 = 20;
+/// The property with the sequence number of the last snapshot that has replaced a column.
+pub(super) const RETYPED_AT: &str = "ottla.retyped-at";
 
 /// What makes a table that of a topic.
 pub(super) struct Identity<'a> {
@@ -41,6 +45,7 @@ pub(super) struct Table {
     topic_id: String,
     loaded: Loaded,
     pub(super) layout: Arc<Layout>,
+    pub(super) key_fields: Arc<KeyFields>,
     manifests: Vec<Manifest>,
     pub(super) progress: Progress,
 }
@@ -54,7 +59,13 @@ impl Table {
         check_same(&name, uuid, found.as_ref())?;
         let loaded = match found {
             Some(loaded) => loaded,
-            None => context.catalog.create(&name, &fields, &[(property.to_owned(), topic.to_owned())].into()).await?,
+            None => {
+                // The table is this cluster's before its first row, which a standby with the same lake could read first.
+                let claim = Progress { cluster_id: context.cluster.id.clone(), ..Progress::default() };
+                let claim = serde_json::to_string(&claim).in_file(OFFSETS)?;
+                let properties = [(property.to_owned(), topic.to_owned()), (OFFSETS.to_owned(), claim)].into();
+                context.catalog.create(&name, &fields, &properties).await?
+            }
         };
         if loaded.metadata.properties.get(property).is_none_or(|owner| owner != topic) {
             return Err(TableError::Refused(format!(
@@ -68,11 +79,19 @@ impl Table {
             topic_id: job.topic_id.clone(),
             loaded: loaded.clone(),
             layout,
+            key_fields: Arc::default(),
             manifests: Vec::new(),
             progress: Progress::default(),
         };
         table.take(loaded, Vec::new()).await?;
         context.catalog.repair(&table.name, &table.loaded).await?;
+        if job.settings.is_maintained
+            && context.catalog.is_foreign()
+            && !table.metadata().properties.contains_key(DELETES_VERSIONS)
+        {
+            let properties = [(DELETES_VERSIONS.to_owned(), "true".to_owned())].into();
+            table.update(&Update { properties, ..Update::default() }).await?;
+        }
         Ok(table)
     }
 
@@ -97,6 +116,13 @@ impl Table {
         head.is_none_or(|head| self.metadata().ancestors().any(|snapshot| snapshot.snapshot_id == head))
     }
 
+    /// Returns whether a rollback has brought back files with columns that were replaced since.
+    pub(super) fn is_before_retyping(&self) -> bool {
+        let numbers = self.metadata().current().zip(self.metadata().number(RETYPED_AT));
+        numbers.is_some_and(|(head, retyped)| head.sequence_number < retyped)
+            && self.layout.paths.iter().any(|path| !path.formers.is_empty())
+    }
+
     /// Returns the files of one kind that are in the table.
     pub(super) fn files(&self, content: Content) -> impl Iterator<Item = &Entry> {
         self.manifests
@@ -108,11 +134,12 @@ impl Table {
     pub(super) fn new_path(&self, kind: Kind) -> String {
         let mut random = [0; 16];
         self.context.host.chance.fill("lake file", &mut random);
-        self.folder().path(&names::name(kind, self.now_ms(), u128::from_le_bytes(random)))
+        self.folder().path(&names::name(kind, &self.metadata().table_uuid, self.now_ms(), u128::from_le_bytes(random)))
     }
 
     pub(super) fn partitioning(&self, spec: i32) -> Result<Partitioning, TableError> {
-        let bound = self.metadata().spec(spec).and_then(|spec| spec::bind(spec, &self.layout));
+        let former = |spec| spec::bind(spec, &Layout::new(parse_fields(self.metadata().schema_of(spec)).ok()?));
+        let bound = self.metadata().spec(spec).and_then(|spec| spec::bind(spec, &self.layout).or_else(|| former(spec)));
         bound.ok_or_else(|| {
             TableError::Refused(format!(
                 "another program has given {} the partition spec {spec}, which Ottla cannot write",
@@ -126,6 +153,18 @@ impl Table {
         let found = self.context.catalog.load(&self.name).await?;
         check_same(&self.name, Some(&self.metadata().table_uuid), found.as_ref())?;
         self.take(found.ok_or(TableError::Conflict)?, Vec::new()).await
+    }
+
+    /// Replaces the keys that the catalog has handed out, before they expire.
+    pub(super) async fn renew_keys(&mut self) -> Result<(), TableError> {
+        if self.loaded.grant.renew_at_ms.is_some_and(|time| time <= self.now_ms()) {
+            let found = self.context.catalog.load(&self.name).await?;
+            check_same(&self.name, Some(&self.metadata().table_uuid), found.as_ref())?;
+            let Loaded { folder, grant, .. } = found.ok_or(TableError::Conflict)?;
+            self.loaded.folder = folder;
+            self.loaded.grant = grant;
+        }
+        Ok(())
     }
 
     /// Decides after a failed commit. Returns when another attempt may follow, with the table loaded again.
@@ -149,9 +188,10 @@ impl Table {
                 self.name
             )));
         }
-        let is_same_schema = !self.layout.fields.is_empty() && metadata.schema() == self.metadata().schema();
-        let layout =
-            if is_same_schema { self.layout.clone() } else { Layout::new(parse_fields(metadata.schema())?).into() };
+        let layout = self.layout_of(metadata)?;
+        let key_fields =
+            metadata.properties.get(KEY_FIELDS).map_or(Ok(KeyFields::default()), |text| serde_json::from_str(text));
+        let key_fields = key_fields.in_file(&format!("{KEY_FIELDS} of {}", self.name))?;
         let progress = metadata.progress().in_file(&format!("{OFFSETS} of {}", self.name))?;
         let progress = progress.claimed(&self.context.cluster, &self.topic_id).map_err(|other| {
             TableError::Refused(format!(
@@ -172,9 +212,25 @@ impl Table {
         }
         self.loaded = loaded;
         self.layout = layout;
+        self.key_fields = key_fields.into();
         self.manifests = manifests;
         self.progress = progress;
         Ok(())
+    }
+
+    fn layout_of(&self, metadata: &Metadata) -> Result<Arc<Layout>, TableError> {
+        let known = self.metadata();
+        let text = metadata.properties.get(BINDINGS);
+        if !self.layout.fields.is_empty()
+            && metadata.schema() == known.schema()
+            && text == known.properties.get(BINDINGS)
+        {
+            return Ok(self.layout.clone());
+        }
+        let mut fields = parse_fields(metadata.schema())?;
+        bindings::apply(text.map_or("{}", String::as_str), &mut fields)
+            .in_file(&format!("{BINDINGS} of {}", self.name))?;
+        Ok(Layout::new(fields).into())
     }
 
     /// Commits an update without a snapshot.
@@ -186,6 +242,21 @@ impl Table {
 
     /// Commits a snapshot with a change of files, and with the records of `step`.
     pub(super) async fn commit(&mut self, change: &Change, step: Option<&Progress>) -> Result<(), TableError> {
+        // A new head would hide that the files must be rewritten first.
+        if self.is_before_retyping() {
+            return Err(TableError::Conflict);
+        }
+        self.commit_with(Update::default(), change, step).await
+    }
+
+    /// Commits such a snapshot together with an update.
+    pub(super) async fn commit_with(
+        &mut self,
+        mut update: Update,
+        change: &Change,
+        step: Option<&Progress>,
+    ) -> Result<(), TableError> {
+        self.renew_keys().await?;
         let snapshot = self.context.host.chance.below("snapshot id", i64::MAX.cast_unsigned()).cast_signed().max(1);
         let numbers = Numbers { snapshot, sequence: self.metadata().last_sequence_number + 1 };
         let plan = commit::plan(&self.manifests, change, numbers);
@@ -213,9 +284,12 @@ impl Table {
             timestamp_ms: self.now_ms().max(self.metadata().last_updated_ms + 1),
             manifest_list,
             summary,
-            schema_id: Some(self.metadata().current_schema_id),
+            schema_id: Some(
+                update.schema.as_ref().map_or(self.metadata().current_schema_id, |_| self.metadata().next_schema_id()),
+            ),
         };
-        let update = Update { snapshot: Some(added), properties, ..Update::default() };
+        update.snapshot = Some(added);
+        update.properties.extend(properties);
         let loaded = self.context.catalog.commit(&self.name, &self.loaded, &update).await?;
         let is_head = loaded.metadata.current().is_some_and(|current| current.snapshot_id == snapshot);
         self.take(loaded, if is_head { manifests } else { Vec::new() }).await
@@ -231,7 +305,7 @@ impl Table {
             ));
         }
         let partitioning = self.partitioning(spec)?;
-        let bytes = manifest::encode(entries, self.metadata().schema(), &partitioning);
+        let bytes = manifest::encode(entries, self.metadata().schema_of(&partitioning.spec), &partitioning);
         let manifest = commit::describe(self.new_path(Kind::Manifest), bytes.len(), entries, &partitioning, numbers);
         self.folder().write(&manifest.file.path, bytes, Put::Replace).await?;
         Ok(manifest)

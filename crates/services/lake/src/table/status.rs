@@ -57,6 +57,8 @@ pub(crate) struct Contents {
     pub(crate) bad_records: u64,
     pub(crate) lost_offsets: u64,
     pub(crate) committed_ms: Option<i64>,
+    /// Where queries differ from the topic, each with its remedy.
+    pub(crate) differences: Vec<String>,
     /// The columns of `ottla.lake.partition.by` that no record has had.
     #[serde(skip)]
     pub(crate) absent_columns: Vec<String>,

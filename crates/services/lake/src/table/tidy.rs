@@ -55,9 +55,12 @@ pub(super) async fn merge(
     let until = context.host.clock.monotonic() + ROUND;
     let mut change = Change { is_rewrite: true, ..Change::default() };
     for group in groups {
+        table.renew_keys().await?;
         let files: Vec<_> = group.iter().map(|entry| entry.file.clone()).collect();
         let sequence = group.iter().map(|entry| entry.sequence).max();
-        change.added.extend(Box::pin(rewrite(table, deletes, &files)).await?.map(|file| Added { file, sequence }));
+        change.added.extend(
+            Box::pin(rewrite(table, &table.layout, deletes, &files)).await?.map(|file| Added { file, sequence }),
+        );
         change.removed.extend(files.iter().map(|file| file.path.clone()));
         if context.host.clock.monotonic() >= until {
             break;
@@ -107,17 +110,15 @@ fn crowded(table: &Table) -> BTreeSet<Partition> {
         .collect_tree()
 }
 
-/// Commits a change, and replaces the delete files that name its removed files or are too many. It holds on a newer table
-/// as long as its files are there and no row has been deleted since.
-async fn commit(table: &mut Table, deletes: &Deletes, mut change: Change) -> Result<(), TableError> {
-    let paths = |table: &Table, content| {
-        table.files(content).map(|entry| entry.file.path.clone()).collect_tree::<BTreeSet<_>>()
-    };
-    let all_deletes =
-        |table: &Table| [Content::PositionDeletes, Content::EqualityDeletes].map(|content| paths(table, content));
+/// Returns the paths of all delete files.
+pub(super) fn delete_files(table: &Table) -> BTreeSet<String> {
+    let all = table.files(Content::PositionDeletes).chain(table.files(Content::EqualityDeletes));
+    all.map(|entry| entry.file.path.clone()).collect_tree()
+}
+
+/// Lets a change also replace the delete files that name its removed files or are too many.
+pub(super) async fn replace_deletes(table: &Table, deletes: &Deletes, change: &mut Change) -> Result<(), TableError> {
     let sources = change.removed.clone();
-    let known_deletes = all_deletes(table);
-    let head = table.head();
     let mut partitions = crowded(table);
     let is_named = |entry: &&Entry| sources.contains(&entry.file.path) && deletes.of(&entry.file.path).is_some();
     partitions.extend(table.files(Content::Rows).filter(is_named).map(|entry| entry.file.partition.clone()));
@@ -131,11 +132,21 @@ async fn commit(table: &mut Table, deletes: &Deletes, mut change: Change) -> Res
             change.added.push(deletes::write(table, partition, &positions).await?.into());
         }
     }
+    Ok(())
+}
+
+/// Commits a change. It holds on a newer table as long as its files are there and no row has been deleted since.
+async fn commit(table: &mut Table, deletes: &Deletes, mut change: Change) -> Result<(), TableError> {
+    let paths = |table: &Table| table.files(Content::Rows).map(|entry| entry.file.path.clone()).collect_tree();
+    let sources = change.removed.clone();
+    let known_deletes = delete_files(table);
+    let head = table.head();
+    replace_deletes(table, deletes, &mut change).await?;
     let mut attempts = 0;
     while let Err(error) = table.commit(&change, None).await {
         table.prepare_retry(error, &mut attempts).await?;
-        let has_same_deletes = all_deletes(table) == known_deletes || active(Bug::LostDelete);
-        if !(has_same_deletes && table.descends_from(head) && sources.is_subset(&paths(table, Content::Rows))) {
+        let has_same_deletes = delete_files(table) == known_deletes || active(Bug::LostDelete);
+        if !(has_same_deletes && table.descends_from(head) && sources.is_subset(&paths(table))) {
             return Err(TableError::Conflict);
         }
     }

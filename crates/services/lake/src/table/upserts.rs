@@ -1,10 +1,11 @@
 //! The changes to an upsert table since its last commit.
 
+mod patch;
+
 use super::deletes::{self, Deletes, Positions};
 use super::index::{Index, Origin};
-use super::reader::Reader;
 use super::staging::Staging;
-use crate::columns::{Batch, Leaf};
+use crate::columns::Batch;
 use crate::error::TableError;
 use crate::format::manifest::{Content, DataFile};
 use crate::format::partition::Partition;
@@ -13,6 +14,7 @@ use crate::plan::planted::{Bug, active};
 use crate::plan::spec::Term;
 use foldhash::HashMap;
 use ottla_host::CollectTree;
+use patch::Patches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -68,7 +70,7 @@ impl Upserts {
     }
 
     /// Notes that the builder's next row is that of a key, and which of its fields are placeholders.
-    pub(super) fn put<'a>(&mut self, key: u128, origin: Origin, placeholders: impl Iterator<Item = &'a [u8]>) {
+    pub(super) fn put(&mut self, key: u128, origin: Origin, placeholders: Vec<Vec<u8>>) {
         let row = self.keys.len();
         self.keys.push(key);
         let former = match self.replace(key, Newest { spot: Some(Spot::Builder(row)), origin }) {
@@ -77,7 +79,7 @@ impl Upserts {
         };
         let Some(former) = former else { return };
         for name in placeholders {
-            let rows = self.patches.entry(name.to_vec()).or_default();
+            let rows = self.patches.entry(name).or_default();
             let inherited =
                 if let Former::Staged(Spot::Builder(earlier)) = former { rows.get(&earlier).copied() } else { None };
             rows.insert(row, inherited.unwrap_or(former));
@@ -107,17 +109,42 @@ impl Upserts {
         index: &mut Index,
         deletes: &mut Deletes,
     ) -> Result<(), TableError> {
-        let mut batch = staging.builder.take();
+        let batch = staging.builder.take();
         staging.evolve(&batch.layout, terms).await?;
         let keys = std::mem::take(&mut self.keys);
         let is_newest =
             |row: &usize| self.newest.get(&keys[*row]).is_some_and(|newest| newest.spot == Some(Spot::Builder(*row)));
         let rows: Vec<usize> = (0..batch.rows).filter(is_newest).collect();
-        for (name, mut formers) in std::mem::take(&mut self.patches) {
-            formers.retain(|row, _| rows.binary_search(row).is_ok());
-            index.sync(&staging.table, deletes).await?;
-            Box::pin(patch(&mut batch, &name, &formers, staging, index, deletes)).await?;
+        if self.patches.is_empty() {
+            return self.write(staging, batch, rows, &keys).await;
         }
+        index.sync(&staging.table, deletes).await?;
+        let patches = Patches::locate(std::mem::take(&mut self.patches), staging, index, deletes)?;
+        // A placeholder can stand for megabytes, so the rows are halved until their values fit into a row group.
+        let mut length = rows.len();
+        let mut left = &rows[..];
+        while !left.is_empty() {
+            let (part, rest) = left.split_at(length.min(left.len()));
+            let Some(patched) = Box::pin(patches.apply(&batch, part, &staging.table)).await? else {
+                length = part.len().div_ceil(2);
+                continue;
+            };
+            let keys: Vec<u128> = part.iter().map(|row| keys[*row]).collect();
+            self.write(staging, patched, (0..part.len()).collect(), &keys).await?;
+            length += length.div_ceil(4);
+            left = rest;
+        }
+        Ok(())
+    }
+
+    /// Writes some rows of a batch. `keys` has the key of each row of the batch.
+    async fn write(
+        &mut self,
+        staging: &mut Staging,
+        batch: Batch,
+        rows: Vec<usize>,
+        keys: &[u128],
+    ) -> Result<(), TableError> {
         let first = staging.files.len();
         for (file, rows) in (first..).zip(staging.write(batch, rows).await?) {
             for (row, source) in rows.into_iter().enumerate() {
@@ -216,54 +243,4 @@ impl Upserts {
         }
         Ok(())
     }
-}
-
-/// Gives the rows that have a placeholder in a field the values of their former rows.
-async fn patch(
-    batch: &mut Batch,
-    name: &[u8],
-    formers: &BTreeMap<usize, Former>,
-    staging: &Staging,
-    index: &mut Index,
-    deletes: &Deletes,
-) -> Result<(), TableError> {
-    let layout = Arc::new(batch.layout.only(&[name]));
-    let leaves = batch.layout.leaves_of(name);
-    // The batch's own rows come first in `values`, and those from files follow.
-    let mut values = Batch {
-        layout: layout.clone(),
-        rows: batch.rows,
-        leaves: leaves.iter().map(|leaf| batch.leaves[*leaf].clone()).collect(),
-    };
-    let mut sources: Vec<usize> = (0..batch.rows).collect();
-    let mut wanted = BTreeMap::<String, (Arc<DataFile>, Vec<[usize; 2]>)>::new();
-    for (target, former) in formers {
-        let found = match *former {
-            Former::Staged(Spot::Builder(row)) => {
-                sources[*target] = row;
-                continue;
-            }
-            Former::Staged(Spot::File { file, row }) => Some((staging.files[file].clone(), row)),
-            Former::Committed(key) => {
-                index.find(key, deletes, &staging.table.context.indexes)?.map(|found| (found.file, found.row))
-            }
-        };
-        if let Some((file, row)) = found {
-            wanted.entry(file.path.clone()).or_insert((file, Vec::new())).1.push([*target, row]);
-        }
-    }
-    for (file, pairs) in wanted.into_values() {
-        let reader = Reader::open(staging.table.folder(), &file).await?;
-        for (group, range) in reader.groups().into_iter().enumerate() {
-            let inside: Vec<&[usize; 2]> = pairs.iter().filter(|[_, row]| range.contains(row)).collect();
-            if !inside.is_empty() {
-                inside.iter().zip(values.rows..).for_each(|([target, _], source)| sources[*target] = source);
-                let rows: Vec<usize> = inside.iter().map(|[_, row]| row - range.start).collect();
-                values.append(&reader.batch(group, &layout).await?, &rows);
-            }
-        }
-    }
-    let patched: Vec<Leaf> = values.split(&[&sources]).into_iter().flat_map(|patched| patched.leaves).collect();
-    leaves.into_iter().zip(patched).for_each(|(at, leaf)| batch.leaves[at] = leaf);
-    Ok(())
 }

@@ -1,33 +1,36 @@
 //! Takes the records of a topic, and commits them to its table. After an error the writer is dropped.
 
+mod errors;
+
 use super::deletes::Deletes;
 use super::garbage::Garbage;
-use super::index::{Index, Origin, hash};
+use super::index::{Index, Origin};
 use super::staging::Staging;
 use super::state::{Identity, Table};
 use super::tidy;
 use super::upserts::Upserts;
 use super::{Context, Job};
-use crate::columns::{Item, REASON, Tape, VALUE, kafka_fields};
+use crate::columns::{Tape, VALUE, kafka_fields};
 use crate::error::TableError;
-use crate::format::fields::Primitive;
 use crate::format::manifest::Content;
 use crate::format::metadata::Update;
 use crate::format::progress::Next;
-use crate::records::{Action, Choice, Decoder, Input, Refusal, placeholders};
-use crate::settings::{Format, Mode, OnError, TableSettings, name_of};
+use crate::records::{Action, Choice, Decoder, Input, Key, Refusal, placeholders};
+use crate::settings::{Format, Mode, TableSettings, name_of};
 use crate::table::status::Contents;
 use ottla_connector::data::Schema;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The most bytes of values in one row group.
-const GROUP_BYTES: usize = 16 << 20;
 /// About the memory of a changed key.
 const KEY_BYTES: usize = 96;
 /// The most schemas whose columns are known to exist.
 const DECLARED_MAX: usize = 64;
+const WORKER_SECRETS: &str = "the topic has the settings of a Connect worker, and a table would show their passwords; set \
+    ottla.lake.enable=false on the topic, or leave it out of ottla.lake.topics, and delete the table";
+const LACKS_DELETES: &str = "the table may have rows that were deleted, because the topic was compacted while the table was \
+    behind by more than delete.retention.ms; set ottla.lake.table to fill a new table";
 
 /// What an owner keeps from one writer to the next.
 #[derive(Default)]
@@ -35,6 +38,8 @@ pub(crate) struct Caches {
     uuid: Option<String>,
     /// The offset of the last bad record of each partition that was logged.
     logged: BTreeMap<i32, i64>,
+    /// The columns that could not be replaced.
+    kept_types: BTreeSet<i32>,
     index: Index,
     deletes: Deletes,
     garbage: Garbage,
@@ -52,6 +57,10 @@ pub(crate) struct Writer<'a> {
     choice: Option<Choice>,
     upserts: Upserts,
     declared: Vec<Arc<Schema>>,
+    /// The schemas of keys whose fields the table has.
+    key_schemas: Vec<Arc<Schema>>,
+    /// The time of the table's last commit before this writer began.
+    pub(crate) resumed_from_ms: Option<i64>,
     tape: Tape,
     /// This writer's part of [`Context::buffered`].
     buffered: usize,
@@ -79,7 +88,9 @@ impl<'a> Writer<'a> {
         let mut writer = Writer {
             job,
             caches,
-            rows: Staging::new(table, &job.topic_id),
+            resumed_from_ms: table.metadata().current().map(|current| current.timestamp_ms),
+            rows: Staging::new(table, &job.topic_id, &job.settings.shaping),
+            key_schemas: Vec::new(),
             errors: None,
             decoder: Decoder::new(&context.host, &job.topic, context.registry.as_ref())?,
             choice,
@@ -88,12 +99,14 @@ impl<'a> Writer<'a> {
             tape: Tape::default(),
             buffered: 0,
         };
+        writer.rows.builder.keep_types(&writer.caches.kept_types);
         if let Some(choice) = choice {
             writer.store(choice).await?;
+            // Changed settings of columns take effect without a record.
+            Box::pin(writer.write_files()).await?;
         }
-        if job.writer == 0 && context.catalog.load(&job.settings.name.of_errors()).await?.is_some() {
-            // The name may be that of another topic's table. That is an error only when a record is bad.
-            writer.errors = Box::pin(open_errors(context, job)).await.ok();
+        if job.writer == 0 {
+            writer.errors = Box::pin(errors::open_existing(context, job)).await?;
         }
         Ok(writer)
     }
@@ -113,6 +126,17 @@ impl<'a> Writer<'a> {
         self.rows.step.lost_offsets += lost;
     }
 
+    /// Returns whether a tombstone that the table misses is news.
+    pub(crate) fn needs_tombstones(&self) -> bool {
+        self.is_upsert() && !self.rows.base.may_lack_deletes && !self.rows.step.may_lack_deletes
+    }
+
+    /// Lets the next commit say that compaction may have removed tombstones before they were read.
+    pub(crate) fn miss_tombstones(&mut self) {
+        tracing::error!("{}: {LACKS_DELETES}", self.job.settings.name);
+        self.rows.step.may_lack_deletes = true;
+    }
+
     /// Takes records of one partition.
     pub(crate) async fn take(&mut self, records: &[Input<'_>]) -> Result<(), TableError> {
         let choice = match self.choice {
@@ -122,7 +146,19 @@ impl<'a> Writer<'a> {
         let mut taken = 0;
         let mut outcome = Ok(());
         for record in records {
-            outcome = match self.add_row(choice, record).await {
+            if !self.job.is_named && self.job.tombstone_ms.is_some() && record.has_worker_secrets() {
+                return Err(TableError::Refused(WORKER_SECRETS.to_owned()));
+            }
+            let added = match self.decoder.key(choice, record).await {
+                Ok(key) => {
+                    if let Some(schema) = self.new_key_schema(key.as_ref()).filter(|_| choice.mode == Mode::Upsert) {
+                        Box::pin(self.learn_key(schema, &records[..taken])).await?;
+                    }
+                    self.add_row(choice, record, key.as_ref().map(|key| &*key.bytes)).await
+                }
+                Err(refusal) => Err(refusal),
+            };
+            outcome = match added {
                 Ok(()) => Ok(()),
                 Err(Refusal::Bad(why)) => Box::pin(self.add_error(record, &why)).await,
                 Err(Refusal::Unavailable(why)) => Err(TableError::Unavailable(why)),
@@ -132,14 +168,12 @@ impl<'a> Writer<'a> {
             }
             taken += 1;
             // Few bytes of records can be many bytes of nulls.
-            if self.rows.builder.size() >= 2 * GROUP_BYTES {
+            if self.rows.builder.size() >= 2 * self.rows.table.context.group_bytes() {
                 Box::pin(self.flush()).await?;
             }
         }
         self.decoder.forget_unknown_ids();
-        if let Some(last) = records[..taken].last() {
-            self.skip_to(last.partition, Next { offset: last.offset + 1, epoch: last.epoch }, 0);
-        }
+        self.pass(&records[..taken]);
         if outcome.is_err() || self.choice.is_none() {
             // The records before one that stops the table are in the table.
             Box::pin(self.commit()).await?;
@@ -148,10 +182,34 @@ impl<'a> Writer<'a> {
         Box::pin(self.keep_budget()).await
     }
 
-    /// Tombstones alone do not show the format. They are committed under a choice that is not stored.
+    fn pass(&mut self, taken: &[Input<'_>]) {
+        if let Some(last) = taken.last() {
+            self.skip_to(last.partition, Next { offset: last.offset + 1, epoch: last.epoch }, 0);
+        }
+    }
+
+    fn new_key_schema(&self, key: Option<&Key<'_>>) -> Option<Arc<Schema>> {
+        key?.schema.as_ref().filter(|schema| !self.key_schemas.contains(schema)).cloned()
+    }
+
+    /// Adds the fields of a key's schema to the table, after a commit of the records that were `taken` before that key.
+    async fn learn_key(&mut self, schema: Arc<Schema>, taken: &[Input<'_>]) -> Result<(), TableError> {
+        let fields = self.rows.key_fields.with(&schema);
+        if fields != *self.rows.key_fields {
+            self.pass(taken);
+            self.commit().await?;
+            self.rows.store_key_fields(fields).await?;
+        }
+        self.key_schemas.insert(0, schema);
+        self.key_schemas.truncate(DECLARED_MAX);
+        Ok(())
+    }
+
+    /// Records under a provisional choice are committed at once, and the choice is not stored.
     async fn choose(&mut self, records: &[Input<'_>]) -> Result<Choice, TableError> {
-        let choice = Choice::of(records, &mut self.decoder, &self.job.settings, self.job.is_compacted).await?;
-        if records.iter().any(|record| record.value.is_some()) {
+        let choice =
+            Choice::of(records, &mut self.decoder, &self.job.settings, self.job.tombstone_ms.is_some()).await?;
+        if !choice.is_provisional {
             self.store(choice).await?;
             self.choice = Some(choice);
         }
@@ -170,42 +228,50 @@ impl<'a> Writer<'a> {
         self.rows.table.update(&Update { properties, ..Update::default() }).await
     }
 
-    async fn add_row(&mut self, choice: Choice, record: &Input<'_>) -> Result<(), Refusal> {
+    async fn add_row(&mut self, choice: Choice, record: &Input<'_>, key: Option<&[u8]>) -> Result<(), Refusal> {
         self.tape.clear();
-        let key = self.decoder.key(choice, record).await?;
         let decoded = self.decoder.value(choice.format, record, &mut self.tape).await?;
-        let mut value = decoded.as_ref().map(|decoded| decoded.root);
-        if choice.mode == Mode::Upsert {
+        let value = decoded.as_ref().map(|decoded| decoded.root);
+        let row = if choice.mode == Mode::Upsert {
             let action = Action::of(&mut self.tape, value)?;
-            let Some(row) = self.apply(action, key.as_deref(), record)? else { return Ok(()) };
-            value = Some(row);
-        }
+            let Some(row) = self.apply(action, key, record)? else { return Ok(()) };
+            Some(row)
+        } else {
+            value.map(|value| self.shape(value)).transpose()?
+        };
         if let Some(schema) = decoded.and_then(|decoded| decoded.schema) {
             self.declare(schema, choice.mode);
         }
-        let own = record.add_to(&mut self.tape, key.as_deref());
-        match value {
-            Some(value) => {
-                let fields = self.tape.as_struct(value, VALUE);
-                self.rows.builder.push(&mut self.tape, &[fields, own]);
-            }
+        let own = record.add_to(&mut self.tape, key);
+        match row {
+            Some(row) => self.rows.builder.push(&mut self.tape, &[row, own]),
             None => self.rows.builder.push(&mut self.tape, &[own]),
         }
         Ok(())
     }
 
-    /// Notes a change to an upsert table. Returns the value that becomes the next row, if there is one.
+    /// Returns a value as a struct whose fields have their fixed types.
+    fn shape(&mut self, value: usize) -> Result<usize, Refusal> {
+        let row = self.tape.as_struct(value, VALUE);
+        self.job.settings.shaping.apply(&mut self.tape, row).map_or(Ok(row), |why| Err(Refusal::Bad(why)))
+    }
+
+    /// Notes a change to an upsert table. Returns the struct that becomes the next row, if there is one.
     fn apply(&mut self, action: Action, key: Option<&[u8]>, record: &Input<'_>) -> Result<Option<usize>, Refusal> {
         let bad = |why: &str| Err(Refusal::Bad(why.to_owned()));
         let origin = Origin { partition: record.partition, timestamp: record.timestamp };
-        match (action, key.map(hash)) {
+        match (action, key.map(|key| self.rows.key_fields.hash(key))) {
+            // The table has no rows before its first choice.
+            (Action::Truncate, _) if self.choice.is_none() && self.job.partitions == 1 => {}
             (Action::Truncate, _) if self.job.partitions == 1 => self.upserts.truncate(),
             (Action::Truncate, _) => return bad("a truncate has no order among the changes of several partitions"),
             (_, None) => return bad("the record has no key, and the table has a row for each key"),
             (_, Some(key)) if self.upserts.is_outdated(key, origin) => {}
             (Action::Delete, Some(key)) => self.upserts.delete(key, origin),
-            (Action::Put(row), Some(key)) => {
-                self.upserts.put(key, origin, placeholders(&self.tape, row));
+            (Action::Put(value), Some(key)) => {
+                let unchanged = placeholders(&self.tape, value).map(<[u8]>::to_vec).collect();
+                let row = self.shape(value)?;
+                self.upserts.put(key, origin, unchanged);
                 return Ok(Some(row));
             }
         }
@@ -217,52 +283,13 @@ impl<'a> Writer<'a> {
         if self.declared.iter().any(|known| Arc::ptr_eq(known, &schema)) {
             return;
         }
-        let mut tape = Tape::default();
-        let root = tape.add_sample(&schema);
-        let is_envelope = mode == Mode::Upsert && ["op", "source"].iter().all(|name| tape.member(root, name).is_some());
-        let row = tape.member(root, "after").filter(|_| is_envelope).unwrap_or(root);
-        self.rows.builder.declare(&tape, row);
+        let field = |name: &str| schema.fields().iter().find(|field| &*field.name == name).map(|field| &field.schema);
+        let is_envelope = mode == Mode::Upsert && field("op").and(field("source")).is_some();
+        self.rows
+            .builder
+            .declare(field("after").filter(|_| is_envelope).unwrap_or(&schema), &self.job.settings.shaping);
         self.declared.insert(0, schema);
         self.declared.truncate(DECLARED_MAX);
-    }
-
-    /// The errors table has its own offsets, and is committed first. A record that is read again is therefore in it once.
-    async fn add_error(&mut self, record: &Input<'_>, why: &str) -> Result<(), TableError> {
-        let Input { partition, offset, epoch, .. } = *record;
-        let Job { topic, topic_id, settings, .. } = self.job;
-        if settings.on_error == OnError::Stop {
-            return Err(TableError::Refused(format!(
-                "the record at offset {offset} of {topic}-{partition} is bad: {why}; set ottla.lake.errors to table or skip to go on"
-            )));
-        }
-        if settings.on_error == OnError::Table {
-            let errors = match self.errors.take() {
-                Some(errors) => self.errors.insert(errors),
-                None => self.errors.insert(open_errors(&self.rows.table.context, self.job).await?),
-            };
-            if errors.base.next(topic_id, partition).is_none_or(|next| offset >= next.offset || epoch > next.epoch) {
-                self.tape.clear();
-                let fields = self.tape.add(b"", Item::Struct);
-                self.tape.add_bytes(REASON, Primitive::String, why.as_bytes());
-                record.value.into_iter().for_each(|value| _ = self.tape.add_bytes(VALUE, Primitive::Binary, value));
-                self.tape.close(fields);
-                let own = record.add_to(&mut self.tape, record.key);
-                errors.builder.push(&mut self.tape, &[fields, own]);
-                errors.step.partitions.insert(partition, Next { offset: offset + 1, epoch });
-            }
-        }
-        if self.rows.step.bad_records == 0 && self.caches.logged.insert(partition, offset) != Some(offset) {
-            let fate = if settings.on_error == OnError::Table {
-                format!("go to {}", settings.name.of_errors())
-            } else {
-                "are skipped".to_owned()
-            };
-            tracing::warn!(
-                "bad records of {topic} {fate}, such as that at offset {offset} of partition {partition}: {why}"
-            );
-        }
-        self.rows.step.bad_records += 1;
-        Ok(())
     }
 
     /// Writes a file if the rows fill a row group, or if the tables together have used their memory and this one has more
@@ -275,7 +302,7 @@ impl<'a> Writer<'a> {
         let is_over = all > context.memory_bytes / 2 && keys + columns >= all / context.tables.load(Relaxed).max(1);
         if keys > context.memory_bytes / 4 || (is_over && keys > columns) {
             self.commit().await?;
-        } else if is_over || columns >= GROUP_BYTES {
+        } else if is_over || columns >= context.group_bytes() {
             self.flush().await?;
         }
         Ok(())
@@ -287,7 +314,18 @@ impl<'a> Writer<'a> {
         self.rows.table.context.buffered.fetch_add(added, Relaxed).wrapping_add(added)
     }
 
+    /// Writes the rows to files. If a column cannot be replaced, the next writer gives the field a sibling column.
     pub(super) async fn flush(&mut self) -> Result<(), TableError> {
+        match self.write_files().await {
+            Err(TableError::Unconvertible { id, column, why }) if self.caches.kept_types.insert(id) => {
+                tracing::warn!("the column {column} of {} keeps its type, because {why}", self.job.settings.name);
+                Err(TableError::Conflict)
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn write_files(&mut self) -> Result<(), TableError> {
         if let Some(errors) = &mut self.errors {
             errors.flush(&[]).await?;
         }
@@ -328,7 +366,7 @@ impl<'a> Writer<'a> {
         self.rows.table.refresh().await?;
         let table = &self.rows.table;
         let is_same = |partition| table.progress.next(&self.job.topic_id, partition) == self.committed(partition);
-        if self.job.share().all(is_same) { Ok(()) } else { Err(TableError::Conflict) }
+        if self.job.share().all(is_same) && !table.is_before_retyping() { Ok(()) } else { Err(TableError::Conflict) }
     }
 
     /// Does one round of maintenance. Returns whether another one may find work. After an error the writer can go on.
@@ -352,7 +390,10 @@ impl<'a> Writer<'a> {
         let rows = |content| table.files(content).map(|entry| entry.file.rows).sum::<i64>();
         let files = || table.files(Content::Rows).chain(table.files(Content::PositionDeletes));
         let absent = self.job.settings.terms.iter().filter(|term| table.layout.find(&term.column).is_none());
+        let mut differences = self.job.settings.shaping.differences(&table.layout.fields);
+        differences.extend(table.progress.may_lack_deletes.then(|| LACKS_DELETES.to_owned()));
         Contents {
+            differences,
             location: table.folder().location(),
             format: self.choice.map(|choice| name_of(&Format::NAMES, &choice.format)),
             mode: self.choice.map(|choice| name_of(&Mode::NAMES, &choice.mode)),
@@ -373,18 +414,13 @@ impl Drop for Writer<'_> {
     }
 }
 
-async fn open_errors(context: &Arc<Context>, job: &Job) -> Result<Box<Staging>, TableError> {
-    let name = job.settings.name.of_errors();
-    let identity = Identity { name, property: "ottla.errors-of", job, fields: kafka_fields(), uuid: None };
-    Ok(Staging::new(Table::open(context, identity).await?, &job.topic_id).into())
-}
-
 async fn tidy_table(
     table: &mut Table,
     deletes: &mut Deletes,
     garbage: &mut Garbage,
     settings: &TableSettings,
 ) -> Result<bool, TableError> {
+    table.renew_keys().await?;
     garbage.collect(table, settings.snapshot_retention_ms).await?;
     if let Some(retention_ms) = settings.retention_ms {
         tidy::drop_old(table, deletes, retention_ms).await?;

@@ -31,12 +31,13 @@ pub(super) fn take(all: &mut Settings, _: Option<&Embedded>) -> Result<Taken, Fa
 }
 
 pub(super) async fn open(
-    _: Node<'_>,
+    node: Node<'_>,
     _: &Taken,
     _: Option<String>,
     _: bool,
     _: &mut Vec<Line>,
 ) -> Result<Option<Running>, Failure> {
+    node.broker.ignore_tables();
     Ok(None)
 }
 

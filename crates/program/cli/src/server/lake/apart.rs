@@ -177,7 +177,10 @@ fn lake_topic(topic: TopicDescription, settings: &[Setting], file: &File) -> Lak
         name: topic.name,
         id: topic.id,
         partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
-        is_compacted: policy.contains("compact"),
+        is_named: false,
+        tombstone_ms: policy
+            .contains("compact")
+            .then(|| value("delete.retention.ms").and_then(|text| text.parse().ok()).unwrap_or(0)),
         retention_ms: value("retention.ms")
             .filter(|_| policy.contains("delete"))
             .and_then(|text| text.parse().ok())

@@ -16,7 +16,7 @@ use crate::failure::Failure;
 use ottla_host::Host;
 use ottla_host::properties::providers::Resolved;
 use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
-use ottla_metadata::settings::broker::lake::{ENABLE, effective, is_true};
+use ottla_metadata::settings::broker::lake::{ENABLE, effective, has_table, is_true};
 use ottla_metadata::settings::{BrokerConfig, Layers, TopicConfig};
 use ottla_metadata::{ConfigResource, Image};
 use ottla_net::http::Origin;
@@ -140,6 +140,9 @@ pub(super) async fn open(
     }
     let config = LakeConfig::parse(&settings).map_err(|fault| hidden(&taken.source, &fault))?;
     let config = if taken.makes_directory { config.making_directory() } else { config };
+    if config.location().is_none() && !config.has_foreign_catalog() {
+        broker.ignore_tables();
+    }
     let catalog =
         match Box::pin(CatalogServer::open(&*host.tasks, &ottla_web::threads_on_first_use(host, 1), &config)).await {
             Ok(catalog) => catalog,
@@ -177,22 +180,20 @@ fn wanted(image: &Image, own: &BrokerConfig) -> Wanted {
     let broker = stored(ConfigResource::broker(own.node_id));
     let node =
         Layers { broker, cluster: stored(ConfigResource::all_brokers()), file: Some(&own.given), ..Layers::default() };
-    let is_default = own.given.get(ENABLE).is_some_and(|text| is_true(text));
     let mut topics = Vec::new();
     for topic in image.topics() {
         let configs = image.topic_configs(&topic.name).map(|configs| &**configs);
-        let given = configs.and_then(|configs| configs.get(ENABLE));
-        // The default leaves out the topics of the cluster and of the registry.
-        if !given.map_or(is_default && !topic.name.starts_with('_'), |text| is_true(text)) {
+        let layers = Layers { topic: configs, ..node.clone() };
+        if !has_table(&topic.name, &layers) {
             continue;
         }
-        let layers = Layers { topic: configs, ..node.clone() };
         let log = TopicConfig::effective(&layers);
         topics.push(LakeTopic {
             name: topic.name.to_string(),
             id: topic.id,
             partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
-            is_compacted: log.compact,
+            is_named: configs.is_some_and(|configs| configs.contains_key(ENABLE)),
+            tombstone_ms: log.compact.then_some(log.delete_retention_ms),
             retention_ms: if log.delete { log.retention_ms } else { -1 },
             settings: effective(&layers),
         });

@@ -52,6 +52,7 @@ fn render(state: &TableState, command: &str) -> Markup {
         @if let Some(lost) = state.lost_offsets.filter(|lost| *lost > 0) {
             p { "The table lacks " (exact(lost)) " offsets that the topic had deleted before they were read." }
         }
+        @for difference in &state.differences { p { "Queries can be wrong: " (visible(difference)) "." } }
         (table::plain(&COLUMNS, row))
         @if let Some(location) = &state.location { p { "It lies in " code { (visible(location)) } "." } }
         (shell(command))
