@@ -8,13 +8,14 @@ use super::{Grant, Loaded, TableName};
 use crate::error::TableError;
 use crate::format::fields::{Field, schema_json};
 use crate::format::metadata::{Metadata, Properties, Update};
-use crate::store::{Folder, S3Settings, normal};
+use crate::store::{Folder, normal, with_vended};
 use commit::{requirements, updates};
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Kind, Setting};
 use ottla_net::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use ottla_net::http::{HeaderMap, HttpEndpoint, Method, Response, StatusCode, request};
-use ottla_objects::s3::Signer;
+use ottla_objects::StoreSettings;
+use ottla_objects::s3::{S3Config, Signer};
 use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use session::{Link, Session};
@@ -64,7 +65,7 @@ pub(crate) struct RestCatalog {
     signer: Option<Signer>,
     /// Where new tables go. Without it the catalog chooses.
     lake: Option<Folder>,
-    s3: S3Settings,
+    store: StoreSettings,
     /// A leaf lock.
     session: Mutex<Option<Arc<Session>>>,
 }
@@ -91,10 +92,11 @@ impl RestSettings {
         }
     }
 
-    fn signer(&self, host: &Host, s3: &S3Settings) -> Result<Signer, Fault> {
+    fn signer(&self, host: &Host, store: &StoreSettings) -> Result<Signer, Fault> {
         let unusable = |why: String| Fault(format!("{SIGNED}: {why}"));
-        let config = s3.in_region(self.signing_region.clone()).config("catalog").map_err(|fault| unusable(fault.0))?;
-        Signer::new(host, &config, &self.signing_name).map_err(|error| unusable(error.to_string()))
+        let config = S3Config::of("catalog", &store.clone().with("s3.region", self.signing_region.as_deref()))
+            .map_err(|fault| unusable(fault.0))?;
+        config.signer(host, &self.signing_name).map_err(|error| unusable(error.to_string()))
     }
 
     /// Returns the catalog and the issuer of its tokens.
@@ -128,14 +130,14 @@ fn headers(given: &Properties) -> Result<HeaderMap, Fault> {
 impl RestCatalog {
     pub(crate) fn new(host: &Host, config: &crate::LakeConfig, lake: Option<Folder>) -> Result<RestCatalog, Fault> {
         let settings = config.foreign.clone();
-        let signer = settings.is_signed.then(|| settings.signer(host, &config.s3)).transpose()?;
+        let signer = settings.is_signed.then(|| settings.signer(host, &config.store)).transpose()?;
         Ok(RestCatalog {
             host: host.clone(),
             settings,
             given: config.given.clone(),
             signer,
             lake,
-            s3: config.s3.clone(),
+            store: config.store.clone(),
             session: Mutex::default(),
         })
     }
@@ -198,7 +200,7 @@ impl RestCatalog {
         let location = normal(&metadata.location);
         let general = self.session.lock().as_ref().map(|session| session.config.clone()).unwrap_or_default();
         let configs = [storage_config(body, &location), &body["config"], &general["overrides"], &general["defaults"]];
-        let vended = self.s3.with_vended(&configs);
+        let vended = with_vended(&self.store, &configs);
         let token = body["config"]["token"].as_str().map(str::to_owned);
         let renew_at_ms = (vended.is_some() || token.is_some()).then(|| renewal_ms(&configs, self.host.clock.wall().0));
         let folder = match self.lake.as_ref().filter(|_| vended.is_none()).and_then(|lake| lake.at(&location)) {
@@ -208,7 +210,7 @@ impl RestCatalog {
                     let made = self.host.disk.create_dir_all(location.as_ref());
                     made.map_err(|error| TableError::Refused(format!("create {location}: {error}")))?;
                 }
-                Folder::open(&self.host, &location, vended.as_ref().unwrap_or(&self.s3))
+                Folder::open(&self.host, &location, vended.as_ref().unwrap_or(&self.store))
                     .map_err(|fault| TableError::Refused(fault.0))?
             }
         };

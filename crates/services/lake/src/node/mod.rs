@@ -2,6 +2,7 @@
 
 mod gaps;
 mod group;
+mod guard;
 mod owner;
 mod positions;
 mod report;
@@ -60,6 +61,8 @@ pub struct Member {
     pub directory: String,
     /// The settings of its Kafka client.
     pub client: BTreeMap<String, String>,
+    /// Where it runs, by which a copy of the cluster differs from its original.
+    pub place: ottla_guard::Place,
 }
 
 /// The threads that write tables.

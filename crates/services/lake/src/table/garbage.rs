@@ -56,6 +56,9 @@ impl Garbage {
             .map(|(path, _)| path.clone())
             .take(DELETIONS_MAX)
             .collect();
+        if !due.is_empty() {
+            table.context.confirm().await?;
+        }
         let deletions: Vec<_> = due.iter().map(|path| table.folder().delete(path)).collect();
         stream::iter(deletions).buffer_unordered(REQUESTS_MAX).try_collect::<()>().await?;
         due.iter().for_each(|path| _ = self.due.remove(path));
