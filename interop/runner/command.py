@@ -231,6 +231,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "tier-kills": tier_kills.run,
     "lake": lake.run,
     "lake-short": lake.run_short,
+    "lake-faults": lake.run_faults,
     "lake-kills": lake.run_kills,
     "lake-java": lake.run_java,
     "lake-figures": lake.run_figures,

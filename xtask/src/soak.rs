@@ -82,6 +82,7 @@ const SUITES: &[(&str, &str)] = &[
     ("Tiered storage: 100 kills", "interop/run tier-kills --rounds 100"),
     ("Tiered storage: 100 kills on MinIO", "interop/run tier-kills --only minio --rounds 100"),
     ("The lake on MinIO", "interop/run lake"),
+    ("The lake: stopped tables, other programs and random records", "interop/run lake-faults --rounds 30"),
     ("The lake: 100 kills in each setup", "interop/run lake-kills --rounds 100"),
     ("The lake: Spark and Iceberg's library", "interop/run lake-java --rounds 100"),
     ("The lake: 10,000 commits", "cargo test --release -p ottla-lake --lib ten_thousand -- --ignored"),

@@ -3,6 +3,7 @@ import argparse
 import functools
 import pathlib
 import urllib.request
+from collections.abc import Callable
 
 from .. import processes
 from ..monitoring.world import scrape
@@ -12,7 +13,7 @@ from ..servers import free_ports
 from ..tally import Tally
 from ..tier import stores
 from ..waiting import until
-from . import figures, jvm, kills, postgres, signed, stories
+from . import brokers, figures, foreign, jvm, kills, postgres, random_records, signed, stories
 from .site import LakeSite, running
 
 CONVERTERS = {"JSON": "org.apache.kafka.connect.json.JsonConverter", "Avro": "io.confluent.connect.avro.AvroConverter"}
@@ -91,6 +92,25 @@ def _unshared(folder: pathlib.Path) -> None:
     site.cluster.start()
     site.create("split")
     until("the table stops", lambda: "do not see the same lake" in site.report("split"), lambda: site.report("split"), pause_s=0.25)
+
+
+def run_faults(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `lake-faults`: tables that are stopped, taken or changed by others, and `--rounds` seeds of random records."""
+    def random_values(place: pathlib.Path) -> None:
+        with running(place) as site:
+            for seed in range(1, options.rounds + 1):
+                random_records.check(site, seed)
+
+    checks: dict[str, Callable[[pathlib.Path], None]] = {
+        "retention waits for a table": functools.partial(brokers.retention, is_tiered=False),
+        "tiered storage waits for a table": functools.partial(brokers.retention, is_tiered=True),
+        "compaction waits for a table": brokers.tombstones,
+        "rights follow the effect of a change": brokers.rights,
+        "tokens and keys are renewed": foreign.expiry,
+        "the changes of another program hold": foreign.changes,
+        "random records are rebuilt from their rows": random_values}
+    results = [tally.check(f"lake: {name}", functools.partial(check, folder / name.split()[0])) for name, check in checks.items() if (options.only or "") in name]
+    return all(results)
 
 
 def run_kills(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

@@ -11,14 +11,16 @@ from typing import Any
 
 from ..monitoring.world import scrape
 from ..waiting import until
+from . import random_records
+from .random_records import avro_long, avro_text
 from .readers import values
 from .site import LakeSite
 
 DEEP = "[" * 40 + "1" + "]" * 40
 # Each record is its own commit, with the row that it must become.
 WILD: list[tuple[str, dict[str, Any]]] = [
-    ('{"id": 1, "price": 4, "tags": [], "note": null}', {"id": 1, "price": 4}),
-    ('{"id": "two", "price": 4.5, "ID": 2}', {"id__string": "two", "price__double": 4.5, "ID_2": 2}),
+    ('{"id": 1, "price": 4, "tags": [], "note": null}', {"id": 1, "price": 4, "_kafka_rest": '{"tags":[]}'}),
+    ('{"id": "two", "price": 4.5, "ID": 2}', {"id__string": "two", "price": 4.5, "ID_2": 2}),
     ('{"price": 18446744073709551616, "名前": "値", "a b": true, "a.b": 1, "": 0}',
      {"price__string": "18446744073709551616", "名前": "値", "a b": True, "a_b": 1, "_": 0}),
     ('{"a": {"b": [{"c": 1.5}, null]}, "_kafka_offset": 7, "_file": "x"}', {"a": {"b": [{"c": 1.5}, None]}, "value_kafka_offset": 7, "value_file": "x"}),
@@ -41,6 +43,7 @@ def wild_json(site: LakeSite) -> None:
     assert (rows[0]["_kafka_key"], rows[0]["_kafka_headers"]) == (b"k", [{"name": "h", "value": b"1"}, {"name": "h", "value": None}])
     assert rows[0]["_kafka_timestamp"].timestamp() == 1_700_000_000.123
     assert len(list(site.readers.table(site.path("wild")).scan().plan_files())) == 1, "eight files are merged"
+    assert "the field id is in the columns id and id__string" in site.report("wild"), site.report("wild")
     errors = site.readers.rows(site.path("wild_errors"))
     assert [(row["_kafka_offset"], row["value"], "is no JSON" in row["reason"]) for row in errors] == [(8, b'{"id": 1', True), (9, b"\xff", True)]
     assert re.search(r'ottla_lake_bad_records_total\{topic="wild"} 2\b', scrape(site.metrics))
@@ -60,17 +63,6 @@ def transactions(site: LakeSite) -> None:
     assert [(row["_kafka_offset"], row["value"]) for row in site.rows("plain")] == [(0, b"kept"), (4, None)]
 
 
-def _long(number: int) -> bytes:
-    rest, out = (number << 1) ^ (number >> 63), b""
-    while rest > 127:
-        rest, out = rest >> 7, out + bytes([rest & 127 | 128])
-    return out + bytes([rest])
-
-
-def _text(text: bytes) -> bytes:
-    return _long(len(text)) + text
-
-
 def _record(**fields: Any) -> str:
     described = [{"name": name, **(kind if isinstance(kind, dict) and "default" in kind else {"type": kind})} for name, kind in fields.items()]
     return json.dumps({"type": "record", "name": "R", "fields": described})
@@ -85,15 +77,15 @@ def avro(site: LakeSite) -> None:
               "uid": {"type": "string", "connect.name": "io.debezium.data.Uuid"}, "counts": {"type": "map", "values": "int"},
               "either": ["int", "string"], "note": {"type": ["string", "null"], "default": "none"}}
     identity = uuid.UUID(int=0xf1 << 120)
-    rest = (_long(1) + _long(-1) + _text(b"\xff\x6a") + _text((-10**29).to_bytes(13, "big", signed=True)) + _text(str(identity).encode())
-            + _long(1) + _text(b"a") + _long(3) + _long(0) + _long(1) + _text(b"s") + _long(1))
+    rest = (avro_long(1) + avro_long(-1) + avro_text(b"\xff\x6a") + avro_text((-10**29).to_bytes(13, "big", signed=True)) + avro_text(str(identity).encode())
+            + avro_long(1) + avro_text(b"a") + avro_long(3) + avro_long(0) + avro_long(1) + avro_text(b"s") + avro_long(1))
     key = site.register("any-name", "AVRO", _record(id="int"))
     first = site.register("avro-value", "AVRO", _record(n="int", x="float", **common))
-    site.send("avro", [(key + _long(number), first + _long(number) + struct.pack("<f", 0.5) + rest) for number in (1, 2)])
+    site.send("avro", [(key + avro_long(number), first + avro_long(number) + struct.pack("<f", 0.5) + rest) for number in (1, 2)])
     site.wait("avro")
     key = site.register("any-name", "AVRO", _record(id="long"))
     second = site.register("avro-value", "AVRO", _record(n="long", x="double", **common, later={"type": ["null", "string"], "default": None}))
-    site.send("avro", [(key + _long(2), second + _long(1 << 40) + struct.pack("<d", 0.1) + rest + _long(0)), (key + _long(3), b"\0\0\0\x7f\0")])
+    site.send("avro", [(key + avro_long(2), second + avro_long(1 << 40) + struct.pack("<d", 0.1) + rest + avro_long(0)), (key + avro_long(3), b"\0\0\0\x7f\0")])
     rows = site.rows("avro")
     same = {"day": datetime.date(1970, 1, 2), "at": datetime.datetime(1969, 12, 31, 23, 59, 59, 999000, datetime.UTC), "price": decimal.Decimal("-1.50"),
             "huge": decimal.Decimal(-10**29), "uid": identity, "counts": [("a", 3)], "either": {"int": None, "string": "s"}}
@@ -113,7 +105,7 @@ def other_schemas(site: LakeSite) -> None:
     rows = [values(row) for row in site.rows("mixed")]
     assert rows == [{"id": 7, "tags": ["a"]}, {"id": 8, "text": "t"}, {"id": 9, "extra": 1}], rows
     site.create("recursive")
-    site.send("recursive", [site.register("three", "AVRO", _record(v="int", next=["null", "R"])) + _long(1) + _long(0)])
+    site.send("recursive", [site.register("three", "AVRO", _record(v="int", next=["null", "R"])) + avro_long(1) + avro_long(0)])
     assert site.rows("recursive") == [] and len(site.readers.rows(site.path("recursive_errors"))) == 1
 
 
@@ -125,12 +117,44 @@ def exact_types(site: LakeSite) -> None:
     fields = {name: {"type": "long", "logicalType": kind} for name, kind in logical.items()} | {"uid": {"type": "string", "logicalType": "uuid"}}
     identity = uuid.UUID(int=5)
     site.send("exact", [site.register("exact-1", "PROTOBUF", proto) + b"\0\x08" + b"\xff" * 9 + b"\x01\x12\x07\x08\x01\x10\x95\x9a\xef\x3a",
-                        site.register("exact-2", "AVRO", _record(**fields)) + _long(1_123_456) + _long(1_123_456_789) + _long(1_123_456)
-                        + _text(str(identity).encode())])
+                        site.register("exact-2", "AVRO", _record(**fields)) + avro_long(1_123_456) + avro_long(1_123_456_789) + avro_long(1_123_456)
+                        + avro_text(str(identity).encode())])
     moment = datetime.datetime(1970, 1, 1, 0, 0, 1, 123_456, datetime.UTC)
     rows = [values(row) for row in site.rows("exact")]
     assert rows == [{"hash": 2**64 - 1, "at": moment}, {"at": moment, "fine": moment, "local": moment.replace(tzinfo=None), "uid": identity}], rows
     assert len(site.readers.table(site.path("exact")).scan(row_filter=f"hash = '{2**64 - 1}'").to_arrow()) == 1, "the row is in its bucket"
+
+
+def random_values(site: LakeSite) -> None:
+    """each record of random JSON, Avro and Protobuf with changing schemas is rebuilt from its row"""
+    random_records.check(site, 0)
+
+
+def key_versions(site: LakeSite) -> None:
+    """a key of Protobuf stays the same when its fields are renamed and added, and an arm without fields shows"""
+    site.create("keyed", "cleanup.policy=compact")
+    old = site.register("keyed-1", "PROTOBUF", 'syntax = "proto3"; message K { int32 id = 1; }') + b"\0"
+    added = "string tenant = 2; E kind = 3; double x = 4; bytes y = 5; uint64 z = 6; enum E { NONE = 0; }"
+    new = site.register("keyed-2", "PROTOBUF", f'syntax = "proto3"; message K {{ {added} int64 number = 1; }}') + b"\0"
+    value = site.register("keyed-3", "PROTOBUF", 'syntax = "proto3"; message V { oneof o { N paid = 1; N lost = 2; } message N {} }') + b"\0"
+    site.send("keyed", [(old + key, value) for key in (b"", b"\x08\x01")])
+    site.wait("keyed")
+    site.send("keyed", [(new, None), (new + b"\x08\x01", value + b"\x0a\0"), (new + b"\x08\x01\x12\x01t", value + b"\x12\0")])
+    assert [values(row["o_0"]) for row in site.rows("keyed")] == [{"paid": {"_present": True}}, {"lost": {"_present": True}}]
+
+
+def fixed_types(site: LakeSite) -> None:
+    """a fixed type joins the columns of a field in all rows, and names become lower case"""
+    site.create("fixed")
+    site.send("fixed", ['{"Price": 4, "at": "9999-12-31T23:59:59Z", "by": {"u1": 1}}', '{"Price": "4.5", "at": 1000}'])
+    site.wait("fixed")
+    site.alter("fixed", "column.types=[Price:decimal(9,2),at:timestamptz,by:json],ottla.lake.column.case=lower")
+    until("the columns are joined", lambda: "price" in site.readers.table(site.path("fixed")).schema().column_names, lambda: site.report("fixed"), pause_s=0.25)
+    site.send("fixed", ['{"Price": 19.5, "by": {"u2": [1, "a"]}}', '{"Price": 0.001}'])
+    rows = [values(row) for row in site.rows("fixed")]
+    assert [row.pop("at").year for row in rows[:2]] == [9999, 1970]
+    assert rows == [{"price": 4, "by__struct": {"u1": 1}}, {"price": 4.5}, {"price": 19.5, "by": '{"u2":[1,"a"]}'}], rows
+    assert "Price is no decimal(9, 2)" in site.readers.rows(site.path("fixed_errors"))[0]["reason"] and "fixed: " not in site.report("fixed")
 
 
 def partitions(site: LakeSite) -> None:
@@ -195,4 +219,4 @@ def token(site: LakeSite) -> None:
     assert site.readers.catalog(site.catalog, token="secret").list_namespaces() == []
 
 
-ALL = [wild_json, transactions, avro, other_schemas, exact_types, partitions, catalog, troubles]
+ALL = [wild_json, transactions, avro, other_schemas, exact_types, random_values, key_versions, fixed_types, partitions, catalog, troubles]

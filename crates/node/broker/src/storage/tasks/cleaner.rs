@@ -133,10 +133,11 @@ impl Worker {
             let storage = self.storage.clone();
             let plans = move || {
                 let plan = |partition: Arc<Partition>| {
-                    let end = compactable_end(&storage, &partition);
-                    let planned = partition.on_thread(|log| match log.config().compact {
-                        true => Ok(log.plan_compaction(end?, now)?.map(|plan| (plan, plan.is_due(log.config())))),
-                        false => Ok(None),
+                    let planned = compactable_end(&storage, &partition).and_then(|end| {
+                        partition.on_thread(|log| match log.config().compact {
+                            true => Ok(log.plan_compaction(end, now)?.map(|plan| (plan, plan.is_due(log.config())))),
+                            false => Ok(None),
+                        })
                     });
                     (partition, planned)
                 };

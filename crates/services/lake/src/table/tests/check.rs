@@ -33,9 +33,11 @@ pub(super) async fn load(world: &World, name: &TableName) -> Option<Loaded> {
 async fn read(table: &Loaded, file: &DataFile, layout: &Arc<Layout>) -> Result<Batch, TableError> {
     let reader = Reader::open(&table.folder, file).await?;
     let mut all = Batch::empty(layout.clone());
-    for (group, rows) in reader.groups().into_iter().enumerate() {
-        all.append(&reader.batch(group, layout).await?, &(0..rows.len()).collect::<Vec<_>>());
-    }
+    let take = |_, batch: &Batch| {
+        all.append(batch, &(0..batch.rows).collect::<Vec<_>>());
+        Ok(())
+    };
+    reader.scan(layout, take).await?;
     Ok(all)
 }
 
@@ -121,6 +123,14 @@ impl Checker {
             return Err(format!("a snapshot lacks {missing}"));
         }
         let Some(current) = table.metadata.current() else { return Ok(()) };
+        let prices =
+            scan(&table, current, &[b"n", b"p0", b"p1", b"p2", b"p3"]).await.map_err(|error| error.to_string())?;
+        if let [numbers, parts @ ..] = &prices.leaves[..]
+            && !parts.is_empty()
+            && parts.iter().map(|leaf| leaf.values.len()).sum::<usize>() != numbers.values.len()
+        {
+            return Err("a column has lost values when its type changed".to_owned());
+        }
         let [_, bad] = expected(world, current);
         let errors = load(world, &world.job.settings.name.of_errors()).await;
         let kept = match errors.as_ref().and_then(|errors| Some((errors, errors.metadata.current()?))) {

@@ -1,6 +1,7 @@
 //! Owners with crashes, faults and rivals, and the bugs that those stories must catch.
 
 mod check;
+mod others;
 mod rules;
 mod world;
 

@@ -2,7 +2,9 @@
 
 use super::check::{Checker, load, scan};
 use super::world::World;
-use crate::columns::KEY;
+use crate::columns::{FieldType, KEY, Values};
+use crate::error::TableError;
+use crate::format::manifest::Content;
 use crate::table::{Caches, Writer};
 use ottla_objects::Store;
 use ottla_sim::Sim;
@@ -11,7 +13,7 @@ use std::time::Duration;
 const LARGE: &str = "__debezium_unavailable_value";
 
 /// Returns `key=text` of each row.
-async fn texts(world: &World) -> Vec<String> {
+pub(super) async fn texts(world: &World) -> Vec<String> {
     let table = load(world, &world.job.settings.name).await.unwrap();
     let batch = scan(&table, table.metadata.current().unwrap(), &[b"text", KEY]).await.unwrap();
     let cell = |leaf, row| String::from_utf8_lossy(batch.rows_of(leaf).bytes(row).unwrap_or_default()).into_owned();
@@ -167,4 +169,121 @@ fn table_of_another_cluster_is_written_only_after_a_takeover_and_then_at_its_off
         assert_eq!(texts(&west).await, ["a=x", "b=y"]);
         assert!(refusal(&east).await.contains("belongs to the cluster west"));
     });
+}
+
+/// Returns the values of the columns of the field `p`, as a program reads them that knows no replaced columns.
+async fn prices(world: &World) -> Vec<Values> {
+    let table = load(world, &world.job.settings.name).await.unwrap();
+    let batch = scan(&table, table.metadata.current().unwrap(), &[b"p"]).await.unwrap();
+    batch.leaves.into_iter().map(|leaf| leaf.values).collect()
+}
+
+#[test]
+fn fraction_turns_committed_staged_and_buffered_integers_into_doubles() {
+    Sim::run(0, async |sim| {
+        let world = World::new(&sim, "mode=upsert maintenance=false");
+        let send = |key, price| world.send(0, Some(key), Some(&format!(r#"{{"p":{price}}}"#)));
+        let mut caches = Caches::default();
+        for key in ["a", "b"] {
+            send(key, "1");
+            send("c", "9");
+            world.catch_up(&mut caches).await;
+        }
+        let mut writer = Writer::open(&world.plain_context(), &world.job, &mut caches).await.unwrap();
+        for records in [[["d", "9"], ["e", "2"]], [["c", "3"], ["d", "4.5"]]] {
+            records.iter().for_each(|[key, price]| send(key, price));
+            world.feed(&world.job, &mut writer).await.unwrap();
+            writer.flush().await.unwrap();
+        }
+        writer.commit().await.unwrap();
+        assert_eq!(prices(&world).await, [Values::Real(vec![1.0, 1.0, 2.0, 3.0, 4.5])]);
+    });
+}
+
+#[test]
+fn column_that_cannot_become_a_double_gets_a_sibling_and_refuses_that_type() {
+    for (settings, first) in [("", (1 << 53) + 1), ("partition.by=p", 4)] {
+        Sim::run(0, async |sim| {
+            let mut world = World::new(&sim, settings);
+            let mut caches = Caches::default();
+            world.send(0, None, Some(&format!(r#"{{"p":{first}}}"#)));
+            world.catch_up(&mut caches).await;
+            world.send(0, None, Some(r#"{"p":0.5}"#));
+            for is_second in [false, true] {
+                let mut writer = Writer::open(&world.plain_context(), &world.job, &mut caches).await.unwrap();
+                world.feed(&world.job, &mut writer).await.unwrap();
+                assert_eq!([writer.commit().await.is_ok(), !writer.contents().differences.is_empty()], [is_second; 2]);
+            }
+            world.job.settings.shaping.types.extend(FieldType::parse("p:double"));
+            let refusal = Writer::open(&world.plain_context(), &world.job, &mut caches).await.err();
+            assert!(matches!(refusal, Some(TableError::Unconvertible { .. })));
+            assert_eq!(prices(&world).await, [Values::Whole(vec![first]), Values::Real(vec![0.5])]);
+        });
+    }
+}
+
+#[test]
+fn key_with_a_new_field_is_the_same_only_at_the_default_of_that_field() {
+    Sim::run(0, async |sim| {
+        let world = World::new(&sim, "mode=upsert");
+        let key = |more: &str, payload: &str| {
+            format!(
+                r#"{{"schema":{{"type":"struct","fields":[{more}{{"field":"id","type":"int32"}}]}},"payload":{{{payload}"id":1}}}}"#
+            )
+        };
+        let tenant = r#"{"field":"t","type":"string","optional":true,"default":"x"},"#;
+        for key in [key("", ""), key(tenant, r#""t":"x","#), key(tenant, r#""t":null,"#)] {
+            world.send(0, Some(&key), Some(r#"{"text":"v"}"#));
+        }
+        world.catch_up(&mut Caches::default()).await;
+        assert_eq!(texts(&world).await, [r#"{"t":"x","id":1}=v"#, r#"{"t":null,"id":1}=v"#]);
+        world.send(0, Some(&key("", "")), None);
+        world.catch_up(&mut Caches::default()).await;
+        assert_eq!(texts(&world).await, [r#"{"t":null,"id":1}=v"#]);
+    });
+}
+
+#[test]
+fn topic_that_begins_with_a_truncate_has_a_row_for_each_key() {
+    Sim::run(0, async |sim| {
+        let mut world = World::new(&sim, "");
+        world.job.partitions = 1;
+        world.send(0, None, Some(r#"{"source":{},"op":"t"}"#));
+        world.catch_up(&mut Caches::default()).await;
+        ["1", "2"].iter().for_each(|text| change(&world, 0, "a", "u", text));
+        world.catch_up(&mut Caches::default()).await;
+        assert_eq!(texts(&world).await, ["a=2"]);
+    });
+}
+
+#[test]
+fn values_of_placeholders_are_written_within_the_budget() {
+    Sim::run(0, async |sim| {
+        let mut world = World::new(&sim, "maintenance=false");
+        let keys = ["a", "b", "c", "d", "e", "f", "g"];
+        keys.iter().for_each(|key| change(&world, 0, key, "c", &key.repeat(50_000)));
+        world.catch_up(&mut Caches::default()).await;
+        world.memory_bytes = 1 << 20;
+        keys.iter().rev().for_each(|key| change(&world, 0, key, "u", LARGE));
+        world.catch_up(&mut Caches::default()).await;
+        assert!(texts(&world).await == keys.map(|key| format!("{key}={}", key.repeat(50_000))));
+        let mut caches = Caches::default();
+        let writer = Writer::open(&world.plain_context(), &world.job, &mut caches).await.unwrap();
+        assert!(writer.rows.table.files(Content::Rows).skip(1).all(|entry| entry.file.rows <= 2));
+    });
+}
+
+#[test]
+fn settings_of_a_worker_become_rows_only_if_the_topic_itself_asks() {
+    for is_named in [false, true] {
+        Sim::run(0, async |sim| {
+            let mut world = World::new(&sim, "");
+            world.job.tombstone_ms = Some(1);
+            world.job.is_named = is_named;
+            world.send(0, Some("connector-a"), Some(r#"{"properties":{"connector.class":"A","password":"p"}}"#));
+            let mut caches = Caches::default();
+            let mut writer = Writer::open(&world.plain_context(), &world.job, &mut caches).await.unwrap();
+            assert_eq!(world.feed(&world.job, &mut writer).await.is_ok(), is_named);
+        });
+    }
 }

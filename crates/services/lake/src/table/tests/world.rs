@@ -41,6 +41,7 @@ pub(super) struct World {
     directory: Arc<tempfile::TempDir>,
     /// The keys at which an index spills to the disk.
     pub(super) keys_max: usize,
+    pub(super) memory_bytes: usize,
 }
 
 impl World {
@@ -59,7 +60,8 @@ impl World {
                 topic: "t".into(),
                 topic_id: "id".into(),
                 partitions: PARTITIONS as i32,
-                is_compacted: false,
+                is_named: false,
+                tombstone_ms: None,
                 settings,
                 writer: 0,
             },
@@ -67,13 +69,22 @@ impl World {
             confirmed: Arc::default(),
             directory: tempfile::tempdir().unwrap().into(),
             keys_max: usize::MAX,
+            memory_bytes: 1 << 30,
         }
     }
 
     fn context_on(&self, host: &Host, store: Arc<dyn Store>) -> Arc<Context> {
         let catalog = Catalog::Path(PathCatalog { host: host.clone(), lake: Folder::new(store, "/lake") });
         let directory = self.directory.path().join(host.chance.below("index", u64::MAX).to_string());
-        Context::new(host, catalog, self.cluster.clone(), None, 1 << 30, Indexes::new(directory, self.keys_max)).into()
+        Context::new(
+            host,
+            catalog,
+            self.cluster.clone(),
+            None,
+            self.memory_bytes,
+            Indexes::new(directory, self.keys_max),
+        )
+        .into()
     }
 
     /// Returns the context of a process, whose requests meet the faults.
@@ -91,7 +102,7 @@ impl World {
         self.topic.lock()[partition].push(Record { key: key.map(Into::into), value: value.map(Into::into), timestamp });
     }
 
-    /// Sends records whose field `n` is their offset. Some are tombstones or bad, and some have new fields.
+    /// Sends records whose field `n` is their offset. Some are tombstones or bad, and some have new fields or types.
     pub(super) fn produce(&self, count: usize) {
         for _ in 0..count {
             let draw = |bound| self.host.chance.below("records", bound) as usize;
@@ -100,8 +111,9 @@ impl World {
             let value = match draw(20) {
                 0 => Some("{bad".to_owned()),
                 1 | 2 => None,
-                3 => Some(format!(r#"{{"n":{offset},"more":{{"f{}":[1]}}}}"#, draw(3))),
-                _ => Some(format!(r#"{{"n":{offset}}}"#)),
+                3 => Some(format!(r#"{{"n":{offset},"p0":1,"more":{{"f{}":[1]}}}}"#, draw(3))),
+                _ if offset % 40 == 39 => Some(format!(r#"{{"n":{offset},"p{}":0.5}}"#, offset / 40)),
+                _ => Some(format!(r#"{{"n":{offset},"p{}":1}}"#, offset / 40)),
             };
             self.send(key % PARTITIONS, Some(&key.to_string()), value.as_deref());
         }
