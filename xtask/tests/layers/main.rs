@@ -34,7 +34,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("search", "java host wire messages client schema"),
     ("proxy", "java host net wire messages client web schema search"),
     ("console", "java host net wire messages client metadata web schema search balance mirror health"),
-    ("health", "host net wire messages client metadata guard balance mirror"),
+    ("health", "host net wire messages client metadata balance mirror"),
     ("balance", "host wire messages client"),
     ("tools", "java host net wire messages client metadata guard balance mirror health"),
     ("lake", "java host net auth wire messages client web objects guard schema connector"),

@@ -87,6 +87,12 @@ impl Notes {
         self.rival.is_some_and(|rival| rival >= self.rank())
     }
 
+    /// Returns whether the cluster was ever stale.
+    #[must_use]
+    pub fn had_rival(&self) -> bool {
+        self.rival.is_some()
+    }
+
     /// Lets the cluster replace the token of its rival, once these notes are in its ledger.
     pub fn take_over(&mut self) {
         self.generation = self.generation.max(self.rival.map_or(0, |rival| rival.generation.saturating_add(1)));

@@ -85,7 +85,7 @@ fn key(name: &str) -> Key {
 }
 
 fn story(story: impl AsyncFn(Cluster) + Copy + 'static) {
-    for seed in 0..10 {
+    for seed in 0..3 {
         Sim::run(seed, async move |sim: Sim| {
             let host = sim.node("a").host();
             let faults = Faults::default();

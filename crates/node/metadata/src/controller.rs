@@ -5,6 +5,7 @@ mod answer;
 mod brokers;
 mod command;
 mod configs;
+mod epochs;
 mod features;
 mod mirrors;
 mod names;

@@ -16,6 +16,7 @@ pub mod quota;
 mod random;
 pub mod settings;
 pub mod survey;
+pub mod tier_notes;
 
 pub use controller::{Answer, Budget, Command, Controller, Decision, Moment, Refusal};
 pub use features::MetadataVersion;

@@ -111,7 +111,7 @@ impl RemoteLog {
     }
 
     /// Returns the finished segments that may hold `offset`, the highest start first.
-    fn around(&self, offset: Offset) -> impl Iterator<Item = &RemoteSegment> {
+    pub(crate) fn around(&self, offset: Offset) -> impl Iterator<Item = &RemoteSegment> {
         let is_readable = |segment: &&RemoteSegment| {
             segment.is_finished()
                 || (segment.state == SegmentState::CopyStarted && planted::active(Bug::EarlyLocalDeletion))

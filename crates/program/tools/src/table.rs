@@ -34,6 +34,8 @@ tools! {
     Topics => topics::topic_command,
     /// Print the Iceberg tables of topics: their delay, their files, and why one has stopped.
     Tables => topics::tables,
+    /// Let a cluster that was started from a copy of its disks own its object stores.
+    TakeOver => cluster::take_over,
     /// Analyze transactions, and recover from those that hang.
     Transactions => topics::transactions,
     /// Print the offsets of partitions at a time.

@@ -16,7 +16,7 @@ use crate::config::{LogConfig, Tiering};
 use crate::dir::journal::Kind;
 use crate::dir::names::{FileKind, LEADER_EPOCHS};
 use crate::dir::{PendingDeletion, checkpoint};
-use crate::epochs::Epochs;
+use crate::epochs::{EpochStart, Epochs};
 use crate::producers::snapshot;
 use crate::view::{ClosedSegment, SegmentFacts};
 use ottla_host::WallClock;
@@ -62,6 +62,19 @@ impl Log {
     /// them. The caller has compared the leader epochs of these segments with those of the log, while holding the writer.
     pub fn set_copied(&mut self, end: Offset) {
         self.view.set_copied_end(end.0.clamp(0, self.end()));
+    }
+
+    /// Puts the leader epochs of remote records before the known ones, after their file was lost. It syncs the file at
+    /// once, because the loss can be recognized only until the next local segment is deleted.
+    pub fn restore_epochs(&mut self, earlier: &[EpochStart]) -> io::Result<()> {
+        if self.takes_nothing() {
+            return Ok(());
+        }
+        let mut epochs = Epochs::from_entries([earlier, self.view.epochs().entries()].concat());
+        epochs.truncate_start(self.view.start());
+        self.view.set_epochs(epochs);
+        self.epochs_dirty = true;
+        self.write_epochs()
     }
 
     /// Returns whether a segment of a tiered log was closed since the last call.

@@ -9,12 +9,13 @@ use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 use super::names::check_topic_name;
-use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats, mirrors};
+use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats, epochs, mirrors};
 use crate::features::{ELR_VERSION, METADATA_VERSION};
 use crate::image::{ConfigResource, Image, NO_LEADER};
 use crate::settings::config::cordon::CORDONED_LOG_DIRS;
 use crate::settings::describe::Configs;
 use crate::settings::{broker, client_metrics, dynamic, group_config, topic_config};
+use crate::tier_notes;
 
 /// Longest value that a setting may have, which Kafka's records can carry.
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
@@ -68,7 +69,8 @@ impl ConfigChange {
         check_operations(&self.operations)?;
         let mut after = before.clone();
         // A client that replaces all settings cannot read those of mirrors back, and must not end a mirror by mistake.
-        after.retain(|name, _| !self.replaces || name.starts_with(crate::mirror::PREFIX));
+        let is_hidden = |name: &str| name.starts_with(crate::mirror::PREFIX) || name.starts_with(tier_notes::PREFIX);
+        after.retain(|name, _| !self.replaces || is_hidden(name));
         for (name, operation, value) in &self.operations {
             apply(&self.resource, &mut after, (name, *operation, value.as_deref().unwrap_or_default()))?;
         }
@@ -114,6 +116,7 @@ fn alter_one(
     let resource = &change.resource;
     let before = image.configs(resource).map(|configs| (**configs).clone()).unwrap_or_default();
     let mut after = change.applied_to(&before)?;
+    let epoch_wish = (resource.kind == ConfigResource::BROKER).then(|| after.remove(tier_notes::EPOCH)).flatten();
     let of_mirrors = mirrors::alter(image, resource, &before, &mut after, around)?;
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect_tree();
     let changed: Vec<_> = names.into_iter().filter(|name| before.get(*name) != after.get(*name)).collect();
@@ -131,6 +134,7 @@ fn alter_one(
     let mut records: Vec<_> = changed.iter().map(|name| record(resource, name, after.get(*name))).collect();
     // Whole partitions come before the changes to their eligible replicas.
     records.extend(of_mirrors);
+    records.extend(epoch_wish.and_then(|wish| epochs::above_store(image, &wish)));
     if has_elr(image) && changed.iter().any(|name| *name == MIN_INSYNC) {
         records.push(clear_elr(resource));
         // In a request for topics and brokers, this change alone does not determine a topic's minimum.

@@ -251,7 +251,11 @@ impl Image {
         if !configs.is_empty() {
             self.configs.insert(resource.clone(), configs);
         }
-        delta.configs.insert(resource);
+        if record.name.starts_with(crate::tier_notes::PREFIX) {
+            delta.tier_notes = true;
+        } else {
+            delta.configs.insert(resource);
+        }
     }
 
     fn change_brokers(&mut self, record: &MetadataRecord<'_>, delta: &mut Delta) -> Result<(), ImageFault> {

@@ -20,6 +20,8 @@ pub struct Delta {
     pub created: BTreeSet<Uuid>,
     /// Settings that changed.
     pub configs: BTreeSet<ConfigResource>,
+    /// Whether a broker has changed one of its [`crate::tier_notes`].
+    pub tier_notes: bool,
     /// Brokers that registered, changed or left.
     pub brokers: BTreeSet<BrokerId>,
     /// A feature level changed.
@@ -69,6 +71,7 @@ impl Delta {
     pub fn merge(&mut self, later: Delta) {
         self.partitions.retain(|(topic, _)| !later.deleted.contains_key(topic));
         self.partitions.extend(later.partitions);
+        self.tier_notes |= later.tier_notes;
         for (id, topic) in later.deleted {
             if !self.created.remove(&id) {
                 self.deleted.insert(id, topic);

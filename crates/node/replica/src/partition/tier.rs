@@ -67,16 +67,45 @@ impl Partition {
                 return Err(CopyError::Changed);
             }
             if let Some(tier) = tier.as_ref().filter(|tier| tier.end > this.view.end()) {
-                this.behind_writer(writer, tier)?;
-                writer.replica.resumed(tier.end, &mut writer.effects);
-                this.publish_role(writer);
-                this.do_effects(writer);
+                this.lead_behind(writer, tier)?;
             }
             this.published.set_awaits_tier(false);
             this.ring();
             Ok(())
         };
         self.write_on_directory_thread(work).await
+    }
+
+    /// Removes all local records of the leader in `epoch`, and continues behind `tier`. The caller has made sure that
+    /// remote storage has the log's records up to `end`, so none is lost.
+    ///
+    /// # Errors
+    /// Returns [`CopyError::Changed`] if the leader or the end of its log is another, or why the log could not start there.
+    pub async fn skip_behind(
+        self: &Arc<Self>,
+        epoch: LeaderEpoch,
+        end: Offset,
+        tier: TierEnd,
+    ) -> Result<(), CopyError> {
+        let this = self.clone();
+        let work = move |writer: &mut Writer| {
+            let leads = this.published.leads() && !this.published.is_deleted() && !this.published.has_moved_away();
+            if !leads || this.leader_epoch() != epoch || this.view.end() != end || tier.end <= end {
+                return Err(CopyError::Changed);
+            }
+            this.lead_behind(writer, &tier)?;
+            this.ring();
+            Ok(())
+        };
+        self.write_on_directory_thread(work).await
+    }
+
+    fn lead_behind(&self, writer: &mut Writer, tier: &TierEnd) -> Result<(), CopyError> {
+        self.behind_writer(writer, tier)?;
+        writer.replica.resumed(tier.end, &mut writer.effects);
+        self.publish_role(writer);
+        self.do_effects(writer);
+        Ok(())
     }
 
     /// Removes all local records of a follower; its log goes on behind a remote segment of the leader in `epoch`.

@@ -7,6 +7,7 @@ use crate::segment::{RemoteSegment, SegmentState};
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
 use ottla_log::SegmentSize;
+use ottla_log::log::SegmentFacts;
 use ottla_wire::Uuid;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::time::Duration;
@@ -20,6 +21,8 @@ pub struct Leader {
     pub epoch: LeaderEpoch,
     /// Its local segments.
     pub segments: Vec<SegmentSize>,
+    /// Its closed and stable segments that wait for their copy.
+    pub uncopied: Vec<SegmentFacts>,
     /// The copy that it is making.
     pub copying: Option<Uuid>,
     /// The settings of its topic.
@@ -36,8 +39,8 @@ impl Leader {
         remote.segments().any(|segment| segment.last_epoch() > self.epoch)
     }
 
-    fn is_too_old(&self, segment: &RemoteSegment) -> bool {
-        self.rules.retention_ms.is_some_and(|limit| segment.max_timestamp < self.now.0.saturating_sub(limit))
+    fn is_too_old(&self, timestamp: i64) -> bool {
+        self.rules.retention_ms.is_some_and(|limit| timestamp < self.now.0.saturating_sub(limit))
     }
 }
 
@@ -52,10 +55,19 @@ pub fn expired_start(leader: &Leader, remote: &RemoteLog) -> Offset {
     let mut excess = leader.rules.retention_bytes.and_then(|limit| total_bytes(leader, remote).checked_sub(limit));
     for held in remote.walk(lineage, lineage.start) {
         excess = excess.and_then(|excess| excess.checked_sub(held_bytes(&held)));
-        if excess.is_none() && !leader.is_too_old(held.segment) {
-            break;
+        if excess.is_none() && !leader.is_too_old(held.segment.max_timestamp) {
+            return start;
         }
         start = held.end;
+    }
+    // Records expire without a copy too, so that a store that is away fills the disk only with wanted ones.
+    let remote_end = start;
+    for segment in leader.uncopied.iter().filter(|segment| segment.end > remote_end) {
+        excess = excess.and_then(|excess| excess.checked_sub(segment.size));
+        if segment.base > start || excess.is_none() && !leader.is_too_old(segment.largest_timestamp) {
+            break;
+        }
+        start = segment.end;
     }
     start
 }
@@ -104,7 +116,9 @@ fn is_garbage(leader: &Leader, remote: &RemoteLog, segment: &RemoteSegment) -> b
     match segment.state {
         SegmentState::DeleteStarted | SegmentState::DeleteFinished => true,
         // Records of another lineage may be the only ones left of a lost disk, so they stay until they expire.
-        SegmentState::CopyFinished => is_unwanted || (leader.is_too_old(segment) && !lineage.shares(segment)),
+        SegmentState::CopyFinished => {
+            is_unwanted || (leader.is_too_old(segment.max_timestamp) && !lineage.shares(segment))
+        }
         SegmentState::CopyStarted => {
             let age = leader.now.0.saturating_sub(segment.event_time.0);
             let is_left = leader.copying != Some(segment.id)

@@ -1,13 +1,14 @@
 //! The decisions of tiered storage: facts in, the next step out.
 //!
 //! No acknowledged record is lost, because of three rules:
-//! 1. A local segment is deleted only below [`crate::RemoteLog::copied_end`].
+//! 1. A local segment is deleted only below [`crate::RemoteLog::copied_end`], or if the whole log's retention is over.
 //! 2. A remote record is deleted only if it has expired, or if a segment that finished earlier also holds it.
 //! 3. The segments of a whole partition are deleted only if the cluster's current metadata asks for that.
 
 mod collect;
 mod copy;
 mod expire;
+mod repair;
 mod resume;
 #[cfg(test)]
 mod tests;
@@ -15,6 +16,7 @@ mod tests;
 pub use collect::{Absence, CollectStep, collect};
 pub use copy::copy;
 pub use expire::{Leader, expired_start, garbage};
+pub use repair::{has_gap, lost_epochs};
 pub use resume::{resume_behind, resumed_start};
 
 use ottla_metadata::TopicConfig;
@@ -39,6 +41,16 @@ impl TierRules {
             tiering: config.tiering,
             retention_ms: Some(config.retention_ms).filter(|limit| config.delete && *limit >= 0),
             retention_bytes: u64::try_from(config.retention_bytes).ok().filter(|_| config.delete),
+        }
+    }
+
+    /// Returns the rules that keep what either of both keeps.
+    #[must_use]
+    pub fn longest(self, other: TierRules) -> TierRules {
+        TierRules {
+            tiering: self.tiering,
+            retention_ms: self.retention_ms.zip(other.retention_ms).map(|(own, other)| own.max(other)),
+            retention_bytes: self.retention_bytes.zip(other.retention_bytes).map(|(own, other)| own.max(other)),
         }
     }
 

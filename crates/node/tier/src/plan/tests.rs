@@ -133,6 +133,7 @@ impl Scene {
             lineage,
             epoch: self.epochs.latest().unwrap().epoch,
             segments: self.borders.windows(2).map(size).collect(),
+            uncopied: self.borders[..self.borders.len() - 1].windows(2).map(|pair| facts(&size(pair))).collect(),
             copying: words.text("copying").map(id),
             rules: TierRules::of(&TopicConfig::effective(&Layers { topic: Some(&settings), ..Layers::default() })),
             leftover_delay: DELAY,
@@ -147,6 +148,12 @@ impl Scene {
                 let lineage = self.leader(words).lineage;
                 let parts = self.remote.walk(&lineage, lineage.start);
                 or_none(parts.map(|held| format!("{}:{}..{}", name(held.segment.id), held.from, held.end)))
+            }
+            "lost" => {
+                let lineage = self.leader(words).lineage;
+                let epochs = super::lost_epochs(&lineage, &self.remote);
+                let epochs = or_none(epochs.iter().map(|entry| format!("{}@{}", entry.epoch, entry.start)));
+                format!("gap {}, epochs {epochs}", super::has_gap(&lineage, &self.remote))
             }
             "copy" => self.copy(words),
             "expire" => {
@@ -175,12 +182,6 @@ impl Scene {
 
     fn copy(&self, words: &Words<'_>) -> String {
         let leader = self.leader(words);
-        let facts = |one: &SegmentSize| SegmentFacts {
-            base: one.base,
-            end: one.end,
-            size: one.size,
-            largest_timestamp: one.end.0,
-        };
         let segments: Vec<_> = leader.segments.iter().map(facts).collect();
         let copied = self.remote.copied_end(&leader.lineage);
         let stable = words.number("stable").map_or(leader.lineage.end, Offset);
@@ -219,4 +220,8 @@ fn scripts_catch_the_planted_bugs() {
         let _planted = plant(bug);
         assert_ne!(play(), sound, "{bug:?}");
     }
+}
+
+fn facts(one: &SegmentSize) -> SegmentFacts {
+    SegmentFacts { base: one.base, end: one.end, size: one.size, largest_timestamp: one.end.0 }
 }

@@ -86,6 +86,12 @@ pub(super) fn manifests(names: &[String]) -> BTreeMap<TierPartition, Vec<&str>> 
     manifests
 }
 
+/// Returns the first offset and the id in the name of a manifest.
+pub(super) fn named_by(name: &str) -> Option<(Offset, Uuid)> {
+    let (start, id) = name.strip_suffix(MANIFEST)?.rsplit('/').next()?.split_once('-')?;
+    Some((Offset(start.parse().ok()?), Uuid::parse(id)?))
+}
+
 fn partition_of(name: &str) -> Option<TierPartition> {
     let [folder, index, _] = name.split('/').collect::<Vec<_>>()[..] else { return None };
     let (topic, id) = folder.split_at_checked(folder.len().checked_sub(ID_CHARS)?)?;
@@ -146,7 +152,9 @@ pub(super) fn last_history(mut segments: Vec<&RemoteSegment>) -> Vec<&RemoteSegm
     kept
 }
 
-pub(super) fn reference(partition: &TierPartition, segment: &RemoteSegment) -> SegmentRef {
+/// Returns what the object store needs to find a segment.
+#[must_use]
+pub fn reference(partition: &TierPartition, segment: &RemoteSegment) -> SegmentRef {
     SegmentRef {
         topic: partition.topic.clone(),
         topic_id: partition.topic_id,
@@ -155,6 +163,6 @@ pub(super) fn reference(partition: &TierPartition, segment: &RemoteSegment) -> S
         start_offset: segment.start,
         end_offset: segment.last(),
         size: segment.size,
-        custom_metadata: None,
+        custom_metadata: segment.custom.as_deref().map(bytes::Bytes::copy_from_slice),
     }
 }

@@ -12,6 +12,7 @@
 //! formatted. So no broker ever sees a part of the metadata of remote segments.
 
 mod bucket;
+mod folder;
 mod found;
 mod plan;
 mod prepare;
@@ -21,6 +22,8 @@ mod saved;
 mod tests;
 
 pub use bucket::Bucket;
+pub use folder::{History, Listing, PartitionFolder};
+pub use found::reference;
 pub use plan::{Plan, Target};
 pub use prepare::{RestoreError, Wish, prepare};
 pub use saved::{GroupOffset, SavedMetadata};

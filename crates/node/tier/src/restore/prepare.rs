@@ -1,28 +1,25 @@
 //! Obtains the plan of a restore: reads it, or claims the former cluster's segments and creates it.
 
 use super::bucket::{Bucket, CLAIM, METADATA, OFFSETS, PLAN};
+use super::folder::PartitionFolder;
 use super::found::{self, Found};
 use super::plan::{PRODUCER_ID_MAX, Plan, Source, Target, assume, plan};
 use super::report::report;
 use super::saved::SavedMetadata;
 use crate::layout::Malformed;
-use crate::lineage::Lineage;
-use crate::plan::{resume_behind, resumed_start};
+use crate::plan::resume_behind;
 use crate::remote_log::RemoteLog;
 use crate::segment::{RemoteSegment, TierPartition};
 use crate::storage::archive::{Archive, FOLDER};
 use crate::storage::{RemoteError, RemoteStorage};
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, stream};
 use ottla_host::CollectTree;
-use ottla_log::dir::checkpoint::read_epochs;
-use ottla_log::epochs::Epochs;
 use ottla_messages::records::storage::producer_snapshot::ProducerSnapshot;
 use ottla_metadata::ImageFault;
 use ottla_objects::{Put, StoreError};
 use ottla_wire::ids::Offset;
 use ottla_wire::{ApiVersion, Cursor, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// Requests in flight.
 const REQUESTS_MAX: usize = 32;
@@ -160,6 +157,12 @@ async fn claim(archive: &Archive, former: &str, cluster_id: &str) -> Result<(), 
     }
 }
 
+/// The last segment of a partition, behind which no log can continue.
+struct Unreadable {
+    segment: Uuid,
+    error: RemoteError,
+}
+
 struct Reader<'a> {
     storage: &'a RemoteStorage,
     archive: &'a Archive,
@@ -169,8 +172,9 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     async fn plan(&mut self, former: Option<&str>, target: &Target) -> Result<Plan, RestoreError> {
+        let mut losses = Vec::new();
         let mut source = match former {
-            Some(id) => saved(&Bucket::new(self.archive, id)).await?,
+            Some(id) => saved(&Bucket::new(self.archive, id), &mut losses).await?,
             None => Source::default(),
         };
         let names = self.archive.list("").await?;
@@ -185,11 +189,9 @@ impl Reader<'_> {
             is_known && source.metadata.retentions.contains_key(&*partition.topic)
         });
         self.read(own.iter()).await?;
-        let surveys = stream::iter(&own).map(|(partition, names)| self.survey(partition, names));
-        let surveys: Vec<_> = surveys.buffered(REQUESTS_MAX).try_collect().await?;
-        source.found = own.keys().cloned().zip(surveys).filter_map(|(key, found)| Some((key, found?))).collect_tree();
+        source.found = self.survey_all(&own).await?;
         let mut plan = plan(&source, target);
-        plan.report = [vec![heading(former)], report(&source), self.skipped(&own, &foreign)].concat();
+        plan.report = [vec![heading(former)], report(&source), losses, self.skipped(&own, &foreign)].concat();
         match serde_json::to_vec(&plan.metadata).map_or(usize::MAX, |json| json.len()) {
             bytes if bytes > METADATA_BYTES_MAX => Err(RestoreError::TooLarge(bytes)),
             _ => Ok(plan),
@@ -203,13 +205,16 @@ impl Reader<'_> {
         let all = listed.flat_map(|(partition, names)| names.iter().map(move |name| (partition, *name)));
         let unread: Vec<_> = all.filter(|(_, name)| !self.manifests.contains_key(*name)).collect();
         let archive = self.archive;
-        let reads = stream::iter(unread).map(|(partition, name)| async move {
-            let segment = archive.text(name).await?.map(|text| found::segment(partition, name, &text));
-            Ok::<_, StoreError>(segment.map(|segment| (name.to_owned(), segment)))
-        });
-        let read: Vec<_> = reads.buffered(REQUESTS_MAX).try_collect().await?;
-        self.manifests.extend(read.into_iter().flatten());
-        Ok(())
+        let mut texts = stream::iter(&unread).map(|(_, name)| archive.text(name)).buffered(REQUESTS_MAX);
+        let mut refusal = None;
+        for (partition, name) in &unread {
+            let segment = match texts.next().await.expect("each name is read") {
+                Err(error @ StoreError::Refused(_)) => Some(Err(Malformed(refusal.insert(error).to_string()))),
+                text => text?.map(|text| found::segment(partition, name, &text)),
+            };
+            self.manifests.extend(segment.map(|segment| ((*name).to_owned(), segment)));
+        }
+        refusal.filter(|_| self.manifests.values().all(Result::is_err)).map_or(Ok(()), Err)
     }
 
     fn segments(&self, names: &[&str]) -> impl Iterator<Item = &RemoteSegment> {
@@ -227,27 +232,51 @@ impl Reader<'_> {
         (!topics.is_empty()).then_some(topics)
     }
 
+    /// Returns the logs of all partitions. One whose last segment cannot be read ends before it.
+    async fn survey_all(
+        &mut self,
+        own: &BTreeMap<TierPartition, Vec<&str>>,
+    ) -> Result<BTreeMap<TierPartition, Found>, RemoteError> {
+        let surveys = stream::iter(own).map(|(partition, names)| self.survey(partition, names));
+        let surveys: Vec<_> = surveys.buffered(REQUESTS_MAX).collect().await;
+        let mut all = BTreeMap::new();
+        let mut failure = None;
+        for ((partition, names), mut survey) in own.iter().zip(surveys) {
+            while let Err(Unreadable { segment, error }) = &survey {
+                if let RemoteError::Unavailable(_) = error {
+                    return Err(error.clone());
+                }
+                let name = names.iter().find(|name| found::named_by(name).is_some_and(|(_, id)| id == *segment));
+                let name = name.expect("a segment has the id in the name of its manifest");
+                self.manifests.insert((*name).to_owned(), Err(Malformed(error.to_string())));
+                failure = Some(error.clone());
+                survey = self.survey(partition, names).await;
+            }
+            all.extend(survey.ok().flatten().map(|found| (partition.clone(), found)));
+        }
+        // If nothing can be read, the keys are wrong and not the objects.
+        failure.filter(|_| all.is_empty()).map_or(Ok(all), Err)
+    }
+
     /// Returns the log that a leader will continue, by the same rules as that leader.
-    async fn survey(&self, partition: &TierPartition, names: &[&str]) -> Result<Option<Found>, RemoteError> {
+    async fn survey(&self, partition: &TierPartition, names: &[&str]) -> Result<Option<Found>, Unreadable> {
         let mut log = RemoteLog::default();
         let history = found::last_history(self.segments(names).collect());
         let abandoned = self.segments(names).count() - history.len();
         history.into_iter().for_each(|segment| log.restore(segment.clone()));
         let Some(newest) = resume_behind(&log, Offset(0)).cloned() else { return Ok(None) };
-        let reference = found::reference(partition, &newest);
-        let indexes = self.storage.indexes(&reference).await?;
-        let damaged = |what: &str| RemoteError::Damaged(format!("remote {reference} has damaged {what}"));
-        let epochs = read_epochs(&String::from_utf8_lossy(&indexes.leader_epochs));
-        let epochs = Epochs::from_entries(epochs.map_err(|_| damaged("leader epochs"))?);
-        let start = resumed_start(&log, &newest, epochs.clone(), Offset(0));
-        let lineage = Lineage { epochs: Arc::new(epochs), start, local_start: newest.end, end: newest.end };
+        let folder = PartitionFolder { storage: self.storage, partition: partition.clone() };
+        let unreadable = |error| Unreadable { segment: newest.id, error };
+        let (tier_end, lineage) = folder.end_behind(&log, &newest, Offset(0)).await.map_err(unreadable)?;
+        let start = lineage.start;
         let mut holes = Vec::new();
         let mut end = start;
         for held in log.walk(&lineage, start) {
             holes.extend((held.from > end).then_some(end.0..held.from.0));
             end = held.end;
         }
-        let producer_id_max = producer_id_max(&indexes.producer_snapshot).ok_or_else(|| damaged("producers"))?;
+        let producer_id_max = producer_id_max(&tier_end.producer_snapshot)
+            .ok_or_else(|| unreadable(RemoteError::Damaged("its producers are damaged".to_owned())))?;
         Ok(Some(Found {
             log,
             span: start.0..newest.end.0,
@@ -278,7 +307,7 @@ impl Reader<'_> {
 }
 
 /// Returns what a cluster has saved. Where a restored cluster has saved nothing yet, its plan counts.
-async fn saved(bucket: &Bucket) -> Result<Source, RestoreError> {
+async fn saved(bucket: &Bucket, losses: &mut Vec<String>) -> Result<Source, RestoreError> {
     let mut source = match bucket.read::<Plan>(PLAN).await? {
         Some(plan) => Source { metadata: plan.metadata, offsets: plan.offsets, ..Source::default() },
         None => Source::default(),
@@ -289,7 +318,10 @@ async fn saved(bucket: &Bucket) -> Result<Source, RestoreError> {
     let folder = bucket.name(OFFSETS);
     for name in bucket.archive.list(&folder).await? {
         let Some(index) = name.strip_prefix(&folder).and_then(|index| index.parse().ok()) else { continue };
-        source.offsets.extend(bucket.read(&format!("{OFFSETS}{index}")).await?.map(|offsets| (index, offsets)));
+        match bucket.read(&format!("{OFFSETS}{index}")).await {
+            Err(StoreError::Refused(why)) => losses.push(format!("Lost: the offsets of some groups, because {why}.")),
+            read => source.offsets.extend(read?.map(|offsets| (index, offsets))),
+        }
     }
     Ok(source)
 }

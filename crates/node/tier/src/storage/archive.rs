@@ -97,10 +97,15 @@ impl Archive {
 
     /// Returns the names that begin with `start`.
     pub(crate) async fn list(&self, start: &str) -> Result<Vec<String>, StoreError> {
+        self.list_after(start, None).await
+    }
+
+    /// Like [`Archive::list`], from a name on.
+    pub(crate) async fn list_after(&self, start: &str, after: Option<&str>) -> Result<Vec<String>, StoreError> {
         let prefix = &self.layout.prefix;
         let folder = format!("{prefix}{start}").rsplit_once('/').and_then(|(folder, _)| Key::new(folder));
         let mut names = Vec::new();
-        let mut after = None;
+        let mut after = after.map(|name| self.key(name)).transpose()?;
         loop {
             let mut page = self.objects.store.list(folder.as_ref(), after.as_ref()).await?;
             let below = page.iter().filter_map(|listed| listed.key.as_str().strip_prefix(prefix));

@@ -24,14 +24,22 @@ pub enum RemoteError {
     Local(String),
 }
 
+impl From<StoreError> for RemoteError {
+    fn from(error: StoreError) -> RemoteError {
+        match error {
+            StoreError::Refused(remedy) => RemoteError::Refused(remedy),
+            StoreError::Missing | StoreError::Exists | StoreError::Busy | StoreError::Failed(_) => {
+                RemoteError::Unavailable(error.to_string())
+            }
+        }
+    }
+}
+
 impl RemoteError {
     pub(super) fn of_store(segment: &SegmentRef, error: StoreError) -> RemoteError {
         match error {
             StoreError::Missing => RemoteError::Missing(format!("an object of {segment} is missing in the store")),
-            StoreError::Refused(remedy) => RemoteError::Refused(remedy),
-            StoreError::Exists | StoreError::Busy | StoreError::Failed(_) => {
-                RemoteError::Unavailable(error.to_string())
-            }
+            StoreError::Refused(_) | StoreError::Exists | StoreError::Busy | StoreError::Failed(_) => error.into(),
         }
     }
 

@@ -23,6 +23,7 @@ use objects::Objects;
 use ottla_host::setting::Fault;
 use ottla_host::{File, Host};
 use ottla_log::{AbortedTransaction, TimestampOffset};
+use ottla_objects::{Key, StoreError};
 use ottla_wire::ids::Offset;
 use read::{CacheFile, Reader};
 use std::path::PathBuf;
@@ -109,6 +110,23 @@ impl RemoteStorage {
         Some(archive::Archive { objects: self.objects.clone(), layout: layout.clone() })
     }
 
+    /// Returns the store itself.
+    #[must_use]
+    pub fn store(&self) -> Arc<dyn Store> {
+        self.objects.store.clone()
+    }
+
+    /// Returns the key of a name below the key prefix, or None if it cannot be one.
+    #[must_use]
+    pub fn key(&self, name: &str) -> Option<Key> {
+        self.objects.key(name)
+    }
+
+    /// Logs why no change could begin, as the failure of an upload is logged.
+    pub fn note_obstacle(&self, error: &StoreError) {
+        drop(self.objects.noted::<()>(health::Access::Write, Err(error.clone())));
+    }
+
     /// Sets the limits.
     pub fn set_limits(&self, limits: Limits) {
         self.uploader.quota.set(limits.copy_bytes_per_second.min(self.upload_rate.unwrap_or(u64::MAX)));
@@ -157,7 +175,9 @@ impl RemoteStorage {
 
     /// Checks with one request that the store has the records of a segment.
     pub async fn find(&self, segment: &SegmentRef) -> Result<(), RemoteError> {
-        self.objects.get(segment, &self.objects.log_key(segment)?, 0..1).await.map(drop)
+        // A HEAD also finds an object in an archive class.
+        let found = self.objects.store.head(&self.objects.log_key(segment)?).await;
+        found.map(drop).map_err(|error| RemoteError::of_store(segment, error))
     }
 
     /// Checks that a directory has the folder of a segment, which stays after its deletion. It sends no request to S3.

@@ -78,15 +78,16 @@ impl Objects {
 
     /// Deletes an object that does not exist. Unlike a read, this needs no right to list the bucket.
     pub(super) async fn check(&self) -> Result<(), RemoteError> {
-        let prefix = match &self.layout {
-            Layout::Plugin(layout) => layout.prefix.as_str(),
-            Layout::Local => "",
-        };
-        let key = Key::new(format!("{prefix}ottla-access-check")).expect("the prefix was checked with the settings");
-        self.noted(Access::Check, self.store.delete(&key).await).map_err(|error| match error {
-            StoreError::Refused(remedy) => RemoteError::Refused(remedy),
-            other => RemoteError::Unavailable(other.to_string()),
-        })
+        let key = self.key("ottla-access-check").expect("the prefix was checked with the settings");
+        Ok(self.noted(Access::Check, self.store.delete(&key).await)?)
+    }
+
+    /// Returns the key of a name below the key prefix.
+    pub(super) fn key(&self, name: &str) -> Option<Key> {
+        match &self.layout {
+            Layout::Plugin(layout) => Key::new(format!("{}{name}", layout.prefix)),
+            Layout::Local => Key::new(name),
+        }
     }
 
     pub(super) async fn get(&self, segment: &SegmentRef, key: &Key, range: Range<u64>) -> Result<Bytes, RemoteError> {

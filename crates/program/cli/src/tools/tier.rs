@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand, Debug)]
 enum Command {
-    /// Write, read, list and delete a small object in the store that a node's settings name.
+    /// Write, read, list and delete an object in the store that a node's settings name.
     Check {
         /// The node's server.properties.
         file: PathBuf,
@@ -45,6 +45,8 @@ struct Trial<'a> {
     store: &'a dyn Store,
     folder: Key,
     key: Key,
+    /// A larger object is uploaded in parts.
+    part_bytes: usize,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -73,7 +75,8 @@ fn check(file: &Path, overrides: &[String]) -> Result<(), Failure> {
             .expect("the prefix was checked with the settings")
     };
     let name = format!("/{}", random_uuid(&*host.chance));
-    let trial = Trial { host: &host, store: &*store, folder: key(""), key: key(&name) };
+    let trial =
+        Trial { host: &host, store: &*store, folder: key(""), key: key(&name), part_bytes: settings.part_bytes() };
     output::line(format_args!("Trying {store} with the object {}.", trial.key));
     let works = runtime.block_on(Box::pin(trial.run()));
     if works && settings.is_bucket() {
@@ -94,6 +97,7 @@ impl Trial<'_> {
             self.step("conditional put", self.put_again()).await,
             self.step("ranged get", self.get()).await,
             self.step("list", self.list()).await,
+            self.step("upload in parts", self.put_parts()).await,
             self.step("delete", self.delete()).await,
         ];
         !results.contains(&false)
@@ -130,6 +134,23 @@ impl Trial<'_> {
             Ok(()) => "the store has replaced an object in spite of If-None-Match".to_owned(),
         };
         Err(failed(&format!("{why}. Only a restore from the bucket needs this; use a server that supports it")))
+    }
+
+    /// Replaces the object and compares its size, as the copy of a segment does.
+    async fn put_parts(&self) -> Result<(), StoreError> {
+        let content = CONTENT.repeat(self.part_bytes / CONTENT.len() + 2);
+        let put = || self.store.put(&self.key, whole(content.clone().into()), Put::Replace);
+        // A broker repeats a copy too, such as after a checksum was refused.
+        match put().await {
+            Err(StoreError::Failed(_)) => put().await?,
+            first => first?,
+        }
+        let size = content.len() as u64;
+        let is_whole = self.store.head(&self.key).await?.size == size
+            && self.store.get(&self.key, size - CONTENT.len() as u64..size).await? == CONTENT;
+        is_whole
+            .then_some(())
+            .ok_or_else(|| failed("other bytes came back; use a server that supports uploads in parts"))
     }
 
     async fn get(&self) -> Result<(), StoreError> {

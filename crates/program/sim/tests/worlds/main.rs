@@ -71,6 +71,10 @@ fn tiers_world(seed: u64) -> Outcome<Totals> {
     Sim::run(seed, tiers::run)
 }
 
+fn copies_world(seed: u64) -> Outcome<Totals> {
+    Sim::run(seed, tiers::copies::run)
+}
+
 fn mirrors_world(seed: u64) -> Outcome<Totals> {
     Sim::run(seed, mirrors::run)
 }
@@ -251,6 +255,12 @@ fn a_share_group_finishes_every_record_in_the_order_of_its_key() {
 fn tiered_records_stay_readable_and_no_object_is_left() {
     // Each seed runs whole brokers.
     run_suite(tiers_world, 2, &[]);
+}
+
+#[test]
+fn stale_copies_beside_a_live_cluster_lose_no_object() {
+    // Each seed runs up to six whole brokers.
+    run_suite(copies_world, 1, &[]);
 }
 
 #[test]

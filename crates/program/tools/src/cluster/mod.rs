@@ -14,4 +14,5 @@ pub(crate) mod log_dirs;
 pub(crate) mod metadata_quorum;
 pub(crate) mod moves;
 mod served_apis;
+pub(crate) mod take_over;
 pub(crate) mod why_slow;

@@ -5,6 +5,7 @@ use crate::facts::{Facts, PartitionFacts, TopicFacts};
 use crate::words::{bytes, named, span_ms};
 use ottla_balance::tiering::{REMEDY, seconds_until_full};
 use ottla_wire::ids::BrokerId;
+use std::collections::BTreeMap;
 
 /// A disk that fills.
 struct Filling {
@@ -18,9 +19,58 @@ pub(super) fn job(facts: &Facts) -> Option<Job> {
         kind: JobKind::Tier,
         name: "copies".to_owned(),
         is_paused: rules().all(|rules| !rules.copies),
-        troubles: lagging(facts).into_iter().chain(unknown(facts)).collect(),
+        troubles: reported(facts).chain(lagging(facts)).chain(unknown(facts)).collect(),
         command: "ottla tier".to_owned(),
     })
+}
+
+/// Returns one trouble of each kind that the brokers report.
+fn reported(facts: &Facts) -> impl Iterator<Item = Trouble> {
+    let mut by_kind = BTreeMap::new();
+    for broker in &facts.brokers {
+        for line in &broker.condition.tier {
+            let (kind, detail) = line.split_once(' ').unwrap_or((line, ""));
+            by_kind.entry(kind).or_insert_with(|| explained(broker.id, kind, detail));
+        }
+    }
+    by_kind.into_values().flatten()
+}
+
+fn explained(broker: i32, kind: &str, detail: &str) -> Option<Trouble> {
+    let trouble =
+        |state, sentence: &str, reason: &str| Some(Trouble::new(state, sentence.to_owned(), reason.to_owned()));
+    match kind {
+        "stale" => trouble(
+            JobState::Stopped,
+            "Another copy of this cluster owns its tiered storage",
+            "Tiered topics can be read, but take no records. If this copy is to go on instead, run `ottla take-over`.",
+        ),
+        "succeeded" => trouble(
+            JobState::Stopped,
+            "Another cluster was restored from this one's tiered storage",
+            "Nothing is copied or deleted any more. Move the clients there, and stop this cluster.",
+        ),
+        "held" => trouble(JobState::Stopped, "A partition is behind its tiered storage", detail),
+        "watching" => trouble(
+            JobState::Waiting,
+            "Tiered storage waits to see whether another copy of this cluster runs",
+            "Copies and deletions go on within a minute. Clients are served.",
+        ),
+        "unguarded" => trouble(
+            JobState::Differs,
+            "Tiered storage is not protected from a stale copy of this cluster",
+            &format!("Broker {broker} cannot write its token: {detail}."),
+        ),
+        "retention" => trouble(
+            JobState::Differs,
+            &format!("Broker {broker} has a shorter default retention than another broker"),
+            &format!(
+                "Remote records, such as those of the topic {detail}, are kept for the longer one. Give all brokers the same \
+                 log.retention.*, and unregister those that are gone."
+            ),
+        ),
+        _ => None,
+    }
 }
 
 fn unknown(facts: &Facts) -> Option<Trouble> {

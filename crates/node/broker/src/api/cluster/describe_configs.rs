@@ -5,6 +5,7 @@ use super::broker_loggers;
 use super::config_changes::Refused;
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
+use crate::tier::noted;
 use ottla_client::admin::Timings;
 use ottla_host::loggers::LogLevel;
 use ottla_host::setting::Kind;
@@ -16,6 +17,7 @@ use ottla_metadata::ConfigResource;
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::check_topic_name;
 use ottla_metadata::settings::{Described, Layers, Source, broker, client_metrics, group, mirror, topic};
+use ottla_metadata::tier_notes::{self, TOKENS};
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -86,6 +88,8 @@ fn describe(
                     let mut configs = describe_broker(cx, name)?;
                     let is_named = |wanted| resource.configuration_keys.iter().flatten().any(|key| key == wanted);
                     configs.extend((is_named(Timings::KEY) && !name.is_empty()).then(|| timings(cx)));
+                    configs
+                        .extend(is_named(TOKENS).then(|| unlisted(TOKENS, noted::tokens(&cx.cluster.image()).text())));
                     // Like Kafka's rates, it is listed only if it is set. Tools name it to learn that there are mirrors.
                     let rate = mirror::RATE.name;
                     if is_named(rate) && !name.is_empty() && configs.iter().all(|config| config.name != rate) {
@@ -137,10 +141,14 @@ fn timings(cx: &RequestContext) -> Described {
     let condition = condition(cx);
     let mut description = cx.timings.describe();
     description.certificates = cx.access.certificates();
+    unlisted(Timings::KEY, description.to_string() + &condition)
+}
+
+fn unlisted(name: &'static str, value: String) -> Described {
     Described {
-        name: Timings::KEY.into(),
+        name: name.into(),
         kind: Some(Kind::String),
-        value: Some(description.to_string() + &condition),
+        value: Some(value),
         source: Source::Default,
         synonyms: Vec::new(),
         read_only: true,
@@ -168,6 +176,8 @@ fn condition(cx: &RequestContext) -> String {
     let renewal = cx.access.tls_listeners().iter().find_map(|tls| tls.refused_renewal(&cx.host));
     let renewal = renewal.or_else(|| cx.cluster.control.outgoing().refused_renewal(&cx.host));
     lines.extend(renewal.map(|error| line("refused-renewal", &error.to_string())));
+    let of_tier = cx.partitions.remote.iter().flat_map(|reader| reader.tier.troubles(&cx.cluster.image()));
+    lines.extend(of_tier.map(|text| line("tier", &text)));
     lines.concat()
 }
 
@@ -219,7 +229,8 @@ fn describe_broker(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Re
         Ok(id) if id == own => {
             let settings = broker::all().filter(|setting| !setting.internal);
             let changed = [layers.broker, layers.cluster].into_iter().flatten().flat_map(|configs| configs.keys());
-            let foreign: BTreeSet<&String> = changed.filter(|name| broker::find(name).is_none()).collect();
+            let foreign: BTreeSet<&String> =
+                changed.filter(|name| broker::find(name).is_none() && !name.starts_with(tier_notes::PREFIX)).collect();
             let foreign = foreign.into_iter().map(|name| layers.describe_foreign(name));
             Ok(settings.map(|setting| layers.describe_broker(setting)).chain(foreign).collect())
         }

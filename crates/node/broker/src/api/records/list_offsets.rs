@@ -111,7 +111,7 @@ pub(crate) async fn handle<'a>(
 /// Returns the topic if the lookup may have to wait for remote storage.
 fn searched_remotely(hosted: Option<&Arc<TopicReplicas>>, asked: &ListOffsetsPartition) -> Option<Arc<TopicReplicas>> {
     let partition = hosted?.partition(asked.partition_index)?;
-    hosted.filter(|_| asked.timestamp >= 0 && partition.view().has_remote_records()).cloned()
+    hosted.filter(|_| matches!(asked.timestamp, -3 | 0..) && partition.view().has_remote_records()).cloned()
 }
 
 fn answer(call: &Call<'_, ListOffsetsRequest<'_>>, index: i32, found: Outcome) -> ListOffsetsPartitionResponse {
@@ -169,11 +169,9 @@ async fn look(
         }
         Mark::MaxTimestamp | Mark::At(_) => {
             let local = search(cx, &partition, mark).await;
-            let remote = match (mark, cx.partitions.remote.as_ref()) {
-                (Mark::At(timestamp), Some(reader)) if view.has_remote_records() => {
-                    Box::pin(search_remotely(reader, call, &partition, timestamp)).await?
-                }
-                _ => None,
+            let remote = match cx.partitions.remote.as_ref().filter(|_| view.has_remote_records()) {
+                Some(reader) => Box::pin(search_remotely(reader, call, &partition, mark, &local)).await?,
+                None => None,
             };
             let found = if remote.is_some() { remote } else { local? }.filter(|found| found.offset < end);
             if found.is_none() {
@@ -200,11 +198,17 @@ async fn search_remotely(
     reader: &RemoteReader,
     call: &Call<'_, ListOffsetsRequest<'_>>,
     partition: &Partition,
-    timestamp: i64,
+    mark: Mark,
+    local: &Outcome,
 ) -> Outcome {
     let given = u64::try_from(call.request.timeout_ms).ok().filter(|millis| *millis > 0);
     let timeout = given.map_or_else(|| reader.settings().list_offsets_timeout, Duration::from_millis);
-    reader.find_time(partition, timestamp, timeout).await.map_err(|fault| match fault {
+    let found = if let Mark::At(timestamp) = mark {
+        reader.find_time(partition, timestamp, timeout).await
+    } else {
+        reader.find_latest(partition, (*local)?.map_or(0, |found| found.timestamp), timeout).await
+    };
+    found.map_err(|fault| match fault {
         RemoteFault::Later => ErrorCode::REQUEST_TIMED_OUT,
         RemoteFault::NotLoaded | RemoteFault::OutOfRange | RemoteFault::Unreadable => fault.code(),
     })

@@ -17,6 +17,7 @@ use crate::api::records::open_transaction::{self, Opening};
 use crate::api::records::outcome::{self, Rejected};
 use crate::api::session::Stage;
 use crate::partitions::{TopicReplicas, count};
+use crate::tier::Tier;
 use bytes::Bytes;
 use ottla_messages::produce::{
     self, BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData, PartitionProduceResponse,
@@ -131,6 +132,15 @@ async fn submit_topic<'a>(
     request: &mut Request<'a>,
 ) {
     let found = admit_topic(cx, call, topic);
+    if let Ok(found) = &found
+        && let Some(tier) = tier_of(cx, found)
+    {
+        let partitions = topic.partition_data.iter().filter_map(|data| found.partition(data.index));
+        let undecided: Vec<_> = partitions.filter(|partition| tier.is_undecided(partition)).collect();
+        if !undecided.is_empty() {
+            Box::pin(tier.until_decided(&undecided)).await;
+        }
+    }
     let place = request.response.responses.len();
     let mut answers = Vec::with_capacity(topic.partition_data.len());
     for data in &topic.partition_data {
@@ -168,6 +178,11 @@ async fn submit_topic<'a>(
         topic_id: topic.topic_id,
         partition_responses: answers,
     });
+}
+
+/// Returns the tier if the topic is tiered.
+fn tier_of<'c>(cx: &'c RequestContext, topic: &TopicReplicas) -> Option<&'c Tier> {
+    topic.tier_rules.tiering.and(cx.partitions.remote.as_ref()).map(|reader| &*reader.tier)
 }
 
 /// Returns the topic if the caller may write to it. An unauthorized caller cannot learn whether it exists.
@@ -218,6 +233,9 @@ fn check<'t>(
     let partition = topic.find(data.index).map_err(Rejected::Code)?;
     partition.leads().map_err(|why| Rejected::Code(outcome::unavailable(why)))?;
     let records = data.records.map(|records| records.bytes()).unwrap_or_default();
+    if let Some(why) = tier_of(cx, topic).and_then(|tier| tier.refusal(partition)) {
+        return Err(Rejected::Text(ErrorCode::KAFKA_STORAGE_ERROR, why.into()));
+    }
     let rules = topic.rules.for_version(call.version);
     let batch = ValidBatch::check(records, &rules, cx.host.clock.wall().0).map_err(Rejected::Batch)?;
     if batch.is_transactional() {

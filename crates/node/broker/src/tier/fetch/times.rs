@@ -12,6 +12,9 @@ use std::time::Duration;
 /// Pause before a search is repeated that the store has not served.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
+/// Segments that are searched in vain for the largest timestamp.
+const CUT_SEGMENTS_MAX: usize = 3;
+
 impl RemoteReader {
     /// Returns the first remote record whose timestamp is at least `timestamp`. Search the local log first, so that a
     /// segment which leaves the disk meanwhile is not missed. If the store is away for `timeout`, the fault is `Later`.
@@ -36,6 +39,27 @@ impl RemoteReader {
             found = search => found,
             () = host.sleep(timeout) => Err(RemoteFault::Later),
         }
+    }
+
+    /// Returns the first remote record with the largest timestamp, if that is at least `floor`.
+    pub(crate) async fn find_latest(
+        &self,
+        partition: &Partition,
+        floor: i64,
+        timeout: Duration,
+    ) -> Result<Option<TimestampOffset>, RemoteFault> {
+        let log = self.tier.remote_log(partition).ok_or(RemoteFault::NotLoaded)?;
+        let lineage = Lineage::of(partition.view());
+        let remote = log.walk(&lineage, lineage.start).take_while(|held| held.from < lineage.local_start);
+        let mut times: Vec<_> = remote.map(|held| held.segment.max_timestamp).filter(|time| *time >= floor).collect();
+        times.sort_unstable();
+        // The log may start or diverge within a segment, and then lack its latest record.
+        for timestamp in times.into_iter().rev().take(CUT_SEGMENTS_MAX + 1) {
+            if let Some(found) = self.find_time(partition, timestamp, timeout).await? {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
     }
 
     async fn find_time_in(

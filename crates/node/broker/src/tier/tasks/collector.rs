@@ -3,8 +3,10 @@
 //! Every broker can do that, so it does not matter which ones were down at the deletion. The live brokers take turns for
 //! each partition of the metadata topic, because those that run Kafka do nothing. Two collectors at once do no harm.
 
+use super::restore::claim;
 use super::steps::StepError;
 use super::work::{Key, Work};
+use crate::tier::intake::Review;
 use futures_util::StreamExt;
 use futures_util::stream;
 use ottla_host::Monotonic;
@@ -31,6 +33,7 @@ pub(super) async fn keep_collecting(work: Arc<Work>) {
     let mut collector = Collector::default();
     loop {
         work.tier.cleared.release(work.host.clock.wall());
+        forget_others(&work);
         let mut jobs = Vec::new();
         for (partition, absence) in collector.look(&work) {
             jobs.push(collect(&work, partition, absence));
@@ -38,6 +41,16 @@ pub(super) async fn keep_collecting(work: Arc<Work>) {
         stream::iter(jobs).buffer_unordered(work.setting(|config| config.deletions_max)).collect::<()>().await;
         work.host.sleep(work.setting(|config| config.task_interval).min(LOOK_INTERVAL)).await;
     }
+}
+
+/// Forgets what is kept about partitions that have left this broker, and the holds of those that it no longer leads.
+fn forget_others(work: &Work) {
+    let hosted = |(topic_id, index): &Key| work.storage.registry().by_id(*topic_id)?.partition(index.0).cloned();
+    work.saved_starts.lock().retain(|key, _| hosted(key).is_some());
+    work.tier.intake.reviews.lock().retain(|key, review| {
+        let tiered = hosted(key).filter(|partition| partition.view().is_tiered());
+        tiered.is_some_and(|it| !matches!(review, Review::Held(_)) || it.leads().is_ok() || it.awaits_tier().is_some())
+    });
 }
 
 impl Collector {
@@ -101,7 +114,11 @@ async fn take_steps(work: &Work, partition: &TierPartition, absence: Absence) ->
                 record(work, partition, DeletionState::Started).await?;
             }
             CollectStep::Start => return Ok(()),
-            CollectStep::Finish => return record(work, partition, DeletionState::Finished).await,
+            CollectStep::Finish => {
+                claim::confirm(work).await?;
+                work.folder(partition.clone()).delete_start().await?;
+                return record(work, partition, DeletionState::Finished).await;
+            }
         }
     }
 }

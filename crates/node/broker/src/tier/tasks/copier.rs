@@ -63,12 +63,20 @@ pub(super) fn is_due(work: &Work, partition: &Partition) -> bool {
 }
 
 fn is_wanted(work: &Work, partition: &Partition) -> bool {
-    work.rules_of_led(partition).is_some_and(|rules| rules.copies())
+    // A copy of a log from an earlier time would look like the latest history.
+    work.rules_of_led(partition).is_some_and(|rules| rules.copies()) && work.tier.refusal(partition).is_none()
+}
+
+/// Returns whether a failing copy only keeps the file of an expired segment on the disk.
+fn is_pointless(work: &Work, partition: &Partition) -> bool {
+    let id = work.copying.lock().get(&key(partition)).copied();
+    let end = id.and_then(|id| Some(work.tier.remote_log(partition)?.segment(id)?.end));
+    end.is_some_and(|end| end <= partition.view().start()) && work.tier.objects.trouble().is_some()
 }
 
 pub(super) async fn copy_next(work: &Work, partition: &Arc<Partition>) -> Next {
     let until_unwanted = async {
-        while is_wanted(work, partition) {
+        while is_wanted(work, partition) && !is_pointless(work, partition) {
             work.host.sleep(CHECK_INTERVAL).await;
         }
     };
@@ -120,8 +128,8 @@ fn after_failure(work: &Work, partition: &Partition, error: &CopyError) -> Next 
 
 async fn copy(work: &Work, partition: &Arc<Partition>) -> Result<Next, CopyError> {
     let name = name_of(partition);
-    // A copy harms no other cluster, so it goes on if the claim cannot be read. A claim makes it unwanted.
-    drop(claim::confirm(work).await);
+    // A copy harms no restored cluster, so it goes on if the claim cannot be read. A claim makes it unwanted.
+    drop(claim::read(work).await);
     work.current(&name).await?;
     work.tier.refresh_copied(partition).await;
     if !is_due(work, partition) {
@@ -216,7 +224,11 @@ async fn upload(
     let mut failures = 0;
     loop {
         work.tier.meters.add(Count::CopyRequests, &name.topic, 1);
-        let error = match work.tier.objects.upload(&upload).await {
+        let attempt = async {
+            claim::ask_guard(work).await?;
+            work.tier.objects.upload(&upload).await
+        };
+        let error = match attempt.await {
             // A directory may have lost its mount since the first attempt.
             Ok(custom) => match location::confirm(work).await {
                 Ok(()) => return Ok(custom),

@@ -1,6 +1,6 @@
 //! Runs the duties of leaders: each at most once at a time for a partition, and for a limited number of partitions.
 
-use super::restore::aborts;
+use super::restore::{aborts, review};
 use super::work::{Key, Next, Work, key};
 use super::{copier, expirer, resume};
 use futures_util::StreamExt;
@@ -28,11 +28,16 @@ struct Duty {
     run: fn(Arc<Work>, Arc<Partition>) -> BoxFuture<'static, Next>,
 }
 
-static TABLE: [Duty; 4] = [
+static TABLE: [Duty; 5] = [
     Duty {
         is_due: |_, partition| partition.awaits_tier().is_some(),
         width: |_| RESUMES_MAX,
         run: |work, partition| Box::pin(async move { resume::resume(&work, &partition).await }),
+    },
+    Duty {
+        is_due: review::is_due,
+        width: |_| RESUMES_MAX,
+        run: |work, partition| Box::pin(async move { review::review(&work, &partition).await }),
     },
     Duty {
         is_due: aborts::is_due,

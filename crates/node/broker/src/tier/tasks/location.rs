@@ -45,9 +45,11 @@ pub(super) async fn confirm_deletion(work: &Work, segment: &SegmentRef) -> Resul
 /// Looks for samples until one is found. Returns `outcome` if there are none.
 async fn find_sample(work: &Work, mut outcome: Result<(), RemoteError>) -> Result<(), RemoteError> {
     for segment in samples(work) {
-        outcome = work.tier.objects.find(&segment).await;
-        if !matches!(outcome, Err(RemoteError::Missing(_))) {
-            break;
+        match work.tier.objects.find(&segment).await {
+            Err(missing @ RemoteError::Missing(_)) => outcome = Err(missing),
+            // A rule of the bucket may withhold one topic's objects, which says nothing about the others.
+            Err(RemoteError::Refused(_)) => {}
+            found => return found,
         }
     }
     outcome

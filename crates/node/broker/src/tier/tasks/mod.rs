@@ -1,6 +1,7 @@
 //! The tasks of tiered storage. They read its metadata topic, copy closed segments, and delete remote ones.
 //!
-//! No request waits for them, except at a leader with an empty log. A store that is away therefore only fills the disk.
+//! No request waits for them, except at a leader with an empty log and for a moment after a start. A store that is away
+//! therefore only fills the disk.
 
 mod checkpoint;
 mod collector;
@@ -55,6 +56,8 @@ pub(crate) fn start(
         cluster.host.tasks.spawn(name, Box::pin(when_open))
     };
     let mut tasks: Vec<_> = TASKS.into_iter().map(spawn).collect();
+    // Producers wait for its first verdict, and a partition serves as soon as it is open.
+    tasks.push(cluster.host.tasks.spawn("object store guard", Box::pin(restore::owner::keep_guarding(work.clone()))));
     let coordinators = coordinators.clone();
     let save = async move {
         if work.storage.until_open().await.is_ok() {

@@ -2,14 +2,13 @@
 //!
 //! Its disk may have been replaced. If it started at offset 0, new records would take the offsets of the remote ones.
 
+use super::restore::review;
 use super::work::{Next, Work};
-use crate::tier::{name_of, segment_ref};
-use ottla_log::TierEnd;
-use ottla_log::dir::checkpoint::read_epochs;
-use ottla_log::epochs::Epochs;
+use crate::tier::intake::Review;
+use crate::tier::name_of;
 use ottla_replica::{CopyError, Partition};
+use ottla_tier::plan;
 use ottla_tier::storage::RemoteError;
-use ottla_tier::{RemoteLog, RemoteSegment, plan};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,11 +25,20 @@ pub(super) async fn resume(work: &Work, partition: &Arc<Partition>) -> Next {
     if shown.is_none_or(|(_, shown)| shown < epoch) {
         return Next::After(SHORT_WAIT);
     }
+    if work.current(&name).await.is_err() {
+        return Next::After(SHORT_WAIT);
+    }
+    // The metadata topic may have been on the lost disks too.
+    let is_held = |review| matches!(review, Review::Held(_));
+    let is_asked = work.tier.objects.trouble().is_none() || work.tier.intake.review(partition).is_some_and(is_held);
+    if is_asked && is_held(review::compare_end(work, partition).await) {
+        return Next::After(work.backoff(2));
+    }
     let Ok(remote) = work.current(&name).await else { return Next::After(SHORT_WAIT) };
     let tier_end = match plan::resume_behind(&remote, partition.view().end()) {
         None => None,
-        Some(newest) => match load(work, partition, &remote, newest).await {
-            Ok(tier_end) => Some(tier_end),
+        Some(newest) => match work.folder(name.clone()).end_behind(&remote, newest, partition.view().start()).await {
+            Ok((tier_end, _)) => Some(tier_end),
             Err(RemoteError::Unavailable(_) | RemoteError::Refused(_)) => return Next::After(work.backoff(2)),
             Err(error @ (RemoteError::Missing(_) | RemoteError::Damaged(_) | RemoteError::Local(_))) => {
                 return stay_offline(partition, &error);
@@ -50,24 +58,6 @@ pub(super) async fn resume(work: &Work, partition: &Arc<Partition>) -> Next {
         Err(error) => return stay_offline(partition, &error),
     };
     Next::Now
-}
-
-async fn load(
-    work: &Work,
-    partition: &Partition,
-    remote: &RemoteLog,
-    newest: &RemoteSegment,
-) -> Result<TierEnd, RemoteError> {
-    let indexes = work.tier.objects.indexes(&segment_ref(&name_of(partition), newest)).await?;
-    let epochs = read_epochs(&String::from_utf8_lossy(&indexes.leader_epochs));
-    let epochs =
-        epochs.map_err(|error| RemoteError::Damaged(format!("leader epochs of segment {}: {error}", newest.id)))?;
-    Ok(TierEnd {
-        log_start: plan::resumed_start(remote, newest, Epochs::from_entries(epochs), partition.view().start()),
-        end: newest.end,
-        leader_epochs: indexes.leader_epochs.to_vec(),
-        producer_snapshot: indexes.producer_snapshot.to_vec(),
-    })
 }
 
 fn stay_offline(partition: &Partition, error: &dyn std::fmt::Display) -> Next {

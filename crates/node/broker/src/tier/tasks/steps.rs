@@ -110,13 +110,14 @@ impl Work {
         partition: &TierPartition,
         segment: &RemoteSegment,
     ) -> Result<(), RemoteError> {
-        claim::confirm(self).await?;
+        claim::read(self).await?;
         let meters = &self.tier.meters;
         meters.add(Count::DeleteRequests, &partition.topic, 1);
         let segment = segment_ref(partition, segment);
         // A mount may come or go while the objects are deleted.
         let deleted = async {
             location::confirm_deletion(self, &segment).await?;
+            claim::ask_guard(self).await?;
             self.tier.objects.delete(&segment).await?;
             location::confirm_deletion(self, &segment).await
         };

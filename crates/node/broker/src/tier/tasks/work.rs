@@ -3,19 +3,25 @@
 use crate::cluster::{ActiveController, Cluster};
 use crate::storage::Storage;
 use crate::tier::Tier;
+use ottla_guard::{LedgerError, Standing};
 use ottla_host::Backoff;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
-use ottla_metadata::BrokerConfig;
+use ottla_messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 use ottla_metadata::settings::config::tiering::TieringConfig;
+use ottla_metadata::{BrokerConfig, ConfigResource};
 use ottla_replica::Partition;
+use ottla_tier::TierPartition;
 use ottla_tier::plan::TierRules;
-use ottla_wire::Uuid;
+use ottla_tier::restore::PartitionFolder;
 use ottla_wire::ids::{Offset, PartitionIndex};
+use ottla_wire::{ErrorCode, Uuid};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Maximum time to ask the controller for the end of the cluster's metadata, and again to apply it.
@@ -43,8 +49,8 @@ pub(super) struct Work {
     pub(super) copying: Mutex<BTreeMap<Key, Uuid>>,
     /// The id of the metadata topic whose records the remote logs hold. Lock order: before those of the logs.
     pub(super) followed: Mutex<Option<Uuid>>,
-    /// Set once another cluster was restored from the objects of this one.
-    pub(super) fenced: AtomicBool,
+    /// The log starts that this broker has saved in the store. Lock order: a leaf.
+    pub(super) saved_starts: Mutex<BTreeMap<Key, Offset>>,
     /// When deletions were last reported to wait for their directory. Lock order: a leaf.
     pub(super) warned_of_deletions: Mutex<Option<Monotonic>>,
     controller: ActiveController,
@@ -59,7 +65,7 @@ impl Work {
             storage: storage.clone(),
             copying: Mutex::default(),
             followed: Mutex::default(),
-            fenced: AtomicBool::new(false),
+            saved_starts: Mutex::default(),
             warned_of_deletions: Mutex::default(),
             controller: cluster.controller.another("tier"),
         }
@@ -73,12 +79,26 @@ impl Work {
 
     /// Returns whether another cluster is known to own the objects.
     pub(super) fn is_fenced(&self) -> bool {
-        self.fenced.load(Ordering::Relaxed)
+        self.tier.fenced.load(Ordering::Relaxed)
     }
 
-    /// Returns the rules of a partition that this broker leads, unless the broker is fenced.
+    /// Returns whether this cluster is, or may be, a stale copy.
+    pub(super) fn is_in_doubt(&self) -> bool {
+        matches!(self.tier.standing(), Standing::Stale | Standing::Watching)
+    }
+
+    pub(super) fn folder(&self, partition: TierPartition) -> PartitionFolder<'_> {
+        PartitionFolder { storage: &self.tier.objects, partition }
+    }
+
+    /// Returns the rules of a partition that this broker leads, unless it must leave the store alone.
     pub(super) fn rules_of_led(&self, partition: &Partition) -> Option<TierRules> {
-        let rules = self.storage.registry().by_id(partition.topic_id()).filter(|_| !self.is_fenced())?.tier_rules;
+        let rules = self
+            .storage
+            .registry()
+            .by_id(partition.topic_id())
+            .filter(|_| !self.is_fenced() && !self.is_in_doubt())?
+            .tier_rules;
         // A log takes changed settings a moment before its topic shows them.
         (partition.leads().is_ok() && rules.tiering.is_some() == partition.view().is_tiered()).then_some(rules)
     }
@@ -94,19 +114,56 @@ impl Work {
 
     /// Returns true once the image has all that the active controller had committed before this call.
     pub(super) async fn confirm_image(&self) -> bool {
+        self.catch_up_image().await.is_ok()
+    }
+
+    /// Like [`Work::confirm_image`], with the reason of a failure.
+    pub(super) async fn catch_up_image(&self) -> Result<(), LedgerError> {
         let partitions = vec![RequestPartitionData { partition_index: 0 }];
         let topic = RequestTopicData { topic_name: crate::cluster::peers::TOPIC.into(), partitions };
         let request = DescribeQuorumRequest { topics: vec![topic] };
         let reply = self.controller.call(&request, self.host.clock.monotonic() + CONFIRMATION_MAX).await;
-        let end = reply.ok().and_then(|reply| {
-            let response = reply.body().ok()?;
-            let quorum = response.topics.first()?.partitions.first()?;
-            (quorum.error_code == 0 && quorum.high_watermark > 0).then_some(Offset(quorum.high_watermark))
-        });
-        let Some(end) = end else { return false };
+        let reply = reply.map_err(unanswered)?;
+        let response = reply.body().map_err(unanswered)?;
+        check(response.error_code)?;
+        let quorum = response.topics.first().and_then(|topic| topic.partitions.first());
+        let quorum = quorum.filter(|quorum| quorum.error_code == 0 && quorum.high_watermark > 0);
+        let end = Offset(quorum.ok_or_else(|| unanswered("it is being elected"))?.high_watermark);
         let followed = self.cluster.control.membership.until_followed(end.plus(-1));
-        self.host.within(CONFIRMATION_MAX, followed).await.is_some_and(|followed| followed.is_ok())
+        let followed = self.host.within(CONFIRMATION_MAX, followed).await.and_then(Result::ok);
+        followed.map(drop).ok_or_else(|| unanswered("its metadata has not arrived"))
     }
+
+    /// Commits one of this broker's [`ottla_metadata::tier_notes`].
+    pub(super) async fn note(&self, name: &str, text: &str) -> Result<(), LedgerError> {
+        let resource = AlterConfigsResource {
+            resource_type: ConfigResource::BROKER,
+            resource_name: self.cluster.config.node_id.to_string().into(),
+            configs: vec![AlterableConfig { name: name.into(), config_operation: 0, value: Some(text.into()) }],
+        };
+        let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+        let reply =
+            self.controller.call(&request, self.host.clock.monotonic() + CONFIRMATION_MAX).await.map_err(unanswered)?;
+        let response = reply.body().map_err(unanswered)?;
+        check(response.responses.first().ok_or_else(|| unanswered("its response is empty"))?.error_code)
+    }
+}
+
+fn check(code: i16) -> Result<(), LedgerError> {
+    match ErrorCode::from_code(code) {
+        ErrorCode::NONE => Ok(()),
+        code @ (ErrorCode::CLUSTER_AUTHORIZATION_FAILED | ErrorCode::POLICY_VIOLATION | ErrorCode::INVALID_CONFIG) => {
+            Err(LedgerError::Denied(format!(
+                "the controller returns {}; allow the principal of the brokers Describe and AlterConfigs on the cluster",
+                code.name()
+            )))
+        }
+        code => Err(unanswered(code.name())),
+    }
+}
+
+fn unanswered(why: impl std::fmt::Display) -> LedgerError {
+    LedgerError::Unavailable(format!("the active controller fails: {why}"))
 }
 
 /// Returns the key of a partition.

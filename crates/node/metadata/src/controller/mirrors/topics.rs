@@ -6,13 +6,13 @@
 //! ```
 
 use ottla_host::CollectTree;
-use ottla_messages::records::metadata::{MetadataRecord, PartitionRecord};
 use ottla_wire::Uuid;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, PartitionIndex};
 
 use super::{Records, own, wrong};
 use crate::controller::Refusal;
+use crate::controller::epochs::raised;
 use crate::image::{Image, Partition, Topic};
 use crate::internal::may_tier;
 use crate::mirror::{
@@ -173,19 +173,4 @@ fn seal(image: &Image, topic: &Topic, present: &MirrorTopic, sealed: &str, after
     }
     let jumped = |partition: &Partition| LeaderEpoch(partition.leader_epoch.0.saturating_add(EPOCH_JUMP));
     done.into_iter().map(|(index, partition)| raised(image, topic, *index, partition, jumped(partition))).collect()
-}
-
-/// Returns the whole record of a partition in a new leader epoch. A PartitionChangeRecord could only add one to it.
-fn raised(
-    image: &Image,
-    topic: &Topic,
-    index: PartitionIndex,
-    partition: &Partition,
-    epoch: LeaderEpoch,
-) -> MetadataRecord<'static> {
-    MetadataRecord::Partition(PartitionRecord {
-        leader_epoch: epoch.0,
-        partition_epoch: partition.partition_epoch.saturating_add(1),
-        ..partition.to_record(topic.id, index, image.metadata_version())
-    })
 }

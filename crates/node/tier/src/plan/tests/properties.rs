@@ -97,7 +97,7 @@ proptest! {
             lineage: lineage(0, END),
             epoch: LeaderEpoch(3),
             segments: Vec::new(),
-            copying: None,
+            uncopied: Vec::new(), copying: None,
             rules,
             leftover_delay: DELAY,
             now: WallClock(2000),

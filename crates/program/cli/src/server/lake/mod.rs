@@ -99,11 +99,15 @@ fn add_bucket_of_tiers(all: &Settings, settings: &mut Settings) {
     let prefix = all.get("remote.log.storage.manager.impl.prefix").map_or("rsm.config.", |prefix| prefix.trim());
     let tiers = |name: &str| all.get(&format!("{prefix}storage.{name}")).map(|value| value.trim().to_owned());
     let is_tiered = all.get("remote.log.storage.system.enable").is_some_and(|text| is_true(text));
-    let Some(bucket) =
-        tiers("s3.bucket.name").filter(|_| is_tiered && !settings.contains_key("ottla.lake.s3.endpoint.url"))
-    else {
-        return;
-    };
+    let buckets = [("s3", "s3.bucket.name"), ("gs", "gcs.bucket.name"), ("az", "azure.container.name")];
+    let bucket = buckets.iter().find_map(|(scheme, name)| Some(format!("{scheme}://{}", tiers(name)?)));
+    let own_servers = ["ottla.lake.s3.endpoint.url", "ottla.lake.gcs.", "ottla.lake.azure."];
+    let has_server = settings.keys().any(|name| own_servers.iter().any(|start| name.starts_with(start)));
+    let Some(bucket) = bucket.filter(|_| is_tiered && !has_server) else { return };
+    // Both spell the settings of Google and Azure alike.
+    for row in LakeConfig::rows().filter(|row| own_servers[1..].iter().any(|start| row.name.starts_with(start))) {
+        settings.extend(row.name.strip_prefix("ottla.lake.").and_then(tiers).map(|value| (row.name.to_owned(), value)));
+    }
     let has_keys = settings.contains_key("ottla.lake.s3.access.key.id");
     for (own, theirs) in OF_TIERS.into_iter().filter(|(_, theirs)| !(has_keys && theirs.starts_with("aws."))) {
         if let Some(value) = tiers(theirs) {
@@ -112,7 +116,7 @@ fn add_bucket_of_tiers(all: &Settings, settings: &mut Settings) {
     }
     let key_prefix = all.get(&format!("{prefix}key.prefix")).map_or("", |text| text.trim());
     if !settings.contains_key("ottla.lake.catalog.uri") {
-        settings.entry(LakeConfig::LOCATION.to_owned()).or_insert_with(|| format!("s3://{bucket}/{key_prefix}lake"));
+        settings.entry(LakeConfig::LOCATION.to_owned()).or_insert_with(|| format!("{bucket}/{key_prefix}lake"));
     }
 }
 

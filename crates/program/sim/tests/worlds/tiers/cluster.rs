@@ -4,6 +4,7 @@ use super::tripwire::{Tripwire, Wire};
 use ottla_broker::Broker;
 use ottla_client::Client;
 use ottla_client::admin::{Configs, Topic};
+use ottla_host::Disk;
 use ottla_metadata::BrokerConfig;
 use ottla_objects::testing::{Faults, FaultyStore, MemoryStore};
 use ottla_raft::format::{Plan, Quorum, format};
@@ -67,6 +68,17 @@ impl Cluster {
         cluster
     }
 
+    /// Returns stopped nodes with a snapshot of these disks. They reach the store, but not these nodes.
+    pub(super) fn snapshot(&self, suffix: &str) -> Cluster {
+        let copy_of = |original: &Node| {
+            let node = self.sim.node(&format!("{}-{suffix}", original.name()));
+            copy_folder(&*original.host().disk, &*node.host().disk, Path::new(DIR));
+            self.nodes.iter().for_each(|live| self.sim.network().block(&node, live));
+            node
+        };
+        Cluster { nodes: self.nodes.iter().map(copy_of).collect(), wire: Arc::default(), ..self.clone() }
+    }
+
     fn format(&self, at: usize) {
         let plan = Plan {
             cluster_id: "AAAAAAAAAAAAAAAAAAAAAQ".to_owned(),
@@ -88,13 +100,13 @@ impl Cluster {
     pub(super) fn config(&self, at: usize, last: &str) -> BrokerConfig {
         let voters: Vec<_> =
             self.nodes.iter().zip(1..).map(|(node, id)| format!("{id}@{}:9093", node.name())).collect();
-        let own = format!("node.id={} advertised.listeners=PLAINTEXT://{}:9092", at + 1, NAMES[at]);
+        let own = format!("node.id={} advertised.listeners=PLAINTEXT://{}:9092", at + 1, self.nodes[at].name());
         let all =
             format!("{SETTINGS} {own} controller.quorum.voters={} {} {last}", voters.join(","), self.further.lock());
         BrokerConfig::parse(&pairs(&all).map(|(name, value)| (name.into(), value.into())).collect()).unwrap()
     }
 
-    fn run(&self, at: usize) {
+    pub(super) fn run(&self, at: usize) {
         let config = self.config(at, "");
         let host = self.nodes[at].host();
         // Requests that the store holds back outlive the broker that has sent them.
@@ -112,12 +124,14 @@ impl Cluster {
         self.run(at);
     }
 
-    /// Kills a node, and starts it again without a file or folder of its log directory.
-    pub(super) fn restart_without(&self, at: usize, name: &str) {
+    /// Kills a node, and starts it again without some files or folders of its log directory.
+    pub(super) fn restart_without(&self, at: usize, names: &str) {
         self.nodes[at].restart();
         let disk = self.nodes[at].host().disk;
-        let path = Path::new(DIR).join(name);
-        disk.remove_dir_all(&path).or_else(|_| disk.remove_file(&path)).unwrap();
+        for path in names.split(' ').map(|name| Path::new(DIR).join(name)) {
+            let is_dir = disk.stat(&path).unwrap().is_some_and(|stat| stat.is_dir);
+            if is_dir { disk.remove_dir_all(&path) } else { disk.remove_file(&path) }.unwrap();
+        }
         self.run(at);
     }
 
@@ -170,6 +184,18 @@ impl Cluster {
         while !holds().await {
             assert!(self.sim.now() < deadline, "it does not come true that {what}");
             self.sim.sleep(SECOND / 2).await;
+        }
+    }
+}
+
+fn copy_folder(source: &dyn Disk, target: &dyn Disk, folder: &Path) {
+    target.create_dir_all(folder).unwrap();
+    for entry in source.list(folder).unwrap() {
+        let path = folder.join(&entry.name);
+        if entry.is_dir {
+            copy_folder(source, target, &path);
+        } else {
+            target.replace(&path, &source.read(&path, 1 << 30).unwrap().unwrap(), false).unwrap();
         }
     }
 }

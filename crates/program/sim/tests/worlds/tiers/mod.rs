@@ -6,6 +6,8 @@
 
 mod checks;
 mod cluster;
+pub(crate) mod copies;
+mod losses;
 mod scenes;
 mod starts;
 mod story;

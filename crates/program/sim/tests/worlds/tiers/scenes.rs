@@ -35,6 +35,15 @@ pub(super) fn play(nodes: usize, further: &'static str, story: impl AsyncFnOnce(
 }
 
 impl Scene {
+    /// Starts the nodes of a snapshot, and connects to them.
+    pub(super) async fn of_snapshot(cluster: Cluster) -> Scene {
+        (0..cluster.nodes.len()).for_each(|at| cluster.run(at));
+        // Until its brokers have registered, its metadata has the addresses of the original.
+        cluster.sim.sleep(20 * SECOND).await;
+        let client = cluster.client(&format!("client-{}", cluster.nodes[0].name())).await;
+        Scene { producer: client.producer().start().await.unwrap(), cluster, client }
+    }
+
     /// Writes each word as a record in a segment of its own.
     pub(super) async fn write(&self, words: &str) {
         for word in words.split(' ') {

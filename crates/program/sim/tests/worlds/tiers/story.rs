@@ -31,7 +31,7 @@ const FOREIGN: &str = "theirs/gone-AAAAAAAAAAAAAAAAAAAAAg/0/00000000000000000000
 
 const ROUGH: NetRates =
     NetRates { delay_min: Duration::from_millis(1), delay_max: Duration::from_millis(10), reset: 1_000, partial: 0 };
-const FAULTY: Rates = Rates {
+pub(super) const FAULTY: Rates = Rates {
     busy: 30,
     lost_response: 30,
     late: 20,

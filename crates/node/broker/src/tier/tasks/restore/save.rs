@@ -5,6 +5,7 @@
 use super::claim;
 use crate::coordinators::Coordinators;
 use crate::storage::threads::on_thread;
+use crate::tier::noted;
 use crate::tier::tasks::work::Work;
 use ottla_coordinator::group::{Answer, Command, Groups};
 use ottla_coordinator::runtime::Shard;
@@ -60,7 +61,7 @@ pub(in crate::tier::tasks) async fn keep_saving(work: &Work, coordinators: &Coor
             refreshed = clock.monotonic();
         }
         saved.save_metadata(work, &bucket).await;
-        if clock.monotonic() >= offsets_due && claim::confirm(work).await.is_ok() {
+        if clock.monotonic() >= offsets_due && claim::read(work).await.is_ok() {
             offsets_due = clock.monotonic() + interval.saturating_mul(INTERVALS);
             saved.save_offsets(work, &bucket, coordinators).await;
         }
@@ -91,7 +92,11 @@ impl Saved {
         let image = work.cluster.image_cell.load_full();
         let storage = work.storage.clone();
         let shown = image.clone();
-        let convert = move || SavedMetadata::of(&shown, |topic| TierRules::of(&storage.topic_config(&shown, topic)));
+        let convert = move || {
+            SavedMetadata::of(&shown, |topic| {
+                noted::agreed(&shown, &topic.name, TierRules::of(&storage.topic_config(&shown, topic)))
+            })
+        };
         let metadata = on_thread(&work.host, THREAD, convert).await;
         if self.metadata.as_ref() != Some(&metadata) {
             // After a failed request, the object may have either content.
@@ -112,7 +117,9 @@ impl Saved {
             let mut hasher = DefaultHasher::new();
             offsets.hash(&mut hasher);
             let hash = hasher.finish();
-            if before.get(&index) == Some(&hash) || bucket.save_offsets(index, &offsets).await.is_ok() {
+            if before.get(&index) == Some(&hash)
+                || claim::ask_guard(work).await.is_ok() && bucket.save_offsets(index, &offsets).await.is_ok()
+            {
                 self.offsets.insert(index, hash);
             }
         }
