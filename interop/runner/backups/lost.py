@@ -35,13 +35,13 @@ class Story:
         old.create("avro", 2)
         for topic in ("jobs", "lines", "last"):
             old.create(topic, 1)
+        old.create("bulk", 3)
         equal(old.register("avro"), 1)
         old.produce("avro", EDGES)
         records.write(old, "jobs", [str(number) for number in range(10)], 1)
         old.tool("consumer-groups", "--group", "readers", "--topic", "jobs", "--reset-offsets", "--to-offset", "7", "--execute")
         old.tool("configs", "--alter", "--group", "workers", "--add-config", "share.auto.offset.reset=earliest")
         old.tool("console-share-consumer", "--topic", "jobs", "--group", "workers", "--max-messages", "10")
-        records.write(old, "jobs", ["10"], 1)
         self.file.write_text("".join(f"{number}\n" for number in range(LINES)))
         call("PUT", f"{old.worker}/connectors/lines/config", {"connector.class": "FileStreamSource", "file": str(self.file), "topic": "lines"})
         until("the connector has read its file", lambda: len(records.values(old, "lines", 1)[0]) == LINES)
@@ -52,19 +52,27 @@ class Story:
         load = records.Mixed(old, "mixed", "table")
         for step in (load.write, load.transact, load.transact, load.transact):
             step()
+        until("each broker has written a pack of one point", self._is_shared, pause_s=2)
         with repeated(load.write, load.transact, pause_s=0.05):
             for node in random.Random(1).choices(old.nodes, k=self.kills):
                 old.restart(node)
         load.finish()
         self.promised = _values(old, "mixed")
         self.table = _table(old)
-        self.ends = {topic: old.ends(topic) for topic in ("mixed", "avro", "jobs", "lines")}
+        self.ends = {topic: old.ends(topic) for topic in ("mixed", "avro", "jobs", "lines", "bulk")}
         # The second point that ends from now on has begun after now.
         for count in (1, 2):
             records.write(old, "last", ["x"], 1)
             self._until_listed(old, ["last", "1", str(count)])
         old.cluster.kill()
         contains(old.tool("backup", "--from", self.location, "--verify"), "All points are whole")
+
+    def _is_shared(self) -> bool:
+        states = [pack.name.split("-")[0] for pack in pathlib.Path(self.location).glob("*/packs/0*")]
+        if any(states.count(state) >= len(self.old.nodes) for state in states):
+            return True
+        self.old.produce("bulk", ({"value": bytes(500_000), "partition": number % 3} for number in range(15)))
+        return False
 
     def _until_listed(self, site: Platform, words: list[str]) -> None:
         def listing() -> str:
@@ -111,6 +119,7 @@ class Story:
         return processes.output(cache.java("tools", f"org.apache.kafka.tools.consumer.{tool}", "--bootstrap-server", self.new.address, *words)).split()
 
     def java(self) -> None:
+        records.write(self.new, "jobs", ["10"], 1)
         equal(self._java("ConsoleConsumer", "--topic", "jobs", "--group", "readers", "--max-messages", "4"), ["7", "8", "9", "10"])
         equal(self._java("ConsoleShareConsumer", "--topic", "jobs", "--group", "workers", "--max-messages", "1"), ["10"])
 

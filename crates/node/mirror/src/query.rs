@@ -4,7 +4,7 @@ use crate::settings::Filter;
 use ottla_client::admin::{
     self, ByPartition, ConfigKind, GroupListing, LogOffsets, Setting, SettingSource, ShareOffsets,
 };
-use ottla_client::{Admin, CallError, Committed, Groups, Offsets, RequestError, TopicPartition};
+use ottla_client::{Admin, At, CallError, Committed, Groups, Offsets, RequestError, TopicPartition};
 use ottla_host::CollectTree;
 use ottla_metadata::settings::describe::Configs;
 use ottla_wire::ErrorCode;
@@ -139,9 +139,20 @@ pub async fn groups(admin: &Admin, filter: &Filter) -> Result<Vec<Group>, Reques
 /// # Errors
 /// Its coordinator refuses or does not respond.
 pub async fn share_offsets(admin: &Admin, group: &str) -> Result<GroupOffsets, RequestError> {
-    let found = or_none(admin.describe(ShareOffsets::of(group)).await)?;
-    let start = |offset| Committed { offset, ..Committed::default() };
-    Ok(found.into_iter().filter_map(|(place, found)| Some((place, start(found.start?)))).collect_tree())
+    let mut found = or_none(admin.describe(ShareOffsets::of(group)).await)?;
+    // The stored start trails the last acknowledgement. A group without lag has finished all records below an earlier end.
+    let idle: Vec<_> = found.iter().filter(|(_, found)| found.lag == Some(0)).map(|(place, _)| place.clone()).collect();
+    let ends = offsets(admin, LogOffsets::of(idle, At::Latest).committed()).await?;
+    if !ends.is_empty() {
+        found = or_none(admin.describe(ShareOffsets::of(group)).await)?;
+    }
+    let mut starts = GroupOffsets::new();
+    for (place, found) in found {
+        let finished = ends.get(&place).and_then(|end| end.as_ref().ok()).filter(|_| found.lag == Some(0));
+        let start = found.start.max(finished.copied());
+        starts.extend(start.map(|offset| (place, Committed { offset, ..Committed::default() })));
+    }
+    Ok(starts)
 }
 
 /// Counts a group that does not exist as one without offsets.

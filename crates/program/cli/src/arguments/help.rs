@@ -30,7 +30,10 @@ const GROUPS: [Group; 10] = [
         heading: "Commands to operate a cluster",
         names: "storage cluster metadata-quorum features balance drain safe-to-stop reassign-partitions leader-election",
     },
-    Group { heading: "Commands to copy a cluster", names: "backup restore migrate cluster-mirrors connect-mirror-maker" },
+    Group {
+        heading: "Commands to copy a cluster",
+        names: "backup restore migrate cluster-mirrors connect-mirror-maker",
+    },
     Group { heading: "Commands to secure a cluster", names: "secure acls delegation-tokens" },
     Group {
         heading: "Commands to find a problem",

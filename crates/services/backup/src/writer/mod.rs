@@ -220,15 +220,19 @@ impl Writer {
     /// Shows a failure, lets the other writers go first, and pauses.
     async fn fail(&self, error: &BackupError, pauses: &mut Pauses) {
         let host = self.backups.host();
+        let pause = pauses.next_pause();
         if !matches!(error, BackupError::Superseded) {
             let mut own = self.board.report.lock();
             let problem = Some(Problem { text: error.to_string(), is_retriable: error.is_retriable() });
-            if own.problem != problem {
+            // Every start and change of a leader may cost one attempt.
+            if own.problem.is_none() && error.is_retriable() {
+                tracing::info!(%error, "the backup in {} tries again", self.backups.location());
+            } else if own.problem != problem || pause < PAUSE.longest {
                 tracing::warn!(%error, "this writer adds no point to the backup in {}, and tries again", self.backups.location());
             }
             own.problem = problem;
             own.since_ms = host.clock.wall().0;
         }
-        host.sleep(pauses.next_pause()).await;
+        host.sleep(pause).await;
     }
 }

@@ -212,6 +212,10 @@ impl Rewrite {
             }
         }
         if let Some(error) = damage {
+            // A pack that is away as a whole may come back, so it stays in the state.
+            if !ledger.archive.has_pack(Some(pack)).await {
+                return Err(error);
+            }
             ledger.record(format!("Topics are copied anew, because {error}. Earlier points lack those records."));
         }
         ledger.state.packs.retain(|other| *other != pack);

@@ -87,8 +87,8 @@ fn deleted(place: &PageAddress, location: &str, summary: &Summary) -> Markup {
             tr { td.name { (visible(&topic.name)) } td { (second(WallClock(topic.missed_ms))) } (button(place, location, &topic.name, topic.last_point_ms)) }
         }
     };
-    let columns = [Column::text("Deleted topic"), Column::text("Gone by"), Column::text("Action")];
-    html! { @if !summary.deleted.is_empty() { (table::plain(&columns, rows)) } }
+    let columns = [Column::text("Topic"), Column::text("Gone by"), Column::text("Action")];
+    html! { @if !summary.deleted.is_empty() { h2 { "Deleted topics" } (table::plain(&columns, rows)) } }
 }
 
 fn points(place: &PageAddress, location: &str, summary: &Summary) -> Markup {
@@ -103,6 +103,7 @@ fn points(place: &PageAddress, location: &str, summary: &Summary) -> Markup {
         (row(html! { "Oldest" }, summary.oldest_ms))
     };
     html! {
+        h2 { "Points" }
         (table::plain(&[Column::text("Point"), Column::text("Complete by"), Column::text("Action")], rows))
         p.quiet { "A restore also takes any time between them." }
     }
