@@ -109,7 +109,7 @@ def iam(folder: pathlib.Path) -> None:
 
 
 def _registry(version: dict[str, Any], paths: dict[str, object]) -> Any:
-    """Returns the handler of a registry with one version, whose subject says how it serves `GET /schemas`."""
+    """Returns the handler of a registry whose subject says how it serves `GET /schemas`. That list lacks the deleted version 2."""
     class Registry(http.server.BaseHTTPRequestHandler):
         def log_message(self, *_: Any) -> None:
             pass
@@ -119,7 +119,9 @@ def _registry(version: dict[str, Any], paths: dict[str, object]) -> Any:
             query = dict(urllib.parse.parse_qsl(url.query))
             subject = version["subject"]
             found = [version] if subject == "unpaged" or not ("subjectPrefix" in query or int(query.get("offset", 0))) else []
-            served = paths | {"/subjects": [subject for _ in found], f"/subjects/{subject}/versions": [1], f"/subjects/{subject}/versions/1": version}
+            served = paths | {"/subjects": [subject for _ in found], f"/subjects/{subject}/versions": [1, 2] if "deleted" in query else [1],
+                              f"/subjects/{subject}/versions/1": version,
+                              f"/subjects/{subject}/versions/2": version | {"version": 2, "id": 1, "schema": '"long"'}}
             served |= {} if subject == "absent" else {"/schemas": found}
             body = json.dumps(served.get(url.path, {})).encode()
             self.send_response(200 if url.path in served else 404)
@@ -144,6 +146,7 @@ def registries(folder: pathlib.Path) -> None:
                 _migrate(target, source.address, f"schema.registry.url=http://127.0.0.1:{port}\ntarget.schema.registry.url={own}")
             assert call(own, f"/config/{subject}").get("compatibilityLevel") == level
         assert subject in call(own, f"/schemas/ids/{number}")["schema"]
+        assert [call(own, f"/subjects/{subject}/versions{query}") for query in ("", "?deleted=true")] == [[1], [1, 2]]
 
 
 def hidden(folder: pathlib.Path) -> None:

@@ -87,7 +87,7 @@ kinds! {
     Quota, "quota", Note, "These quotas were set here, and differ from the source's", "";
     MissingUser, "missing-user", Note, "SCRAM passwords cannot be copied. Set them here with `ottla configs` for these users", "";
     ExtraUser, "extra-user", Note, "These users have a SCRAM password only here", "";
-    UncopiedRegistry, "uncopied-registry", Note, "The source has a schema registry, which is not copied without schema.registry.url", "";
+    UncopiedRegistry, "uncopied-registry", Note, "The source has a schema registry, which is not copied without schema.registry.url. Its topic is", "";
     SchemaText, "schema-text", Note, "These schema ids have another text here", "";
     ExtraSchema, "extra-schema", Note, "These versions are deleted or absent on the source, but exist here", "";
     ReadOnlySubject, "read-only-subject", Note, "These parts of the registry are read-only in only one cluster", "Set them with PUT /mode after the switch.";

@@ -1,13 +1,13 @@
 //! Reads all of a registry.
 //!
 //! Only `GET /subjects` and the calls below it exist everywhere. `GET /schemas` saves most requests, but Redpanda and
-//! Confluent before 6.0 lack it. Karapace ignores its pages, and a registry without contexts takes `:*:` literally.
+//! Confluent before 6.0 lack it. Karapace ignores its pages and leaves out deleted versions, whose ids records still have.
+//! A registry without contexts takes `:*:` literally.
 
 use super::facts::{Config, Schemas, Version};
 use super::rest::{Registry, scoped};
 use crate::status::Trouble;
 use futures_util::future::try_join_all;
-use ottla_host::CollectTree;
 use ottla_net::http::escape;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -40,19 +40,17 @@ pub(crate) async fn versions(registry: &Registry) -> Result<Vec<Version>, Troubl
     let subjects = of_all_contexts(registry, "/subjects?deleted=true", String::clone).await?;
     let subjects = subjects.ok_or_else(|| registry.trouble(&"it does not serve GET /subjects"))?;
     let key = |version: &Version| (version.subject.clone(), version.version);
-    let mut all = of_all_contexts(registry, "/schemas?deleted=true", key).await?.unwrap_or_default();
-    // In this order, a version that is registered between the two listings does not count as deleted.
-    let live = of_all_contexts(registry, "/schemas?deleted=false", key).await?.unwrap_or_default();
-    for (key, version) in &mut all {
-        version.is_deleted = !live.contains_key(key);
+    let listed = of_all_contexts(registry, "/schemas?deleted=false", key).await?.unwrap_or_default();
+    let mut versions = Vec::new();
+    for some in subjects.into_keys().collect::<Vec<_>>().chunks(AT_ONCE) {
+        versions.extend(
+            try_join_all(some.iter().map(|subject| of_subject(registry, subject, &listed)))
+                .await?
+                .into_iter()
+                .flatten(),
+        );
     }
-    let listed: BTreeSet<&String> = all.values().map(|version| &version.subject).collect_tree();
-    let unlisted: Vec<String> = subjects.into_keys().filter(|subject| !listed.contains(subject)).collect();
-    for some in unlisted.chunks(AT_ONCE) {
-        let found = try_join_all(some.iter().map(|subject| of_subject(registry, subject))).await?;
-        all.extend(found.into_iter().flatten().map(|version| (key(&version), version)));
-    }
-    Ok(all.into_values().collect())
+    Ok(versions)
 }
 
 async fn of_all_contexts<K: Ord, T: DeserializeOwned>(
@@ -86,13 +84,27 @@ async fn pages<K: Ord, T: DeserializeOwned>(
     Err(registry.trouble(&format_args!("it lists more than {ENTRIES_MAX} entries")))
 }
 
-async fn of_subject(registry: &Registry, subject: &str) -> Result<Vec<Version>, Trouble> {
+/// Returns the versions of a subject. `listed` has live versions that need no request.
+async fn of_subject(
+    registry: &Registry,
+    subject: &str,
+    listed: &BTreeMap<(String, i32), Version>,
+) -> Result<Vec<Version>, Trouble> {
     let path = format!("/subjects/{}/versions", escape(subject));
-    let all: BTreeSet<i32> = registry.get(&format!("{path}?deleted=true")).await?.unwrap_or_default();
+    let all: Option<BTreeSet<i32>> = registry.get(&format!("{path}?deleted=true")).await?;
+    let all = all.ok_or_else(|| registry.trouble(&format_args!("it lists subject {subject}, but not its versions")))?;
+    let known = |number: &i32| listed.get(&(subject.to_owned(), *number)).cloned();
+    if let Some(versions) = all.iter().map(known).collect() {
+        return Ok(versions);
+    }
+    // In this order, a version that is registered between the two requests does not count as deleted.
     let live: BTreeSet<i32> = registry.get(&path).await?.unwrap_or_default();
     let mut versions = Vec::new();
     for number in all.union(&live) {
-        let found: Option<Version> = registry.get(&format!("{path}/{number}?deleted=true")).await?;
+        let found = match known(number) {
+            None => registry.get(&format!("{path}/{number}?deleted=true")).await?,
+            known => known,
+        };
         let absent =
             || registry.trouble(&format_args!("it lists version {number} of {subject}, but does not serve it"));
         versions.push(Version { is_deleted: !live.contains(number), ..found.ok_or_else(absent)? });

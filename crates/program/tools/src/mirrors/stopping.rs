@@ -17,7 +17,7 @@ const REPORTED_WITHIN: Duration = Duration::from_secs(7);
 const RELEASED_WITHIN: Duration = Duration::from_secs(30);
 
 /// What holds for the registry afterwards.
-const RELEASED: &str = "The schema registry takes new schemas again. Those that the source got in the last 30 s of the \
+pub(super) const RELEASED: &str = "The schema registry takes new schemas again. Those that the source got in the last 30 s of the \
     copy may be missing, and their ids stay unused here.";
 
 /// Stops the topics of a view, and returns when they are writable.

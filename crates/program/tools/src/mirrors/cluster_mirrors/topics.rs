@@ -77,7 +77,7 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
     if !was_included {
         matching(target, name, selected)?;
     }
-    let last_report = target.snapshot().ok().and_then(|reports| reports.sync(name));
+    let before = target.snapshot().unwrap_or_default();
     stopping::retire_patterns(target, name, selected)?;
     let mut view = target.view(name, selected)?;
     view.topics.retain(|topic| topic.settings.state != State::Stopped);
@@ -95,12 +95,14 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
         // A stop cannot be undone, and the line above names only the first topics.
         view.topics.iter().for_each(|topic| output::note(format_args!("Topic {} is no longer a copy.", topic.name)));
         print_losses(&view);
-        print_differences(last_report.as_ref(), selected);
+        print_differences(before.sync(name).as_ref(), selected);
         let names: Vec<String> = view.topics.iter().map(|topic| ottla_java::pattern::quote(&topic.name)).collect();
         let stopped = Patterns::parse("--topics", &names.join(",")).map_err(Failure::of)?;
         stopping::aborted(target, name, &stopped)?.iter().for_each(output::line);
     }
-    stopping::release_registry(target, name)?.into_iter().for_each(output::line);
+    // The sync task may have released the registry already.
+    let released = before.holds_registry(name).then(|| stopping::RELEASED.to_owned());
+    stopping::release_registry(target, name)?.or(released).into_iter().for_each(output::line);
     Ok(())
 }
 
@@ -132,6 +134,12 @@ fn print_losses(view: &MirrorView) {
         output::line(format_args!(
             "It is unknown how many records are missing in {}.",
             listed(unknown.into_iter().map(why))
+        ));
+    }
+    for topic in view.topics.iter().filter(|topic| topic.name.contains("connect") && topic.name.contains("offset")) {
+        output::line(format_args!(
+            "The positions of source connectors in {} may be ahead of their output. Rewind them by the lag.",
+            topic.name
         ));
     }
 }
