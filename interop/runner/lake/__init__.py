@@ -29,7 +29,8 @@ def _tell(site: LakeSite, options: argparse.Namespace, tally: Tally) -> bool:
 def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `lake-short`: the stories on one node with a directory."""
     with running(folder / "open") as site, running(folder / "token", settings={"ottla.lake.token": "secret"}) as guarded:
-        return _tell(site, options, tally) & tally.check(f"lake: {stories.token.__doc__}", lambda: stories.token(guarded))
+        return all([_tell(site, options, tally), tally.check(f"lake: {stories.token.__doc__}", lambda: stories.token(guarded)),
+                    tally.check("lake: random records are rebuilt from their rows", lambda: random_records.check(site, 0))])
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

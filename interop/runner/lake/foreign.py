@@ -131,24 +131,29 @@ def changes(folder: pathlib.Path) -> None:
         def table() -> Any:
             return client.load_table("kafka.shared")
 
-        def rows_after(record: dict[str, Any]) -> list[Any]:
+        wanted: list[dict[str, Any]] = []
+
+        def add(record: dict[str, Any], row: dict[str, Any]) -> None:
             site.send("shared", [json.dumps(record)])
             site.wait("shared")
-            return [values(row) for row in ordered(table().scan().to_arrow().to_pylist())]
+            wanted.append(row)
+            found = [values(row) for row in ordered(table().scan().to_arrow().to_pylist())]
+            assert found == wanted, found
 
         site.create("shared")
-        rows_after({"a.b": 1, "price": 4})
+        add({"a.b": 1, "price": 4}, {"a_b": 1, "price": 4})
         first = table().current_snapshot().snapshot_id
         assert table().properties["write.metadata.delete-after-commit.enabled"] == "true"
         table().update_schema().update_column("a_b", doc="A comment").rename_column("price", "cost").commit()
         table().update_spec().add_identity("_kafka_partition").commit()
-        wanted = [{"a_b": 1, "cost": 4}, {"a_b": 2, "cost": 4.5}, {"cost": 1}]
-        assert rows_after({"a.b": 2, "price": 4.5}) == wanted[:2]
-        assert table().schema().find_field("a_b").doc == "A comment" and table().spec().fields
+        wanted[0] = {"a_b": 1, "cost": 4}
+        add({"a.b": 2, "price": 4.5}, {"a_b": 2, "cost": 4.5})
+        assert table().schema().find_field("a_b").doc == "A comment" and table().spec().fields, table().metadata
         table().manage_snapshots().rollback_to_snapshot(first).commit()
-        assert rows_after({"price": 1}) == wanted
+        add({"price": 1}, {"cost": 1})
         table().manage_snapshots().create_branch(table().current_snapshot().snapshot_id, "audit").commit()
-        assert rows_after({"a.b": 0.5}) == [*wanted, {"a_b__double": 0.5}] and "a.b is in the columns" in site.report("shared")
+        add({"a.b": 0.5}, {"a_b__double": 0.5})
+        assert "a.b is in the columns" in site.report("shared"), site.report("shared")
         other, own = (folder / "lake" / "shared" / "metadata" / f"0000{number}-a.metadata.json" for number in (1, 2))
         for path, owner in (other, "other"), (own, str(table().metadata.table_uuid)):
             path.write_text(json.dumps({"table-uuid": owner, "last-updated-ms": 1, "format-version": 2}))

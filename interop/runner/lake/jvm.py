@@ -72,11 +72,13 @@ class Judges:
         with running(folder, settings=settings) as site:
             site.create("shared", "cleanup.policy=compact", ".partition.by=bucket(2, id)", ".commit.interval.ms=2500", ".snapshot.retention.ms=30000")
             newest: dict[int, int] = {}
+            is_retyped = False
 
             def write() -> None:
                 step = max(newest.values(), default=0) + 1
                 keys = [(step * 7 + number) % 100 for number in range(10)]
-                site.send("shared", [(str(key), json.dumps({"id": key, "step": step, "more": {f"f{step // 10}": [1]}})) for key in keys])
+                price = 4.5 if is_retyped else 4
+                site.send("shared", [(str(key), json.dumps({"id": key, "step": step, "more": {f"f{step // 10}": [1]}, "price": price})) for key in keys])
                 newest.update(dict.fromkeys(keys, step))
 
             write()
@@ -94,12 +96,14 @@ class Judges:
             for call in calls:
                 self.spark.sql(f"CALL other.system.{call}").collect()
             head = self.spark.sql("SELECT snapshot_id FROM other.kafka.shared.refs").first()[0]
+            is_retyped = True
             for when in "after a rewrite", "after a rollback":
                 write()
                 site.wait("shared")
                 table = site.readers.catalog(self.url).load_table("kafka.shared")
                 assert sorted((row["id"], row["step"]) for row in table.scan().to_arrow().to_pylist()) == sorted(newest.items()), when
                 assert sorted(tuple(row) for row in self.spark.sql("SELECT id, step FROM other.kafka.shared").collect()) == sorted(newest.items()), when
+                assert {row.price for row in self.spark.table("other.kafka.shared").collect()} == {4, 4.5}, when
                 # Ottla writes the records since then again.
                 self.spark.sql(f"CALL other.system.rollback_to_snapshot('kafka.shared', {head})").collect()
 

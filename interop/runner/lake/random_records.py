@@ -1,4 +1,4 @@
-"""Random JSON, Avro and Protobuf with changing schemas. Each record is rebuilt from the row that two other programs read."""
+"""Random JSON, Avro and Protobuf with changing schemas. Each record is rebuilt from the row that DuckDB reads."""
 import copy
 import dataclasses
 import json
@@ -147,6 +147,11 @@ def _comparable(value: Any) -> Any:
     return (value,) if isinstance(value, bool) else value
 
 
+def _rows(site: LakeSite, topic: str) -> list[Any]:
+    """PyIceberg is no judge here, because it reads a null list of structs as an empty one."""
+    return site.readers.sql(f"SELECT * FROM iceberg_scan('{site.path(topic)}') ORDER BY _kafka_offset")
+
+
 def _compare(topic: str, found: list[Any], sent: list[Any]) -> None:
     for offset, (row, record) in enumerate(zip(found, sent, strict=True)):
         assert _comparable(row) == _comparable(record), f"offset {offset} of {topic} is {_comparable(record)}, and its row {_comparable(row)}"
@@ -169,7 +174,7 @@ def _with_schemas(site: LakeSite, language: str, seed: int) -> None:
             sent.append((version, value))
             payloads.append(heads[number] + (_avro(version, value) if language == "AVRO" else b"\0" + _proto(version, value)))
         _commit(site, topic, payloads, commit)
-    rows = site.rows(topic)
+    rows = _rows(site, topic)
     assert "_kafka_rest" not in rows[0], topic
     found = [{name: value for name, value in row.items() if not name.startswith("_kafka_")} for row in rows]
     _compare(topic, found, [history.expected(version, value) for version, value in sent])
@@ -221,7 +226,7 @@ def _without_schema(site: LakeSite, seed: int) -> None:
         records = [_json(chance, 0) for _ in range(6)]
         sent += records
         _commit(site, topic, [json.dumps(record).encode() for record in records], commit)
-    rows = site.rows(topic)
+    rows = _rows(site, topic)
     table = site.readers.table(site.path(topic))
     bindings = json.loads(table.properties["ottla.fields"])
     _compare(topic, [_with_rest(_rebuilt(table.schema(), row, bindings), json.loads(row.get("_kafka_rest") or "{}")) for row in rows], sent)

@@ -11,7 +11,6 @@ from typing import Any
 
 from ..monitoring.world import scrape
 from ..waiting import until
-from . import random_records
 from .random_records import avro_long, avro_text
 from .readers import values
 from .site import LakeSite
@@ -125,11 +124,6 @@ def exact_types(site: LakeSite) -> None:
     assert len(site.readers.table(site.path("exact")).scan(row_filter=f"hash = '{2**64 - 1}'").to_arrow()) == 1, "the row is in its bucket"
 
 
-def random_values(site: LakeSite) -> None:
-    """each record of random JSON, Avro and Protobuf with changing schemas is rebuilt from its row"""
-    random_records.check(site, 0)
-
-
 def key_versions(site: LakeSite) -> None:
     """a key of Protobuf stays the same when its fields are renamed and added, and an arm without fields shows"""
     site.create("keyed", "cleanup.policy=compact")
@@ -219,4 +213,4 @@ def token(site: LakeSite) -> None:
     assert site.readers.catalog(site.catalog, token="secret").list_namespaces() == []
 
 
-ALL = [wild_json, transactions, avro, other_schemas, exact_types, random_values, key_versions, fixed_types, partitions, catalog, troubles]
+ALL = [wild_json, transactions, avro, other_schemas, exact_types, key_versions, fixed_types, partitions, catalog, troubles]

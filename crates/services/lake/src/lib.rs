@@ -5,6 +5,8 @@
 //!                                                                 └─ plan decides, format has the bytes
 //! ```
 #![forbid(unsafe_code)]
+// The check that an owner is `Send` follows its futures down to the connections of a catalog.
+#![recursion_limit = "256"]
 
 mod catalog;
 mod columns;

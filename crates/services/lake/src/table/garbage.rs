@@ -34,6 +34,10 @@ pub(super) struct Garbage {
 
 impl Garbage {
     pub(super) async fn collect(&mut self, table: &mut Table, retention_ms: i64) -> Result<(), TableError> {
+        // A catalog would let a snapshot expire that has got a tag since the last load.
+        if table.context.catalog.is_foreign() && expiry(table.metadata(), retention_ms, table.now_ms()).is_some() {
+            table.refresh().await?;
+        }
         // Iceberg sets it for a table that shares its files with another one.
         if table.metadata().forbids("gc.enabled") {
             self.due.clear();

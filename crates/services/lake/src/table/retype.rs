@@ -9,7 +9,7 @@ use super::state::{RETYPED_AT, Table};
 use super::tidy::{delete_files, replace_deletes};
 use crate::columns::{Layout, Path};
 use crate::error::TableError;
-use crate::format::manifest::{Content, DataFile, Entry};
+use crate::format::manifest::{Content, DataFile};
 use crate::format::metadata::{MAIN, Update};
 use crate::plan::commit::{Added, Change};
 use std::collections::BTreeMap;
@@ -24,6 +24,7 @@ pub(super) struct Retyping<'a> {
     layout: &'a Layout,
     /// The leaves whose values are in other columns of the table's files.
     leaves: Vec<&'a Path>,
+    last_asked_id: i32,
     deletes: Deletes,
     /// What becomes of each file that was looked at.
     fates: BTreeMap<String, Fate>,
@@ -44,15 +45,13 @@ impl<'a> Retyping<'a> {
     ) -> Result<Option<Retyping<'a>>, TableError> {
         let is_due = |leaf: &&Path| leaf.id > table.metadata().last_column_id || table.is_before_retyping();
         let leaves: Vec<&Path> = layout.paths.iter().filter(|leaf| !leaf.formers.is_empty()).filter(is_due).collect();
-        for leaf in &leaves {
-            obstacle(table, leaf, last_asked_id).map_or(Ok(()), |why| Err(unconvertible(leaf, why)))?;
-        }
-        Ok((!leaves.is_empty()).then(|| Retyping {
-            layout,
-            leaves,
-            deletes: Deletes::default(),
-            fates: BTreeMap::new(),
-        }))
+        let retyping = Retyping { layout, leaves, last_asked_id, deletes: Deletes::default(), fates: BTreeMap::new() };
+        retyping.check(table).map(|()| Some(retyping).filter(|retyping| !retyping.leaves.is_empty()))
+    }
+
+    fn check(&self, table: &Table) -> Result<(), TableError> {
+        let error = |leaf: &&Path| obstacle(table, leaf, self.last_asked_id).map(|why| unconvertible(leaf, why));
+        self.leaves.iter().find_map(error).map_or(Ok(()), Err)
     }
 
     /// Commits `update` with the rewritten files. The `staged` files are rewritten too, and their rows keep their positions.
@@ -65,6 +64,7 @@ impl<'a> Retyping<'a> {
         let names: Vec<String> =
             self.leaves.iter().map(|leaf| format!("{} to {}", leaf.name, leaf.primitive)).collect();
         tracing::info!("the files of the table {} are rewritten to change {}", table.name, names.join(", "));
+        let schema_id = table.metadata().current_schema_id;
         let columns = table.layout.clone();
         let head = table.head();
         let known_deletes = delete_files(table);
@@ -76,9 +76,15 @@ impl<'a> Retyping<'a> {
                 *file = successor;
             }
         }
+        self.rewrite_committed(table).await?;
+        // A catalog checks only `main` and the schema, and a branch or a spec may have been added since the last load.
+        table.refresh().await?;
+        let has_columns = |table: &Table| table.metadata().current_schema_id == schema_id && table.layout == columns;
         let mut attempts = 0;
         // Other writers may add files meanwhile. They drop their own staged files when they see the new schema.
-        while table.layout == columns && table.descends_from(head) && delete_files(table) == known_deletes {
+        while has_columns(table) && table.descends_from(head) && delete_files(table) == known_deletes {
+            self.check(table)?;
+            self.rewrite_committed(table).await?;
             let change = self.change(table).await?;
             if table.now_ms() > deadline_ms {
                 return Err(unconvertible(self.leaves[0], "the rewrite takes more than two days"));
@@ -92,16 +98,15 @@ impl<'a> Retyping<'a> {
         Err(TableError::Conflict)
     }
 
-    async fn change(&mut self, table: &mut Table) -> Result<Change, TableError> {
-        let entries: Vec<Entry> = table.files(Content::Rows).cloned().collect();
-        let new = entries
-            .iter()
-            .map(|entry| entry.file.clone())
-            .filter(|file| !self.fates.contains_key(&file.path))
-            .collect();
-        self.rewrite(table, new).await?;
+    async fn rewrite_committed(&mut self, table: &mut Table) -> Result<(), TableError> {
+        let files = table.files(Content::Rows).map(|entry| entry.file.clone());
+        let new = files.filter(|file| !self.fates.contains_key(&file.path)).collect();
+        self.rewrite(table, new).await
+    }
+
+    async fn change(&self, table: &Table) -> Result<Change, TableError> {
         let mut change = Change { is_rewrite: true, ..Change::default() };
-        for entry in entries {
+        for entry in table.files(Content::Rows) {
             if let Some(Fate::Replaced(successor)) = self.fates.get(&entry.file.path) {
                 change.added.extend(successor.clone().map(|file| Added { file, sequence: Some(entry.sequence) }));
                 change.removed.insert(entry.file.path.clone());

@@ -8,15 +8,17 @@ use foldhash::HashMap;
 
 /// The bytes of a name that a report repeats.
 const NAME_BYTES_MAX: usize = 120;
+/// An object with fewer leaves is not worth naming.
+const WIDE_LEAVES: usize = 20;
 
 #[derive(Default)]
 struct Survey {
     /// A description of the first field with several columns.
     split: Option<String>,
     splits: usize,
-    /// The path of the object with the most members, and their number.
+    /// The path of the object with the most leaves, among those where no member has most of them, and that number.
     widest: String,
-    members: usize,
+    widest_leaves: usize,
 }
 
 impl Shaping {
@@ -29,9 +31,9 @@ impl Shaping {
     pub(crate) fn differences(&self, fields: &[Field]) -> Vec<String> {
         let mut survey = Survey::default();
         let leaves = self.survey(fields, "", &mut survey);
-        let Survey { split, splits, widest, members } = survey;
+        let Survey { split, splits, widest, widest_leaves } = survey;
         let others = if splits > 1 { format!(" ({splits} columns are such siblings)") } else { String::new() };
-        let remedy = match members > fields.len() {
+        let remedy = match widest_leaves >= WIDE_LEAVES {
             true => format!("keep wide objects as text with ottla.lake.column.types, such as {}:json", short(&widest)),
             false => "move the fields whose names are data into an object, and give it the type json".to_owned(),
         };
@@ -42,10 +44,7 @@ impl Shaping {
 
     /// Returns the leaves in use. `prefix` is the path of the struct with a dot, or empty.
     fn survey(&self, fields: &[Field], prefix: &str, survey: &mut Survey) -> usize {
-        if let Some(path) = prefix.strip_suffix('.').filter(|_| fields.len() > survey.members) {
-            path.clone_into(&mut survey.widest);
-            survey.members = fields.len();
-        }
+        let mut largest = 0;
         let mut columns = HashMap::default();
         let mut leaves = 0;
         for field in fields {
@@ -61,7 +60,14 @@ impl Shaping {
                 survey.split.get_or_insert_with(|| format!("the field {path} is in the columns {one} and {other}"));
                 survey.splits += 1;
             }
-            leaves += self.survey_type(&field.kind, &path, survey);
+            let own = self.survey_type(&field.kind, &path, survey);
+            leaves += own;
+            largest = largest.max(own);
+        }
+        if let Some(path) = prefix.strip_suffix('.').filter(|_| leaves > survey.widest_leaves && largest <= leaves / 2)
+        {
+            path.clone_into(&mut survey.widest);
+            survey.widest_leaves = leaves;
         }
         leaves
     }
