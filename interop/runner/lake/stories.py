@@ -148,7 +148,8 @@ def fixed_types(site: LakeSite) -> None:
     rows = [values(row) for row in site.rows("fixed")]
     assert [row.pop("at").year for row in rows[:2]] == [9999, 1970]
     assert rows == [{"price": 4, "by__struct": {"u1": 1}}, {"price": 4.5}, {"price": 19.5, "by": '{"u2":[1,"a"]}'}], rows
-    assert "Price is no decimal(9, 2)" in site.readers.rows(site.path("fixed_errors"))[0]["reason"] and "fixed: " not in site.report("fixed")
+    assert "Price is no decimal(9, 2)" in site.readers.rows(site.path("fixed_errors"))[0]["reason"]
+    assert re.findall(r"fixed: (\w+ \w+)", site.report("fixed")) == ["records of"], site.report("fixed")
 
 
 def partitions(site: LakeSite) -> None:

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 
 /// The topic setting that turns a table on.
 pub const ENABLE: &str = "ottla.lake.enable";
+/// The topic setting with the time for which retention waits for the table.
+pub const HOLD: &str = "ottla.lake.hold.ms";
 /// The name of a topic's group begins with this.
 pub const GROUP_PREFIX: &str = "ottla-lake-";
 /// A writer repeats its report three times in this time.

@@ -143,6 +143,7 @@ fn quorum(line: &Line<'_>) -> QuorumFacts {
 fn topic(line: &Line<'_>) -> TopicFacts {
     let settings = TopicSettings {
         has_table: false,
+        hold_ms: line.number("hold"),
         retention_ms: line.number("retention"),
         retention_bytes: line.number("retention.bytes"),
         is_compacted: line.has("compacted"),

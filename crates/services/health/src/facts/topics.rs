@@ -43,6 +43,8 @@ pub struct TopicSettings {
     pub tiering: Option<Rules>,
     /// `ottla.lake.enable`.
     pub has_table: bool,
+    /// `ottla.lake.hold.ms`, if retention waits for a table.
+    pub hold_ms: Option<i64>,
     /// `min.insync.replicas`.
     pub min_isr: usize,
 }

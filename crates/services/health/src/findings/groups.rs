@@ -1,8 +1,9 @@
 //! Rules about groups. A group has at most one finding about its lag: the worst.
 
 use super::{Affected, Finding, Kind, Severity};
-use crate::facts::{Facts, GroupFacts, GroupKind, Position, Subject};
+use crate::facts::{Facts, GroupFacts, GroupKind, Position, Subject, TopicSettings};
 use crate::words::{bytes, counted, quoted, rate, span_ms};
+use ottla_balance::tables::GROUP_PREFIX;
 
 const DAY_MS: i64 = 86_400_000;
 /// Less lag is normal for a group that commits seldom.
@@ -94,9 +95,21 @@ fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     Some(about(group, Kind::GroupLostRecords, severity, "has lost records", &evidence).affecting(topic_of(first)))
 }
 
+/// Returns the settings of a topic, with the longer retention if the group is that of its table.
+fn settings_for(facts: &Facts, group: &GroupFacts, position: &Position) -> Option<TopicSettings> {
+    let mut settings = facts.topic(&position.topic)?.settings?;
+    if let Some(hold_ms) = settings.hold_ms.filter(|_| group.name.strip_prefix(GROUP_PREFIX) == Some(&*position.topic))
+    {
+        settings.retention_ms = settings.retention_ms.map(|ms| ms.saturating_add(hold_ms));
+        settings.retention_bytes = settings.retention_bytes.map(|bytes| bytes.saturating_mul(2));
+    }
+    Some(settings)
+}
+
 fn loses_by_time(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     let near = current(group).filter(|position| !catches_up(facts, position)).filter_map(|position| {
-        let (kept, behind) = (facts.topic(&position.topic)?.settings?.retention_ms?, position.behind_ms?);
+        let kept = settings_for(facts, group, position)?.retention_ms?;
+        let behind = position.behind_ms?;
         (behind > 0 && is_near_loss(behind, kept)).then_some((kept - behind, behind, kept, position))
     });
     let (left, behind, kept, position) = near.min_by_key(|(left, ..)| *left)?;
@@ -119,7 +132,7 @@ pub fn is_near_loss(behind_ms: i64, retention_ms: i64) -> bool {
 
 fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     current(group).filter(|position| !catches_up(facts, position)).find_map(|position| {
-        let limit = facts.topic(&position.topic)?.settings?.retention_bytes?;
+        let limit = settings_for(facts, group, position)?.retention_bytes?;
         let partition = facts.partition(&position.topic, position.partition)?;
         let kept = partition.local_offsets().filter(|kept| *kept > 0)?;
         let unread = (partition.bytes? as f64 * position.lag? as f64 / kept as f64) as i64;

@@ -63,7 +63,8 @@ pub(super) async fn settings(client: &Client, topics: &mut [TopicFacts], before:
     let is_new = |topic: &TopicFacts| before.topic(&topic.name).is_none_or(|known| known.id != topic.id);
     let due = topics.iter().enumerate().filter(|(index, topic)| part.contains(index) || is_new(topic));
     let names: Vec<Arc<str>> = due.map(|(_, topic)| topic.name.clone()).collect();
-    let keys: BTreeSet<&str> = SETTINGS.into_iter().chain([tables::ENABLE]).chain(Rules::SETTINGS).collect_tree();
+    let keys: BTreeSet<&str> =
+        SETTINGS.into_iter().chain([tables::ENABLE, tables::HOLD]).chain(Rules::SETTINGS).collect_tree();
     for some in names.chunks(SETTINGS_MAX) {
         let resources = some.iter().map(|name| DescribeConfigsResource {
             resource_type: TOPIC,
@@ -90,13 +91,15 @@ fn settings_of(result: &DescribeConfigsResult<'_>) -> Option<TopicSettings> {
     // The default of the brokers leaves out the topics whose names begin with an underscore.
     let may_have_table = !result.resource_name.starts_with('_')
         || result.configs.iter().any(|found| found.name == tables::ENABLE && found.config_source == SET_FOR_TOPIC);
+    let has_table = may_have_table && text(tables::ENABLE) == Some("true");
     Some(TopicSettings {
         retention_ms: limit(ms),
         retention_bytes: limit(bytes),
         is_compacted: policy.contains("compact"),
         deletes: policy.contains("delete"),
         tiering: Rules::of(text),
-        has_table: may_have_table && text(tables::ENABLE) == Some("true"),
+        has_table,
+        hold_ms: text(tables::HOLD).and_then(|text| text.parse().ok()).filter(|ms| has_table && *ms > 0),
         min_isr: min_isr.parse().ok()?,
     })
 }

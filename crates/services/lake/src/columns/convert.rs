@@ -70,7 +70,10 @@ fn print(cell: Cell<'_>, primitive: Primitive) -> Option<String> {
 }
 
 fn parse(text: String, primitive: Primitive) -> Option<Scalar> {
+    // A postal code or a phone number would lose a part of its meaning as a number.
+    let is_code = matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..] | [b'+', ..]);
     Some(match primitive {
+        Primitive::Long | Primitive::Double | Primitive::Decimal { .. } if is_code => return None,
         Primitive::Boolean => Scalar::Whole(text.parse::<bool>().ok()?.into()),
         Primitive::Long => Scalar::Whole(unscaled(&text.parse().ok()?, 0)?.try_into().ok()?),
         Primitive::Double => Scalar::Real(text.parse().ok().filter(|real: &f64| real.is_finite())?),

@@ -1,6 +1,6 @@
 //! Records pass the columns and a Parquet file, and the reader of the `parquet` crate prints them.
 
-use super::{Batch, Builder, Layout, Shaping, Tape};
+use super::{Batch, Builder, FieldType, Layout, Shaping, Tape};
 use crate::files::{FileWriter, Footer, Group, Purpose, Window};
 use crate::format::metadata::Properties;
 use bytes::Bytes;
@@ -223,4 +223,17 @@ fn times_at_the_ends_of_the_calendar_are_times() {
     let texts = ["9999-12-31T23:59:59Z", "+10000-01-01T01:00:00+01:00", "0001-01-01T00:00:00Z", "infinity"];
     let micros = [253_402_300_799_000_000, 253_402_300_800_000_000, -62_135_596_800_000_000, i64::MAX];
     assert_eq!(texts.map(super::convert::instant), micros.map(Some));
+}
+
+#[test]
+fn fixed_type_refuses_a_value_that_it_would_change_and_reports_an_unknown_field() {
+    let shaping = Shaping { types: Vec::from_iter(FieldType::parse("a.n:long")), is_lower_case: false };
+    for (value, fits) in
+        [("\"12\"", true), ("4.0", true), ("null", true), ("4.5", false), ("\"012\"", false), ("[1]", false)]
+    {
+        let mut tape = Tape::default();
+        let root = tape.add_json(format!(r#"{{"a":[{{"n":{value}}}]}}"#).as_bytes()).unwrap();
+        assert_eq!(shaping.apply(&mut tape, root).is_none(), fits, "{value}");
+    }
+    assert!(shaping.differences(&[])[0].starts_with("no column has the field a.n"));
 }

@@ -19,6 +19,9 @@ pub(crate) struct Progress {
     /// The records that could not become rows.
     #[serde(default)]
     pub(crate) bad_records: u64,
+    /// When the last of them was read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) last_bad_ms: Option<i64>,
     /// The offsets that the topic had deleted before they were read.
     #[serde(default)]
     pub(crate) lost_offsets: u64,
@@ -91,6 +94,7 @@ impl Progress {
         }
         self.partitions.extend(&step.partitions);
         self.bad_records += step.bad_records;
+        self.last_bad_ms = self.last_bad_ms.max(step.last_bad_ms);
         self.lost_offsets += step.lost_offsets;
         self.may_lack_deletes |= step.may_lack_deletes;
     }

@@ -391,9 +391,10 @@ impl<'a> Writer<'a> {
         let files = || table.files(Content::Rows).chain(table.files(Content::PositionDeletes));
         let absent = self.job.settings.terms.iter().filter(|term| table.layout.find(&term.column).is_none());
         let mut differences = self.job.settings.shaping.differences(&table.layout.fields);
+        differences.extend(self.bad_news());
         differences.extend(table.progress.may_lack_deletes.then(|| LACKS_DELETES.to_owned()));
         Contents {
-            differences,
+            differences: if table.head().is_some() { differences } else { Vec::new() },
             location: table.folder().location(),
             format: self.choice.map(|choice| name_of(&Format::NAMES, &choice.format)),
             mode: self.choice.map(|choice| name_of(&Mode::NAMES, &choice.mode)),

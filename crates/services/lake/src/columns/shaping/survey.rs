@@ -16,6 +16,8 @@ struct Survey {
     /// A description of the first field with several columns.
     split: Option<String>,
     splits: usize,
+    /// The paths with a fixed type that have a column.
+    fixed: Vec<String>,
     /// The path of the object with the most leaves, among those where no member has most of them, and that number.
     widest: String,
     widest_leaves: usize,
@@ -31,7 +33,7 @@ impl Shaping {
     pub(crate) fn differences(&self, fields: &[Field]) -> Vec<String> {
         let mut survey = Survey::default();
         let leaves = self.survey(fields, "", &mut survey);
-        let Survey { split, splits, widest, widest_leaves } = survey;
+        let Survey { split, splits, fixed, widest, widest_leaves } = survey;
         let others = if splits > 1 { format!(" ({splits} columns are such siblings)") } else { String::new() };
         let remedy = match widest_leaves >= WIDE_LEAVES {
             true => format!("keep wide objects as text with ottla.lake.column.types, such as {}:json", short(&widest)),
@@ -39,7 +41,11 @@ impl Shaping {
         };
         let full = format!("the table has {leaves} columns, so new fields may go to _kafka_rest; {remedy}");
         let split = split.map(|split| format!("{split}{others}; give it one type with ottla.lake.column.types"));
-        split.into_iter().chain((leaves >= MEMBERS_MAX).then_some(full)).collect()
+        let unused = self.types.iter().find(|entry| !fixed.contains(&entry.path));
+        let unused = unused.map(|entry| {
+            format!("no column has the field {} of ottla.lake.column.types; check its spelling", short(&entry.path))
+        });
+        split.into_iter().chain(unused).chain((leaves >= MEMBERS_MAX).then_some(full)).collect()
     }
 
     /// Returns the leaves in use. `prefix` is the path of the struct with a dot, or empty.
@@ -53,6 +59,7 @@ impl Shaping {
             let sibling = columns.insert(source, field.name.as_str());
             if self.types.iter().any(|fixed| fixed.path == path) {
                 leaves += usize::from(sibling.is_none());
+                survey.fixed.push(path);
                 continue;
             }
             if let Some(sibling) = sibling {

@@ -17,6 +17,8 @@ use std::sync::Arc;
 const ERRORS_OF: &str = "ottla.errors-of";
 /// The names that are tried for it.
 const NAMES_MAX: usize = 10;
+/// Bad records are reported for this long. The table cannot know when they have been sent again.
+const REPORTED_MS: i64 = 7 * 24 * 3_600_000;
 
 enum ErrorsName {
     Own(TableName),
@@ -24,6 +26,18 @@ enum ErrorsName {
 }
 
 impl Writer<'_> {
+    /// Describes recent bad records, unless the topic asks to skip them.
+    pub(super) fn bad_news(&self) -> Option<String> {
+        let table = &self.rows.table;
+        let is_recent = table.now_ms().saturating_sub(table.progress.last_bad_ms?) < REPORTED_MS;
+        let effect = if self.is_upsert() { ", so their keys may have outdated rows" } else { "" };
+        (is_recent && self.job.settings.on_error == OnError::Table).then(|| {
+            format!(
+                "records of the last 7 days could not become rows{effect}; the errors table has them with the reason"
+            )
+        })
+    }
+
     /// The errors table has its own offsets, and is committed first. A record that is read again is therefore in it once.
     pub(super) async fn add_error(&mut self, record: &Input<'_>, why: &str) -> Result<(), TableError> {
         let Input { partition, offset, epoch, .. } = *record;
@@ -61,6 +75,7 @@ impl Writer<'_> {
             );
         }
         self.rows.step.bad_records += 1;
+        self.rows.step.last_bad_ms = Some(self.rows.table.now_ms());
         Ok(())
     }
 }
