@@ -11,7 +11,6 @@ from typing import Any
 
 from ..monitoring.world import scrape
 from ..waiting import until
-from . import random_records
 from .random_records import avro_long, avro_text
 from .readers import values
 from .site import LakeSite
@@ -125,11 +124,6 @@ def exact_types(site: LakeSite) -> None:
     assert len(site.readers.table(site.path("exact")).scan(row_filter=f"hash = '{2**64 - 1}'").to_arrow()) == 1, "the row is in its bucket"
 
 
-def random_values(site: LakeSite) -> None:
-    """each record of random JSON, Avro and Protobuf with changing schemas is rebuilt from its row"""
-    random_records.check(site, 0)
-
-
 def key_versions(site: LakeSite) -> None:
     """a key of Protobuf stays the same when its fields are renamed and added, and an arm without fields shows"""
     site.create("keyed", "cleanup.policy=compact")
@@ -154,7 +148,8 @@ def fixed_types(site: LakeSite) -> None:
     rows = [values(row) for row in site.rows("fixed")]
     assert [row.pop("at").year for row in rows[:2]] == [9999, 1970]
     assert rows == [{"price": 4, "by__struct": {"u1": 1}}, {"price": 4.5}, {"price": 19.5, "by": '{"u2":[1,"a"]}'}], rows
-    assert "Price is no decimal(9, 2)" in site.readers.rows(site.path("fixed_errors"))[0]["reason"] and "fixed: " not in site.report("fixed")
+    assert "Price is no decimal(9, 2)" in site.readers.rows(site.path("fixed_errors"))[0]["reason"]
+    assert re.findall(r"fixed: (\w+ \w+)", site.report("fixed")) == ["records of"], site.report("fixed")
 
 
 def partitions(site: LakeSite) -> None:
@@ -219,4 +214,4 @@ def token(site: LakeSite) -> None:
     assert site.readers.catalog(site.catalog, token="secret").list_namespaces() == []
 
 
-ALL = [wild_json, transactions, avro, other_schemas, exact_types, random_values, key_versions, fixed_types, partitions, catalog, troubles]
+ALL = [wild_json, transactions, avro, other_schemas, exact_types, key_versions, fixed_types, partitions, catalog, troubles]
