@@ -3,18 +3,19 @@ import argparse
 import pathlib
 
 from ..tally import Tally
-from . import guards, judge, restore, s3, stores, watch
+from . import clouds, copies, guards, judge, restore, s3, stores, watch
 from .figures import run as run_figures
 
 __all__ = ["run", "run_figures", "run_short"]
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `tier`. `--only` takes one part: minio, seaweedfs, restore, watch, guards, kafka-alone or kafka-mixed."""
-    if options.only in (None, "", "guards"):
-        is_guarded = guards.run(folder / "guards", tally)
-        if options.only or not is_guarded:
-            return is_guarded
+    """The lane `tier`. `--only` takes one part: minio, seaweedfs, restore, watch, guards, clouds, copies, kafka-alone or kafka-mixed."""
+    for name, part in {"guards": guards.run, "clouds": clouds.run, "copies": copies.run}.items():
+        if options.only in (None, "", name):
+            has_passed = part(folder / name, tally)
+            if options.only or not has_passed:
+                return has_passed
     if options.only == "watch":
         return watch.run(folder / "watch", tally)
     if options.only in (None, "", "restore"):

@@ -6,7 +6,9 @@ import re
 import time
 from typing import Any, ClassVar
 
+from .. import processes
 from ..processes import memory_mib
+from ..programs import ottla_binary
 from ..servers import Node
 from ..site import Site, kafka
 from ..waiting import until
@@ -27,6 +29,8 @@ SETTINGS = {
     "offsets.topic.num.partitions": "1",
     "share.coordinator.state.topic.num.partitions": "1",
 }
+# The options of a tiered topic with a table.
+WITH_TABLE = ("--config=ottla.lake.enable=true", "--config=ottla.lake.format=bytes", "--config=ottla.lake.commit.interval.ms=1000")
 _FILLING = random.Random(1).randbytes(2 * RECORD_BYTES)
 
 
@@ -98,6 +102,13 @@ class Topic(Site):
         """Waits until an offset is in the store only."""
         until(f"offset {offset} of {self.name} is remote", lambda: self.mark(raw.EARLIEST_LOCAL) > offset,
               lambda: f"the local start is {self.mark(raw.EARLIEST_LOCAL)}", within_s=SILENCE_S + self.count // 5000)
+
+    def until_rows(self, count: int) -> None:
+        """Waits until the topic's table has so many rows."""
+        def report() -> str:
+            return processes.run([ottla_binary(), "tables", "--bootstrap-server", self.address]).stdout
+
+        until(f"the table has {count} rows", lambda: re.search(rf"\tappend\s+{count}\s", report()), report, pause_s=0.5, within_s=SILENCE_S)
 
     def read(self, start: int = 0) -> None:
         """Reads from an offset to the end, and compares every record."""

@@ -57,7 +57,7 @@ class Story:
     def check(self) -> None:
         """Each step has its line."""
         checked = self._check()
-        assert checked.returncode == 0 and checked.stdout.count(" ok, ") == 5, checked
+        assert checked.returncode == 0 and checked.stdout.count(" ok, ") == 6, checked
         assert not list(self.root.glob("ottla-check/*"))
 
     def fill(self) -> None:

@@ -1,10 +1,11 @@
 //! Reads and advances the token, and allows or refuses changes.
 
+use crate::home::TokenHome;
 use crate::judge::{Judge, Verdict, WATCH};
 use crate::ledger::{Ledger, LedgerError};
 use crate::notes::{Notes, Place, Token};
 use ottla_host::{Host, Monotonic};
-use ottla_objects::{Key, Put, Store, StoreError, whole};
+use ottla_objects::{Put, StoreError};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,15 +19,6 @@ const TICK: Duration = Duration::from_secs(1);
 const TICKS_AT_REST: u32 = 5;
 /// Time for which a change waits for the first verdict.
 const PATIENCE: Duration = Duration::from_secs(5);
-const TOKEN_BYTES_MAX: u64 = 4096;
-
-/// Where the token lies. Its key must name the cluster's id, so that different clusters can share a store.
-pub struct TokenObject {
-    /// The store, without protection.
-    pub store: Arc<dyn Store>,
-    /// The object, which is replaced and never deleted.
-    pub key: Key,
-}
 
 /// Whether this cluster may change the store.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -52,7 +44,7 @@ pub struct Guard(Arc<Shared>);
 struct Shared {
     host: Host,
     purpose: &'static str,
-    object: TokenObject,
+    home: Box<dyn TokenHome>,
     ledger: Box<dyn Ledger>,
     standing: watch::Sender<Standing>,
     /// Lock order: a leaf.
@@ -85,7 +77,7 @@ impl Guard {
     pub fn new(
         host: &Host,
         purpose: &'static str,
-        object: TokenObject,
+        home: impl TokenHome,
         ledger: Box<dyn Ledger>,
         place: Place,
     ) -> Guard {
@@ -95,7 +87,7 @@ impl Guard {
         Guard(Arc::new(Shared {
             host: host.clone(),
             purpose,
-            object,
+            home: Box::new(home),
             ledger,
             standing,
             judge,
@@ -137,7 +129,7 @@ impl Guard {
             Standing::Unguarded(_) => Ok(()),
             Standing::Unknown(error) => Err(error),
             Standing::Unchecked => {
-                Err(StoreError::Failed(format!("the owner of the {} is not known yet", self.0.object.store)))
+                Err(StoreError::Failed(format!("the owner of the {} is not known yet", self.0.home)))
             }
             Standing::Watching => Err(StoreError::Failed(self.0.why_watching())),
             Standing::Stale => Err(StoreError::Refused(self.0.why_stale())),
@@ -176,8 +168,8 @@ impl Shared {
             if found.is_ok() && self.read_token().await? != token {
                 return Err(StoreError::Busy);
             }
-            let text = serde_json::to_vec(&next).expect("a token has only numbers and strings");
-            self.object.store.put(&self.object.key, whole(text.into()), how).await?;
+            let text = serde_json::to_string(&next).expect("a token has only numbers and strings");
+            self.home.write(text, how).await?;
             token = Some(next);
         }
         let standing = match (verdict, token) {
@@ -204,7 +196,7 @@ impl Shared {
 
     /// An unknown token is read twice, so that damage on its way stops no cluster. One that stays damaged is nobody's.
     async fn read_token(&self) -> Result<Option<Token>, StoreError> {
-        let read = || self.object.store.get(&self.object.key, 0..TOKEN_BYTES_MAX);
+        let read = || self.home.read();
         let bytes = match read().await {
             Err(StoreError::Missing) => return Ok(None),
             read => read?,
@@ -226,10 +218,7 @@ impl Shared {
             self.judge.lock().notes.merge(&noted);
         }
         if !is_accepted() {
-            return Err(StoreError::Failed(format!(
-                "the {} lacks this cluster's token {}",
-                self.object.store, self.object.key
-            )));
+            return Err(StoreError::Failed(format!("the {} lacks this cluster's token", self.home)));
         }
         *self.confirmed.lock() = Some(began);
         Ok(())
@@ -257,7 +246,7 @@ impl Shared {
                 tracing::warn!("{purpose} is not protected from a stale copy of this cluster: {why}")
             }
             Standing::Owner if matches!(before, Standing::Stale | Standing::Watching) => {
-                tracing::info!("this cluster owns the {}, so {purpose} goes on", self.object.store);
+                tracing::info!("this cluster owns the {}, so {purpose} goes on", self.home);
             }
             Standing::Owner | Standing::Unchecked | Standing::Unknown(_) => {}
         }
@@ -269,7 +258,7 @@ impl Shared {
             "{} waits up to {} s, to see whether another copy of this cluster still uses the {}",
             self.purpose,
             WATCH.as_secs(),
-            self.object.store
+            self.home
         )
     }
 
@@ -277,7 +266,7 @@ impl Shared {
         format!(
             "{} only reads the {}, because another copy of this cluster has used it since; if this copy is to go on \
              instead, run `ottla take-over`",
-            self.purpose, self.object.store
+            self.purpose, self.home
         )
     }
 }

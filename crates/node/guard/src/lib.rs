@@ -16,6 +16,7 @@
 
 mod group;
 mod guard;
+mod home;
 mod judge;
 mod ledger;
 mod notes;
@@ -24,7 +25,8 @@ mod protected;
 mod tests;
 
 pub use group::GroupLedger;
-pub use guard::{Guard, LEASE, Standing, TokenObject};
+pub use guard::{Guard, LEASE, Standing};
+pub use home::{TokenHome, TokenObject};
 pub use judge::{BEAT, WATCH};
 pub use ledger::{Ledger, LedgerError};
 pub use notes::{Notes, Place};

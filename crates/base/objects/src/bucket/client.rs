@@ -26,6 +26,11 @@ pub(super) trait Backend: ObjectStore + MultipartStore {}
 
 impl<T: ObjectStore + MultipartStore> Backend for T {}
 
+/// Deletes an object in another way than the backend would.
+pub(super) trait Delete: Send + Sync {
+    fn delete<'a>(&'a self, path: &'a Path) -> Attempt<'a, ()>;
+}
+
 pub(crate) struct Client {
     pub(super) host: Host,
     pub(super) remedies: Remedies,
@@ -33,6 +38,7 @@ pub(crate) struct Client {
     pub(super) plain: Arc<dyn Backend>,
     /// It protects uploads with CRC-64/NVME, for a third of the CPU.
     pub(super) with_crc: Option<Arc<dyn Backend>>,
+    pub(super) deleter: Option<Box<dyn Delete>>,
     pub(super) part_bytes: usize,
     pub(super) storage_class: Option<String>,
     pub(super) call_timeout: Option<Duration>,
@@ -65,6 +71,7 @@ impl Client {
             remedies,
             plain,
             with_crc: None,
+            deleter: None,
             part_bytes,
             storage_class: None,
             call_timeout: None,

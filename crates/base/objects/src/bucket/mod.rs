@@ -90,7 +90,11 @@ impl Store for Bucket {
     fn delete<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<(), StoreError>> {
         Box::pin(async move {
             let path = path(key);
-            match self.0.send(|| Box::pin(self.0.bucket().delete(&path))).await {
+            let attempt = || match &self.0.deleter {
+                Some(deleter) => deleter.delete(&path),
+                None => Box::pin(self.0.bucket().delete(&path)),
+            };
+            match self.0.send(attempt).await {
                 Err(Failure::Other(StoreError::Missing)) => Ok(()),
                 result => Ok(result?),
             }

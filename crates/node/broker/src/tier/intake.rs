@@ -73,6 +73,11 @@ impl Tier {
             .err()
     }
 
+    /// Returns whether the log may yet continue behind the store. A reader must not take its end for a truncation.
+    pub(crate) fn may_skip_ahead(&self, partition: &Partition) -> bool {
+        partition.view().is_tiered() && self.intake.trust.get() != Trust::Stale && self.refusal(partition).is_some()
+    }
+
     /// Returns whether [`Tier::refusal`] waits for the store.
     pub(crate) fn is_undecided(&self, partition: &Partition) -> bool {
         self.admission(partition).is_none() && partition.leads().is_ok()

@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{Brokers, Configs};
 use ottla_client::{Client, Groups, Route, Wait};
-use ottla_guard::{GroupLedger, Ledger, LedgerError, Notes};
+use ottla_guard::{GroupLedger, LEASE, Ledger, LedgerError, Notes};
 use ottla_host::BoxFuture;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_metadata::ConfigResource;
@@ -102,6 +102,8 @@ impl Writer {
         while Instant::now() < deadline {
             let mut notes = self.read()?;
             if notes.has_taken_over() {
+                // By then the other cluster has noticed it, and so have all brokers of this one.
+                std::thread::sleep(3 * LEASE);
                 return Ok(());
             }
             if notes.is_stale() {

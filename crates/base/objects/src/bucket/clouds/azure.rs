@@ -1,14 +1,17 @@
 //! A container of Azure Blob Storage.
 
 use super::address::{check_name, endpoint};
-use crate::bucket::client::{Client, no_retries};
+use crate::bucket::client::{Attempt, Client, Delete, no_retries};
 use crate::bucket::http::connector::{Connector, origin};
 use crate::bucket::http::failure::Remedies;
 use crate::settings::{PART_BYTES, STALL_TIMEOUT, StoreSettings};
-use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
+use object_store::azure::{AzureAuthorizer, AzureConfigKey, AzureCredentialProvider, MicrosoftAzureBuilder};
+use object_store::client::{HttpRequestBody, HttpService};
+use object_store::path::Path;
 use ottla_auth::aws::is_loopback;
 use ottla_host::Host;
 use ottla_host::setting::Fault;
+use ottla_net::http::escape;
 use std::sync::Arc;
 
 const NAME: &str = "azure.account.name";
@@ -34,6 +37,14 @@ struct Account<'a> {
     url: String,
 }
 
+/// Sends Delete Blob. `object_store` would send a batch, whose errors lack their reason and which Azurite refuses.
+struct Deleter {
+    connector: Connector,
+    credentials: AzureCredentialProvider,
+    account: String,
+    container_url: String,
+}
+
 pub(crate) fn client(host: &Host, container: &str, settings: &StoreSettings) -> Result<Client, Fault> {
     check_name(settings.location_name(), container)?;
     let account = Account::read(settings)?;
@@ -57,7 +68,26 @@ pub(crate) fn client(host: &Host, container: &str, settings: &StoreSettings) -> 
             .name([CONNECTION, SIGNATURE].into_iter().find(|name| settings.get(name).is_some()).unwrap_or(KEY)),
         ..Remedies::default()
     };
-    Ok(Client::new(host, &connector, Arc::new(backend), remedies, PART_BYTES))
+    let credentials = backend.credentials().clone();
+    let container_url = format!("{}/{container}", account.url.trim_end_matches('/'));
+    let mut client = Client::new(host, &connector, Arc::new(backend), remedies, PART_BYTES);
+    client.deleter =
+        Some(Box::new(Deleter { connector, credentials, account: account.name.to_owned(), container_url }));
+    Ok(client)
+}
+
+impl Delete for Deleter {
+    fn delete<'a>(&'a self, path: &'a Path) -> Attempt<'a, ()> {
+        Box::pin(async move {
+            let failed = |source| object_store::Error::Generic { store: "Azure", source };
+            let url = format!("{}/{}", self.container_url, escape(path.as_ref()).replace("%2F", "/"));
+            let mut request =
+                hyper::Request::delete(url).body(HttpRequestBody::empty()).map_err(|error| failed(error.into()))?;
+            let credential = self.credentials.get_credential().await?;
+            AzureAuthorizer::new(&credential, &self.account).try_authorize(&mut request)?;
+            self.connector.call(request).await.map(drop).map_err(|error| failed(error.into()))
+        })
+    }
 }
 
 impl Account<'_> {

@@ -72,10 +72,6 @@ pub(crate) enum Failure {
 impl Failure {
     /// Interprets an error of `object_store`.
     pub(crate) fn of(error: &object_store::Error, remedies: &Remedies) -> Failure {
-        // Azure reports the result of a deletion inside of a successful response.
-        if matches!(error, object_store::Error::NotFound { .. }) {
-            return StoreError::Missing.into();
-        }
         let origin = remedies.origin.as_str();
         let remedy = format!("set {}, or repair that source", remedies.identity_setting);
         let without_keys = |why: &dyn Error| {

@@ -27,6 +27,11 @@ pub(crate) async fn handle<'a>(
                 true => led(cx, hosted.as_deref(), &topic.topic, asked.partition, asked.current_leader_epoch),
                 false => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             };
+            let tier = cx.partitions.remote.as_ref().filter(|_| call.request.replica_id < 0);
+            let partition = partition.and_then(|partition| match tier {
+                Some(reader) if reader.tier.may_skip_ahead(&partition) => Err(ErrorCode::OFFSET_NOT_AVAILABLE),
+                Some(_) | None => Ok(partition),
+            });
             match partition.map(|partition| partition.epoch_end(LeaderEpoch(asked.leader_epoch))) {
                 Ok(Some(end)) => (answer.leader_epoch, answer.end_offset) = (end.epoch.0, end.end.0),
                 Ok(None) => {}

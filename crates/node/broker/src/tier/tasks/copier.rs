@@ -32,6 +32,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Wait after the store has refused a request for a reason that needs a person.
 const REFUSED_WAIT: Duration = Duration::from_secs(60);
 
+/// Attempts to delete the objects of a copy that came too late.
+const CLEARINGS_MAX: u32 = 4;
+
 /// Why a segment was not copied.
 #[derive(Debug, thiserror::Error)]
 enum CopyError {
@@ -80,12 +83,16 @@ pub(super) async fn copy_next(work: &Work, partition: &Arc<Partition>) -> Next {
             work.host.sleep(CHECK_INTERVAL).await;
         }
     };
+    let mut begun = None;
     let outcome = tokio::select! {
         biased;
         () = until_unwanted => Ok(Next::Now),
-        outcome = copy(work, partition) => outcome,
+        outcome = copy(work, partition, &mut begun) => outcome,
     };
     work.copying.lock().remove(&key(partition));
+    if let Some(segment) = begun {
+        Box::pin(clear_if_deleted(work, &name_of(partition), &segment)).await;
+    }
     outcome.unwrap_or_else(|error| after_failure(work, partition, &error))
 }
 
@@ -126,7 +133,8 @@ fn after_failure(work: &Work, partition: &Partition, error: &CopyError) -> Next 
     }
 }
 
-async fn copy(work: &Work, partition: &Arc<Partition>) -> Result<Next, CopyError> {
+/// Sets `begun` once objects may exist.
+async fn copy(work: &Work, partition: &Arc<Partition>, begun: &mut Option<RemoteSegment>) -> Result<Next, CopyError> {
     let name = name_of(partition);
     // A copy harms no restored cluster, so it goes on if the claim cannot be read. A claim makes it unwanted.
     drop(claim::read(work).await);
@@ -145,6 +153,7 @@ async fn copy(work: &Work, partition: &Arc<Partition>) -> Result<Next, CopyError
     let mut segment = describe(work, &closed)?;
     work.copying.lock().insert(key(partition), segment.id);
     work.record(&name, Change::Segment(segment.clone()), |remote| remote.segment(segment.id).is_none()).await?;
+    *begun = Some(segment.clone());
     segment.custom = upload(work, &name, &segment, &closed).await?.map(|custom| custom.to_vec().into());
     finish(work, &name, &segment, &closed).await?;
     work.tier.refresh_copied(partition).await;
@@ -267,13 +276,26 @@ async fn finish(
     }
     // After a truncation, the objects may have other bytes than the segment had.
     let is_valid = closed.is_valid();
-    match work.advance(name, segment, SegmentState::CopyFinished, || is_valid).await?.map(|own| own.state) {
-        Some(SegmentState::CopyFinished) => work.tier.meters.add(Count::CopyBytes, &name.topic, segment.size.into()),
-        Some(SegmentState::CopyStarted) => {}
-        // Another broker has deleted the copy, possibly before its objects were written.
-        Some(SegmentState::DeleteStarted | SegmentState::DeleteFinished) | None => {
-            work.delete_objects(name, segment).await?
-        }
+    if work.advance(name, segment, SegmentState::CopyFinished, || is_valid).await?.is_some_and(|own| own.is_finished())
+    {
+        work.tier.meters.add(Count::CopyBytes, &name.topic, segment.size.into());
     }
     Ok(())
+}
+
+/// Deletes the objects of a copy that another broker has deleted, possibly before they were written. No record names them.
+async fn clear_if_deleted(work: &Work, name: &TierPartition, segment: &RemoteSegment) {
+    let is_finished = |remote: Arc<RemoteLog>| remote.segment(segment.id).is_some_and(RemoteSegment::is_finished);
+    if work.tier.logs.get(name.topic_id, name.index).is_some_and(is_finished) {
+        return;
+    }
+    for failures in 0..CLEARINGS_MAX {
+        if let Ok(remote) = work.current(name).await {
+            let is_kept = remote.segment(segment.id).is_some_and(|own| own.state < SegmentState::DeleteStarted);
+            if is_kept || work.delete_objects(name, segment).await.is_ok() {
+                return;
+            }
+        }
+        work.host.sleep(work.backoff(failures)).await;
+    }
 }

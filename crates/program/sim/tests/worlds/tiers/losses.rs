@@ -65,6 +65,6 @@ fn expired_records_leave_the_disk_while_the_store_is_away() {
 fn largest_timestamp_is_found_in_the_store() {
     play(1, "", async |scene| {
         scene.offload("a b").await;
-        assert_eq!(scene.offset(At::MaxTimestamp).await, Some(1));
+        assert_eq!(scene.offset(At::Newest).await, Some(1));
     });
 }

@@ -46,6 +46,12 @@ impl Ledger for MetadataLedger {
 pub(in crate::tier::tasks) async fn keep_guarding(work: Arc<Work>) {
     let membership = &work.cluster.control.membership;
     let topic_id = || work.cluster.image().topic(REMOTE_LOG_METADATA).map(|topic| topic.id);
+    // The image is empty at first, which would look like a cluster without remote records.
+    tokio::select! {
+        biased;
+        () = membership.until_shown(|| topic_id().is_some()) => {}
+        _ = work.storage.until_open() => {}
+    }
     while !membership.has_ended() {
         let present = topic_id();
         tokio::select! {
@@ -88,6 +94,7 @@ async fn follow_standing(work: &Work, guard: &Guard) {
         let trust = match (standing, before) {
             (Standing::Stale, _) => Trust::Stale,
             (Standing::Owner | Standing::Unguarded(_), Trust::Undecided) if !had_rival => Trust::Full,
+            (Standing::Watching, _) => Trust::Wary,
             (_, Trust::Full) => Trust::Full,
             (_, Trust::Undecided | Trust::Wary | Trust::Stale) => Trust::Wary,
         };

@@ -20,6 +20,9 @@ use std::time::Duration;
 /// Wait before the store is searched again for segments that it has lacked.
 const LONG_WAIT: Duration = Duration::from_secs(60);
 
+/// Looks at the metadata topic while it is being loaded, within half of the producers' patience.
+const LOADING_POLLS: u32 = 100;
+
 /// A review is due once in each leader epoch, and when the metadata loses the first or the last remote record.
 pub(in crate::tier::tasks) fn is_due(work: &Work, partition: &Partition) -> bool {
     let lacks_an_end = |remote: Arc<RemoteLog>| {
@@ -91,7 +94,17 @@ pub(in crate::tier::tasks) async fn compare_end(work: &Work, partition: &Arc<Par
 /// Returns whether the store has unknown segments from the last known one on. This takes one request.
 async fn has_unknown_end(work: &Work, partition: &Partition) -> Result<bool, StepError> {
     let folder = work.folder(name_of(partition));
-    let known = work.current(&folder.partition).await?;
+    for _ in 0..LOADING_POLLS {
+        if work.tier.remote_log(partition).is_none() {
+            work.host.sleep(PATIENCE / 2 / LOADING_POLLS).await;
+        }
+    }
+    let known = match work.current(&folder.partition).await {
+        Ok(known) => known,
+        // The metadata topic may get its leaders later than this partition.
+        Err(_) if folder.list(partition.view().end()).await?.exceeds(&RemoteLog::default()) => return Ok(true),
+        Err(error) => return Err(error.into()),
+    };
     let from =
         known.segments().rfind(|one| one.is_finished() && one.start <= partition.view().end()).map(|last| last.start);
     let listing = folder.list(from.unwrap_or_default()).await?;
