@@ -6,6 +6,7 @@ import importlib
 import json
 import pathlib
 import re
+import shutil
 import threading
 import time
 import urllib.parse
@@ -28,6 +29,8 @@ class Catalog:
     tables: dict[str, Any] = dataclasses.field(default_factory=dict)
     objects: dict[str, bytes] = dataclasses.field(default_factory=dict)
     expired_uses: int = 0
+    # None for a catalog that keeps no properties of namespaces.
+    properties: dict[str, str] | None = None
     lock: threading.Lock = dataclasses.field(default_factory=threading.Lock)
 
     def respond(self, path: str, body: Any) -> tuple[int, Any]:
@@ -35,6 +38,9 @@ class Catalog:
         iceberg = importlib.import_module("pyiceberg.table")
         match path.split("/"):
             case ["namespaces", _]:
+                return 200, {"properties": self.properties}
+            case ["namespaces", _, "properties"] if self.properties is not None:
+                self.properties |= body["updates"]
                 return 200, {}
             case ["namespaces", _, "tables"]:
                 name = body["name"]
@@ -120,6 +126,32 @@ def expiry(folder: pathlib.Path) -> None:
             site.send("vended", ['{"n": 1}'])
             site.wait("vended")
         assert (site.status("vended")["ROWS"], catalog.expired_uses) == ("2", 0), site.cluster.nodes[0].log_tail()
+
+
+def stale_copy(folder: pathlib.Path) -> None:
+    """A node that goes back to a copy of its disk commits nothing until it takes the tables over."""
+    catalog = Catalog(str(folder / "lake"), properties={})
+    with _running(folder, catalog) as site:
+        [node] = site.cluster.nodes
+        site.create("guarded")
+
+        def stop_after_a_row() -> None:
+            site.send("guarded", ['{"n": 1}'])
+            site.wait("guarded")
+            node.stop()
+
+        stop_after_a_row()
+        shutil.copytree(node.data, folder / "copy")
+        node.start("ottla")
+        stop_after_a_row()
+        before = catalog.tables["guarded"]
+        shutil.rmtree(node.data)
+        (folder / "copy").rename(node.data)
+        node.start("ottla")
+        until("the table stops", lambda: "ottla take-over" in site.report("guarded"), lambda: site.report("guarded"), pause_s=0.5)
+        assert catalog.tables["guarded"] == before
+        site.tool("take-over", "--execute")
+        until("the table goes on", lambda: catalog.tables["guarded"] != before, node.log_tail)
 
 
 def changes(folder: pathlib.Path) -> None:

@@ -1,7 +1,7 @@
 //! Reads and advances the token, and allows or refuses changes.
 
 use crate::home::TokenHome;
-use crate::judge::{Judge, Verdict, WATCH};
+use crate::judge::{BEAT, Judge, Verdict, WATCH};
 use crate::ledger::{Ledger, LedgerError};
 use crate::notes::{Notes, Place, Token};
 use ottla_host::{Host, Monotonic};
@@ -99,13 +99,11 @@ impl Guard {
     pub async fn run(self) {
         loop {
             let standing = Box::pin(self.0.round()).await.unwrap_or_else(|error| self.0.after_failure(error));
-            let is_settled = standing.is_settled();
-            self.0.announce(standing);
-            for _ in 0..TICKS_AT_REST {
-                self.0.host.sleep(TICK).await;
-                if !is_settled || self.0.ledger.glance().await.is_ok_and(|noted| noted != self.0.judge.lock().notes) {
-                    break;
-                }
+            self.0.announce(standing.clone());
+            match standing {
+                Standing::Owner | Standing::Stale => self.0.rest().await,
+                Standing::Unguarded(_) => self.0.host.sleep(BEAT).await,
+                Standing::Unchecked | Standing::Unknown(_) | Standing::Watching => self.0.host.sleep(TICK).await,
             }
         }
     }
@@ -138,6 +136,16 @@ impl Guard {
 }
 
 impl Shared {
+    /// Waits for the next read of the token, or until another process has changed the notes.
+    async fn rest(&self) {
+        for _ in 0..TICKS_AT_REST {
+            self.host.sleep(TICK).await;
+            if self.ledger.glance().await.is_ok_and(|noted| noted != self.judge.lock().notes) {
+                return;
+            }
+        }
+    }
+
     async fn round(&self) -> Result<Standing, StoreError> {
         let found = self.read_token().await;
         if let Err(error @ (StoreError::Busy | StoreError::Failed(_))) = found {

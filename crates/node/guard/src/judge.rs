@@ -90,16 +90,17 @@ impl Judge {
 
     fn judge_unknown(&mut self, now: Monotonic, token: &Token, unchanged: Duration) -> Verdict {
         let since = *self.unknown_since.get_or_insert(now);
-        if !self.is_durable && !self.notes.is_stale() {
-            if !self.has_seen_change && self.may_have_lost(token) {
-                return if unchanged < WATCH { Verdict::Watch } else { Verdict::Advance };
-            }
-            if now.since(since) < REPAIR {
-                return Verdict::Watch;
-            }
+        if self.may_have_lost(token) {
+            return if unchanged < WATCH { Verdict::Watch } else { Verdict::Advance };
+        }
+        if !self.is_durable && !self.notes.is_stale() && now.since(since) < REPAIR {
+            return Verdict::Watch;
         }
         if !self.notes.is_stale() || self.notes.rival.is_some_and(|rival| rival.generation < token.rank.generation) {
             self.notes.rival = Some(Rank { generation: token.rank.generation, ..self.notes.rank() });
+        }
+        if self.has_seen_change {
+            self.notes.running_rival = self.notes.rival;
         }
         Verdict::Stale
     }
@@ -107,6 +108,9 @@ impl Judge {
     /// Returns whether this site wrote the token, and its note has expired or was not yet on the disk at a power loss.
     fn may_have_lost(&self, token: &Token) -> bool {
         let own = self.notes.rank();
+        if self.is_durable || self.has_seen_change || self.notes.running_rival >= Some(own) {
+            return false;
+        }
         let is_close =
             token.rank.generation == own.generation && token.rank.number <= own.number.saturating_add(LOST_MAX);
         token.site == self.place.site && (self.notes.writers.is_empty() || is_close && !self.is_original())

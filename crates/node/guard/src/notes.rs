@@ -48,6 +48,8 @@ pub struct Notes {
     pub(crate) awaited: u64,
     /// How far another cluster was seen to be.
     pub(crate) rival: Option<Rank>,
+    /// The same, if it was seen to advance the token. Its token is then none whose note this cluster has lost.
+    pub(crate) running_rival: Option<Rank>,
 }
 
 impl Place {
@@ -119,6 +121,7 @@ impl Notes {
         self.stored = self.stored.take().max(other.stored.clone());
         merge_newest(&mut self.places, &other.places);
         self.awaited = self.awaited.max(other.awaited);
+        self.running_rival = self.running_rival.max(other.running_rival);
         self.rival = self.rival.max(other.rival);
     }
 }

@@ -133,10 +133,11 @@ fn power_loss_that_takes_the_last_notes_costs_only_the_watch() {
         let on_disk = live.copy();
         live.host.sleep(2 * BEAT).await;
         drop(owner);
+        let peer = on_disk.start("peer", 2).await;
         let rebooted = on_disk.start("live", 2).await;
         assert_eq!(rebooted.standing(), Standing::Watching);
         live.host.sleep(WATCH).await;
-        assert_eq!(rebooted.standing(), Standing::Owner);
+        assert_eq!([rebooted.standing(), peer.standing()], [Standing::Owner, Standing::Owner]);
     });
 }
 

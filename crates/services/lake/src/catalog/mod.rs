@@ -11,6 +11,7 @@ use crate::store::Folder;
 use path::{PathCatalog, Version};
 use rest::RestCatalog;
 use std::fmt;
+use std::sync::Arc;
 
 /// A name that is safe in a path and in a URL.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -40,7 +41,7 @@ pub(crate) struct Grant {
 
 pub(crate) enum Catalog {
     Path(PathCatalog),
-    Rest(Box<RestCatalog>),
+    Rest(Arc<RestCatalog>),
 }
 
 impl TableName {

@@ -1,6 +1,7 @@
 //! The client of a foreign catalog with Iceberg's REST protocol.
 
 mod commit;
+pub(crate) mod owner;
 mod session;
 
 use super::path::Version;
@@ -162,12 +163,18 @@ impl RestCatalog {
         if let Some(lake) = &self.lake {
             body["location"] = json!(name.folder(lake)?.location());
         }
-        let namespace = format!("/namespaces/{}", name.namespace);
-        if self.call(Method::GET, &namespace, &Json::Null).await?.status() == StatusCode::NOT_FOUND {
-            let request = json!({"namespace": [name.namespace], "properties": {}});
+        self.require_namespace(&name.namespace).await?;
+        let tables = format!("/namespaces/{}/tables", name.namespace);
+        self.loaded(&self.accepted(&self.call(Method::POST, &tables, &body).await?)?)
+    }
+
+    async fn require_namespace(&self, name: &str) -> Result<(), TableError> {
+        if self.call(Method::GET, &format!("/namespaces/{name}"), &Json::Null).await?.status() == StatusCode::NOT_FOUND
+        {
+            let request = json!({"namespace": [name], "properties": {}});
             self.accepted(&self.call(Method::POST, "/namespaces", &request).await?)?;
         }
-        self.loaded(&self.accepted(&self.call(Method::POST, &format!("{namespace}/tables"), &body).await?)?)
+        Ok(())
     }
 
     pub(super) async fn commit(&self, name: &TableName, base: &Loaded, update: &Update) -> Result<Loaded, TableError> {

@@ -2,12 +2,16 @@
 
 use super::Member;
 use crate::LakeConfig;
-use crate::store::Folder;
+use crate::catalog::Catalog;
+use crate::catalog::rest::owner::TokenProperty;
+use crate::error::TableError;
+use crate::store::LOCATION;
 use ottla_client::Client;
 use ottla_guard::{GroupLedger, Guard};
 use ottla_host::Host;
 use ottla_net::http::escape;
 
+const PURPOSE: &str = "the lake";
 /// The lake's user has rights on the groups with this prefix.
 const GROUPS: &str = "ottla-lake";
 
@@ -17,13 +21,27 @@ pub(super) fn start(
     config: &LakeConfig,
     member: &Member,
     client: &Client,
-    lake: &Folder,
+    catalog: &mut Catalog,
     cluster_id: &str,
-) -> Option<Guard> {
+) -> Result<Guard, TableError> {
     let is_usual = member.group.split('.').next() == Some(GROUPS);
     let name = if is_usual { member.group.clone() } else { format!("{GROUPS}.{}", member.group) };
-    let object = lake.token_object(&format!(".owners/{cluster_id}.{}.{}", config.rows.namespace, escape(&name)))?;
-    let guard = Guard::new(host, "the lake", object, Box::new(GroupLedger::new(client, &name)), member.place.clone());
+    let ledger = Box::new(GroupLedger::new(client, &name));
+    let namespace = config.rows.namespace.clone();
+    let guard = match catalog {
+        Catalog::Path(catalog) => {
+            let object = catalog.lake.token_object(&format!(".owners/{cluster_id}.{namespace}.{}", escape(&name)));
+            let object = object.ok_or_else(|| TableError::Refused(format!("{LOCATION} is too long")))?;
+            let guard = Guard::new(host, PURPOSE, object, ledger, member.place.clone());
+            catalog.lake = catalog.lake.guarded(&guard);
+            guard
+        }
+        Catalog::Rest(catalog) => {
+            let property =
+                TokenProperty { catalog: catalog.clone(), namespace, name: format!("ottla.owner.{cluster_id}.{name}") };
+            Guard::new(host, PURPOSE, property, ledger, member.place.clone())
+        }
+    };
     host.tasks.spawn("lake guard", Box::pin(guard.clone().run()));
-    Some(guard)
+    Ok(guard)
 }

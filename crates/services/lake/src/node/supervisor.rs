@@ -113,9 +113,9 @@ async fn prepare(host: &Host, config: &LakeConfig, member: &Member, client: &Cli
     }
     let lake =
         config.location().map(|location| Folder::open(host, location, &config.store)).transpose().map_err(refused)?;
-    let mut catalog = match lake.clone() {
+    let mut catalog = match lake {
         _ if config.has_foreign_catalog() => {
-            Catalog::Rest(RestCatalog::new(host, config, lake.clone()).map_err(refused)?.into())
+            Catalog::Rest(RestCatalog::new(host, config, lake).map_err(refused)?.into())
         }
         Some(lake) => Catalog::Path(PathCatalog { host: host.clone(), lake }),
         None => {
@@ -136,10 +136,7 @@ async fn prepare(host: &Host, config: &LakeConfig, member: &Member, client: &Cli
     let indexes = Indexes::new(state_dir.join(&member.directory), memory_bytes / MEMORY_PER_KEY);
     let id = client.admin().describe(ClusterId).await;
     let id = id.map_err(|error| TableError::Unavailable(format!("the brokers do not respond: {error}")))?;
-    let guard = lake.and_then(|lake| super::guard::start(host, config, member, client, &lake, &id));
-    if let (Catalog::Path(catalog), Some(guard)) = (&mut catalog, &guard) {
-        catalog.lake = catalog.lake.guarded(guard);
-    }
+    let guard = Some(super::guard::start(host, config, member, client, &mut catalog, &id)?);
     let cluster = Cluster { id, former_id: config.rows.former_cluster.clone() };
     Ok(Ready {
         context: Arc::new(Context {

@@ -156,7 +156,7 @@ fn expired_start(work: &Work, partition: &Partition, leader: &Leader, remote: &R
     let Some(hold) = work.storage.hold_on(partition) else { return start };
     let retention = Retention { ms: leader.rules.retention_ms, bytes: leader.rules.retention_bytes };
     start.min(hold.first_kept(retention, |Retention { ms, bytes }| {
-        let rules = plan::TierRules { retention_ms: ms, retention_bytes: bytes, ..leader.rules };
+        let rules = TierRules { retention_ms: ms, retention_bytes: bytes, ..leader.rules };
         plan::expired_start(&Leader { rules, ..leader.clone() }, remote)
     }))
 }
