@@ -113,7 +113,7 @@ impl Judge {
         }
         let is_close =
             token.rank.generation == own.generation && token.rank.number <= own.number.saturating_add(LOST_MAX);
-        token.site == self.place.site && (self.notes.writers.is_empty() || is_close && !self.is_original())
+        token.site == self.place.site && (self.notes.writers.is_empty() || is_close && token.boot != self.place.boot)
     }
 
     fn is_due(&self, token: &Token, unchanged: Duration) -> bool {
@@ -157,7 +157,7 @@ impl Judge {
         };
         let writers = [(self.writer.clone(), rank.number)].into();
         self.notes.merge(&Notes { generation: rank.generation, writers, stored, ..Notes::default() });
-        Token { rank, writer: self.writer.clone(), site: self.place.site.clone() }
+        Token { rank, writer: self.writer.clone(), site: self.place.site.clone(), boot: self.place.boot.clone() }
     }
 
     /// Notes that the store has a token of this cluster.

@@ -22,14 +22,16 @@ pub(crate) struct Token {
     pub(crate) rank: Rank,
     /// The random id of the process that wrote it. No process of a copy has that id.
     pub(crate) writer: String,
-    /// The site of that process.
+    /// The site of that process, and the boot of its machine.
     pub(crate) site: String,
+    pub(crate) boot: String,
 }
 
 /// Where a process runs.
 #[derive(Clone, Debug)]
 pub struct Place {
     pub(crate) site: String,
+    pub(crate) boot: String,
     pub(crate) proof: Option<String>,
 }
 
@@ -60,12 +62,16 @@ impl Place {
     }
 
     /// `site` names the installation and outlasts a reboot, such as its addresses and its directory. No copy has the
-    /// same site and the same `ids`, such as those of the boot and of the directory's inode. An empty id proves nothing.
+    /// same site and the same `ids`: that of the boot, and then those of its directories. An empty id proves nothing.
     #[must_use]
     pub fn new(site: &str, ids: &[String]) -> Place {
         let hash = |text: &str| format!("{:016x}", XxHash3_64::oneshot(text.as_bytes()));
         let is_proved = !ids.is_empty() && ids.iter().all(|id| !id.is_empty());
-        Place { site: hash(site), proof: is_proved.then(|| hash(&format!("{site} {}", ids.join(" ")))) }
+        Place {
+            site: hash(site),
+            boot: ids.first().cloned().unwrap_or_default(),
+            proof: is_proved.then(|| hash(&format!("{site} {}", ids.join(" ")))),
+        }
     }
 }
 

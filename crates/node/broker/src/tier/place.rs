@@ -10,5 +10,5 @@ pub fn place_of(host: &Host, config: &BrokerConfig) -> Place {
     let address = config.given.get("advertised.listeners").or(config.given.get("listeners"));
     let site = format!("{} {} {}", config.node_id, address.map_or("", String::as_str), config.log_dirs.join(","));
     let mounts = config.log_dirs.iter().map(|dir| host.disk.mount_id(dir.as_ref()));
-    Place::new(&site, &mounts.chain([host.disk.boot_id()]).collect::<Vec<_>>())
+    Place::new(&site, &[host.disk.boot_id()].into_iter().chain(mounts).collect::<Vec<_>>())
 }

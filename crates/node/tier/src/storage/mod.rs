@@ -173,11 +173,14 @@ impl RemoteStorage {
         self.objects.delete(segment).await
     }
 
-    /// Checks with one request that the store has the records of a segment.
+    /// Checks that the store has the records of a segment.
     pub async fn find(&self, segment: &SegmentRef) -> Result<(), RemoteError> {
-        // A HEAD also finds an object in an archive class.
-        let found = self.objects.store.head(&self.objects.log_key(segment)?).await;
-        found.map(drop).map_err(|error| RemoteError::of_store(segment, error))
+        let key = self.objects.log_key(segment)?;
+        // A HEAD also finds an object in an archive class, but only a GET tells a missing object from a missing bucket.
+        match self.objects.store.head(&key).await {
+            Err(StoreError::Missing) => self.objects.get(segment, &key, 0..1).await.map(drop),
+            found => found.map(drop).map_err(|error| RemoteError::of_store(segment, error)),
+        }
     }
 
     /// Checks that a directory has the folder of a segment, which stays after its deletion. It sends no request to S3.

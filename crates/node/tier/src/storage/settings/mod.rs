@@ -300,7 +300,7 @@ fn place_setting(class: Option<&str>, given: &BTreeMap<String, String>) -> Resul
         ([setting], _) => Ok(setting),
         ([one, other, ..], _) => Err(Fault(format!("{one} and {other} are both set; remove one of them"))),
         ([], None) => Err(Fault(format!(
-            "tiered storage needs a store: set {BUCKET} and {REGION}, {GCS_BUCKET}, {CONTAINER}, or {ROOT} for a directory"
+            "tiered storage needs a store: set {BUCKET} and {REGION}, or {ROOT} for a directory, or {GCS_BUCKET} or {CONTAINER}"
         ))),
         ([], Some(other)) => Err(Fault(format!(
             "{BACKEND} is {other}, which is not built in; remove it, and set {ENDPOINT} to an S3-compatible interface of that store"
