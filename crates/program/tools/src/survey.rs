@@ -24,6 +24,8 @@ impl Surveyor {
     /// Connects to the brokers that the settings name.
     pub fn connect(mut settings: Properties) -> Result<Surveyor, Failure> {
         limit_waits(&mut settings, &REQUEST_TIMEOUT_MS.to_string());
+        // Under this id, brokers also show the ends of topics that are being switched or restored.
+        settings.entry("client.id".to_owned()).or_insert_with(|| "ottla-health".to_owned());
         Surveyor::with(admin_client(named_brokers(&settings).unwrap_or_default(), &settings)?)
     }
 
