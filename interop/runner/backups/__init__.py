@@ -6,11 +6,12 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import apache, figures, lost, tiered
+from . import apache, figures, lost, stored, tiered
 
 PARTS: dict[str, Callable[[pathlib.Path, int], dict[str, Callable[[], None]]]] = {
     "rehearsal": lost.rehearsal,
     "tiered": tiered.story,
+    "stored": stored.story,
     "lost": lost.three_nodes,
     "apache": apache.story,
 }
@@ -23,7 +24,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `backups-short`."""
-    return all(_tell(name, 0, folder, tally) for name in ("rehearsal", "tiered"))
+    return all(_tell(name, 0, folder, tally) for name in ("rehearsal", "tiered", "stored"))
 
 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
