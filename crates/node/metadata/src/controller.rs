@@ -11,6 +11,7 @@ mod mirrors;
 mod names;
 mod partitions;
 mod producer_ids;
+mod protection;
 mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -24,6 +24,8 @@ pub struct Verdict {
     pub bytes: u64,
     /// A sentence for each damaged object, and for the offsets that it costs.
     pub faults: Vec<String>,
+    /// Whether the newest readable point has all its records.
+    pub is_newest_whole: bool,
 }
 
 /// Checks all kept states and all needed chunks against their checksums. It only reads.
@@ -61,6 +63,8 @@ impl Verdict {
         catalog.damage.iter().try_for_each(|error| self.note(error))?;
         self.check_states(archive, newest).await?;
         self.check_chunks(archive, &mut catalog, progress).await?;
+        self.is_newest_whole =
+            newest.point.iter().flat_map(|point| point.spans()).all(|span| catalog.holes(span).is_empty());
         // Between them, these states name every history.
         let numbers: BTreeSet<u64> =
             newest.retired.values().copied().chain([newest.oldest, newest.number]).collect_tree();

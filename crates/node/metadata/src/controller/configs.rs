@@ -332,7 +332,8 @@ fn check(
         ConfigResource::TOPIC => check_change((before, after), |configs| {
             topic_config::check_overrides(&layers, configs).map_err(|fault| wrong(fault.0))
         })
-        .and_then(|()| topic_config::check_disabling(before, after).map_err(|fault| wrong(fault.0))),
+        .and_then(|()| topic_config::check_disabling(before, after).map_err(|fault| wrong(fault.0)))
+        .and_then(|()| super::protection::check_change(&layers, &resource.name, before, after)),
         ConfigResource::GROUP => check_change((before, after), |configs| {
             group_config::check_overrides(&layers, configs).map_err(|fault| wrong(fault.0))
         }),

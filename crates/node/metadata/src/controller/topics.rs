@@ -16,7 +16,6 @@ use super::{
 };
 use crate::image::{ConfigResource, Image};
 use crate::settings::describe::Configs;
-use crate::settings::topic::{DELETE_PROTECTION, is_protected};
 use crate::settings::topic_config;
 
 /// Replicas of a topic when neither the user nor the configuration gives a number and three brokers are registered.
@@ -260,9 +259,6 @@ fn find(image: &Image, choice: &TopicChoice) -> Result<(String, Uuid), Refusal> 
         None => image.topic_by_id(&choice.id).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?,
     };
     check_dispensable(image, &topic.name)?;
-    if image.topic_configs(&topic.name).is_some_and(|configs| is_protected(configs)) {
-        let text = format!("Topic {} has {DELETE_PROTECTION}=true. Remove that setting to delete it.", topic.name);
-        return Err(Refusal::new(ErrorCode::POLICY_VIOLATION, text));
-    }
+    super::protection::check_deletion(image, &topic.name)?;
     Ok((topic.name.to_string(), topic.id))
 }

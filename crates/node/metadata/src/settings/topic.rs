@@ -89,6 +89,6 @@ pub const ROWS: &[TopicSetting] = &[
     row(Never, Setting::new("remote.copy.lag.bytes", Kind::Long, "-1").valid(Valid::AtLeast(-1)).doc("Bytes of newer records at which a closed segment is copied; 0 for at once, -1 for the local retention. A segment is copied when either this lag or `remote.copy.lag.ms` is reached."), &[("log.remote.copy.lag.bytes", Same)]),
     row(Never, Setting::new("remote.log.delete.on.disable", Kind::Boolean, "false").doc("Allows `remote.storage.enable=false` on a tiered topic, which deletes its remote records."), &[]),
     row(IfSet, Setting::new("errors.deadletterqueue.group.enable", Kind::Boolean, "false").doc("Whether share groups may write their dead letters to this topic."), &[]),
-    row(Travel::Additive, Setting::new(DELETE_PROTECTION, Kind::Boolean, "false").doc("Whether requests to delete the topic or its records are refused. Retention and compaction go on."), &[]),
+    row(Travel::Additive, Setting::new(DELETE_PROTECTION, Kind::Boolean, "false").doc("Whether it is refused to delete the topic or its records, to shorten its retention, and to turn its compaction on."), &[]),
     row(Never, Setting::new("internal.segment.bytes", Kind::Int, "").null().internal().without_effect("it serves Kafka's own tests"), &[]),
 ];

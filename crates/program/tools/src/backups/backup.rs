@@ -196,6 +196,7 @@ fn check(opened: &Opened, archive: &Archive) -> Result<bool, Failure> {
     verdict.faults.iter().for_each(|fault| progress.line(fault));
     progress.line(match verdict.faults.is_empty() {
         true => format!("All points are whole; {} were read.", bytes(verdict.bytes)),
+        false if verdict.is_newest_whole => "The newest readable point is whole.".to_owned(),
         false => "`ottla backup --once --anew` makes a whole point of what the cluster has now.".to_owned(),
     });
     Ok(verdict.faults.is_empty())

@@ -37,6 +37,9 @@ pub struct Arguments {
     /// Leave out the records of damaged objects, and name them.
     #[arg(long)]
     skip_damaged: bool,
+    /// Leave out the topics whose names other topics have taken.
+    #[arg(long, conflicts_with = "topic")]
+    skip_existing: bool,
     /// Neither compare nor add schemas.
     #[arg(long)]
     skip_schemas: bool,
@@ -61,6 +64,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         new_name: arguments.new_name.clone(),
         until_ms: arguments.until,
         skips_damage: arguments.skip_damaged,
+        skips_existing: arguments.skip_existing,
         skips_schemas: arguments.skip_schemas,
     };
     output::line(format_args!("Reading the backup in {}.", opened.backups.location()));

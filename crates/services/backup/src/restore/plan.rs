@@ -19,7 +19,7 @@ use ottla_metadata::settings::describe::Configs;
 use ottla_mirror::inventory::{self, Inventory, Scope};
 use ottla_mirror::settings::Rules;
 use ottla_mirror::status::listed;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A restore that is ready to run.
 pub struct Restore {
@@ -143,23 +143,36 @@ async fn chosen(
         Some(error) => return Err(error),
         None => {}
     }
-    let earlier: Vec<_> = newest.state.deleted.iter().filter(|topic| topic.last_state < state.number).collect();
-    if let Some(name) = &wish.topic {
-        let times = earlier.iter().rfind(|topic| topic.name == *name).map(|topic| time_text(topic.last_point_ms));
-        notes.extend(
-            times.map(|time| format!("An earlier topic {name} was deleted. --until {time} restores that one.")),
-        );
-    } else {
-        notes.extend(
-            state.selection.iter().map(|selection| format!("The backup has only the topics that match {selection}.")),
-        );
-        let names = listed(earlier.iter().rev().map(|topic| &topic.name));
-        notes.extend(
-            (!earlier.is_empty())
-                .then(|| format!("Topics that were deleted before this point need --topic or --until: {names}.")),
-        );
-    }
+    notes.extend(hints(&newest.state, &state, wish));
     Ok(state)
+}
+
+/// Returns sentences on what only other points have.
+fn hints(newest: &State, chosen: &State, wish: &Wish) -> Vec<String> {
+    let saved = |name: &str| chosen.point.as_ref().and_then(|point| point.topics.get(name));
+    let mut earlier = newest.deleted.iter().filter(|topic| topic.last_state < chosen.number);
+    let hints = if let Some(name) = &wish.topic {
+        let time = earlier.rfind(|topic| topic.name == *name).map(|topic| time_text(topic.last_point_ms));
+        let is_cut =
+            wish.until_ms.is_none() && saved(name).is_some_and(|topic| topic.spans.iter().any(|span| span.start > 0));
+        [
+            time.map(|time| format!("An earlier topic {name} was deleted. --until {time} restores that one.")),
+            is_cut.then(|| format!("The first records of {name} were deleted before this point. --until restores those that it had earlier.")),
+        ]
+    } else {
+        let names: BTreeSet<&String> =
+            earlier.map(|topic| &topic.name).filter(|name| saved(name).is_none()).collect_tree();
+        [
+            chosen
+                .selection
+                .as_ref()
+                .map(|selection| format!("The backup has only the topics that match {selection}.")),
+            (!names.is_empty()).then(|| {
+                format!("Topics that were deleted before this point need --topic or --until: {}.", listed(names))
+            }),
+        ]
+    };
+    hints.into_iter().flatten().collect()
 }
 
 impl Restore {
@@ -188,14 +201,31 @@ impl Restore {
                 self.schemas.insert(name.clone(), Vec::new());
             } else if is_named && own.is_none_or(|own| own.mirror != self.mirror && self.wish.until_ms.is_some()) {
                 return Err(BackupError::Refused(format!(
-                    "the topic {name} exists, and a restore never changes a topic; name another one with --as, or stop its clients and delete it"
+                    "the topic {name} exists, and a restore never changes a topic; name another one with --as, or stop its clients and delete it. {}",
+                    self.notes.join(" ")
                 )));
             } else {
                 existing.push(name);
             }
         }
+        self.check_existing(&existing)?;
         self.notes.extend(existing.into_iter().map(|name| format!("{name} exists, and stays as it is.")));
         Ok(())
+    }
+
+    /// A client that has outlived its cluster creates its topic anew, and that must not pass for a restored one.
+    fn check_existing(&self, existing: &[&String]) -> Result<(), BackupError> {
+        let is_restored =
+            |name: &str| self.here.topics[name].mirror().is_some_and(|own| own.mirror.starts_with(RESTORE_PREFIX));
+        let others: Vec<_> = existing.iter().filter(|name| !self.is_original(name) && !is_restored(name)).collect();
+        if others.is_empty() || self.wish.skips_existing {
+            return Ok(());
+        }
+        Err(BackupError::Refused(format!(
+            "the cluster has other topics under names of the backup: {}. A running client or Connect worker may have created them. \
+             Stop it and delete them, or leave them out with --skip-existing",
+            listed(others)
+        )))
     }
 
     /// Reads the indexes of the newest packs, which replace those that the writer has merged.

@@ -63,7 +63,7 @@ pub(super) fn restored(name: &str, saved: Option<&Settings>, content: Content) -
         "false".clone_into(enabled);
         restored
             .notes
-            .push(format!("{name} has {}=false, so that its table does not get the same rows again.", lake::ENABLE));
+            .push(format!("{name} has {}=false, because its table would get the same rows again. Turn it on together with a new ottla.lake.table.", lake::ENABLE));
     }
     restored
 }

@@ -19,6 +19,8 @@ pub struct Wish {
     pub until_ms: Option<i64>,
     /// Whether the records of damaged objects are left out. Otherwise they end the restore.
     pub skips_damage: bool,
+    /// Whether topics are left out whose names other topics have taken. Otherwise they end a restore of everything.
+    pub skips_existing: bool,
     /// Whether the schemas are neither compared nor added.
     pub skips_schemas: bool,
 }

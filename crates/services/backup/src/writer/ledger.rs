@@ -6,6 +6,9 @@ use crate::error::BackupError;
 use crate::format::pack::ObjectId;
 use crate::format::state::State;
 use crate::settings::RETENTION_MS;
+use crate::status::time_text;
+use ottla_host::CollectTree;
+use std::collections::BTreeSet;
 
 /// The newest state with the changes that the next one will have.
 pub(super) struct Ledger {
@@ -15,26 +18,56 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    pub(super) async fn load(archive: &Archive) -> Result<Ledger, BackupError> {
+    /// `reported_ms` is the time of the newest point that the cluster has heard of.
+    pub(super) async fn load(archive: &Archive, reported_ms: Option<i64>) -> Result<Ledger, BackupError> {
         let Loaded { mut state, damage } = archive.newest().await?;
         state.number += damage.len() as u64;
-        // A sweep would take the packs of missing states for leftovers.
-        let is_later = |name: &&String| ObjectId::parse(name).is_some_and(|id| id.state > state.number + 2);
-        if let Some(name) = archive.names(PACKS).await?.iter().find(is_later) {
-            return Err(BackupError::Refused(format!(
-                "the store lacks the newest states, which {} belongs to; put them back, or use another location",
-                archive.key(PACKS, name)
-            )));
-        }
+        let stored_ms = state.time_ms;
         for cursor in state.copies.values_mut().flat_map(|copy| &mut copy.cursors) {
             cursor.checked_epoch = None;
         }
         let mut ledger = Ledger { archive: archive.clone(), state, reference: None };
+        ledger.check_packs().await?;
+        let is_older = |reported: &i64| *reported > stored_ms;
         if let Some(error) = damage.first() {
             ledger.record(format!("The copy goes on from an earlier point, because {error}."));
             ledger.commit().await?;
+        } else if let Some(time) = reported_ms.filter(is_older).map(time_text) {
+            ledger.record(format!(
+                "The store has lost points, up to that of {time}. Check that it is the same one, and mounted."
+            ));
+            ledger.commit().await?;
         }
         Ok(ledger)
+    }
+
+    /// Compares the packs of the state with those in the store.
+    pub(super) async fn check_packs(&mut self) -> Result<(), BackupError> {
+        let stored: BTreeSet<ObjectId> =
+            self.archive.names(PACKS).await?.iter().filter_map(|name| ObjectId::parse(name)).collect_tree();
+        // A sweep would take the packs of missing states for leftovers.
+        if let Some(id) = stored.last().filter(|id| id.state > self.state.number + 2) {
+            if self.archive.state_numbers().await?.last() > Some(&self.state.number) {
+                return Err(BackupError::Superseded);
+            }
+            let pack = self.archive.key(PACKS, id);
+            return Err(BackupError::Refused(format!(
+                "the store lacks the newest states, which {pack} belongs to; put them back, or use another location"
+            )));
+        }
+        let ids = self.state.packs.iter().map(|pack| pack.id);
+        let missing: Vec<ObjectId> =
+            ids.filter(|id| !stored.contains(id) && !self.state.damaged.contains_key(&id.to_string())).collect();
+        let Some(first) = missing.first() else { return Ok(()) };
+        self.give_up(&missing, &BackupError::damaged(self.archive.key(PACKS, first), "is missing"));
+        self.commit().await
+    }
+
+    /// Has all partitions fetched anew, so that later points need none of these packs.
+    pub(super) fn give_up(&mut self, packs: &[ObjectId], cause: &BackupError) {
+        self.state.damaged.extend(packs.iter().map(|id| (id.to_string(), self.state.last_history)));
+        self.state.copies.clear();
+        self.record(format!("All topics are copied anew, because {cause}. Earlier points may lack records."));
     }
 
     pub(super) fn now_ms(&self) -> i64 {

@@ -4,9 +4,11 @@ use super::attempt::Attempt;
 use super::task::{Phase, Task};
 use crate::format::role::Role;
 use crate::format::state::{Point, SavedTopic, Span};
+use crate::settings::TOPICS;
 use ottla_metadata::settings::topic::Travel;
 use ottla_metadata::settings::topic_config;
 use ottla_mirror::inventory::{Inventory, Part};
+use ottla_mirror::settings::Patterns;
 use ottla_mirror::status::listed;
 use std::collections::BTreeMap;
 
@@ -86,6 +88,17 @@ fn lacks(inventory: &Inventory, tasks: &[Task]) -> Vec<String> {
     let unused = [Part::Ends, Part::Transactions, Part::BrokerSettings, Part::Users];
     let unseen = inventory.unseen.iter().filter(|unseen| unseen.cause.is_some() && !unused.contains(&unseen.part));
     records.chain(unseen.map(|unseen| format!("Not all {unseen} could be read."))).collect()
+}
+
+/// Names each pattern of the selection that is probably misspelled.
+pub(super) fn name_unmatched(point: &mut Point, selection: &str) {
+    let patterns = |text: &str| Patterns::parse(TOPICS, text).unwrap_or_default();
+    for text in patterns(selection).texts() {
+        let pattern = patterns(text);
+        if !point.topics.keys().any(|name| pattern.matches(name)) {
+            point.lacks.push(format!("No topic matches {text}."));
+        }
+    }
 }
 
 fn is_same_topic(point: &Point, former: &Point, name: &str) -> bool {

@@ -2,7 +2,7 @@
 
 use super::attempt::Attempt;
 use super::ledger::Ledger;
-use super::point::{assemble, is_same};
+use super::point::{assemble, is_same, name_unmatched};
 use super::shares::Shares;
 use super::survey::survey;
 use super::task::Task;
@@ -48,7 +48,7 @@ impl<'a> Session<'a> {
     pub(super) async fn load(site: &'a Site, backups: &Backups) -> Result<Session<'a>, BackupError> {
         site.guard.confirm().await?;
         backups.announce(&site.archive).await?;
-        let ledger = Ledger::load(&site.archive).await?;
+        let ledger = Ledger::load(&site.archive, site.team.newest_point_ms()).await?;
         let current_ms = ledger.state.point.as_ref().map_or(0, |point| point.began_ms);
         let session = Session {
             site,
@@ -85,7 +85,10 @@ impl<'a> Session<'a> {
             Box::pin(self.copy(&mut attempt)).await?;
             let is_disturbed = attempt.is_disturbed;
             let former = self.ledger.state.point.as_ref();
-            let point = assemble(attempt, former, self.ledger.next_time_ms());
+            let mut point = assemble(attempt, former, self.ledger.next_time_ms());
+            if let Some(selection) = self.ledger.state.selection.as_ref().filter(|_| !schedule.is_of_tier) {
+                name_unmatched(&mut point, selection);
+            }
             let lacks_more = point.lacks.iter().any(|lack| former.is_none_or(|former| !former.lacks.contains(lack)));
             if left > 0 && (is_disturbed || lacks_more) {
                 archive.host().sleep(ATTEMPT_PAUSE).await;

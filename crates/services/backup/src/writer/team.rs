@@ -6,7 +6,7 @@
 use super::task::Task;
 use crate::format::envelope::to_json;
 use crate::format::pack::Pack;
-use crate::status::{REPORT, REPORT_INTERVAL, Report, SILENCE_MAX, TOPIC};
+use crate::status::{REPORT, REPORT_INTERVAL, Report, SILENCE_MAX, TOPIC, newest_summary};
 use ottla_client::admin::Brokers;
 use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, Topic};
 use ottla_host::Host;
@@ -89,17 +89,27 @@ impl Team {
         self.host.clock.wall().0.abs_diff(time_ms) < SILENCE_MAX.as_millis() as u64
     }
 
-    /// Returns the other writers of this location that are alive.
-    pub(super) fn others(&self) -> Vec<Report> {
-        let own = self.own.lock().clone();
+    /// Returns the last report of each writer of this location.
+    fn reports(&self) -> Vec<Report> {
+        let location = self.own.lock().location.clone();
         let rows = self.heard.0.borrow();
         let reports = rows
             .iter()
             .filter(|(key, _)| key.starts_with(REPORT))
             .filter_map(|(_, json)| serde_json::from_slice(json).ok());
-        reports
-            .filter(|it: &Report| it.location == own.location && it.writer != own.writer && self.is_fresh(it.time_ms))
-            .collect()
+        reports.filter(|report: &Report| report.location == location).collect()
+    }
+
+    /// Returns those of the other writers that are alive.
+    pub(super) fn others(&self) -> Vec<Report> {
+        let name = self.name();
+        self.reports().into_iter().filter(|report| report.writer != name && self.is_fresh(report.time_ms)).collect()
+    }
+
+    /// Returns the time of the newest point that any writer has completed.
+    pub(super) fn newest_point_ms(&self) -> Option<i64> {
+        let own = self.own.lock().clone();
+        self.reports().into_iter().chain([own]).filter_map(|report| Some(report.summary?.newest_ms)).max()
     }
 
     pub(super) fn takes_points(&self) -> bool {
@@ -164,6 +174,11 @@ impl Team {
         let producer = self.client.producer().set("enable.idempotence", false).set("acks", 1).set("linger.ms", 0);
         let producer = producer.set("compression.type", "lz4").start().await?;
         let link = Arc::new(Link { producer, following: self.client.follow(TOPIC, self.heard.clone()).await? });
+        link.following.catch_up().await?;
+        // The first report of a restarted writer must not erase what the cluster knows of the backup.
+        if let Some(known) = newest_summary(&self.reports()) {
+            self.own.lock().summary.get_or_insert_with(|| known.clone());
+        }
         Ok(self.link.lock().insert(link).clone())
     }
 

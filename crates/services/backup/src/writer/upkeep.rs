@@ -21,6 +21,7 @@ const REWRITTEN_BYTES: usize = 16 << 20;
 const REVIEWS: i64 = 16;
 /// States after which replaced packs are deleted, also without a review.
 const SWEEP_STATES: u64 = 256;
+const CHECK_MS: i64 = 600_000;
 
 /// The work between two points.
 #[derive(Default)]
@@ -30,6 +31,8 @@ pub(super) struct Upkeep {
     /// The first offset that is needed of each history that existed when the review began.
     needs: BTreeMap<History, i64>,
     swept: u64,
+    /// When the store was last searched for missing packs. Loading the state has done that too.
+    checked_ms: Option<i64>,
     /// Why the last sweep has left objects behind.
     pub(super) undeleted: Option<String>,
 }
@@ -44,6 +47,10 @@ struct Rewrite {
 impl Upkeep {
     /// Does at least one step of what is due, and further ones until `deadline`.
     pub(super) async fn work(&mut self, ledger: &mut Ledger, deadline: Option<Monotonic>) -> Result<(), BackupError> {
+        if ledger.now_ms() - *self.checked_ms.get_or_insert(ledger.now_ms()) >= CHECK_MS {
+            self.checked_ms = None;
+            ledger.check_packs().await?;
+        }
         merge(ledger).await?;
         let Some(retention_ms) = ledger.retention_ms().filter(|_| ledger.state.point.is_some()) else { return Ok(()) };
         let begins = self.unreviewed.is_empty() && ledger.now_ms() - ledger.state.reviewed_ms >= retention_ms / REVIEWS;
@@ -155,7 +162,7 @@ async fn merge(ledger: &mut Ledger) -> Result<(), BackupError> {
     ledger.commit().await
 }
 
-/// Has all partitions fetched anew after damage, so that later points are whole. The pack stays while a history from before is needed.
+/// Gives up a pack without an index. It stays in the state while a history from before is needed.
 fn heal(
     ledger: &mut Ledger,
     pack: Pack,
@@ -163,7 +170,6 @@ fn heal(
     needs: &BTreeMap<History, i64>,
 ) -> Result<(), BackupError> {
     let BackupError::Damaged { .. } = error else { return Err(error) };
-    let now_ms = ledger.now_ms();
     let state = &mut ledger.state;
     let name = pack.id.to_string();
     match state.damaged.get(&name) {
@@ -172,14 +178,7 @@ fn heal(
             state.packs.retain(|other| *other != pack);
         }
         Some(_) => {}
-        None => {
-            state.damaged.insert(name, state.last_history);
-            state.copies.clear();
-            state.record(
-                now_ms,
-                format!("All topics are copied anew, because {error}. Earlier points may lack its records."),
-            );
-        }
+        None => ledger.give_up(&[pack.id], &error),
     }
     Ok(())
 }

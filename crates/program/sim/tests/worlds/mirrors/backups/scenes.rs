@@ -66,7 +66,15 @@ fn topic_that_was_made_anew_is_neither_changed_nor_mixed_with_the_former_one() {
         site.create("t", "").await;
         site.write("t", "x, y").await;
         vault.point(site).await;
-        assert!(vault.restore(site, named("t")).await.unwrap_err().to_string().contains("exists"));
+        assert!(vault.restore(site, named("t")).await.unwrap_err().to_string().contains("An earlier topic t"));
+        assert!(
+            vault
+                .restore(site, Wish { until_ms, ..Wish::default() })
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("--skip-existing")
+        );
         assert_eq!(restored(site, vault, Wish { until_ms, ..named("old") }).await, "0:a");
         assert_eq!(restored(site, vault, named("new")).await, "0:x 1:y");
     });
@@ -235,7 +243,38 @@ fn protected_topic_keeps_itself_and_its_records() {
                 .to_string()
                 .contains("ottla.delete.protection")
         );
+        for (change, is_allowed) in
+            [("retention.ms=1", false), ("cleanup.policy=compact", false), ("retention.ms=-1", true)]
+        {
+            assert_eq!(site.try_set(Configs::topic("t"), change).await.is_ok(), is_allowed, "{change}");
+        }
         site.set(Configs::topic("t"), "ottla.delete.protection=false").await;
         site.admin.admin().delete(Topic::named("t")).await.unwrap();
+    });
+}
+
+#[test]
+fn objects_that_are_gone_are_named_and_copied_anew() {
+    play("", async |site, vault| {
+        site.write("t", "a").await;
+        vault.start(site, "backup");
+        site.sim.sleep(12 * SECOND).await;
+        for (folder, words, name) in [("packs", "is missing", "u"), ("/", "has lost points", "v")] {
+            for key in vault.keys(folder) {
+                vault.store.delete(&key).await.unwrap();
+            }
+            vault.start(site, "backup");
+            site.sim.sleep(12 * SECOND).await;
+            assert!(vault.summary().await.incidents[0].sentence.contains(words));
+            assert_eq!(restored(site, vault, named(name)).await, "0:a");
+        }
+    });
+}
+
+#[test]
+fn pattern_without_a_topic_is_named() {
+    play("", async |site, vault| {
+        vault.schedule.selection = Some("t,ordrs".into());
+        assert_eq!(vault.point(site).await.lacks, ["No topic matches ordrs."]);
     });
 }
