@@ -5,7 +5,6 @@ use ottla_client::admin::{
     self, ByPartition, ConfigKind, GroupListing, LogOffsets, Setting, SettingSource, ShareOffsets,
 };
 use ottla_client::{Admin, At, CallError, Committed, Groups, Offsets, RequestError, TopicPartition};
-use ottla_host::CollectTree;
 use ottla_metadata::settings::describe::Configs;
 use ottla_wire::ErrorCode;
 use serde::{Deserialize, Serialize};

@@ -27,7 +27,7 @@ impl Restore {
                     create_plain(&admin, plain).await?;
                     notes.push(format!("{name} has no tiered storage: {error}"));
                 }
-                created => drop(created?),
+                created => created.map(drop)?,
             }
             topic.state = Some(State::Draining);
         }
