@@ -55,6 +55,8 @@ final class Job {
     private volatile Embedded embedded;
     /** Whether the plug-in's start() has returned, and no pause has followed. */
     private volatile boolean isRunning;
+    /** Null until Apache's worker has the job. */
+    private volatile TargetState target;
     private volatile boolean isContextClosed;
     private volatile Object pluginMetrics;
     private volatile Map<String, Long> reported = Map.of();
@@ -87,15 +89,22 @@ final class Job {
         wait.set(new Wait("start()", Thread.currentThread(), System.nanoTime()));
         if (task != null) {
             startTask(in.worker, Link.texts(order.get("task_config")));
-            return null;
+        } else {
+            in.worker.startConnector(name, config, context(), listener(ConnectorStatus.Listener.class), TargetState.STARTED, Job::ignoreOutcome);
         }
-        in.worker.startConnector(name, config, context(), listener(ConnectorStatus.Listener.class), TargetState.STARTED, Job::ignoreOutcome);
+        target = TargetState.STARTED;
         return null;
     }
 
-    /** Pauses or resumes all jobs of the connector in this JVM. */
+    /** Apache's worker changes all jobs of the connector at once. A second call would make a paused sink commit again. */
     Object setTarget(boolean isPaused) {
-        embedded.worker.setTargetState(name, isPaused ? TargetState.PAUSED : TargetState.STARTED, Job::ignoreOutcome);
+        TargetState wanted = isPaused ? TargetState.PAUSED : TargetState.STARTED;
+        synchronized (NEWEST) {
+            if (target != wanted) {
+                NEWEST.values().stream().filter(job -> job.name.equals(name) && job.target != null).forEach(job -> job.target = wanted);
+                embedded.worker.setTargetState(name, wanted, Job::ignoreOutcome);
+            }
+        }
         return null;
     }
 
