@@ -5,24 +5,27 @@ from ..sinks.topics import SinkWorker
 from ..waiting import until
 from .faults import DOCUMENTS, numbered, numbers, stopped_offsets
 from .rig import Rig, wait_for_token
+from .sink_cases import DELETES, ids, texts
 
 COPY = DOCUMENTS | {"startup.mode": "copy_existing"}
+ONLY_N = {"output.format.value": "schema",
+          "output.schema.value": json.dumps({"type": "record", "name": "item", "fields": [{"name": "n", "type": "int"}]})}
 
 
 def dropped_collection(rig: Rig) -> None:
     admin = rig.admin()
-    rig.node.create_topic("spread", 3)
-    rig.produce("spread", ((str(n), json.dumps({"n": n})) for n in range(30)))
-    with SinkWorker(rig.node, "spread") as worker:
-        for is_dropped in (False, False, True, False):
+    rig.node.create_topic("refill", 3)
+    rig.produce("refill", ((str(n), json.dumps({"n": n})) for n in range(30)))
+    with SinkWorker(rig.node, "refill") as worker:
+        for is_dropped in [False, *[False, True] * 10, False]:
             if is_dropped:
-                rig.client.spread.spread.drop()
+                rig.client.refill.refill.drop()
             # With small fetches, the partitions take turns, so that the first creates the collection before the last looks.
-            worker.configure("spread", rig.sink("spread", "spread", {"consumer.override.fetch.max.bytes": "1"}))
-            worker.wait_for_commit("spread", 30)
-            assert sorted(numbers(rig, "spread", "spread", 0)) == list(range(30))
-            worker.call("DELETE", "/connectors/spread")
-            until("the group is deleted", lambda: admin.delete_consumer_groups(["connect-spread"])["connect-spread"].exception() is None)
+            worker.configure("refill", rig.sink("refill", "refill", {"consumer.override.fetch.max.bytes": "1"}))
+            worker.wait_for_commit("refill", 30)
+            assert sorted(numbers(rig, "refill", "refill", 0)) == list(range(30))
+            worker.call("DELETE", "/connectors/refill")
+            until("the group is deleted", lambda: admin.delete_consumer_groups(["connect-refill"])["connect-refill"].exception() is None)
 
 
 def restored_database(rig: Rig) -> None:
@@ -47,35 +50,36 @@ def restored_database(rig: Rig) -> None:
 
 def refusing_collection(rig: Rig) -> None:
     rig.client.closed.create_collection("closed", validator={"n": {"$lt": 5}})
-    rig.produce("closed", numbered(range(50)))
+    rig.produce("closed", (record for n in range(50) for record in texts(({"_id": n}, {"n": n}), ({"_id": -1}, None))))
     with SinkWorker(rig.node, "closed") as worker:
-        worker.configure("closed", rig.sink("closed", "closed", {"errors.tolerance": "all"}))
-        until("the sink has decided", lambda: "refuses" in worker.task("closed") or worker.committed("closed") == 50)
-        assert "refuses every record of closed-0 from offset 5" in worker.task("closed")
+        worker.configure("closed", rig.sink("closed", "closed", ids("ProvidedInKey") | DELETES | {"errors.tolerance": "all"}))
+        until("the sink has decided", lambda: "refuses" in worker.task("closed") or worker.committed("closed") == 100)
+        assert "refuses every record of closed-0 from offset 10" in worker.task("closed")
         rig.client.closed.command("collMod", "closed", validator={})
         assert numbers(rig, "closed", "closed", 50) == list(range(50))
 
 
 def majority(rig: Rig) -> None:
+    """The server has the default of a replica set with an arbiter."""
+    rig.client.admin.command("setDefaultRWConcern", defaultWriteConcern={"w": 1})
     rig.client.admin.command("profile", 0, slowms=-1)
     rig.produce("majority", numbered(range(1)))
     with SinkWorker(rig.node, "majority") as worker:
         worker.configure("majority", rig.sink("majority", "majority", {"connection.uri": f"{rig.server.uri}/?wtimeoutMS=54321"}))
         worker.wait_for_commit("majority", 1)
     rig.client.admin.command("profile", 0, slowms=100)
+    rig.client.admin.command("setDefaultRWConcern", defaultWriteConcern={"w": "majority"})
     commits = [line for line in rig.server.log.read_text().splitlines() if "commitTransaction" in line and '"wtimeout":54321' in line]
     assert commits and all('"w":"majority"' in line for line in commits), commits
 
 
 def renamed_collection(rig: Rig) -> None:
     """A document that does not fit the schema interrupts the copy."""
-    schema = {"type": "record", "name": "item", "fields": [{"name": "n", "type": "int"}]}
-    typed = {"output.format.value": "schema", "output.schema.value": json.dumps(schema)}
     with SinkWorker(rig.node, "renamed") as worker:
         for name, collection in (("one", "items"), ("whole", "")):
             items = rig.client[name].items
             items.insert_many([{"_id": n, "n": "five" if n == 5 else n} for n in range(10)])
-            worker.configure(name, rig.source(name, collection, COPY | typed))
+            worker.configure(name, rig.source(name, collection, COPY | ONLY_N))
             worker.wait_for_words(name, "FAILED", "cannot become a record")
             items.rename("archive")
             items.insert_one({"_id": -1})
@@ -85,15 +89,13 @@ def renamed_collection(rig: Rig) -> None:
 
 def split_event(rig: Rig) -> None:
     items = rig.client.split.create_collection("items", changeStreamPreAndPostImages={"enabled": True})
-    items.insert_one({"_id": 1, "old": "x" * (15 << 20)})
-    settings = {"pipeline": "[{$addFields: {first: '$fullDocumentBeforeChange'}}, {$addFields: {last: '$fullDocument'}}, {$project: {fullDocument: 0}}, "
-                            "{$addFields: {fullDocument: '$last'}}, {$changeStreamSplitLargeEvent: {}}]",
-                "change.stream.full.document.before.change": "whenAvailable"}
+    items.insert_one({"_id": 1, "text": "x" * (8 << 20)})
+    settings = ONLY_N | {"pipeline": "[{$changeStreamSplitLargeEvent: {}}]", "change.stream.full.document.before.change": "whenAvailable"}
     with SinkWorker(rig.node, "split") as worker:
         worker.configure("split", rig.source("split", "items", DOCUMENTS | settings))
         wait_for_token(worker, "split")
-        items.replace_one({"_id": 1}, {"n": 1})
-        items.insert_one({"_id": 2})
+        items.replace_one({"_id": 1}, {"n": 1, "text": "y" * (9 << 20)})
+        items.insert_one({"_id": 2, "n": 2})
         assert keys_up_to(rig, "split.items", 2) == {1, 2}
         worker.configure("copied", rig.source("split", "items", COPY | settings | {"topic.prefix": "copied"}))
         assert keys_up_to(rig, "copied.split.items", 2) == {1, 2}

@@ -137,7 +137,7 @@ settings! { pub(crate) struct SinkSettings {
         .form(ERRORS, 8, Medium, "Enable Error Context Headers")
         .doc("Whether dead letters get the headers `__connect.errors.*` with origin and reason."),
     pub(crate) refusals_max: i64 = Setting::new("errors.consecutive.max", Kind::Long, "10").valid(Valid::Between(-1, 1_000_000)).internal()
-        .doc("If the target of a built-in sink refuses more records of a partition in a row, the task waits and does not skip them; -1 for no limit."),
+        .doc("If the target of a built-in sink refuses more records of a partition or topic in a row, the task waits and does not skip them; -1 for no limit."),
     ;
     SUPPORT.internal(),
 } }

@@ -70,11 +70,11 @@ def bad_rows_become_dead_letters(bench: Bench) -> None:
 
 
 def table_that_refuses_every_row_drains_no_topic(bench: Bench) -> None:
-    bench.sql("create table closed (n int, constraint small check (n < 2))")
-    bench.send("closed", *((n, struct(n=n)) for n in range(5)))
-    bench.sink("closed", {"errors.tolerance": "all"})
+    bench.sql("create table closed (id int primary key, n int, constraint small check (n < 2))")
+    bench.send("closed", *((n, struct(n=n)) for n in range(5)), (99, None))
+    bench.sink("closed", UPSERT | {"errors.tolerance": "all"})
     bench.wait_for_rows("select count(*) from closed", [(2,)])
-    bench.send("closed", *((n, struct(n=n)) for n in range(5, 30)))
+    bench.send("closed", *(record for n in range(5, 30) for record in ((n, struct(n=n)), (99, None))))
     bench.fails_with("closed", "refuses every record", "from offset 2")
     bench.sql("alter table closed drop constraint small")
     bench.wait_for_rows("select n from closed order by n", [(n,) for n in range(30)])

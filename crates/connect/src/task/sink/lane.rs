@@ -1,10 +1,10 @@
 //! The state of one partition in a sink task.
 
-use super::hold::Hold;
+use super::guard::Guard;
 use crate::Batch;
 use ottla_client::{Batch as Consumed, TopicPartition};
 use ottla_connector::plugin::AnyWriter;
-use ottla_connector::refusals::Refusals;
+use ottla_connector::refusals::News;
 use ottla_host::{Monotonic, WallClock};
 use ottla_wire::Uuid;
 use std::sync::Arc;
@@ -29,16 +29,20 @@ pub(super) struct Lane {
     pub(super) is_announcing: bool,
     /// Whether the partition is paused until the writer has finished its batch.
     pub(super) is_paused: bool,
-    /// The batch has them while the writer works.
-    pub(super) refusals: Refusals,
-    pub(super) hold: Option<Hold>,
+    pub(super) guard: Guard,
     last_put: Monotonic,
     /// The time of the first record in the last batch.
     timestamp: Option<i64>,
 }
 
 impl Lane {
-    pub(super) fn new(writer: Box<dyn AnyWriter>, topic_id: Uuid, stored: Option<i64>, now: Monotonic) -> Lane {
+    pub(super) fn new(
+        writer: Box<dyn AnyWriter>,
+        topic_id: Uuid,
+        stored: Option<i64>,
+        guard: Guard,
+        now: Monotonic,
+    ) -> Lane {
         Lane {
             writer: Some(writer),
             waiting: None,
@@ -48,8 +52,7 @@ impl Lane {
             announcement: None,
             is_announcing: false,
             is_paused: false,
-            refusals: Refusals::default(),
-            hold: None,
+            guard,
             last_put: now,
             timestamp: None,
         }
@@ -79,22 +82,20 @@ impl Lane {
     }
 
     /// Takes back what the runtime has lent to a batch, and the writer's remark.
-    pub(super) fn take_notes(&mut self, batch: &mut Batch) {
-        self.refusals = std::mem::take(&mut batch.refusals);
-        if !self.refusals.is_suspect() && self.hold.take().is_some() {
-            tracing::info!("the target accepts records again");
-        }
+    pub(super) fn take_notes(&mut self, batch: &mut Batch) -> News {
         if let Some(remark) = batch.remark.take() {
             self.announcement = Some(remark);
             batch.announcement.clone_from(&self.announcement);
         }
+        self.guard.take_back(std::mem::take(&mut batch.refusals))
     }
 
     /// Goes back to the first of the records that the target has refused in a row, even if a commit has passed it.
     pub(super) fn become_held(&mut self, place: &TopicPartition, barrier: i64, now: Monotonic) {
         let from = self.safe.map_or(barrier, |safe| safe.min(barrier));
         self.safe = Some(from);
-        self.hold.get_or_insert_with(|| Hold::begin(place, from, self.refusals.reason())).schedule_retry(now);
+        self.writer = None;
+        self.guard.hold(place, from, now);
     }
 
     /// Notes the text that a writer has left in its batch. Returns whether it needs a commit.

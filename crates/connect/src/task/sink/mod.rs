@@ -11,7 +11,8 @@
 //! - A topic that is created again gets new writers, and no offset of the old topic is committed for it.
 
 mod dead_letters;
-mod hold;
+mod guard;
+mod holding;
 mod inbox;
 mod lane;
 mod subscription;
@@ -22,12 +23,12 @@ use crate::config::clients::Role;
 use crate::config::rows::SinkSettings;
 use crate::{Batch, Done, Fault, TopicPartition};
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use guard::Guard;
 use inbox::Inbox;
 use lane::Lane;
 use ottla_client::admin::{Group, Members, Topic};
 use ottla_client::{Admin, Batch as Consumed, Client, Committed, Consumer, Event, Partitions, RequestError, Start};
 use ottla_connector::plugin::{AnySink, AnyWriter};
-use ottla_connector::refusals::Refusals;
 use ottla_connector::waits;
 use ottla_host::{BoxFuture, CollectTree, Monotonic};
 use ottla_wire::{ErrorCode, Uuid};
@@ -55,6 +56,8 @@ struct SinkTask<'a> {
     /// Whether a writer has announced a text since the last attempt to commit.
     has_news: bool,
     refusals_max: Option<usize>,
+    /// For each topic, the refusals in all of its lanes since the target last accepted one of its records.
+    refused: BTreeMap<String, usize>,
 }
 
 /// A writer at work.
@@ -109,6 +112,7 @@ pub(super) async fn run(attempt: &Attempt<'_>, sink: &dyn AnySink, id: u32) -> D
         unfinished: Vec::new(),
         has_news: false,
         refusals_max: settings.refusals_max.try_into().ok(),
+        refused: BTreeMap::new(),
     };
     attempt.become_running();
     let result = task.work().await;
@@ -135,15 +139,6 @@ async fn remove_member(admin: &Admin, group: &str, client_id: &str) -> Result<()
         }
     }
     Ok(())
-}
-
-impl Put {
-    /// Takes the reasons of the bad records. Those from the barrier on are not bad, and come again.
-    fn take_rejected(&mut self) -> BTreeMap<i64, String> {
-        let mut rejected = std::mem::take(self.batch.rejected.get_mut());
-        rejected.retain(|offset, _| self.barrier.is_none_or(|barrier| *offset < barrier));
-        rejected
-    }
 }
 
 impl SinkTask<'_> {
@@ -229,15 +224,18 @@ impl SinkTask<'_> {
             if let Some(next @ ..0) = next {
                 return Err(Fault::Stuck(format!("the target has the negative offset {next} for {place}")));
             }
+            let group = committed.remove(&place).filter(|_| otherwise != Some(Start::Earliest));
+            let (offset, mut text) = group.map(|group| (group.offset, group.metadata)).unwrap_or_default();
+            let guard = Guard::new(self.refusals_max, offset, &mut text);
+            // A target keeps its offset before a run of refused records, which come again only in a retry.
+            let is_before_run = otherwise.is_none() && guard.run.is_some_and(|run| Some(run.first) == next);
+            let next = if is_before_run { next.max(Some(offset)) } else { next };
             if let Some(start) = next.map(Start::Offset).or(otherwise) {
                 self.consumer.seek(&place, start);
             }
             self.consumer.progress();
-            let mut lane = Lane::new(writer, consumed, next, self.attempt.now());
-            lane.refusals = Refusals::up_to(self.refusals_max);
-            let text = committed.remove(&place).map(|offset| offset.metadata);
-            lane.announcement =
-                text.filter(|text| !text.is_empty() && otherwise != Some(Start::Earliest)).map(Into::into);
+            let mut lane = Lane::new(writer, consumed, next, guard, self.attempt.now());
+            lane.announcement = Some(text).filter(|text| !text.is_empty()).map(Into::into);
             self.lanes.insert(place, lane);
         }
         Ok(())
@@ -272,21 +270,6 @@ impl SinkTask<'_> {
         if places.is_empty() { Ok(()) } else { Box::pin(self.open(places, Some(Start::Earliest))).await }
     }
 
-    /// Opens a writer for each held partition whose pause is over.
-    async fn retry_held(&mut self) -> Done {
-        let now = self.attempt.now();
-        let due = |(place, lane): (&TopicPartition, &mut Lane)| {
-            Some((place.clone(), lane.hold.take_if(|hold| hold.take_retry(now))?))
-        };
-        for (place, hold) in self.lanes.iter_mut().filter_map(due).collect::<Vec<_>>() {
-            Box::pin(self.open([place.clone()].into(), Some(Start::Offset(hold.from)))).await?;
-            let lane = self.lanes.get_mut(&place).expect("it was just opened");
-            lane.refusals = lane.refusals.for_retry();
-            lane.hold = Some(hold);
-        }
-        Ok(())
-    }
-
     /// Gives records to their writer, or lets them wait for it.
     async fn accept(&mut self, consumed: Consumed) -> Done {
         let place = consumed.place().clone();
@@ -306,7 +289,7 @@ impl SinkTask<'_> {
         let job = self.attempt.job;
         put.batch.announcement = self.lanes.get(&put.place).and_then(|lane| lane.announcement.clone());
         if let Some(lane) = self.lanes.get_mut(&put.place) {
-            put.batch.refusals = std::mem::take(&mut lane.refusals);
+            put.batch.refusals = std::mem::take(&mut lane.guard.refusals);
         }
         self.puts.push(Box::pin(async move {
             let end = put.batch.end;
@@ -318,10 +301,7 @@ impl SinkTask<'_> {
     async fn finish(&mut self, mut put: Put, result: Done<i64>) -> Done {
         let safe = result.map_err(|fault| fault.map(|text| format!("{}: {text}", put.place)))?;
         self.attempt.counts().add_own(put.batch.counts.drain(..));
-        put.barrier = put.barrier.or(put.batch.refusals.barrier());
-        if let Some(lane) = self.lanes.get_mut(&put.place) {
-            lane.take_notes(&mut put.batch);
-        }
+        self.note_refusals(&mut put);
         if put.batch.is_given_back {
             return self.repeat(put).await;
         }
@@ -331,13 +311,17 @@ impl SinkTask<'_> {
         if std::mem::take(&mut put.batch.is_put_off) {
             return self.postpone(put, safe).await;
         }
+        self.reject(&mut put).await?;
         let Put { place, writer, batch, consumed, .. } = put;
-        self.inbox.reject(consumed.as_ref(), batch.rejected.into_inner()).await?;
         drop(batch.records);
         let Some(lane) = self.lanes.get_mut(&place) else { return Ok(()) };
         let waiting = lane.finish(writer, safe);
         if std::mem::take(&mut lane.is_paused) || waiting.is_some() {
-            self.consumer.resume(&[place].into());
+            self.consumer.resume(&[place.clone()].into());
+        }
+        let is_held = waiting.is_none() && self.hold_refused_topic(&place);
+        if let Some(lane) = self.lanes.get_mut(&place).filter(|_| consumed.is_some() && !is_held) {
+            lane.guard.pass(safe);
         }
         let Some(waiting) = waiting else { return Ok(()) };
         self.accept(waiting).await
@@ -345,14 +329,14 @@ impl SinkTask<'_> {
 
     /// Writes the dead letters of a batch that was given back, and puts its other records again.
     async fn repeat(&mut self, mut put: Put) -> Done {
-        let rejected = put.take_rejected();
+        let rejected = put.batch.rejected.get_mut();
         let before = put.batch.records.len();
         put.batch.end = put.barrier.unwrap_or(put.batch.end);
         put.batch.records.retain(|(offset, _)| *offset < put.batch.end && !rejected.contains_key(offset));
         if put.batch.records.len() == before {
             return Err(Fault::Stuck(format!("{}: the connector gives a batch back but rejects no record", put.place)));
         }
-        self.inbox.reject(put.consumed.as_ref(), rejected).await?;
+        self.reject(&mut put).await?;
         put.batch.is_given_back = false;
         if self.lanes.contains_key(&put.place) {
             self.put(put);
@@ -360,23 +344,12 @@ impl SinkTask<'_> {
         Ok(())
     }
 
-    /// Drops a writer whose target refuses every record. The next records wait in the lane, until a retry discards them.
-    async fn hold(&mut self, mut put: Put, safe: i64, barrier: i64) -> Done {
-        let rejected = put.take_rejected();
-        self.inbox.reject(put.consumed.as_ref(), rejected).await?;
-        if let Some(lane) = self.lanes.get_mut(&put.place) {
-            lane.advance(safe);
-            lane.become_held(&put.place, barrier, self.attempt.now());
-        }
-        Ok(())
-    }
-
     /// Keeps the rest of a batch for the next turn of the task's loop, so that a drain does not wait for it.
     async fn postpone(&mut self, mut put: Put, safe: i64) -> Done {
-        self.inbox.reject(put.consumed.as_ref(), std::mem::take(put.batch.rejected.get_mut())).await?;
+        self.reject(&mut put).await?;
         if let Some(lane) = self.lanes.get_mut(&put.place) {
             // The rest of the batch may show that the target is at fault.
-            lane.advance(lane.refusals.cap(safe));
+            lane.advance(lane.guard.refusals.cap(safe));
             self.has_news |= lane.announce(put.batch.announcement.take(), safe);
             // A writer that announces is busy for long. Its next records stay with the consumer, which bounds them.
             if lane.announcement.is_some()
@@ -433,7 +406,7 @@ impl SinkTask<'_> {
             // While a loss waits to be handled, the member may be in the group again, and the commit would be accepted.
             let offset =
                 lane.uncommitted().filter(|_| lane.announcement.is_none() || self.consumer.committer().is_some())?;
-            let metadata = lane.announcement.as_deref().unwrap_or_default().to_owned();
+            let metadata = lane.announcement.as_deref().unwrap_or_default().to_owned() + &lane.guard.metadata();
             Some(Committed { offset, leader_epoch: None, metadata })
         };
         let exists =

@@ -6,6 +6,7 @@ use ottla_connect::{
     About, Batch, Data, Done, Fault, Kind, Reader, Record, Room, Setting, Sink, Source, TopicPartition, Writer,
     settings,
 };
+use ottla_connector::refusals::Effect;
 use ottla_host::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -121,14 +122,14 @@ impl Writer for Table {
                 ottla_connect::sleep(std::time::Duration::from_millis(20)).await;
             }
             if self.path.with_file_name("broken").exists() {
-                batch.refusals.note_refused(*offset, "it is broken");
+                batch.refusals.note_refused(*offset, Effect::Write, "it is broken");
                 if batch.refusals.barrier().is_some() {
                     return Ok(*offset);
                 }
                 batch.reject(*offset, "it is broken")?;
                 continue;
             }
-            batch.refusals.note_accepted(*offset);
+            batch.refusals.note_accepted(*offset, Effect::Write);
             if value == "13" {
                 batch.reject(*offset, "unlucky")?;
                 continue;

@@ -138,17 +138,34 @@ async fn dead_letters_survive_a_fault_behind_the_commit_of_the_target() {
 async fn target_that_refuses_every_record_gets_them_all_later() {
     let world = world_with("a a a").await;
     world.append("broken", "");
-    let (_task, news) = world.run(&format!("{TABLE} errors.tolerance=all"));
+    let config = format!("{TABLE} errors.tolerance=all");
+    let (first, _) = world.run(&config);
     let admin = world.topics.client.admin();
     let lags = async || admin.describe(Lag::of("connect-Table")).await.unwrap_or_default();
     let is_at = async |offset| lags().await.iter().any(|lag| lag.committed == offset);
     until("a few records pass for bad ones", async || is_at(3).await).await;
+    first.stop().await;
+    let (_second, news) = world.run(&config);
     world.topics.send("t", 0, &["a"; 27].join(" ")).await;
     until("the offset returns", async || is_at(0).await).await;
     assert!(news.waits.lock().contains("refuses every record of t-0 from offset 0: it is broken"));
     std::fs::remove_file(world.directory.path().join("broken")).unwrap();
     assert_eq!(world.lines("t-0", 30).await, Vec::from_iter((0..30).map(|at| format!("{at}:a"))));
     until("the wait ends", async || news.waits.lock().is_empty()).await;
+}
+
+#[tokio::test]
+async fn refusals_of_all_partitions_count_together_and_each_has_one_dead_letter() {
+    let world = world_with("a b c d e f").await;
+    world.topics.send("t", 1, "a b c d e f").await;
+    world.append("broken", "");
+    let (_task, news) = world.run(&format!("{TABLE} {DEAD}"));
+    until("both partitions wait", async || news.waits.lock().lines().count() == 2).await;
+    world.topics.send("t", 0, "g").await;
+    until("a retry", async || world.topics.values("dead", 13).await.contains(&"g".into())).await;
+    std::fs::remove_file(world.directory.path().join("broken")).unwrap();
+    assert_eq!(world.lines("t-0", 7).await[0], "0:a");
+    assert_eq!(world.topics.values("dead", 0).await.len(), 13);
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use super::table::{Shape, Table};
 use super::unavailable::{departure, departure_length};
 use crate::connection::{Cause, Dialect, Failure, Pool, Session};
 use ottla_connector::data::BadRecord;
-use ottla_connector::refusals::Refusals;
+use ottla_connector::refusals::{Effect, Refusals};
 use ottla_connector::{Batch, Done, Fault, Record, Writer, host, sleep};
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,16 +59,15 @@ struct Progress<'a> {
 }
 
 impl Progress<'_> {
-    /// Returns the offset to store. It stays before refused records that no change follows, because they may come again.
+    /// Returns the offset to store. It stays before refused records that may come again.
     fn stored(&self, changes: &[Change]) -> i64 {
         let capped = self.refusals.cap(self.next);
-        if changes.last().is_some_and(|last| last.offset >= capped) { self.next } else { capped }
+        let ends_run = |change: &Change| change.offset >= capped && self.refusals.is_ended_by(effect(change));
+        if changes.iter().any(ends_run) { self.next } else { capped }
     }
 
     fn note_accepted(&mut self, changes: &[Change]) {
-        if let Some(last) = changes.last() {
-            self.refusals.note_accepted(last.offset);
-        }
+        changes.iter().for_each(|change| self.refusals.note_accepted(change.offset, effect(change)));
     }
 }
 
@@ -329,7 +328,7 @@ impl TableWriter {
                     [change] => {
                         let why = reason(change, &failure);
                         if !failure.is_duplicate {
-                            progress.refusals.note_refused(change.offset, &why);
+                            progress.refusals.note_refused(change.offset, effect(change), &why);
                         }
                         rejected.push((change.offset, why));
                     }
@@ -342,6 +341,10 @@ impl TableWriter {
         }
         if rejected.is_empty() { Ok(()) } else { Err(Setback::Rejected(rejected)) }
     }
+}
+
+fn effect(change: &Change) -> Effect {
+    if matches!(change.action, Action::Delete | Action::Truncate) { Effect::Delete } else { Effect::Write }
 }
 
 /// MySQL reports a collision with another key as the overflow of the sum with `~0` that guards its upserts.

@@ -8,7 +8,7 @@ mod warnings;
 
 pub(crate) use limit::Limit;
 pub(crate) use paced::{Courier, Paced};
-pub(crate) use pending::{Bad, Handling, Pending, Policy};
+pub(crate) use pending::{Bad, Handling, Pending, Policy, effect};
 pub(crate) use setback::{Setback, describe};
 pub(crate) use warnings::Warnings;
 

@@ -2,6 +2,7 @@
 
 use super::Setback;
 use ottla_connector::data::BadRecord;
+use ottla_connector::refusals::Effect;
 use ottla_connector::{Batch, Metric, Record, Unit};
 use std::collections::VecDeque;
 
@@ -92,21 +93,21 @@ impl<'a> Pending<'a> {
         }
     }
 
-    pub(crate) fn note_accepted(&mut self, offset: i64) {
-        self.batch.refusals.note_accepted(offset);
+    pub(crate) fn note_accepted(&mut self, offset: i64, effect: Effect) {
+        self.batch.refusals.note_accepted(offset, effect);
     }
 
     /// Notes that the target itself refuses a record. After an error the record must stay, because the target refuses all.
-    pub(crate) fn note_refused(&mut self, offset: i64, bad: &Bad) -> Result<(), Setback> {
+    pub(crate) fn note_refused(&mut self, offset: i64, effect: Effect, bad: &Bad) -> Result<(), Setback> {
         if !self.is_fatal(bad) {
-            self.batch.refusals.note_refused(offset, &bad.why);
+            self.batch.refusals.note_refused(offset, effect, &bad.why);
         }
         self.batch.refusals.barrier().map_or(Ok(()), |_| Err(Setback::Stuck(bad.why.clone())))
     }
 
     /// Skips a record that the target has refused.
-    pub(crate) fn skip_refused(&mut self, offset: i64, bad: &Bad) -> Result<(), Setback> {
-        self.note_refused(offset, bad)?;
+    pub(crate) fn skip_refused(&mut self, offset: i64, effect: Effect, bad: &Bad) -> Result<(), Setback> {
+        self.note_refused(offset, effect, bad)?;
         self.skip(offset, bad)
     }
 
@@ -130,4 +131,8 @@ impl<'a> Pending<'a> {
         self.batch.count(&DROPPED, 1);
         Ok(())
     }
+}
+
+pub(crate) fn effect(record: &Record) -> Effect {
+    if record.value.is_null() { Effect::Delete } else { Effect::Write }
 }

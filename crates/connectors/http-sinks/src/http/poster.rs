@@ -4,12 +4,12 @@ use super::headers::Forwarder;
 use super::options::{Options, Tombstones};
 use super::reporter::{Report, Reporter, Subject};
 use crate::client::{CallError, Connection, Reply, Secrets};
-use crate::delivery::{Courier, Handling, Limit, Pending, Setback, describe};
+use crate::delivery::{Courier, Handling, Limit, Pending, Setback, describe, effect};
 use crate::json::Json;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Method, StatusCode};
 use ottla_connector::data::BadRecord;
-use ottla_connector::{Done, Fault, Record, TopicPartition};
+use ottla_connector::{Done, Fault, Record, TopicPartition, Wait, begin_wait};
 use ottla_net::http::{Request, request};
 use std::sync::Arc;
 
@@ -20,6 +20,7 @@ const BODY_BYTES_MAX: usize = 5 << 20;
 const RESPONSE_BYTES_MAX: usize = 128 << 10;
 /// The service may carry a request out each time that its response cannot be parsed.
 const UNREADABLE_MAX: u32 = 3;
+const CONFLICTS_SHOWN: u64 = 10;
 const JAVA_TEXT: &str =
     "values are sent as Java's text, such as {n=1} or Struct{n=1}. For JSON, set request.body.format=json";
 
@@ -36,6 +37,9 @@ pub(crate) struct Poster {
     retries: u32,
     /// The responses in a row that were no HTTP.
     unreadable: u32,
+    /// The records in a row that the service claims to have, and the status that shows them.
+    conflicts: u64,
+    notice: Option<Wait>,
     /// The token of the last request.
     token: Option<HeaderValue>,
     reporter: Option<Arc<Reporter>>,
@@ -74,6 +78,8 @@ impl Poster {
             limit: Limit::new(options.records_max),
             retries: 0,
             unreadable: 0,
+            conflicts: 0,
+            notice: None,
             token: None,
             reporter,
             unreported: None,
@@ -209,8 +215,20 @@ impl Poster {
         let secrets = self.secrets();
         let why = describe(&self.options.server, reply, &secrets);
         // After a crash, a service may refuse many records in a row because it has them.
-        if !matches!(reply.status, StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED) {
-            pending.note_refused(pending.records[0].0, &self.options.refused.bad(&why))?;
+        if matches!(reply.status, StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED) {
+            self.conflicts += 1;
+            if self.conflicts == CONFLICTS_SHOWN {
+                self.notice = Some(begin_wait(&format!(
+                    "The task goes on, but skips every record of {} as a duplicate: {why}",
+                    self.place
+                )));
+            }
+        } else {
+            pending.note_refused(
+                pending.records[0].0,
+                effect(&pending.records[0].1),
+                &self.options.refused.bad(&why),
+            )?;
         }
         let response = secrets.excerpt(&reply.body);
         let headers = vec![
@@ -234,7 +252,9 @@ impl Poster {
     }
 
     async fn accept(&mut self, count: usize, reply: Reply, pending: &mut Pending<'_>) {
-        pending.note_accepted(pending.records[count - 1].0);
+        pending.note_accepted(pending.records[count - 1].0, effect(&pending.records[0].1));
+        self.conflicts = 0;
+        self.notice = None;
         let report = Report::Result { response: reply.body };
         for (offset, record) in pending.records.drain(..count) {
             self.report(offset, record.timestamp, &report).await;

@@ -1,6 +1,6 @@
 //! Writes the records of one partition in bulk requests, one at a time.
 
-use super::action::{self, Action, Actions};
+use super::action::{self, Action, Actions, Verb};
 use super::alias::Alias;
 use super::cluster::{CHECK_LOGIN, Cluster};
 use super::collision::{Collisions, Sent};
@@ -9,7 +9,8 @@ use super::index;
 use super::options::{Ids, Options};
 use super::outcome::{self, Item, Outcome};
 use crate::client::CallError;
-use crate::delivery::{Bad, Courier, Limit, Pending, Setback, describe};
+use crate::delivery::{Bad, Courier, Limit, Pending, Setback, describe, effect};
+use ottla_connector::refusals::Effect;
 use ottla_connector::{Metric, Record, Schema, Unit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -172,7 +173,7 @@ impl Bulks {
             400 | 413 if steps.len() > 1 => Ok(()),
             _ if is_of_document => {
                 let bad = self.options.malformed.bad(described);
-                pending.note_refused(pending.records[0].0, &bad)?;
+                pending.note_refused(pending.records[0].0, effect(&pending.records[0].1), &bad)?;
                 self.settle(vec![Step::Skip(bad)], Vec::new(), pending)
             }
             _ => Err(self.cluster.setback(&reply)),
@@ -228,10 +229,14 @@ impl Bulks {
         let Action { verb, index, id, version, .. } = action;
         let reason = || format!("the index {index} returns {}", self.options.secrets.excerpt(item.reason().as_bytes()));
         let outcome = item.outcome(verb);
+        let effect = if verb == Verb::Delete { Effect::Delete } else { Effect::Write };
+        if outcome == Outcome::Stored && effect == Effect::Delete && tally.setback.is_none() {
+            pending.note_accepted(offset, effect);
+        }
         let settled = match (outcome, self.options.conflicts) {
             (Outcome::Stored, _) | (Outcome::Conflict, None) => Ok(()),
             (Outcome::Conflict, Some(policy)) => pending.skip(offset, &policy.bad(reason())),
-            (Outcome::Refused, _) => pending.skip_refused(offset, &self.options.malformed.bad(reason())),
+            (Outcome::Refused, _) => pending.skip_refused(offset, effect, &self.options.malformed.bad(reason())),
             (Outcome::Later, _) => Err(Setback::later(reason())),
             (Outcome::Forbidden, _) => Err(Setback::Stuck(format!("{}. {CHECK_LOGIN}", reason()))),
         };
@@ -282,14 +287,16 @@ impl Tally {
     }
 }
 
-/// Returns the worst item of each action. It notes the accepted records, so that the refused ones before them count as bad.
+/// Returns the worst item of each action. It notes the accepted writes, so that the refused ones before them count as bad.
 fn one_for_each_action(steps: &[Step], items: Vec<Item>, pending: &mut Pending<'_>) -> Vec<Item> {
     let mut items = items.into_iter();
     let mut chosen = Vec::new();
     for (at, action) in steps.iter().enumerate().filter_map(|(at, step)| Some((at, step.action()?))) {
         let worst = items.by_ref().take(action.item_count()).max_by_key(|item| item.outcome(action.verb));
-        if worst.as_ref().is_some_and(|item| item.outcome(action.verb) == Outcome::Stored) {
-            pending.note_accepted(pending.records[at].0);
+        if action.verb != Verb::Delete
+            && worst.as_ref().is_some_and(|item| item.outcome(action.verb) == Outcome::Stored)
+        {
+            pending.note_accepted(pending.records[at].0, Effect::Write);
         }
         chosen.extend(worst);
     }

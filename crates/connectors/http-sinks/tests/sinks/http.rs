@@ -166,7 +166,9 @@ async fn refusals_in_a_row_end_the_skipping_unless_they_are_conflicts() {
     for (code, barrier, requests) in [(400, Some(0), 11), (409, None, 20)] {
         let service = Mock::start(move |_| status(code, ""));
         let mut task = open(&service, "/ behavior.on.error=log").await;
-        assert_eq!(task.put(letters(&"a".repeat(20))).await.is_ok(), barrier.is_none());
+        task.give(letters(&"a".repeat(20)));
+        while task.turn().await.is_ok() && task.batch.is_put_off {}
+        assert_eq!(task.waits().contains("skips every record"), barrier.is_none());
         assert_eq!((task.batch.refusals.barrier(), service.seen().len()), (barrier, requests));
     }
 }

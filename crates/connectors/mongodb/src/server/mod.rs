@@ -85,7 +85,7 @@ impl Server {
             Some(DriverInfo::builder().name("ottla").version(env!("CARGO_PKG_VERSION").to_owned()).build());
         options.server_api = stable_api(given)?;
         if let Some(concern) = &mut options.write_concern {
-            // With only `wtimeoutMS` or `journal`, the server would take `w=1`.
+            // With only `wtimeoutMS` or `journal`, the server would take its default, which may be `w=1`.
             concern.w.get_or_insert(Acknowledgment::Majority);
         }
         // The driver reads these files once, when the client is made.

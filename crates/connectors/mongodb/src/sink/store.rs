@@ -91,9 +91,10 @@ impl Store {
         &self.target.server
     }
 
-    pub(super) async fn store(&mut self, chunk: &Chunk, records: &[(i64, Record)]) -> Result<(), Halt> {
+    /// `end` is the offset that a transaction stores with the chunk.
+    pub(super) async fn store(&mut self, chunk: &Chunk, records: &[(i64, Record)], end: i64) -> Result<(), Halt> {
         let mut run: &[Step] = &[];
-        let Err(failure) = self.attempt(chunk, records, &mut run).await else { return Ok(()) };
+        let Err(failure) = self.attempt(chunk, records, end, &mut run).await else { return Ok(()) };
         self.target.abort().await;
         let cause = match failure {
             Failure::Setback(setback) => Cause::Setback(setback),
@@ -122,6 +123,7 @@ impl Store {
         &mut self,
         chunk: &'a Chunk,
         records: &[(i64, Record)],
+        end: i64,
         run: &mut &'a [Step],
     ) -> Result<(), Failure> {
         let mut steps = chunk.steps.as_slice();
@@ -135,7 +137,7 @@ impl Store {
             Box::pin(self.choose_mode()).await?;
         }
         if self.mode == Mode::Transactions {
-            steps = Box::pin(self.begin(chunk, records)).await?;
+            steps = Box::pin(self.begin(chunk, records, end)).await?;
         }
         for next in runs(steps) {
             *run = next;
@@ -144,14 +146,18 @@ impl Store {
         *run = &[];
         if self.mode == Mode::Transactions {
             Box::pin(self.target.commit()).await?;
-            self.receipt.confirm(records[chunk.count - 1].0 + 1);
+            self.receipt.confirm(end);
         }
         Ok(())
     }
 
     /// Begins a transaction, and returns the steps that the server does not have yet.
-    async fn begin<'a>(&mut self, chunk: &'a Chunk, records: &[(i64, Record)]) -> Result<&'a [Step], Failure> {
-        let end = records[chunk.count - 1].0 + 1;
+    async fn begin<'a>(
+        &mut self,
+        chunk: &'a Chunk,
+        records: &[(i64, Record)],
+        end: i64,
+    ) -> Result<&'a [Step], Failure> {
         let Stored { next, missing } = self.target.begin(&self.options, &self.offset_id, end).await?;
         self.receipt.check(next, records[0].0)?;
         self.mark_missing(chunk).await?;

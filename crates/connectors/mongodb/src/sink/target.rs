@@ -116,8 +116,9 @@ impl Target {
             .await
             .map_err(|error| self.server.setback(&error))?;
         self.is_in_transaction = true;
-        let previous =
-            self.modify(options, id, rawdoc! { "$max": { "next": end }, "$unset": { "missing": 1 } }).await?;
+        // The counter makes a repetition a write too. Without that, it would not conflict with the mark of another writer.
+        let update = rawdoc! { "$max": { "next": end }, "$unset": { "missing": 1 }, "$inc": { "transactions": 1_i64 } };
+        let previous = self.modify(options, id, update).await?;
         let missing =
             previous.get_array("missing").into_iter().flatten().filter_map(Bson::as_str).map(str::to_owned).collect();
         Ok(Stored { next: previous.get_i64("next").ok(), missing })

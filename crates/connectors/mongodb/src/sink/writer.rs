@@ -1,9 +1,11 @@
 //! Writes the batches of one partition, a chunk at each call, and decides about bad records.
 
-use super::chunk::Chunk;
+use super::chunk::{Chunk, Step};
 use super::options::Options;
+use super::shape::Verb;
 use super::store::{Cause, Halt, Store};
 use crate::server::Patience;
+use ottla_connector::refusals::Effect;
 use ottla_connector::{Batch, Done, Fault, Metric, Unit, Writer, host};
 use ottla_host::Monotonic;
 use std::sync::Arc;
@@ -62,8 +64,8 @@ impl Writer for PartitionWriter {
         let began = host().clock.monotonic();
         let outcome = Box::pin(self.store_in_time(&chunk, batch)).await;
         let stored = outcome.as_ref().map_or_else(|halt| halt.stored, |()| chunk.count);
-        if let Some(last) = chunk.steps.iter().rfind(|step| step.at < stored) {
-            batch.refusals.note_accepted(batch.records[last.at].0);
+        for step in chunk.steps.iter().take_while(|step| step.at < stored) {
+            batch.refusals.note_accepted(batch.records[step.at].0, effect(step));
         }
         match outcome {
             Ok(()) => {
@@ -72,7 +74,7 @@ impl Writer for PartitionWriter {
                 batch.records.drain(..chunk.count);
                 Ok(batch.put_off())
             }
-            Err(halt) => self.recover(batch, halt, chunk.count).await,
+            Err(halt) => self.recover(batch, halt, &chunk).await,
         }
     }
 }
@@ -104,7 +106,11 @@ impl PartitionWriter {
     async fn store_in_time(&mut self, chunk: &Chunk, batch: &Batch) -> Result<(), Halt> {
         let slow =
             format!("MongoDB at {} is slow or does not respond. The task waits for it", self.store.server().hosts);
-        let mut storing = Box::pin(self.store.store(chunk, &batch.records));
+        // The stored offset stays before refused records that may come again.
+        let end = batch.records[chunk.count - 1].0 + 1;
+        let ends_run = chunk.steps.iter().any(|step| batch.refusals.is_ended_by(effect(step)));
+        let end = if ends_run { end } else { batch.refusals.cap(end) };
+        let mut storing = Box::pin(self.store.store(chunk, &batch.records, end));
         if let Some(result) = host().within(SLOW, &mut storing).await {
             return result;
         }
@@ -112,13 +118,18 @@ impl PartitionWriter {
         storing.await
     }
 
-    async fn recover(&mut self, batch: &mut Batch, Halt { stored, cause }: Halt, tried: usize) -> Done<i64> {
+    async fn recover(&mut self, batch: &mut Batch, Halt { stored, cause }: Halt, chunk: &Chunk) -> Done<i64> {
+        let tried = chunk.count;
         match cause {
             // The records before a refused one are settled first, because it may stop the task or hold the partition.
             Cause::Refused { at: at @ 1.., .. } => self.limit = (at - stored).max(1),
             Cause::Refused { at, why, is_duplicate } => {
                 if !is_duplicate && self.fate(batch, at) != Fate::Stop {
-                    batch.refusals.note_refused(batch.records[at].0, &why);
+                    batch.refusals.note_refused(
+                        batch.records[at].0,
+                        chunk.steps.first().map_or(Effect::Write, effect),
+                        &why,
+                    );
                 }
                 if batch.refusals.barrier().is_some() {
                     return Ok(batch.put_off());
@@ -197,4 +208,8 @@ impl PartitionWriter {
         host.sleep((end - now).min(REST_PIECE)).await;
         true
     }
+}
+
+fn effect(step: &Step) -> Effect {
+    if step.write.verb == Verb::Delete { Effect::Delete } else { Effect::Write }
 }
