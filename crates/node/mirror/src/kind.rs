@@ -55,7 +55,7 @@ kinds! {
     UnreadAccess, "unread-access", Obstacle, "These rules cannot be read", "Allow the login Describe and DescribeConfigs on the cluster, or set acls.exclude=.* and quotas.exclude=.* in the mirror's settings.";
     UnreadSchemas, "unread-schemas", Obstacle, "A registry cannot be read", "Check that every broker here reaches it, and the mirror's login for it.";
     MissingTopic, "missing-topic", Obstacle, "Topics of the source do not exist here", "Copy them, or add them to topics.exclude.";
-    Recreated, "recreated", Obstacle, "The source has deleted these topics and created them again", "Delete them here, so that they are copied anew.";
+    Recreated, "recreated", Obstacle, "The source has deleted these topics and created them again", "Their former records may exist only here. A stop keeps those, and a deletion here gives them up for the new ones.";
     Partitions, "partitions", Obstacle, "The number of partitions differs", "Delete the topic here, so that it is copied anew.";
     TopicSetting, "topic-setting", Obstacle, "Topic settings differ", "Set them here, or add them to topic.properties.exclude.";
     HangingTransaction, "hanging-transaction", Obstacle, "A transaction hangs on the source, and no switch can end while it is open", "End it there with `ottla transactions abort --topic TOPIC --partition N --start-offset OFFSET`.";

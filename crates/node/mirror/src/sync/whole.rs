@@ -7,14 +7,17 @@ use crate::copy::Importer;
 use crate::inventory::{self, Inventory, Topic};
 use crate::kind::{Kind, Weight};
 use crate::source::trouble_asking;
-use crate::status::{Obstacle, Trouble};
+use crate::status::{Obstacle, Trouble, listed};
 use ottla_host::CollectTree;
-use ottla_metadata::mirror::State;
+use ottla_metadata::mirror::{MirrorTopic, State};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The pauses before this cluster is read again. A broker shows a change a moment after the controller has made it.
 const PAUSES_MS: [u64; 3] = [50, 300, 1_500];
+/// The kind of the journal's entry with topics that were copied in the last whole round, and the limit on their number.
+const WITNESSES: &str = "witnesses";
+const WITNESSES_MAX: usize = 1_000;
 
 /// What one whole round leaves to the next.
 #[derive(Default)]
@@ -38,7 +41,11 @@ impl WholeRounds {
         topics::copy_settings(round, &mut findings).await?;
         starts::check(round, &mut findings).await?;
         let before = take_here(round).await?;
-        let explained = self.copy(round, &before, &mut findings).await;
+        let mut explained = Vec::new();
+        match check_continuity(round) {
+            Ok(()) => explained = self.copy(round, &before, &mut findings).await,
+            Err(trouble) => findings.obstacles.push(trouble.of_mirror()),
+        }
         let here = self.read_again(round, before).await?;
         let mut differences = differences(round, &here);
         count(&round.source, &differences, &mut findings);
@@ -87,6 +94,25 @@ impl WholeRounds {
         self.lasting = found;
         Ok(here)
     }
+}
+
+/// Checks that the source still has one of the topics of the last whole round. A source that has lost its disks may return
+/// under its id, and has not revoked the rights that it lacks then.
+fn check_continuity(round: &mut Round<'_>) -> Result<(), Trouble> {
+    let present: BTreeSet<String> = round.copies().into_iter().map(|copy| copy.name).collect_tree();
+    let mut former: BTreeSet<String> = round.journal.all(WITNESSES).remove("").unwrap_or_default();
+    former.retain(|name| MirrorTopic::state_of(&(round.site.image)(), name).is_copy());
+    if !former.is_empty() && former.is_disjoint(&present) {
+        return Err(Trouble::new(
+            format!(
+                "ACLs, quotas, group settings and schemas are not copied, because the source has lost all of these topics: {}.",
+                listed(former)
+            ),
+            "Fail over if it has lost its disks. If they were deleted on purpose, stop or delete their copies.",
+        ));
+    }
+    round.journal.remember(WITNESSES, "", &present.iter().take(WITNESSES_MAX).collect::<Vec<_>>());
+    Ok(())
 }
 
 async fn take_here(round: &Round<'_>) -> Result<Inventory, Trouble> {

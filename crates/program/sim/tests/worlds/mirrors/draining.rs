@@ -1,9 +1,10 @@
-//! What applications find while a topic drains, and which offsets a failover finds.
+//! What applications find while a topic drains, and which offsets and quotas a failover finds.
 
 use super::scene::{SINGLE, Stage, TOPIC};
 use super::site::{SECOND, Site};
-use ottla_client::admin::{At, Configs, Group, LogOffsets, Topic};
-use ottla_client::{Groups, NewRecord, Offsets, Start, TopicPartition};
+use ottla_client::admin::{At, Configs, Group, LogOffsets, Quota, QuotaFilter, Topic};
+use ottla_client::{Event, Groups, NewRecord, Offsets, Start, TopicPartition};
+use ottla_mirror::status::PartitionState;
 use ottla_wire::ErrorCode;
 
 const ALL: Stage = Stage { keys: "topics.include=.*", ..SINGLE };
@@ -23,17 +24,19 @@ fn newcomer_gets_no_end_no_record_and_no_membership_until_the_stop() {
     SINGLE.play(async |scene| {
         scene.copy("a").await;
         scene.west.set_state(TOPIC, "draining").await;
+        scene.west.report(TOPIC, |report| report.state == PartitionState::Draining).await;
         let place = TopicPartition::new(TOPIC, 0);
         let app = scene.west.client("app").await;
         let _member = app.consumer("g").topics([TOPIC]).start().await.unwrap();
         let mut reader = app.reader().start().await.unwrap();
         reader.assign(&[place.clone()].into(), Start::Earliest);
+        assert!(matches!(reader.next_event_within(SECOND).await.unwrap(), Some(Event::Assigned(_))));
         assert!(reader.next_event_within(5 * SECOND).await.unwrap().is_none());
         assert_eq!(app.admin().list(Groups::all()).await.unwrap(), []);
         let ends = app.admin().describe(LogOffsets::of([place.clone()], At::Latest)).await.unwrap();
         assert_eq!(ends[&place].as_ref().unwrap_err().code(), Some(ErrorCode::LEADER_NOT_AVAILABLE));
         scene.west.stop(TOPIC).await;
-        assert!(reader.next_event_within(5 * SECOND).await.unwrap().is_some());
+        assert!(matches!(reader.next_event_within(5 * SECOND).await.unwrap(), Some(Event::Records(_))));
     });
 }
 
@@ -100,5 +103,18 @@ fn deleted_group_and_deleted_switched_topic_stay_deleted() {
             "{report:?}"
         );
         assert_eq!(committed(&scene.west).await, None);
+    });
+}
+
+#[test]
+fn source_that_returns_empty_revokes_nothing() {
+    ALL.play(async |scene| {
+        scene.east.admin.admin().alter(Quota::user(Some("a")).set("producer_byte_rate", 1e6)).await.unwrap();
+        scene.west.round(&scene.east, "").await;
+        scene.east.replace(&scene.east.admin.admin().describe(ottla_client::admin::ClusterId).await.unwrap());
+        scene.east.create("new", "").await;
+        let report = scene.west.round(&scene.east, "").await;
+        assert!(report.obstacles.iter().any(|it| it.trouble.cause.contains("has lost all")), "{report:?}");
+        assert_eq!(scene.west.admin.admin().list(QuotaFilter::all()).await.unwrap().len(), 1);
     });
 }

@@ -11,6 +11,7 @@ use ottla_mirror::inventory::{self, Scope};
 use ottla_mirror::kind::Weight;
 use ottla_mirror::registry::Registry;
 use ottla_mirror::settings::{ENDS, RegistryAccess, Rules, TOPICS_INCLUDE};
+use ottla_mirror::status::listed;
 
 /// Compares with the settings of `file`, or else with those of the mirror. It fails unless all differences are notes.
 pub(super) fn run(job: &Job, file: Option<Properties>) -> Result<(), Failure> {
@@ -29,7 +30,7 @@ pub(super) fn run(job: &Job, file: Option<Properties>) -> Result<(), Failure> {
         alike.iter().for_each(|difference| job.say(format_args!("- {difference}")));
     }
     match differences.iter().filter(|difference| difference.weight(&rules) != Weight::Note).count() {
-        0 if differences.is_empty() => job.say("No difference."),
+        0 if differences.is_empty() => job.say("No difference in settings, offsets and rights."),
         0 => job.say("No difference beside these notes."),
         count => {
             return Err(Failure::new(format!(
@@ -51,5 +52,12 @@ fn differences(job: &Job, settings: &Properties, rules: &Rules) -> Result<Vec<Di
     let source =
         inventory::take(&job.source, source_registry.as_ref(), scope).wait().map_err(|error| of_source(&error))?;
     let here = inventory::take(&job.target.admin, own_registry.as_ref(), scope).wait().map_err(refused)?;
+    let is_unrelated = |name: &&String| {
+        [&source, &here].iter().all(|side| side.topics.get(*name).is_some_and(|it| it.mirror().is_none()))
+    };
+    let unrelated: Vec<&String> = source.topics.keys().filter(is_unrelated).collect();
+    if !unrelated.is_empty() {
+        job.say(format_args!("Records are not compared, and no mirror has copied those of {}.", listed(unrelated)));
+    }
     Ok(compare(&source, &here, rules))
 }

@@ -113,6 +113,7 @@ impl Switch {
     fn prepare(&self, job: &mut Job, first: Option<Watch>) -> Result<(), Failure> {
         let watched = waits::Watched { topics: &self.topics, groups: &self.groups };
         job.target.set_state(&self.view.topics.iter().collect::<Vec<_>>(), State::Draining)?;
+        watched.until_draining(job)?;
         job.say(
             "Step 1 of 5: Applications can restart against this cluster now. They wait until the switch has ended.",
         );
@@ -122,6 +123,11 @@ impl Switch {
         } else {
             job.say("Step 2 of 5: Waiting until the source's producers and consumers have stopped.");
             watched.until_quiet(job, first)?;
+        }
+        // A refusal after the fence would leave both clusters closed.
+        self.refuse_newcomers(job)?;
+        if !self.is_forced {
+            copy::round(job, &Changes::new())?;
         }
         self.close(job)?;
         job.say("Step 4 of 5: Waiting for the last records.");

@@ -92,6 +92,23 @@ impl Watched<'_> {
         Ok(begun)
     }
 
+    /// Waits until every leader here turns newcomers away, so that none is invited too early.
+    pub(super) fn until_draining(&self, job: &mut Job) -> Result<(), Failure> {
+        let begun = Instant::now();
+        loop {
+            let mut view = job.view()?;
+            view.topics.retain(|topic| self.topics.contains(&topic.name));
+            if view.partitions().all(|(_, partition)| partition.state == State::Draining && partition.is_current) {
+                return Ok(());
+            }
+            if begun.elapsed() > FAILURE_PATIENCE {
+                job.refuse(&words::partition_troubles(&view))?;
+                return Err(Failure::new("another command has changed the state of these topics."));
+            }
+            job.pause(LOOK_AGAIN)?;
+        }
+    }
+
     /// Waits until the source has no new records, open transactions or readers.
     pub(super) fn until_quiet(&self, job: &Job, earlier: Option<Watch>) -> Result<(), Failure> {
         let mut watch = earlier.map_or_else(|| self.begin(job), Ok)?;
