@@ -111,7 +111,7 @@ const PURE: &[&str] = &[
 ];
 
 /// What a pure module may not say.
-const IMPURE: [&str; 9] =
+const IMPURE: [&str; 8] =
     ["async fn", ".await", "std::fs", "std::net", "std::thread", "tokio::", "Instant::now", "SystemTime::now"];
 
 /// A place, and words that may not appear there: the broker opens no file, the log sees no socket, the cores see no request.

@@ -60,6 +60,12 @@ fn effective_settings_weigh_by_their_declaration() {
 }
 
 #[test]
+fn numbers_are_compared_by_their_value() {
+    let ratio = |text: &str| cluster(&format!("min.cleanable.dirty.ratio={text}"), "");
+    assert_eq!(kinds(&ratio("1.0E-4"), &ratio("0.0001")), "");
+}
+
+#[test]
 fn unknown_settings_and_values_are_named() {
     let source = cluster("message.format.version=2.1 segment.bytes=100", "confluent.tier.enable=false");
     let expected = "These settings are not copied, because this cluster does not have them: message.format.version (2.1 \

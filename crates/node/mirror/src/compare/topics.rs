@@ -79,6 +79,11 @@ fn setting_kind(key: &str, theirs: &Settings, ours: &Settings) -> Option<Kind> {
     }
     let is_own = theirs.overrides.contains_key(key);
     let Some(row) = settings::row(key) else { return is_own.then_some(Kind::UnknownSetting) };
+    // Servers print the same number in different ways.
+    let parsed = |settings: &Settings| row.setting.check(settings.effective.get(key)?).ok();
+    if parsed(theirs).is_some_and(|value| parsed(ours) == Some(value)) {
+        return None;
+    }
     Some(match (row.travel, value) {
         (_, Some(value)) if row.setting.check(value).is_err() => Kind::UnknownSetting,
         (Travel::Always, Some(_)) => Kind::TopicSetting,
