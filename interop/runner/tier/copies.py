@@ -44,6 +44,9 @@ class Story:
         self.topic.write(2.5)
         self.topic.until_remote(self.topic.count - 1)
 
+    def _set_retention(self, millis: str) -> None:
+        self.copy.tool("configs", "--alter", "--topic", "orders", "--add-config", f"retention.ms={millis}")
+
     def _objects(self) -> set[pathlib.Path]:
         return {*self.store.glob("orders-*/0/*"), *self.store.glob("lake/kafka/**/*")}
 
@@ -70,12 +73,19 @@ class Story:
     def take_over(self) -> None:
         """The table gets no row twice, although its topic was shorter for a while."""
         self.live.start("ottla")
+        self._set_retention("3600000")
+        until("the loss is named", lambda: "--add-config retention.ms=-1" in self.copy.tool("take-over"), pause_s=0.5)
+        assert self.copy.attempt("take-over", "--execute").returncode == 1
+        self._set_retention("-1")
+        until("nothing is lost", lambda: "\n- " not in self.copy.tool("take-over"), pause_s=0.5)
         assert self.copy.tool("take-over", "--execute").count(": taken over") == 2
         self.topic.count = 5000
         self._grow()
         self.topic.read()
         self.topic.until_rows(7500)
         _until_stale(self.live)
+        assert self.live.attempt("take-over", "--execute").returncode == 1
+        assert list(self.store.glob("ottla/*/metadata-until-*"))
         assert "ottla.tier.noted" not in self.copy.tool("configs", "--describe", "--all", "--broker", "1")
 
     def restore(self) -> None:

@@ -202,16 +202,16 @@ impl Shared {
         Ok(notes)
     }
 
-    /// An unknown token is read twice, so that damage on its way stops no cluster. One that stays damaged is nobody's.
+    /// An unknown token is read twice, so that damage on its way stops no cluster. One that stays damaged counts as missing.
     async fn read_token(&self) -> Result<Option<Token>, StoreError> {
         let read = || self.home.read();
         let bytes = match read().await {
             Err(StoreError::Missing) => return Ok(None),
             read => read?,
         };
-        let token = serde_json::from_slice(&bytes).unwrap_or_default();
-        let is_known = self.judge.lock().accepts(&token);
-        if is_known || read().await.is_ok_and(|again| again == bytes) { Ok(Some(token)) } else { Err(StoreError::Busy) }
+        let token = serde_json::from_slice(&bytes).ok();
+        let is_known = token.as_ref().is_some_and(|token| self.judge.lock().accepts(token));
+        if is_known || read().await.is_ok_and(|again| again == bytes) { Ok(token) } else { Err(StoreError::Busy) }
     }
 
     async fn renew_lease(&self) -> Result<(), StoreError> {

@@ -75,7 +75,7 @@ impl Judge {
         }
         let is_original = self.is_original() || token.is_some_and(|token| token.rank.number >= fresh);
         // A delayed request can bring back a token that a stale copy knows, and anybody can delete one.
-        if self.is_deposed() || self.notes.is_stale() && !(is_original && token.is_some()) {
+        if self.notes.is_deposed() || self.notes.is_stale() && !(is_original && token.is_some()) {
             return Verdict::Stale;
         }
         let is_first = token.is_none() && self.notes.stored.is_none();
@@ -134,17 +134,13 @@ impl Judge {
         self.sighting.iter_mut().filter(|_| !self.was_owner).for_each(|sighting| sighting.since = now);
     }
 
-    pub(crate) fn is_original(&self) -> bool {
+    fn is_original(&self) -> bool {
         self.was_owner || self.place.proof.as_ref().is_some_and(|proof| self.notes.places.contains_key(proof))
-    }
-
-    fn is_deposed(&self) -> bool {
-        self.notes.rival.is_some_and(|rival| rival.generation > self.notes.generation)
     }
 
     /// Returns whether an owner may go on while the store has this token.
     pub(crate) fn accepts(&self, token: &Token) -> bool {
-        self.notes.knows(token) && token.rank.generation == self.notes.generation && !self.is_deposed()
+        self.notes.knows(token) && token.rank.generation == self.notes.generation && !self.notes.is_deposed()
     }
 
     /// Returns the next token. The notes have it, and must be in the ledger before it goes to the store.

@@ -17,7 +17,7 @@ pub(crate) struct Rank {
 }
 
 /// The content of the object in the store.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(crate) struct Token {
     pub(crate) rank: Rank,
     /// The random id of the process that wrote it. No process of a copy has that id.
@@ -93,6 +93,12 @@ impl Notes {
     #[must_use]
     pub fn is_stale(&self) -> bool {
         self.rival.is_some_and(|rival| rival >= self.rank())
+    }
+
+    /// Returns whether an operator has given the store to another cluster.
+    #[must_use]
+    pub fn is_deposed(&self) -> bool {
+        self.rival.is_some_and(|rival| rival.generation > self.generation)
     }
 
     /// Returns whether the cluster was ever stale.

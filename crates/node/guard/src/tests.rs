@@ -142,6 +142,16 @@ fn power_loss_that_takes_the_last_notes_costs_only_the_watch() {
 }
 
 #[test]
+fn owner_replaces_a_damaged_token() {
+    story(async |live| {
+        let owner = live.start("live", 1).await;
+        live.store.put(&key("token"), whole("".into()), Put::Replace).await.unwrap();
+        live.host.sleep(MOMENT).await;
+        assert!(owner.guard.confirm().await.is_ok() && !live.notes().had_rival());
+    });
+}
+
+#[test]
 fn outage_of_the_store_does_not_count_as_a_watch() {
     story(async |live| {
         let owner = live.start("live", 1).await;

@@ -9,3 +9,7 @@ pub const TOKENS: &str = "ottla.tier.noted.tokens";
 pub const RETENTION: &str = "ottla.tier.noted.retention";
 /// `TOPIC_ID PARTITION EPOCH` asks for a leader epoch far above one that the store has. It is not stored.
 pub const EPOCH: &str = "ottla.tier.noted.epoch";
+/// What a broker reports for `ottla take-over`: a sentence in each line, or [`PENDING`]. It is not stored.
+pub const OUTLOOK: &str = "ottla.tier.noted.outlook";
+/// The broker is still comparing its cluster with the store.
+pub const PENDING: &str = "pending";

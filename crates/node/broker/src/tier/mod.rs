@@ -62,6 +62,8 @@ pub(crate) struct Tier {
     guard: Mutex<Option<Guard>>,
     /// Set once another cluster was restored from the objects of this one.
     fenced: AtomicBool,
+    /// What a take-over would lose, once a stale broker has found that out. Lock order: a leaf.
+    losses: Mutex<Option<Vec<String>>>,
 }
 
 /// The parts of the broker through which the metadata topic is reached.
@@ -85,6 +87,7 @@ impl Tier {
             intake: Intake::new(),
             guard: Mutex::default(),
             fenced: AtomicBool::new(false),
+            losses: Mutex::default(),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::saved::{GroupOffset, SavedMetadata};
 use crate::storage::archive::{Archive, FOLDER};
+use ottla_host::WallClock;
 use ottla_messages::records::metadata::MetadataRecord;
 use ottla_metadata::internal::REMOTE_LOG_METADATA;
 use ottla_objects::{Put, StoreError};
@@ -33,11 +34,15 @@ impl Bucket {
 
     /// Replaces the saved metadata. Secrets are left out unless the object is encrypted.
     pub async fn save_metadata(&self, metadata: &SavedMetadata) -> Result<(), StoreError> {
+        self.save_as(METADATA, metadata).await
+    }
+
+    async fn save_as(&self, object: &str, metadata: &SavedMetadata) -> Result<(), StoreError> {
         let mut metadata = metadata.clone();
         if !self.archive.encrypts() {
             metadata.withhold_secrets();
         }
-        self.write(METADATA, &metadata, Put::Replace).await
+        self.write(object, &metadata, Put::Replace).await
     }
 
     /// Returns whether the saved metadata is that of a former cluster with the same id, because its metadata topic has
@@ -50,6 +55,16 @@ impl Bucket {
         Ok(saved.iter().flat_map(|saved| &saved.records).any(|record| {
             matches!(record, MetadataRecord::Topic(topic) if topic.name == REMOTE_LOG_METADATA && topic.topic_id != metadata_topic)
         }))
+    }
+
+    /// Returns the saved metadata.
+    pub async fn metadata(&self) -> Result<Option<SavedMetadata>, StoreError> {
+        self.read(METADATA).await
+    }
+
+    /// Keeps the metadata of the former owner beside that of the cluster which has taken the store over.
+    pub async fn keep_replaced(&self, metadata: &SavedMetadata, now: WallClock) -> Result<(), StoreError> {
+        self.save_as(&format!("{METADATA}-until-{}", now.0), metadata).await
     }
 
     /// Replaces the saved offsets of a partition of `__consumer_offsets`.

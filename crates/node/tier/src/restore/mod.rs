@@ -14,6 +14,7 @@
 mod bucket;
 mod folder;
 mod found;
+mod losses;
 mod plan;
 mod prepare;
 mod report;

@@ -9,21 +9,22 @@ use ottla_guard::{GroupLedger, LEASE, Ledger, LedgerError, Notes};
 use ottla_host::BoxFuture;
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_metadata::ConfigResource;
-use ottla_metadata::tier_notes::TOKENS;
+use ottla_metadata::tier_notes::{OUTLOOK, PENDING, TOKENS};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+const TIER: &str = "tiered storage";
 const PATIENCE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(250);
-const CONSEQUENCES: &str = "With --execute, this cluster becomes the owner, and the other copy only reads from then on. \
-    This cluster's settings then decide what is deleted, and they are as old as its disks: check retention.ms, \
-    retention.bytes and the list of topics first.";
+const DEPOSED: &str = "The other copy has taken over from this one. What it has acknowledged since is lost, unless it is \
+    in tiered storage at offsets that this cluster has not used.";
 
 /// Let a cluster that was started from a copy of its disks own its object stores.
 ///
 /// Such a cluster only reads the stores of tiered storage, of the lake and of backups. Without --execute, the command
-/// prints which of them another copy owns.
+/// prints which of them another copy owns, and what a take-over would lose.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
     #[command(flatten)]
@@ -31,6 +32,9 @@ pub struct Arguments {
     /// Take the stores over, and fence the other copy.
     #[arg(long)]
     execute: bool,
+    /// Do so although the listed records are lost.
+    #[arg(long, requires = "execute")]
+    accept_losses: bool,
 }
 
 /// A writer of a store.
@@ -47,28 +51,89 @@ struct TierLedger {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let client = arguments.bootstrap.client(&arguments.bootstrap.settings()?, PATIENCE)?;
-    let mut is_stale = false;
+    let mut stale = Vec::new();
+    let mut losses = BTreeSet::new();
     for writer in writers(&client)? {
         let notes = writer.read()?;
-        is_stale |= notes.is_stale();
-        let state = if notes.has_taken_over() {
-            "this cluster owns the store"
-        } else if !notes.had_rival() {
-            "the owner is not known yet"
-        } else if arguments.execute {
-            writer.take_over()?;
-            "taken over"
-        } else {
-            "another copy of this cluster owns the store"
+        let state = match (notes.has_taken_over(), notes.had_rival()) {
+            (true, _) => "this cluster owns the store",
+            (false, false) => "the owner is not known yet",
+            (false, true) => "another copy of this cluster owns the store",
         };
         output::line(format_args!("{}: {state}", writer.name));
+        losses.extend(notes.is_deposed().then(|| DEPOSED.to_owned()));
+        if writer.name == TIER && notes.is_stale() {
+            losses.extend(outlook(&client)?);
+        }
+        stale.extend((notes.had_rival() && !notes.has_taken_over()).then_some(writer));
     }
-    if !is_stale {
+    losses.iter().for_each(|loss| output::line(format_args!("- {loss}")));
+    if stale.is_empty() {
         output::line("No store that this user can see has to be taken over.");
     } else if !arguments.execute {
-        output::line(CONSEQUENCES);
+        output::line("With --execute, this cluster becomes the owner, and the other copy only reads from then on.");
+    } else if losses.is_empty() || arguments.accept_losses {
+        execute(&client, &stale)?;
+    } else {
+        return Err(Failure::new("nothing was taken over: correct these differences, or add --accept-losses"));
     }
     Ok(())
+}
+
+/// Tiered storage comes first, so that the other writers find its partitions at their new ends.
+fn execute(client: &Client, stale: &[Writer]) -> Result<(), Failure> {
+    let mut holds = BTreeSet::new();
+    for writer in stale {
+        writer.take_over()?;
+        output::line(format_args!("{}: taken over", writer.name));
+        if writer.name == TIER {
+            holds = outlook(client)?;
+        }
+    }
+    holds.iter().for_each(|hold| output::line(format_args!("- {hold}")));
+    if holds.is_empty() { Ok(()) } else { Err(Failure::silent()) }
+}
+
+/// Returns what the brokers report, once each has compared itself with the store.
+fn outlook(client: &Client) -> Result<BTreeSet<String>, Failure> {
+    let deadline = Instant::now() + PATIENCE;
+    let mut sentences = BTreeSet::new();
+    for broker in client.admin().list(Brokers::all()).wait().map_err(Failure::of)? {
+        let text = loop {
+            match Box::pin(unlisted(client, broker.id, OUTLOOK)).wait().map_err(Failure::of)? {
+                text if text != PENDING => break text,
+                _ if Instant::now() < deadline => std::thread::sleep(PAUSE),
+                _ => {
+                    break format!(
+                        "Broker {} has not finished its comparison with the store; see `ottla health`.",
+                        broker.id
+                    );
+                }
+            }
+        };
+        sentences.extend(text.lines().map(str::to_owned));
+    }
+    Ok(sentences)
+}
+
+/// Returns a value that a broker describes only if it is named. It is empty on Apache Kafka.
+async fn unlisted(client: &Client, broker: BrokerId, name: &str) -> Result<String, LedgerError> {
+    let resource = DescribeConfigsResource {
+        resource_type: ConfigResource::BROKER,
+        resource_name: broker.to_string().into(),
+        configuration_keys: Some(vec![name.into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..DescribeConfigsRequest::default() };
+    let reply = client.call(&Route::Broker(broker), &request).await.map_err(unavailable)?;
+    let results = reply.body().map_err(unavailable)?.results;
+    let result = results.first().ok_or_else(|| unavailable("the response is empty"))?;
+    match ErrorCode::from_code(result.error_code) {
+        ErrorCode::NONE => Ok(result.configs.iter().filter_map(|config| config.value.as_deref()).collect()),
+        ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
+            Err(LedgerError::Denied("give this user AlterConfigs on the cluster".to_owned()))
+        }
+        code => Err(unavailable(code)),
+    }
 }
 
 fn writers(client: &Client) -> Result<Vec<Writer>, Failure> {
@@ -78,7 +143,7 @@ fn writers(client: &Client) -> Result<Vec<Writer>, Failure> {
         let ledger = TierLedger { client: client.clone(), broker: broker.id };
         match ledger.read().wait() {
             Ok(notes) if notes == Notes::default() => continue,
-            Ok(_) => writers.push(Writer { name: "tiered storage".to_owned(), ledger: Box::new(ledger) }),
+            Ok(_) => writers.push(Writer { name: TIER.to_owned(), ledger: Box::new(ledger) }),
             Err(LedgerError::Denied(why)) => output::line(format_args!("tiered storage: unknown; {why}")),
             Err(error @ LedgerError::Unavailable(_)) => return Err(Failure::of(error)),
         }
@@ -121,28 +186,7 @@ impl Writer {
 
 impl Ledger for TierLedger {
     fn read(&self) -> BoxFuture<'_, Result<Notes, LedgerError>> {
-        Box::pin(async move {
-            let resource = DescribeConfigsResource {
-                resource_type: ConfigResource::BROKER,
-                resource_name: self.broker.to_string().into(),
-                configuration_keys: Some(vec![TOKENS.into()]),
-            };
-            let request = DescribeConfigsRequest { resources: vec![resource], ..DescribeConfigsRequest::default() };
-            let reply = self.client.call(&Route::Broker(self.broker), &request).await.map_err(unavailable)?;
-            let results = reply.body().map_err(unavailable)?.results;
-            match results
-                .first()
-                .map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |result| ErrorCode::from_code(result.error_code))
-            {
-                ErrorCode::NONE => {
-                    Ok(Notes::parse(results[0].configs.iter().filter_map(|config| config.value.as_deref())))
-                }
-                ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
-                    Err(LedgerError::Denied("give this user AlterConfigs on the cluster".to_owned()))
-                }
-                code => Err(unavailable(code)),
-            }
-        })
+        Box::pin(async move { Ok(Notes::parse([unlisted(&self.client, self.broker, TOKENS).await?.as_str()])) })
     }
 
     fn write<'a>(&'a self, notes: &'a Notes) -> BoxFuture<'a, Result<(), LedgerError>> {

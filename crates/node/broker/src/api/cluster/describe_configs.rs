@@ -17,7 +17,7 @@ use ottla_metadata::ConfigResource;
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::controller::check_topic_name;
 use ottla_metadata::settings::{Described, Layers, Source, broker, client_metrics, group, mirror, topic};
-use ottla_metadata::tier_notes::{self, TOKENS};
+use ottla_metadata::tier_notes::{self, OUTLOOK, TOKENS};
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -90,6 +90,8 @@ fn describe(
                     configs.extend((is_named(Timings::KEY) && !name.is_empty()).then(|| timings(cx)));
                     configs
                         .extend(is_named(TOKENS).then(|| unlisted(TOKENS, noted::tokens(&cx.cluster.image()).text())));
+                    let tiered = cx.partitions.remote.as_ref().filter(|_| is_named(OUTLOOK));
+                    configs.extend(tiered.map(|reader| unlisted(OUTLOOK, reader.tier.outlook())));
                     // Like Kafka's rates, it is listed only if it is set. Tools name it to learn that there are mirrors.
                     let rate = mirror::RATE.name;
                     if is_named(rate) && !name.is_empty() && configs.iter().all(|config| config.name != rate) {

@@ -27,9 +27,9 @@ pub(super) enum Obstacle {
     #[error("the store refuses to return its segment at offset {0}; restore that from its archive class, or delete it")]
     Refused(Offset),
     #[error(
-        "the store has deleted the records on this disk; read what you need, and remove them with `ottla delete-records`"
+        "the store has deleted the records on this disk; read what you need, and remove them with `ottla delete-records` up to offset {0}"
     )]
-    OnlyLocal,
+    OnlyLocal(Offset),
     #[error("its leader epoch was not raised, which only a controller that runs Ottla can do")]
     Epoch,
     #[error(transparent)]
@@ -74,7 +74,7 @@ pub(super) async fn continue_behind(
     };
     if let Some(sample) = last_records(work, partition, end).await? {
         let held = history.log.find(&lineage, sample.last).filter(|_| lineage.start <= view.local_start());
-        if !has_batch(work, partition, held.ok_or(Obstacle::OnlyLocal)?.segment, &sample).await? {
+        if !has_batch(work, partition, held.ok_or(Obstacle::OnlyLocal(end))?.segment, &sample).await? {
             tracing::error!(partition = %view.name(), offset = %sample.last, "the store has other records at this log's offsets; they are left alone and not served");
             return Ok(());
         }

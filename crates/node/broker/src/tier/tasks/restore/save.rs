@@ -9,6 +9,7 @@ use crate::tier::noted;
 use crate::tier::tasks::work::Work;
 use ottla_coordinator::group::{Answer, Command, Groups};
 use ottla_coordinator::runtime::Shard;
+use ottla_guard::Standing;
 use ottla_host::Monotonic;
 use ottla_metadata::Image;
 use ottla_metadata::internal::REMOTE_LOG_METADATA;
@@ -44,11 +45,16 @@ pub(in crate::tier::tasks) async fn keep_saving(work: &Work, coordinators: &Coor
     let mut refreshed = clock.monotonic();
     let mut offsets_due = Monotonic::default();
     let mut owner = None;
+    let mut of_rival = None;
     while !work.is_fenced() {
         let interval = work.setting(|config| config.task_interval);
         work.host.sleep(interval.min(LOOK_INTERVAL)).await;
         let Some(bucket) = claim::bucket(work) else { return };
         let Some(topic_id) = work.cluster.image().topic(REMOTE_LOG_METADATA).map(|topic| topic.id) else { continue };
+        if !settle_with_rival(work, &bucket, &mut of_rival).await {
+            saved = Saved::default();
+            continue;
+        }
         if owner != Some(topic_id) {
             match bucket.is_of_former(topic_id).await {
                 Ok(false) => owner = Some(topic_id),
@@ -66,6 +72,40 @@ pub(in crate::tier::tasks) async fn keep_saving(work: &Work, coordinators: &Coor
             saved.save_offsets(work, &bucket, coordinators).await;
         }
     }
+}
+
+/// Compares a stale cluster with the owner's metadata, and keeps that after a take-over. Returns whether it may be replaced.
+async fn settle_with_rival(work: &Work, bucket: &Bucket, of_rival: &mut Option<SavedMetadata>) -> bool {
+    if work.tier.standing() == Standing::Stale {
+        let own = convert(work, work.cluster.image_cell.load_full()).await;
+        let losses = match bucket.metadata().await {
+            Ok(Some(found)) => own.losses_against(of_rival.insert(found)),
+            Ok(None) => {
+                vec!["The owner has saved no metadata, so compare the topics and their retentions yourself.".to_owned()]
+            }
+            Err(error) => vec![format!("The owner's topics and retentions are unknown: {error}.")],
+        };
+        *work.tier.losses.lock() = Some(losses);
+        return false;
+    }
+    *work.tier.losses.lock() = None;
+    if let Some(metadata) = of_rival
+        && claim::confirm(work).await.is_ok()
+        && bucket.keep_replaced(metadata, work.host.clock.wall()).await.is_ok()
+    {
+        *of_rival = None;
+    }
+    of_rival.is_none()
+}
+
+async fn convert(work: &Work, image: Arc<Image>) -> SavedMetadata {
+    let storage = work.storage.clone();
+    let convert = move || {
+        SavedMetadata::of(&image, |topic| {
+            noted::agreed(&image, &topic.name, TierRules::of(&storage.topic_config(&image, topic)))
+        })
+    };
+    on_thread(&work.host, THREAD, convert).await
 }
 
 fn warn_of_former(id: &str) {
@@ -90,14 +130,7 @@ impl Saved {
             return;
         }
         let image = work.cluster.image_cell.load_full();
-        let storage = work.storage.clone();
-        let shown = image.clone();
-        let convert = move || {
-            SavedMetadata::of(&shown, |topic| {
-                noted::agreed(&shown, &topic.name, TierRules::of(&storage.topic_config(&shown, topic)))
-            })
-        };
-        let metadata = on_thread(&work.host, THREAD, convert).await;
+        let metadata = convert(work, image.clone()).await;
         if self.metadata.as_ref() != Some(&metadata) {
             // After a failed request, the object may have either content.
             self.image = None;
