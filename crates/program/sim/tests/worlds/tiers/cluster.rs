@@ -190,12 +190,13 @@ impl Cluster {
 
 fn copy_folder(source: &dyn Disk, target: &dyn Disk, folder: &Path) {
     target.create_dir_all(folder).unwrap();
+    target.sync_dir(folder.parent().unwrap()).unwrap();
     for entry in source.list(folder).unwrap() {
         let path = folder.join(&entry.name);
         if entry.is_dir {
             copy_folder(source, target, &path);
         } else {
-            target.replace(&path, &source.read(&path, 1 << 30).unwrap().unwrap(), false).unwrap();
+            target.replace(&path, &source.read(&path, 1 << 30).unwrap().unwrap(), true).unwrap();
         }
     }
 }
