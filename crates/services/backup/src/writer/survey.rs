@@ -25,8 +25,6 @@ const TRANSACTIONS_WAIT: Duration = Duration::from_secs(15);
 const TRANSACTIONS_PAUSE: Duration = Duration::from_millis(100);
 /// Beginnings of the topics that describe one cluster's own state.
 const OF_THE_CLUSTER: [&str; 4] = ["_ottla", "__remote_log_metadata", "__share_group_state", "__cluster_metadata"];
-/// The groups in which the lake reports, also while nothing changes.
-const OWN_GROUPS: &str = "ottla-lake.*";
 
 /// A cluster at the beginning of a point.
 pub(super) struct Survey {
@@ -66,11 +64,8 @@ pub(super) async fn survey(
 }
 
 fn exclusions(schedule: &Schedule) -> Configs {
-    if schedule.is_of_tier {
-        ["groups", "acls", "quotas"].map(|kind| (format!("{kind}.exclude"), ".*".to_owned())).into()
-    } else {
-        [("groups.exclude".to_owned(), OWN_GROUPS.to_owned())].into()
-    }
+    let kinds = ["groups", "acls", "quotas"].into_iter().filter(|_| schedule.is_of_tier);
+    kinds.map(|kind| (format!("{kind}.exclude"), ".*".to_owned())).collect_tree()
 }
 
 async fn await_transactions(host: &Host, admin: &Admin, inventory: &mut Inventory) -> Result<(), BackupError> {
