@@ -59,8 +59,10 @@ pub(super) fn restored(name: &str, saved: Option<&Settings>, content: Content) -
     if restored.first.get("cleanup.policy").is_none_or(|policy| policy.contains("delete")) {
         restored.extend_retention(name, content);
     }
-    if let Some(enabled) = restored.first.get_mut(lake::ENABLE).filter(|text| lake::is_true(text)) {
-        "false".clone_into(enabled);
+    // The table may also come from a default of the brokers.
+    let enabled = restored.first.get(lake::ENABLE).or(saved.and_then(|saved| saved.effective.get(lake::ENABLE)));
+    if enabled.is_some_and(|text| lake::is_true(text)) {
+        restored.first.insert(lake::ENABLE.to_owned(), "false".to_owned());
         restored
             .notes
             .push(format!("{name} has {}=false, because its table would get the same rows again. Turn it on together with a new ottla.lake.table.", lake::ENABLE));

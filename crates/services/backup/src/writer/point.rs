@@ -167,9 +167,9 @@ fn reduce(point: &mut Point) {
     for topic in inventory.topics.values_mut() {
         topic.partitions.clear();
         if let Some(settings) = &mut topic.settings {
-            settings
-                .effective
-                .retain(|name, _| topic_config::find(name).is_none_or(|row| matches!(row.travel, Travel::Always)));
+            settings.effective.retain(|name, _| {
+                topic_config::find(name).is_none_or(|row| matches!(row.travel, Travel::Always | Travel::Additive))
+            });
         }
     }
 }
