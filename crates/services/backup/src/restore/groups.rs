@@ -1,6 +1,6 @@
 //! Restores what belongs to the records: schemas, the offsets and settings of groups, quotas and ACLs.
 
-use super::plan::{Restore, schemas_refused};
+use super::plan::{Restore, schemas_unusable};
 use crate::error::BackupError;
 use crate::format::role::Role;
 use ottla_client::NewRecord;
@@ -78,8 +78,8 @@ impl Restore {
             );
         }
         if !records.is_empty() {
-            let producer = self.client.producer().start().await.map_err(|error| schemas_refused(&error))?;
-            producer.send_all(&records).await.map_err(|error| schemas_refused(&error))?;
+            let producer = self.client.producer().start().await.map_err(|error| schemas_unusable(&error))?;
+            producer.send_all(&records).await.map_err(|error| schemas_unusable(&error))?;
             // The registry may have given one of the ids away at the same moment.
             self.schema_additions().await?;
         }
@@ -106,11 +106,14 @@ impl Restore {
                 Ok(()) => {}
                 Err(error) if error.is_retriable() => return Err(error),
                 Err(error) => {
-                    let offsets: Vec<String> =
-                        group.offsets.iter().map(|(place, it)| format!("{place} at {}", it.offset)).collect();
+                    let offsets: Vec<String> = group
+                        .offsets
+                        .iter()
+                        .map(|(place, it)| format!("{},{},{}", place.topic, place.partition, it.offset))
+                        .collect();
                     let has_members = self.here.groups.get(&name).is_some_and(|group| group.has_members);
                     let why = if has_members { "it has members".to_owned() } else { error.to_string() };
-                    notes.push(format!("The group {name} is not restored ({why}). It had {}.", offsets.join(", ")));
+                    notes.push(format!("The group {name} is not restored ({why}). It had:\n{}", offsets.join("\n")));
                 }
             }
         }

@@ -26,6 +26,9 @@ use std::time::Duration;
 
 /// The client id with which a restore can see its own topics before they open.
 pub const CLIENT_ID: &str = "ottla-restore";
+const GROUPS_LEFT: &str = "the topics are back and take writes, but groups lack their offsets. Stop their members, save each \
+    group's lines in a file, and run `ottla consumer-groups --group GROUP --reset-offsets --from-file FILE --execute`, or \
+    the same with share-groups";
 const PAUSE: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(2));
 /// The time without progress after which its cause is shown, and after which the restore gives up.
 const QUIET: Duration = Duration::from_secs(3);
@@ -88,6 +91,8 @@ struct Course {
     damaged: BTreeSet<String>,
     is_catalog_old: bool,
     notes: BTreeSet<String>,
+    /// A sentence for each group that lacks its offsets.
+    unrestored_groups: Vec<String>,
 }
 
 impl Restore {
@@ -146,7 +151,8 @@ impl Restore {
                 }));
                 return Err(error);
             }
-            Ok(())
+            course.unrestored_groups.iter().for_each(|sentence| report(Event::Note(sentence.clone())));
+            if course.unrestored_groups.is_empty() { Ok(()) } else { Err(BackupError::Refused(GROUPS_LEFT.to_owned())) }
         })
     }
 
@@ -206,7 +212,7 @@ impl Restore {
             Step::Create => course.notes.extend(self.create_topics().await?),
             Step::Records => Pass::new(self, &course.damaged, &mut course.notes).run(&progress).await?,
             Step::Schemas => self.write_schemas().await?,
-            Step::Groups => course.notes.extend(self.write_groups().await?),
+            Step::Groups => course.unrestored_groups = self.write_groups().await?,
             Step::Access => self.write_access().await?,
             Step::Open => self.open_topics().await?,
         }

@@ -11,15 +11,18 @@ use crate::error::BackupError;
 use crate::format::role::Role;
 use crate::format::state::{Point, SavedTopic, State};
 use crate::status::time_text;
-use ottla_client::Client;
 use ottla_client::admin::{Authorized, Brokers, Operation};
+use ottla_client::{Client, RequestError, Topic};
 use ottla_host::CollectTree;
 use ottla_metadata::mirror::{self, RESTORE_PREFIX};
 use ottla_metadata::settings::describe::Configs;
 use ottla_mirror::inventory::{self, Inventory, Scope};
 use ottla_mirror::settings::Rules;
 use ottla_mirror::status::listed;
+use ottla_wire::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
+
+const SCHEMA_RIGHTS: &str = "Read and Write on the topic of the schema registry";
 
 /// A restore that is ready to run.
 pub struct Restore {
@@ -90,6 +93,7 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
     };
     restore.choose_topics(&family)?;
     if !restore.topics.is_empty() {
+        restore.check_visible().await?;
         restore.load_catalog().await?;
         restore.check_holes()?;
         restore.read_platform().await?;
@@ -228,6 +232,22 @@ impl Restore {
         )))
     }
 
+    /// A topic that the login may not describe looks like a missing one.
+    async fn check_visible(&self) -> Result<(), BackupError> {
+        let wanted: Vec<Topic> = self.topics.keys().map(Topic::named).collect();
+        let found = self.topics.keys().zip(self.client.admin().describe(wanted).await?);
+        let is_denied = |error: &RequestError| error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+        let hidden: Vec<_> =
+            found.filter(|(_, found)| found.as_ref().is_err_and(is_denied)).map(|(name, _)| name).collect();
+        if hidden.is_empty() {
+            return Ok(());
+        }
+        Err(BackupError::Refused(format!(
+            "the login has no rights on {}; it needs All on a restored topic, and {SCHEMA_RIGHTS}",
+            listed(hidden)
+        )))
+    }
+
     /// Reads the indexes of the newest packs, which replace those that the writer has merged.
     pub(super) async fn load_catalog(&mut self) -> Result<(), BackupError> {
         let registries = self.schemas.keys().map(|name| &self.point.topics[name]);
@@ -328,7 +348,7 @@ impl Restore {
     pub(super) async fn schema_additions(&self) -> Result<BTreeMap<&str, Vec<Entry>>, BackupError> {
         let mut all = BTreeMap::new();
         for (name, saved) in &self.schemas {
-            let table = Box::pin(self.client.table(name)).await.map_err(|error| schemas_refused(&error))?;
+            let table = Box::pin(self.client.table(name)).await.map_err(|error| schemas_unusable(&error))?;
             let rows = table.rows::<Vec<u8>, Vec<u8>>().map_err(|error| schemas_refused(&error))?;
             let present: Vec<Entry> = rows.into_iter().map(|(key, value)| Entry { key, value: Some(value) }).collect();
             // The original registry lacks only what was deleted on purpose.
@@ -348,7 +368,11 @@ impl Restore {
     }
 }
 
-pub(super) fn schemas_refused(why: &dyn std::fmt::Display) -> BackupError {
+pub(super) fn schemas_unusable(why: &dyn std::fmt::Display) -> BackupError {
+    BackupError::Refused(format!("the schemas cannot be restored, which needs {SCHEMA_RIGHTS}: {why}"))
+}
+
+fn schemas_refused(why: &dyn std::fmt::Display) -> BackupError {
     BackupError::Refused(format!(
         "the schemas cannot be restored: {why}. Restore into a cluster with an empty registry, or use --skip-schemas if the records need none"
     ))

@@ -16,6 +16,8 @@ use ottla_client::Client;
 use ottla_client::admin::{At, Brokers, LogOffsets};
 use ottla_guard::Guard;
 use ottla_host::Monotonic;
+use ottla_metadata::mirror::RESTORE_PREFIX;
+use ottla_mirror::overview::mirror_topics;
 use std::time::Duration;
 
 /// Attempts at one point. The last one counts, and names its flaws.
@@ -71,6 +73,14 @@ impl<'a> Session<'a> {
 
     /// Completes a point. It is written only if it differs from the last one.
     pub(super) async fn take_point(&mut self) -> Result<(), BackupError> {
+        let result = Box::pin(self.attempt_point()).await;
+        if let Err(BackupError::Store(_)) = result {
+            Box::pin(self.make_room()).await;
+        }
+        result
+    }
+
+    async fn attempt_point(&mut self) -> Result<(), BackupError> {
         let Site { archive, client, schedule, .. } = self.site;
         self.adopt_settings().await?;
         for left in (0..ATTEMPTS).rev() {
@@ -112,7 +122,29 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
+    /// Applies the retention after a point has failed, because the store may be full. The failure of the point is reported.
+    async fn make_room(&mut self) {
+        self.upkeep = Upkeep::default();
+        if self.upkeep.is_review_due(&self.ledger)
+            && let Ok(stored) = Ledger::load(&self.site.archive, None).await
+        {
+            self.ledger = stored;
+            drop(self.tidy(None).await);
+        }
+    }
+
     pub(super) async fn tidy(&mut self, deadline: Option<Monotonic>) -> Result<(), BackupError> {
+        if self.upkeep.is_review_due(&self.ledger) {
+            let topics = match Box::pin(mirror_topics(&self.site.client.admin())).await {
+                // The point names the missing right.
+                Err(error) if !error.may_pass() => Vec::new(),
+                topics => topics?,
+            };
+            let copies = topics.into_iter().map(|(_, own)| own).filter(|own| own.state.is_copy());
+            let states =
+                copies.filter_map(|own| own.mirror.strip_prefix(RESTORE_PREFIX)?.rsplit('-').next()?.parse().ok());
+            self.upkeep.restoring = Some(states.collect());
+        }
         Box::pin(self.upkeep.work(&mut self.ledger, deadline)).await?;
         self.show();
         Ok(())

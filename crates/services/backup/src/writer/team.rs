@@ -6,7 +6,8 @@
 use super::task::Task;
 use crate::format::envelope::to_json;
 use crate::format::pack::Pack;
-use crate::status::{REPORT, REPORT_INTERVAL, Report, SILENCE_MAX, TOPIC, newest_summary};
+use crate::status::{Problem, REPORT, REPORT_INTERVAL, Report, SILENCE_MAX, TOPIC, newest_summary};
+use ottla_client::Offsets;
 use ottla_client::admin::Brokers;
 use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, Topic};
 use ottla_host::Host;
@@ -23,6 +24,8 @@ use tokio::sync::watch;
 /// How the keys of a job and of its result begin. The name of the writer that does it follows.
 const JOB: &str = "job ";
 const RESULT: &str = "result ";
+/// A name on which the writer has rights.
+const GROUP: &str = "ottla-backup";
 /// How long a job may take if its writer goes on reporting.
 const JOB_TIME: Duration = Duration::from_secs(90);
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
@@ -161,6 +164,12 @@ impl Team {
             .is_err_and(|error| error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
         {
             self.link.lock().take();
+            // In a new cluster, a group gets its coordinator only when enough brokers have joined.
+            if let Err(error) = admin.describe(Offsets::of(GROUP)).await
+                && error.may_pass()
+            {
+                return Err(error.into());
+            }
             let topic =
                 Topic::named(TOPIC).partitions(1).replicas(admin.list(Brokers::all()).await?.len().min(3) as i16);
             match admin.create(TOPIC_SETTINGS.iter().fold(topic, |topic, (name, value)| topic.set(name, value))).await {
@@ -175,11 +184,20 @@ impl Team {
         let producer = producer.set("compression.type", "lz4").start().await?;
         let link = Arc::new(Link { producer, following: self.client.follow(TOPIC, self.heard.clone()).await? });
         link.following.catch_up().await?;
-        // The first report of a restarted writer must not erase what the cluster knows of the backup.
-        if let Some(known) = newest_summary(&self.reports()) {
-            self.own.lock().summary.get_or_insert_with(|| known.clone());
-        }
+        self.recall();
         Ok(self.link.lock().insert(link).clone())
+    }
+
+    /// The first report of a restarted writer must not erase what the cluster knows of the backup.
+    fn recall(&self) {
+        let reports = self.reports();
+        let mut own = self.own.lock();
+        if own.summary.is_none() && own.problem.is_none() {
+            let former =
+                reports.iter().find(|report| report.writer == own.writer).and_then(|report| report.problem.clone());
+            own.problem = former.map(|problem| Problem { is_retriable: true, ..problem });
+            own.summary = newest_summary(&reports).cloned();
+        }
     }
 
     async fn send(&self, kind: &str, writer: &str, json: Vec<u8>) -> Result<(), Failure> {

@@ -30,6 +30,8 @@ pub(super) struct Upkeep {
     unreviewed: Vec<Pack>,
     /// The first offset that is needed of each history that existed when the review began.
     needs: BTreeMap<History, i64>,
+    /// The states of unfinished restores. Setting them lets a review begin.
+    pub(super) restoring: Option<Vec<u64>>,
     swept: u64,
     /// When the store was last searched for missing packs. Loading the state has done that too.
     checked_ms: Option<i64>,
@@ -51,11 +53,22 @@ impl Upkeep {
             self.checked_ms = None;
             ledger.check_packs().await?;
         }
-        merge(ledger).await?;
+        // Retention comes first, because it makes room in a full store.
+        self.apply_retention(ledger, deadline).await?;
+        merge(ledger).await
+    }
+
+    pub(super) fn is_review_due(&self, ledger: &Ledger) -> bool {
+        let is_due = |retention_ms: i64| ledger.now_ms() - ledger.state.reviewed_ms >= retention_ms / REVIEWS;
+        self.unreviewed.is_empty() && ledger.retention_ms().is_some_and(is_due)
+    }
+
+    async fn apply_retention(&mut self, ledger: &mut Ledger, deadline: Option<Monotonic>) -> Result<(), BackupError> {
         let Some(retention_ms) = ledger.retention_ms().filter(|_| ledger.state.point.is_some()) else { return Ok(()) };
-        let begins = self.unreviewed.is_empty() && ledger.now_ms() - ledger.state.reviewed_ms >= retention_ms / REVIEWS;
-        if begins {
-            self.expire(ledger, retention_ms).await?;
+        let restoring = self.restoring.take();
+        let begins = restoring.is_some();
+        if let Some(restoring) = restoring {
+            self.expire(ledger, retention_ms, &restoring).await?;
         }
         let is_reviewing = begins || !self.unreviewed.is_empty();
         self.review(ledger, deadline).await?;
@@ -69,10 +82,11 @@ impl Upkeep {
         Ok(())
     }
 
-    /// Keeps the point that was the newest one a retention ago, and all later ones.
-    async fn expire(&mut self, ledger: &mut Ledger, retention_ms: i64) -> Result<(), BackupError> {
+    /// Keeps the point that was the newest one a retention ago, those of unfinished restores, and all later ones.
+    async fn expire(&mut self, ledger: &mut Ledger, retention_ms: i64, restoring: &[u64]) -> Result<(), BackupError> {
         let cutoff_ms = ledger.now_ms().saturating_sub(retention_ms);
         let Some(number) = ledger.archive.number_at(&ledger.state, cutoff_ms).await? else { return Ok(()) };
+        let number = restoring.iter().copied().filter(|state| *state >= ledger.state.oldest).fold(number, u64::min);
         let oldest = match ledger.archive.at_or_before(number, ledger.state.oldest).await {
             // The next review finds a later state, and `--verify` names this one.
             Err(BackupError::Damaged { .. }) => return Ok(()),

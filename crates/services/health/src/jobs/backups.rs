@@ -42,7 +42,7 @@ fn is_alive(report: &Report, now: WallClock) -> bool {
 
 fn delay(reports: &[Report], now: WallClock, trouble: &dyn Fn(JobState, &str, String) -> Trouble) -> Option<Trouble> {
     let current_ms = newest_summary(reports).map(|summary| summary.current_ms);
-    let loss = current_ms.map_or("Nothing can be restored yet".to_owned(), |ms| {
+    let loss = current_ms.map_or("No writer here knows of a point".to_owned(), |ms| {
         format!("A restore would lack the last {}", span_ms(now.0 - ms))
     });
     let alive = || reports.iter().filter(|report| is_alive(report, now));

@@ -9,6 +9,7 @@ use ottla_backup::writer::Coverage;
 use ottla_client::admin::{At, Configs, Records};
 use ottla_client::{NewRecord, Offsets, Topic, TopicPartition};
 use ottla_objects::Store;
+use ottla_objects::testing::Rates;
 use ottla_sim::Sim;
 use ottla_wire::ErrorCode;
 
@@ -276,5 +277,41 @@ fn pattern_without_a_topic_is_named() {
     play("", async |site, vault| {
         vault.schedule.selection = Some("t,ordrs".into());
         assert_eq!(vault.point(site).await.lacks, ["No topic matches ordrs."]);
+    });
+}
+
+#[test]
+fn point_of_an_unfinished_restore_outlasts_the_retention() {
+    play("", async |site, vault| {
+        vault.schedule.retention_ms = Some(20_000);
+        site.write("t", "a").await;
+        vault.point(site).await;
+        site.admin.admin().delete(Topic::named("t")).await.unwrap();
+        vault.point(site).await;
+        vault.faults.set_rates(Rates { delay: SECOND, ..Rates::default() });
+        let mut restore = Box::pin(vault.restore(site, named("t")));
+        while site.describe("t").await.is_none() {
+            assert!(site.sim.node("operator").host().within(SECOND / 4, &mut restore).await.is_none());
+        }
+        drop(restore);
+        vault.faults.set_rates(Rates::default());
+        site.sim.sleep(30 * SECOND).await;
+        vault.point(site).await;
+        assert_eq!(restored(site, vault, named("t")).await, "0:a");
+    });
+}
+
+#[test]
+fn group_with_members_stays_as_it_is_and_the_restore_says_so() {
+    play("", async |site, vault| {
+        site.create("other", "").await;
+        site.write("t", "a").await;
+        site.admin.admin().alter(Offsets::of("g").topic("t", At::Latest)).await.unwrap();
+        vault.point(site).await;
+        site.admin.admin().delete(Topic::named("t")).await.unwrap();
+        let mut member = site.admin.consumer("g").topics(["other"]).start().await.unwrap();
+        drop(member.next_event_within(5 * SECOND).await);
+        assert!(vault.restore(site, named("t")).await.unwrap_err().to_string().contains("groups lack their offsets"));
+        assert_eq!(site.read("t").await.len(), 1);
     });
 }
