@@ -55,15 +55,22 @@ def _round(folder: pathlib.Path, source: MirrorSite, megabytes: int) -> dict[str
 @processes.scope()
 def _requests(folder: pathlib.Path) -> float:
     site = sites.ottla(folder / "source")
-    site.create("wide", PARTITIONS)
+    # One request may make at most 10,000 records of metadata.
+    site.create("wide", PARTITIONS // 2)
+    site.tool("topics", "--alter", "--topic", "wide", "--partitions", str(PARTITIONS))
     store = stores.Minio(folder / "store")
     proxy = Proxy(store.port)
     write_properties(folder / "backup.properties", bucket_settings(proxy.server_port))
     with Running(site, "backup", "--config", str(folder / "backup.properties")) as writer:
         writer.until_said("is current")
         before = proxy.requests
+        states_before = _states(store)
         with repeated(lambda: site.produce("wide", ({"value": "x", "partition": number} for number in range(0, PARTITIONS, 10))), pause_s=8):
             time.sleep(10 * POINTS)
         print(f"backup of {PARTITIONS:,} partitions: {memory_mib(writer.pid):.0f} MiB at most, {cpu_s(writer.pid) / POINTS:.2f} CPU s for a point")
     proxy.end()
-    return (proxy.requests - before) / POINTS
+    return (proxy.requests - before) / (_states(store) - states_before)
+
+
+def _states(store: stores.Store) -> int:
+    return sum("/states/" in key for key in store.all_keys("backups/"))
