@@ -53,9 +53,9 @@ impl SinkTask<'_> {
         let now = self.attempt.now();
         let due = self.lanes.iter_mut().filter_map(|(place, lane)| Some((lane.guard.begin_retry(now)?, place.clone())));
         for (from, place) in due.collect::<Vec<_>>() {
-            let guard = std::mem::take(&mut self.lanes.get_mut(&place).expect("it is held").guard);
+            let guard = std::mem::take(&mut self.lanes.get_mut(&place).expect("a due retry has a lane").guard);
             Box::pin(self.open([place.clone()].into(), Some(Start::Offset(from)))).await?;
-            self.lanes.get_mut(&place).expect("it was just opened").guard = guard;
+            self.lanes.get_mut(&place).expect("opening a partition makes its lane").guard = guard;
         }
         Ok(())
     }
