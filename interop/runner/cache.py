@@ -21,9 +21,12 @@ PYTHON_CLIENTS = {
 }
 
 
-# Java programs that live for seconds need much less CPU with these options. Lanes that measure run without them.
+# Java programs that live for seconds need much less CPU with these options. In lanes that measure, `peer.use` replaces them.
 QUICK_START = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
-JAVAC = ["javac", *(f"-J{option}" for option in QUICK_START), "-nowarn", "-proc:none"]
+# The heap of a main class, where it overrides that of the lane.
+HEAPS: dict[str, list[str]] = {}
+# All lanes share the compiled classes, whichever JDK has made them.
+JAVAC = ["javac", *(f"-J{option}" for option in QUICK_START), "-source", "17", "-target", "17", "-nowarn", "-proc:none"]
 # Compiling every module would be most of the time of an installation. Those that are imported are compiled into `_bytecode`.
 PIP_INSTALL = ["-q", "--disable-pip-version-check", "install", "--no-compile"]
 
@@ -56,11 +59,12 @@ def jars(kind):
     return f"{target}/*"
 
 
-def java(kind, *arguments, heap="512m", options=()):
+def java(kind, main, *arguments, heap="512m", options=()):
     """Command line that runs a class of Apache Kafka's `broker` or `tools` quietly."""
     log4j = INTEROP / "kafka" / "log4j2.properties"
-    return ["java", f"-Xmx{heap}", "-Xms32m", *QUICK_START, *options, f"-Dlog4j2.configurationFile={log4j}",
-            "-cp", jars(kind), *arguments]
+    sizes = HEAPS.get(main, [f"-Xmx{heap}", "-Xms32m"])
+    return ["java", *sizes, *QUICK_START, *options, f"-Dlog4j2.configurationFile={log4j}",
+            "-cp", jars(kind), main, *arguments]
 
 
 def classes(directory, kind):

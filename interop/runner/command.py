@@ -24,6 +24,8 @@ from .console import scale as console_scale
 from .growing import run as growing
 from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
+from .peer import command as peer_command
+from .peer import use as use_peer
 from .programs import BUILDS, bench, prebuilt
 from .servers import Node
 from .tally import Tally
@@ -38,8 +40,11 @@ SERVERS = ("ottla", "kafka")
 def main(arguments):
     """Runs the lanes named, or all of them; returns the exit code."""
     options = _parse(arguments)
+    if options.peer_jvm or any(name.endswith("figures") for name in options.lane):
+        use_peer(options.prepare)
     if options.classpath:
-        print(cache.classes(options.sources, options.classpath) if options.sources else cache.jars(options.classpath))
+        classpath = cache.classes(options.sources, options.classpath) if options.sources else cache.jars(options.classpath)
+        print("\n".join(peer_command(classpath, ["-Xmx1g"])) if options.peer_jvm else classpath)
         return 0
     if options.promise:
         promises.extend()
@@ -50,8 +55,6 @@ def main(arguments):
         raise SystemExit(f"no lane {', '.join(unknown)}; there are {', '.join(LANES)}")
     if options.gate and (missing := [name for name in BUILDS if not prebuilt(name)]):
         raise SystemExit(f"the gate's lanes never call Cargo: build the workspace, and set OTTLA_BIN. Its folder lacks {', '.join(missing)}")
-    if any(name.endswith("figures") for name in lanes):
-        cache.QUICK_START.clear()
     # SIGTERM unwinds the scopes of processes, as Ctrl-C does.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="ottla-interop-"))
@@ -279,6 +282,10 @@ def _parse(arguments):
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",
                         help="with --classpath, also compile the Java programs of a directory")
+    parser.add_argument("--peer-jvm", action="store_true",
+                        help="use the JDK and the flags of the lanes that measure; with --classpath, print that command, one word in each line")
+    parser.add_argument("--prepare", type=float, default=600, metavar="SECONDS",
+                        help="in the lanes that measure, the limit for the warm-up of a JVM with one workload (default 600)")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
     parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, Kafka's verdicts")

@@ -1,15 +1,14 @@
 """What security costs at each server: handshakes, encrypted records, and how well a quota is held. Kafka's tools are the load."""
 import re
 
-from . import cache, processes
+from . import cache, peer, processes
 from .processes import cpu_s
 from .security import Certificates
 from .servers import Node, free_ports
 
 TOOLS = "org.apache.kafka.tools"
 RECORD_BYTES = 1024
-RECORDS = 2_000_000
-WARM_UP_RECORDS = 300_000
+RECORDS = 1_000_000
 HANDSHAKE_SECONDS = 10
 QUOTA_BYTES = 10_000_000
 QUOTA_SECONDS = 60
@@ -33,6 +32,7 @@ class Measured:
         node.configure(certificates.server(store) | {
             "listeners": f"{listeners},CONTROLLER://{node.host}:{node.controller_port}",
             "advertised.listeners": listeners,
+            "log.retention.check.interval.ms": "1000",
             "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,ENCRYPTED:SSL",
         })
         self.client = folder / "client.properties"
@@ -44,8 +44,7 @@ class Measured:
     def run(self, tally):
         """All figures, each as a line; false if one cannot be measured."""
         self.node.start_new(self.server)
-        self.node.tool("topics", "--create", "--topic", "t", "--partitions", "4")
-        self._produce(WARM_UP_RECORDS)
+        self.node.tool("topics", "--create", "--topic", "t", "--partitions", "4", "--config", "file.delete.delay.ms=0")
         for measure in (self._encrypted_produce, self._encrypted_fetch, self._handshakes, self._quota):
             try:
                 tally.ok(f"{self.server}: {measure()}")
@@ -55,21 +54,26 @@ class Measured:
         return True
 
     def _encrypted_produce(self):
-        seconds = self._cpu(lambda: self._produce(RECORDS))
+        seconds = peer.warm(self.server, "writes over TLS", self._refill)
         return f"{seconds / _gigabytes(RECORDS):.2f} CPU s per GB produced over TLS"
 
+    def _refill(self) -> float:
+        self.node.delete_records("t")
+        return float(self._cpu(lambda: self._produce(RECORDS)))
+
     def _encrypted_fetch(self):
-        seconds = self._cpu(lambda: processes.output(
-            cache.java("tools", f"{TOOLS}.ConsumerPerformance", "--bootstrap-server", self.address, "--topic", "t",
-                       "--num-records", str(RECORDS), "--timeout", "60000", "--command-config", str(self.client)), within_s=600))
+        command = cache.java("tools", f"{TOOLS}.ConsumerPerformance", "--bootstrap-server", self.address, "--topic", "t",
+                             "--num-records", str(RECORDS), "--timeout", "60000", "--command-config", str(self.client))
+        seconds = peer.warm(self.server, "reads over TLS", lambda: self._cpu(lambda: processes.output(command, within_s=600)))
         return f"{seconds / _gigabytes(RECORDS):.2f} CPU s per GB fetched over TLS"
 
     def _handshakes(self):
-        said = []
-        seconds = self._cpu(lambda: said.append(processes.output(
-            ["openssl", "s_time", "-connect", self.address, "-new", "-time", str(HANDSHAKE_SECONDS), "-CAfile", str(self.ca)])))
-        count = int(re.search(r"(\d+) connections in \d+ real seconds", said[0]).group(1))
-        return f"{count / seconds:.0f} handshakes per CPU second ({count} in {HANDSHAKE_SECONDS} s from one client)"
+        return f"{1000 / peer.warm(self.server, 'handshakes', self._handshake_ms):.0f} handshakes per CPU second, from one client"
+
+    def _handshake_ms(self) -> float:
+        before = cpu_s(self.node.running().pid)
+        said = processes.output(["openssl", "s_time", "-connect", self.address, "-new", "-time", str(HANDSHAKE_SECONDS), "-CAfile", str(self.ca)])
+        return 1000 * (cpu_s(self.node.running().pid) - before) / int(re.findall(r"(\d+) connections in \d+ real seconds", said)[0])
 
     def _quota(self):
         self.node.tool("configs", "--alter", "--entity-type", "clients",

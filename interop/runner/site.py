@@ -1,6 +1,7 @@
 """A cluster as its clients see it, whichever servers it has: through Ottla's tools, and through librdkafka."""
 import contextlib
 import importlib
+import json
 import subprocess
 from collections.abc import Iterable
 from typing import Any, ClassVar
@@ -51,6 +52,11 @@ class Site:
         """Returns the high watermarks of the partitions whose leaders respond."""
         lines = self.attempt("get-offsets", "--topic", topic).stdout.split()
         return [int(line.split(":")[2]) for line in lines if line.startswith(f"{topic}:")]
+
+    def delete_records(self, topic: str) -> None:
+        """Deletes all records of a topic, so that a long warm-up does not fill the disk."""
+        partitions = [{"topic": topic, "partition": number, "offset": end} for number, end in enumerate(self.ends(topic))]
+        self.tool("delete-records", "--offset-json-file", "/dev/stdin", input_text=json.dumps({"version": 1, "partitions": partitions}))
 
     def committed(self, group: str, topic: str, partitions: int) -> list[int]:
         """Returns a group's offsets."""

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from subprocess import PIPE
 
 from . import cache, client, processes
-from .processes import Process, cpu_s
+from .processes import Process
 from .servers import Node, free_ports, write_properties
 from .tally import Tally
 from .waiting import until
@@ -211,16 +211,15 @@ class Story:
 
 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Prints the time until 20 × `--rounds` members with ten tasks each are stable, with each server's default settings."""
+    """Prints the time until 20 × `--rounds` members with ten tasks each are stable, with each server's default settings. Heartbeat intervals decide it."""
     members, runs = 20 * options.rounds, min(3, options.rounds)
     for server in ("ottla", "kafka"):
         node = Node(folder / server, {"offsets.topic.num.partitions": "1"})
         node.start_new(server)
         with node.running():
-            before = cpu_s(node.running().pid)
             command = [*cache.java_program(SOURCES, "Crowd", "streams"), node.address, str(members), str(runs)]
             lines = processes.output(command, within_s=600).splitlines()
             new, running = (statistics.median(float(line.split()[column]) for line in lines) for column in (0, 1))
             tally.ok(f"{server}: {members} members with {10 * members} tasks are stable after {new:.2f} s in a new group, and after "
-                     f"{running:.2f} s in a running one (median of {runs}); {cpu_s(node.running().pid) - before:.2f} s of the broker's CPU in all")
+                     f"{running:.2f} s in a running one (median of {runs})")
     return True

@@ -3,6 +3,7 @@ import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Scanner;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.IntStream;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -12,7 +13,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** The load of `ottla-bench clients` by the Java client: Client produce|consume ADDRESS TOPIC PARTITIONS COUNT SIZE CODEC */
+/** The load of `ottla-bench clients` by the Java client: a run is produce|consume ADDRESS TOPIC PARTITIONS COUNT SIZE CODEC */
 class Client {
     static final int POOL = 1024;
     static long begun;
@@ -27,7 +28,23 @@ class Client {
         used = cpu();
     }
 
-    public static void main(String[] arguments) throws Exception {
+    static void end() {
+        System.out.println("figures " + (System.nanoTime() - begun) / 1e9 + " " + (cpu() - used) / 1e9);
+    }
+
+    /** Each line of the input has the arguments of a run, so that all runs share the compiled code. */
+    public static void main(String[] none) {
+        try (var lines = new Scanner(System.in)) {
+            while (lines.hasNextLine()) {
+                run(lines.nextLine().split("\t"));
+            }
+        } catch (Exception error) {
+            error.printStackTrace();
+            Runtime.getRuntime().halt(1);
+        }
+    }
+
+    private static void run(String[] arguments) throws Exception {
         String address = arguments[1], topic = arguments[2];
         int partitions = Integer.parseInt(arguments[3]), count = Integer.parseInt(arguments[4]);
         int size = Integer.parseInt(arguments[5]);
@@ -36,8 +53,6 @@ class Client {
         } else {
             consume(address, topic, partitions, count, size);
         }
-        System.out.printf("%f %f%n", (System.nanoTime() - begun) / 1e9, (cpu() - used) / 1e9);
-        Runtime.getRuntime().halt(0);
     }
 
     static void produce(String address, String topic, int count, int size, String codec) throws Exception {
@@ -54,6 +69,8 @@ class Client {
         send(producer, topic, pool, count / 10);
         begin();
         send(producer, topic, pool, count);
+        end();
+        producer.close();
     }
 
     static void send(KafkaProducer<byte[], byte[]> producer, String topic, byte[][] pool, int count) throws Exception {
@@ -91,5 +108,7 @@ class Client {
         if (bytes != (long) read * size) {
             throw new IllegalStateException("records have another size");
         }
+        end();
+        consumer.close();
     }
 }

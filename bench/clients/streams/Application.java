@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Properties;
+import java.util.Scanner;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.kafka.common.serialization.Serde;
@@ -27,13 +28,13 @@ import org.apache.kafka.streams.kstream.KTable;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
 
-/** The programs of `ottla-bench streams` with Kafka Streams: Application PROGRAM ADDRESS ID STATE COMMIT_INTERVAL_MS WARM TOTAL */
+/** The programs of `ottla-bench streams` with Kafka Streams: a run is PROGRAM ADDRESS ID STATE COMMIT_INTERVAL_MS WARM TOTAL */
 final class Application {
     private static final int KEY_LETTERS = 8;
     private static final ObjectMapper MAPPER = new ObjectMapper();
 
     private static final AtomicLong SEEN = new AtomicLong();
-    private static final CompletableFuture<Ended> ENDED = new CompletableFuture<>();
+    private static CompletableFuture<Ended> ending;
     private static long warm;
     private static long total;
     private static volatile long begun;
@@ -52,7 +53,21 @@ final class Application {
 
     record Invoice(String to, String country, String text, long cents) {}
 
-    public static void main(String[] arguments) throws Exception {
+    /** Each line of the input has the arguments of a run, so that all runs share the compiled code. */
+    public static void main(String[] none) {
+        try (var lines = new Scanner(System.in)) {
+            while (lines.hasNextLine()) {
+                run(lines.nextLine().split("\t"));
+            }
+        } catch (Exception error) {
+            error.printStackTrace();
+            Runtime.getRuntime().halt(1);
+        }
+    }
+
+    private static void run(String[] arguments) throws Exception {
+        SEEN.set(0);
+        ending = new CompletableFuture<>();
         String program = arguments[0], id = arguments[2];
         warm = Long.parseLong(arguments[5]);
         total = Long.parseLong(arguments[6]);
@@ -82,10 +97,9 @@ final class Application {
             return null;
         });
         streams.start();
-        Ended ended = ENDED.get();
+        Ended ended = ending.get();
         streams.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
-        System.out.printf("%f %f %d%n", (ended.at() - begun) / 1e9, (cpu() - used) / 1e9, ended.resident());
-        Runtime.getRuntime().halt(0);
+        System.out.println("figures " + (ended.at() - begun) / 1e9 + " " + (cpu() - used) / 1e9 + " " + ended.resident());
     }
 
     private static void filter(StreamsBuilder builder, String id) {
@@ -165,7 +179,7 @@ final class Application {
             begin();
         }
         if (seen == total) {
-            ENDED.complete(new Ended(System.nanoTime(), resident()));
+            ending.complete(new Ended(System.nanoTime(), resident()));
         }
     }
 

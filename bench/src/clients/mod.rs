@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use crate::failure::{Failure, Result};
 use crate::protocol::topics;
+use crate::server::warm_up::WarmUp;
 use crate::server::{Kind, Server};
 pub(crate) use own::{Work, run as work};
-use programs::Program;
-pub(crate) use programs::output;
+use programs::{Built, Program};
 
 /// Starts of the test broker that are measured.
 const STARTS: usize = 20;
@@ -41,6 +41,8 @@ pub(crate) struct Options {
     /// Rounds, each client in turn.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
+    #[command(flatten)]
+    warm_up: WarmUp,
     /// Folder for the broker's data.
     #[arg(long)]
     folder: Option<PathBuf>,
@@ -57,56 +59,94 @@ struct Needed {
 pub(crate) fn run(options: &Options) -> Result<()> {
     println!("ottla_testing::Broker::start(): {:.1?}, the median of {STARTS}", start_of_broker()?);
     let folder = crate::scratch_folder(options.folder.as_deref())?;
-    let mut commands = BTreeMap::new();
+    let mut built = BTreeMap::new();
     for program in &options.clients {
-        commands.insert(*program, program.built(folder.path())?);
+        built.insert(*program, program.built(folder.path())?);
     }
     let mut server = Server::prepare(options.server, &folder.path().join("server"))?;
     server.format()?;
     server.start()?;
-    for size in &options.sizes {
+    for &size in &options.sizes {
         for codec in &options.codecs {
-            measure(options, (*size, codec), &mut server, &commands)?;
+            Load { options, size, codec, server: &mut server, built: &mut built, topics: 0 }.measure()?;
         }
     }
     server.stop()
 }
 
-fn measure(
-    options: &Options,
-    (size, codec): (u64, &str),
-    server: &mut Server,
-    commands: &BTreeMap<Program, Vec<String>>,
-) -> Result<()> {
-    let count = (options.bytes / size.max(1)).max(10);
-    let (address, partitions) = (server.address().to_string(), options.partitions.to_string());
-    let mut found: BTreeMap<(&str, Program), Vec<Needed>> = BTreeMap::new();
-    for round in 0..options.rounds {
-        let mut client = server.connect()?;
-        let names = options.clients.iter().map(|program| format!("{}-{size}-{codec}-{round}", program.name()));
-        let names: Vec<String> = names.collect();
-        for (program, topic) in options.clients.iter().zip(&names) {
-            let new = topics::NewTopic { name: topic, partitions: options.partitions, configs: &[] };
-            topics::create(&mut client, &new)?;
-            let load = [&address, topic, &partitions, &count.to_string(), &size.to_string(), codec];
-            found.entry(("produce", *program)).or_default().push(programs::run(&commands[program], "produce", &load)?);
-        }
-        // All read what the first one has written.
-        let load = [&address, &names[0], &partitions, &count.to_string(), &size.to_string(), codec];
-        for program in &options.clients {
-            found.entry(("consume", *program)).or_default().push(programs::run(&commands[program], "consume", &load)?);
-        }
-        for topic in &names {
-            topics::delete(&mut client, topic)?;
-        }
+/// Records of one size and codec.
+struct Load<'a> {
+    options: &'a Options,
+    size: u64,
+    codec: &'a str,
+    server: &'a mut Server,
+    built: &'a mut BTreeMap<Program, Built>,
+    /// Topics so far.
+    topics: u32,
+}
+
+/// What a client has done in a round.
+struct Turn {
+    work: &'static str,
+    program: Program,
+    needed: Needed,
+}
+
+impl Load<'_> {
+    fn count(&self) -> u64 {
+        (self.options.bytes / self.size.max(1)).max(10)
     }
-    println!("\n{count} records of {size} B, {codec}: medians of {} rounds", options.rounds);
-    for ((work, program), runs) in &found {
-        let cpu = median(runs.iter().map(|run| run.cpu_seconds)) * 1e6 / count as f64;
-        let rate = count as f64 / median(runs.iter().map(|run| run.seconds));
-        println!("{work}  {:<11} {cpu:6.3} µs of CPU a record  {rate:>10.0} records/s", program.name());
+
+    fn measure(&mut self) -> Result<()> {
+        let options = self.options;
+        if options.clients.contains(&Program::Java) {
+            let cost = || Ok(self.round(&[Program::Java])?.iter().map(|turn| turn.needed.cpu_seconds).sum());
+            options.warm_up.jvm("the Java client", cost)?;
+        }
+        let mut found = BTreeMap::<_, Vec<Needed>>::new();
+        for _ in 0..options.rounds {
+            for Turn { work, program, needed } in self.round(&options.clients)? {
+                found.entry((work, program)).or_default().push(needed);
+            }
+        }
+        let count = self.count();
+        println!("\n{count} records of {} B, {}: medians of {} rounds", self.size, self.codec, options.rounds);
+        for ((work, program), runs) in &found {
+            let cpu = median(runs.iter().map(|run| run.cpu_seconds)) * 1e6 / count as f64;
+            let rate = count as f64 / median(runs.iter().map(|run| run.seconds));
+            println!("{work}  {:<11} {cpu:6.3} µs of CPU a record  {rate:>10.0} records/s", program.name());
+        }
+        Ok(())
     }
-    Ok(())
+
+    /// Each client writes a topic, and then all read the first one.
+    fn round(&mut self, programs: &[Program]) -> Result<Vec<Turn>> {
+        let mut client = self.server.connect()?;
+        let mut names = Vec::new();
+        let mut turns = Vec::new();
+        for &program in programs {
+            self.topics += 1;
+            let name = format!("{}-{}-{}", self.size, self.codec, self.topics);
+            topics::create(
+                &mut client,
+                &topics::NewTopic { name: &name, partitions: self.options.partitions, configs: &[] },
+            )?;
+            turns.push(self.turn(program, "produce", &name)?);
+            names.push(name);
+        }
+        for &program in programs {
+            turns.push(self.turn(program, "consume", &names[0])?);
+        }
+        names.iter().try_for_each(|name| topics::delete(&mut client, name))?;
+        Ok(turns)
+    }
+
+    fn turn(&mut self, program: Program, work: &'static str, topic: &str) -> Result<Turn> {
+        let arguments: [&dyn ToString; 7] =
+            [&work, &self.server.address(), &topic, &self.options.partitions, &self.count(), &self.size, &self.codec];
+        let built = self.built.get_mut(&program).expect("each chosen client is built");
+        Ok(Turn { work, program, needed: built.run(&arguments.map(ToString::to_string))? })
+    }
 }
 
 /// The median of some values; NaN if there are none.

@@ -5,7 +5,9 @@ use std::process::Command;
 
 use super::Needed;
 use crate::failure::{Doing, Failure, Result};
+use crate::server::jvm::JavaProgram;
 use crate::server::layout;
+use crate::server::process::output;
 
 /// A client.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, clap::ValueEnum)]
@@ -30,53 +32,50 @@ impl Program {
         }
     }
 
-    /// Builds the program in `folder`; returns its command line.
-    pub(super) fn built(self, folder: &Path) -> Result<Vec<String>> {
+    /// Builds the program in `folder`.
+    pub(super) fn built(self, folder: &Path) -> Result<Built> {
         let sources = layout::repository().join("bench/clients");
-        let text = |path: PathBuf| path.display().to_string();
-        let program = folder.join(self.name());
+        let path = folder.join(self.name());
         match self {
             Program::Ottla => {
-                let own = std::env::current_exe().doing("find this program")?;
-                Ok(vec![text(own), "client".to_owned()])
+                Ok(Built::Native { path: std::env::current_exe().doing("find this program")?, verb: Some("client") })
             }
             Program::Librdkafka => {
                 let source = sources.join("librdkafka").join("client.c");
-                output(Command::new("cc").arg("-O2").arg(source).arg("-o").arg(&program).arg("-lrdkafka"))?;
-                Ok(vec![text(program)])
+                output(Command::new("cc").arg("-O2").arg(source).arg("-o").arg(&path).arg("-lrdkafka"))?;
+                Ok(Built::Native { path, verb: None })
             }
             Program::FranzGo => {
                 let build = ["build", "-mod=readonly", "-o"];
-                output(Command::new("go").args(build).arg(&program).arg(".").current_dir(sources.join("go")))?;
-                Ok(vec![text(program)])
+                output(Command::new("go").args(build).arg(&path).arg(".").current_dir(sources.join("go")))?;
+                Ok(Built::Native { path, verb: None })
             }
-            Program::Java => {
-                let java = layout::java("broker")?;
-                let mut words: Vec<String> = java.get_args().map(|word| word.to_string_lossy().into_owned()).collect();
-                words.extend([text(sources.join("java").join("Client.java"))]);
-                Ok([vec!["java".to_owned()], words].concat())
-            }
+            Program::Java => JavaProgram::start("broker", "java", "Client").map(Built::Java),
         }
     }
 }
 
-/// Runs a program to its end; returns what it has measured of itself.
-pub(super) fn run(command: &[String], work: &str, load: &[&str]) -> Result<Needed> {
-    let (program, words) = command.split_first().ok_or_else(|| Failure::Said("no command".to_owned()))?;
-    let said = output(Command::new(program).args(words).arg(work).args(load))?;
-    let numbers: Vec<f64> = said.split_whitespace().filter_map(|word| word.parse().ok()).collect();
-    match numbers[..] {
-        [seconds, cpu_seconds] => Ok(Needed { seconds, cpu_seconds }),
-        _ => Err(Failure::Said(format!("{program} has measured {said:?}"))),
-    }
+/// A client that is ready to run.
+pub(super) enum Built {
+    /// Each run is a process.
+    Native {
+        path: PathBuf,
+        verb: Option<&'static str>,
+    },
+    Java(JavaProgram),
 }
 
-/// Runs a command to its end; returns its output, or fails with what it has said of its failure.
-pub(crate) fn output(command: &mut Command) -> Result<String> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    let done = command.output().doing(&format!("run {program}"))?;
-    if done.status.success() {
-        return Ok(String::from_utf8_lossy(&done.stdout).into_owned());
+impl Built {
+    /// Does one run, and returns what the program has measured of itself.
+    pub(super) fn run(&mut self, arguments: &[String]) -> Result<Needed> {
+        let said = match self {
+            Built::Native { path, verb } => output(Command::new(path).args(*verb).args(arguments))?,
+            Built::Java(program) => program.run(arguments)?,
+        };
+        let numbers: Vec<f64> = said.split_whitespace().filter_map(|word| word.parse().ok()).collect();
+        match numbers[..] {
+            [seconds, cpu_seconds] => Ok(Needed { seconds, cpu_seconds }),
+            _ => Err(Failure::Said(format!("a client has measured {said:?}"))),
+        }
     }
-    Err(Failure::Said(format!("{program} ends with {}: {}", done.status, String::from_utf8_lossy(&done.stderr))))
 }

@@ -11,11 +11,15 @@ use ottla_client::{Admin, Client, Topic, Wait};
 use crate::failure::{Failure, Result, said};
 use crate::proof::median;
 use crate::server::contender::Contender;
+use crate::server::warm_up::WarmUp;
 use crate::server::{Kind, Server, layout, process};
 use load::{Load, Shape};
 
 /// Nodes of a cluster, and replicas of each partition.
 pub(crate) const NODES: usize = 3;
+/// A segment holds the largest batch, and is no larger than by default.
+const SEGMENT_BYTES_MIN: u64 = 2 << 20;
+const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 const TOPIC: &str = "replicated";
 const IDLE_TOPIC: &str = "idle";
 /// How long idle nodes are watched.
@@ -42,7 +46,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 1000)]
     size: usize,
     /// Seconds of the steady load.
-    #[arg(long, default_value_t = 20.0)]
+    #[arg(long, default_value_t = 30.0)]
     seconds: f64,
     /// Nodes that are killed, and as many that are stopped cleanly.
     #[arg(long, default_value_t = 5)]
@@ -50,9 +54,31 @@ pub(crate) struct Options {
     /// Partitions without load, created beside the others.
     #[arg(long, default_value_t = 0)]
     idle_partitions: i32,
+    #[command(flatten)]
+    warm_up: WarmUp,
     /// Folder for the servers' data.
     #[arg(long)]
     folder: Option<PathBuf>,
+}
+
+/// The partitions and segments of a replicated topic.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TopicShape {
+    pub(crate) partitions: i32,
+    pub(crate) segment_bytes: u64,
+}
+
+impl TopicShape {
+    /// Returns a topic with Kafka's default segments.
+    pub(crate) fn usual(partitions: i32) -> TopicShape {
+        TopicShape { partitions, segment_bytes: SEGMENT_BYTES_MAX }
+    }
+
+    /// Returns a topic each of whose partitions rolls twice while the topic receives `bytes`.
+    pub(crate) fn rolling(partitions: i32, bytes: f64) -> TopicShape {
+        let segment_bytes = (bytes / f64::from(partitions) / 2.5) as u64;
+        TopicShape { partitions, segment_bytes: segment_bytes.clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX) }
+    }
 }
 
 /// How a node ends.
@@ -76,7 +102,8 @@ fn measure(kind: Kind, folder: &Path, options: &Options) -> Result<()> {
     let addresses: Vec<String> = nodes.iter().map(|node| node.address().to_string()).collect();
     let client = Client::connect(&addresses.join(",")).wait().map_err(said)?;
     let admin = client.admin();
-    create_replicated(&admin, TOPIC, options.partitions)?;
+    let shape = TopicShape::rolling(options.partitions, options.megabytes * 1e6 * options.seconds);
+    create_replicated(&admin, TOPIC, shape)?;
     if options.idle_partitions > 0 {
         idle(kind, &nodes, &admin, options.idle_partitions)?;
     }
@@ -95,9 +122,10 @@ fn measure(kind: Kind, folder: &Path, options: &Options) -> Result<()> {
 }
 
 /// Creates a topic with a replica on every node, and waits until all replicas are in sync.
-pub(crate) fn create_replicated(admin: &Admin, name: &str, partitions: i32) -> Result<()> {
+pub(crate) fn create_replicated(admin: &Admin, name: &str, shape: TopicShape) -> Result<()> {
     let topic = || {
-        let topic = Topic::named(name).partitions(partitions).replicas(3);
+        let topic =
+            Topic::named(name).partitions(shape.partitions).replicas(3).set("segment.bytes", shape.segment_bytes);
         topic.set("min.insync.replicas", 2).set("file.delete.delay.ms", 0)
     };
     // A broker may still be on its way into the cluster.
@@ -135,6 +163,11 @@ fn idle(kind: Kind, nodes: &[Server], admin: &Admin, partitions: i32) -> Result<
 fn steady(kind: Kind, nodes: &[Server], load: &Load, options: &Options) -> Result<()> {
     std::thread::sleep(Duration::from_secs_f64(options.seconds / 4.0));
     let cpu = || nodes.iter().map(|node| process::cpu(node.pid()?)).sum::<Result<Duration>>();
+    options.warm_up.server(kind, "the steady load", || {
+        let before = cpu()?;
+        std::thread::sleep(Duration::from_secs(1));
+        Ok((cpu()? - before).as_secs_f64())
+    })?;
     let (before, _) = (cpu()?, load.take());
     std::thread::sleep(Duration::from_secs_f64(options.seconds));
     let (spent, mut taken) = (cpu()? - before, load.take());

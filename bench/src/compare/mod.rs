@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::failure::{Doing, Failure, Result};
-use crate::load::{Measured, fetch, produce};
+use crate::load::{LATENCY_RUN, Measured, fetch, produce};
 use crate::protocol::{Client, frame, topics};
 use crate::server::ballast::Ballast;
 use crate::server::contender::{Binaries, Contender};
+use crate::server::warm_up::WarmUp;
 use crate::server::{Floor, Kind, Server, process};
 use report::{Report, Row};
 use works::{Load, Work};
@@ -21,7 +22,9 @@ const FETCH_PARTITION_BYTES: usize = 128 << 20;
 /// Records and bytes of a value in the batches that are fetched.
 const FETCH_BATCH: (u32, usize) = (64, 1 << 10);
 /// Topics are deleted from disk at once, so that one run leaves no work for the next.
-const TOPIC_CONFIGS: &[(&str, &str)] = &[("file.delete.delay.ms", "0")];
+const DELETE_AT_ONCE: (&str, &str) = ("file.delete.delay.ms", "0");
+/// Each partition of an open loop rolls at least twice.
+const ROLL: (&str, &str) = ("segment.bytes", "134217728");
 /// Room for the last run's files to be removed, before what is left to write is written: a run that finds the device busy, or
 /// the kernel making writers wait, would pay for the one before.
 const SETTLE: Duration = Duration::from_millis(500);
@@ -39,15 +42,14 @@ pub(crate) struct Options {
     /// Rounds; the report shows medians.
     #[arg(long, default_value_t = 3)]
     rounds: u32,
-    /// Seconds measured in each run.
+    /// Seconds measured in each run. An open loop, which measures latency, takes at least 30.
     #[arg(long, default_value_t = 5.0)]
     seconds: f64,
     /// Seconds of load before measuring.
     #[arg(long, default_value_t = 1.0)]
     warm_up: f64,
-    /// Seconds of load on each broker before the first round, so that a JVM has compiled its code.
-    #[arg(long, default_value_t = 10.0)]
-    prepare: f64,
+    #[command(flatten)]
+    jvm: WarmUp,
     /// Gigabytes of memory that are kept in use for the files of a run; 0 for none.
     #[arg(long, default_value_t = 8.0)]
     ballast: f64,
@@ -57,6 +59,15 @@ pub(crate) struct Options {
     /// Also writes every run and the medians to this file.
     #[arg(long)]
     json: Option<PathBuf>,
+}
+
+impl Options {
+    fn run_of(&self, work: &Work) -> produce::Run {
+        let is_open = matches!(&work.load, Load::Produce(shape) if shape.rate.is_some());
+        let asked = Duration::from_secs_f64(self.seconds);
+        let measured = if is_open { asked.max(LATENCY_RUN) } else { asked };
+        produce::Run { warm_up: Duration::from_secs_f64(self.warm_up), measured, server: None }
+    }
 }
 
 /// Runs the comparison and prints the report.
@@ -116,27 +127,20 @@ impl Stage {
             server.format()?;
             server.start()?;
             self.brokers.insert(contender.label.clone(), server);
-            let all = works::all();
-            let seconds = Duration::from_secs_f64(options.prepare / 2.0);
-            for work in all.iter().filter(|work| ["1x1k", "16x1k"].contains(&work.name)) {
-                self.run(
-                    work,
-                    contender,
-                    produce::Run { warm_up: Duration::ZERO, measured: seconds, server: None },
-                    ballast,
-                )?;
+        }
+        for (work, servers) in works {
+            for contender in servers {
+                options.jvm.server(contender.kind, work.name, || {
+                    let (measured, _) = self.run(work, contender, options.run_of(work), ballast)?;
+                    Ok(measured.server_cpu.map_or(f64::NAN, |cpu| cpu.as_secs_f64() * 1e6 / measured.requests as f64))
+                })?;
             }
         }
         Ok(())
     }
 
     fn measure(&mut self, work: &Work, contender: &Contender, options: &Options, ballast: &mut Ballast) -> Result<Row> {
-        let run = produce::Run {
-            warm_up: Duration::from_secs_f64(options.warm_up),
-            measured: Duration::from_secs_f64(options.seconds),
-            server: None,
-        };
-        let (measured, resident) = self.run(work, contender, run, ballast)?;
+        let (measured, resident) = self.run(work, contender, options.run_of(work), ballast)?;
         Ok(Row::new(&measured, resident))
     }
 
@@ -178,7 +182,8 @@ impl Stage {
         let server = self.broker(contender)?;
         let run = produce::Run { server: Some(server.pid()?), ..run };
         let mut client = server.connect()?;
-        create(&mut client, topic, shape.partitions)?;
+        let configs: &[_] = if shape.rate.is_some() { &[DELETE_AT_ONCE, ROLL] } else { &[DELETE_AT_ONCE] };
+        create(&mut client, topic, shape.partitions, configs)?;
         let measured = produce::run(server.address(), topic, shape, run)?;
         let resident = process::resident(server.pid()?)?;
         // A connection that was idle for the whole of a long run has been closed.
@@ -196,7 +201,7 @@ impl Stage {
         let server = self.broker(contender)?;
         let run = produce::Run { server: Some(server.pid()?), ..run };
         let mut client = server.connect()?;
-        create(&mut client, topic, shape.partitions)?;
+        create(&mut client, topic, shape.partitions, &[DELETE_AT_ONCE])?;
         let offsets = fill(&mut client, topic, shape)?;
         let shape = fetch::Shape { offsets, ..shape.clone() };
         let measured = fetch::run(server.address(), topic, &shape, run)?;
@@ -206,8 +211,8 @@ impl Stage {
     }
 }
 
-fn create(client: &mut Client, topic: &str, partitions: i32) -> Result<()> {
-    topics::create(client, &topics::NewTopic { name: topic, partitions, configs: TOPIC_CONFIGS })?;
+fn create(client: &mut Client, topic: &str, partitions: i32, configs: &[(&str, &str)]) -> Result<()> {
+    topics::create(client, &topics::NewTopic { name: topic, partitions, configs })?;
     topics::ack_every_partition(client, topic, partitions)
 }
 

@@ -10,6 +10,7 @@ use ottla_wire::ApiVersion;
 use super::{await_coordinators, classic, consumer, with_topic};
 use crate::failure::{Result, accept};
 use crate::protocol::{Client, frame};
+use crate::server::warm_up::WarmUp;
 use crate::server::{Floor, Server, process};
 
 const HEARTBEAT: ApiVersion = ApiVersion(2);
@@ -23,7 +24,7 @@ const CONSUMER_INTERVAL: Duration = Duration::from_secs(5);
 /// Groups whose members join at the same time: all of them within a session.
 const JOINING: usize = 100;
 
-pub(super) fn measure(server: &mut Server, groups: usize) -> Result<()> {
+pub(super) fn measure(server: &mut Server, groups: usize, warm_up: WarmUp) -> Result<()> {
     let (mut client, _) = with_topic(server, TOPIC, MEMBERS as i32)?;
     await_coordinators(&mut client, |number| format!("{TOPIC}-{number}"), 0)?;
     let mut members = Vec::new();
@@ -39,7 +40,9 @@ pub(super) fn measure(server: &mut Server, groups: usize) -> Result<()> {
     }
     println!("{}: {} classic members joined after {:.2?}", server.kind.name(), members.len(), began.elapsed());
     let (name, pid) = (server.kind.name(), server.pid()?);
-    let cpu = paced(pid, &mut members, CLASSIC_INTERVAL, classic::Member::heartbeat)?;
+    let mut run = || paced(pid, &mut members, CLASSIC_INTERVAL, classic::Member::heartbeat);
+    warm_up.server(server.kind, "classic heartbeats", &mut run)?;
+    let cpu = run()?;
     show((name, pid), "classic", members.len(), CLASSIC_INTERVAL, cpu)?;
     drop(members);
     let mut members = Vec::new();
@@ -55,7 +58,9 @@ pub(super) fn measure(server: &mut Server, groups: usize) -> Result<()> {
             beat_all(&mut members, consumer::Member::heartbeat)?;
         }
     }
-    let cpu = paced(pid, &mut members, CONSUMER_INTERVAL, consumer::Member::heartbeat)?;
+    let mut run = || paced(pid, &mut members, CONSUMER_INTERVAL, consumer::Member::heartbeat);
+    warm_up.server(server.kind, "KIP-848 heartbeats", &mut run)?;
+    let cpu = run()?;
     show((name, pid), "KIP-848", members.len(), CONSUMER_INTERVAL, cpu)
 }
 

@@ -20,6 +20,7 @@ use ottla_wire::{ApiVersion, Cursor, Uuid};
 
 use crate::failure::{Failure, Result, accept};
 use crate::protocol::{Client, topics};
+use crate::server::warm_up::WarmUp;
 use crate::server::{Kind, Server};
 
 const FIND_COORDINATOR: ApiVersion = ApiVersion(2);
@@ -53,6 +54,8 @@ pub(crate) struct Options {
     /// Groups of `offsets` (with 100 partitions each) and `idle` (a tenth of it, 10 members each).
     #[arg(long, default_value_t = 10_000)]
     groups: usize,
+    #[command(flatten)]
+    warm_up: WarmUp,
     /// Folder for the servers' data.
     #[arg(long)]
     folder: Option<PathBuf>,
@@ -95,9 +98,9 @@ fn measure(kind: Kind, work: Work, options: &Options) -> Result<()> {
     server.format()?;
     server.start()?;
     match work {
-        Work::Offsets => offsets::measure(&mut server, options.groups)?,
-        Work::Idle => idle::measure(&mut server, options.groups / 10)?,
-        Work::Rebalance => rebalance::measure(&mut server)?,
+        Work::Offsets => offsets::measure(&mut server, options.groups, options.warm_up)?,
+        Work::Idle => idle::measure(&mut server, options.groups / 10, options.warm_up)?,
+        Work::Rebalance => rebalance::measure(&mut server, options.warm_up)?,
         Work::Takeover => takeover::measure(&mut server)?,
     }
     server.kill()

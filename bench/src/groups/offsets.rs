@@ -13,6 +13,7 @@ use ottla_wire::{ApiVersion, Cursor};
 use super::{await_coordinators, with_topic};
 use crate::failure::{Failure, Result, accept};
 use crate::protocol::{Client, frame};
+use crate::server::warm_up::WarmUp;
 use crate::server::{Server, process};
 
 const COMMIT: ApiVersion = ApiVersion(7);
@@ -22,28 +23,33 @@ const CONNECTIONS: usize = 8;
 const IN_FLIGHT: usize = 10;
 const SINGLE: usize = 200_000;
 
-pub(super) fn measure(server: &mut Server, groups: usize) -> Result<()> {
+pub(super) fn measure(server: &mut Server, groups: usize, warm_up: WarmUp) -> Result<()> {
     let (mut client, _) = with_topic(server, TOPIC, PARTITIONS)?;
     await_coordinators(&mut client, name, 0)?;
     let name_of_server = server.kind.name();
     let resident = process::resident(server.pid()?)?;
-    let (took, cpu) = commit_all(server, groups, PARTITIONS, 0)?;
-    let count = groups * PARTITIONS as usize;
-    println!(
-        "{name_of_server}: {count} offsets in {groups} commits: {:.0} commits/s, {:.0} offsets/s, {:.2} µs of CPU an offset",
-        groups as f64 / took.as_secs_f64(),
-        count as f64 / took.as_secs_f64(),
-        cpu.as_secs_f64() * 1e6 / count as f64
-    );
-    let grown = process::resident(server.pid()?)?.saturating_sub(resident);
-    println!("{name_of_server}: {:.0} B of resident memory an offset", grown as f64 / count as f64);
-    let (took, cpu) = commit_all(server, SINGLE.min(groups * 20), 1, 1_000)?;
-    let commits = SINGLE.min(groups * 20) as f64;
-    println!(
-        "{name_of_server}: commits of one offset: {:.0} a second, {:.1} µs of CPU each",
-        commits / took.as_secs_f64(),
-        cpu.as_secs_f64() * 1e6 / commits
-    );
+    commit_all(server, groups, PARTITIONS, 0)?;
+    let grown = process::resident(server.pid()?)?.saturating_sub(resident) as f64;
+    println!("{name_of_server}: {:.0} B of resident memory an offset", grown / groups as f64 / f64::from(PARTITIONS));
+    // The restarts come first, because a warm-up lengthens the log that a start has to load.
+    restart(server)?;
+    for (commits, offsets) in [(groups, PARTITIONS), (SINGLE.min(groups * 20), 1)] {
+        let work = format!("commits of {offsets} offset(s)");
+        let run = || commit_all(server, commits, offsets, 1_000);
+        warm_up.server(server.kind, &work, || run().map(|(_, cpu)| cpu.as_secs_f64()))?;
+        let (took, cpu) = run()?;
+        println!(
+            "{name_of_server}: {work}: {:.0} a second, {:.1} µs of CPU each",
+            commits as f64 / took.as_secs_f64(),
+            cpu.as_secs_f64() * 1e6 / commits as f64
+        );
+    }
+    Ok(())
+}
+
+/// Prints how long the offsets take to load.
+fn restart(server: &mut Server) -> Result<()> {
+    let name_of_server = server.kind.name();
     for (end, stop) in [("clean stop", true), ("kill -9", false)] {
         if stop {
             server.stop()?

@@ -10,6 +10,9 @@ pub(crate) use histogram::Histogram;
 
 use std::time::Duration;
 
+/// A figure for latency needs a run of this length, in which segments roll. A shorter run misses the stalls of a disk.
+pub(crate) const LATENCY_RUN: Duration = Duration::from_secs(30);
+
 /// What a run of load measured between warm-up and end.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Measured {

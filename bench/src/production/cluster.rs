@@ -7,7 +7,7 @@ use ottla_client::{Admin, Client, Topic, Wait};
 use ottla_wire::batch::Producer;
 use ottla_wire::ids::{ProducerEpoch, ProducerId};
 
-use crate::cluster::{NODES, create_replicated};
+use crate::cluster::{NODES, TopicShape, create_replicated};
 use crate::failure::{Doing, Result, said};
 use crate::load::traffic::{Partition, Target};
 use crate::protocol::link::tls::Tls;
@@ -64,7 +64,8 @@ impl Cluster {
     }
 
     /// Creates a topic, and waits until each partition replicates.
-    pub(super) fn create_topic(&mut self, partitions: i32) -> Result<Target> {
+    pub(super) fn create_topic(&mut self, shape: TopicShape) -> Result<Target> {
+        let partitions = shape.partitions;
         self.topics += 1;
         let topic = self.topic();
         let tls = self.certificates.as_deref().map(Tls::open).transpose()?;
@@ -75,7 +76,7 @@ impl Cluster {
             let producer = Producer { id: ProducerId(0), epoch: ProducerEpoch(0), base_sequence: 0 };
             return Ok(Target { topic, tls, producer, partitions });
         };
-        create_replicated(admin, &topic, partitions)?;
+        create_replicated(admin, &topic, shape)?;
         let leaders = leaders(admin, &topic)?;
         let mut clients = servers.iter_mut().map(Server::connect).collect::<Result<Vec<_>>>()?;
         for (node, client) in clients.iter_mut().enumerate() {

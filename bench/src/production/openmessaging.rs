@@ -11,6 +11,7 @@ use rustix::fs::Advice;
 
 use super::results::{Figure, Figures, Results, latencies};
 use super::stage::{self, Trial, Work, positive};
+use crate::cluster::TopicShape;
 use crate::failure::{Doing, Result, said};
 use crate::load::traffic::consumer::Reading;
 use crate::load::traffic::producer::Run;
@@ -22,15 +23,17 @@ const PARTITION_FETCH_BYTES: i32 = 10 << 20;
 /// `batch.size` of the drivers `kafka-latency` and `kafka-throughput`.
 const LATENCY_BATCH: usize = 128 << 10;
 const THROUGHPUT_BATCH: usize = 1 << 20;
-/// The backlog has the records of so many times `--seconds`, or two thirds of the records that fit on the disk.
-const ABSENCE: f64 = 10.0;
+/// The share of Apache Kafka's highest rate that all servers get in a busy workload.
+const BUSY_SHARE: f64 = 0.8;
+/// The rate that sizes the segments of a workload whose own rate is not known beforehand.
+const HIGH_BYTES_A_SECOND: f64 = 100e6;
 
 /// Arguments of `openmessaging`.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Options {
-    /// Runs the workloads whose names contain one of these words, such as fixed, max-rate, backlog, 16p or 100b; all without one.
+    /// Runs the workloads whose names contain one of these words, such as fixed, max-rate, busy, backlog, 16p or 100b; all without one.
     words: Vec<String>,
-    /// Records a second of the workloads with a fixed rate, and beside the backlog.
+    /// Records a second of the workloads with a fixed rate, and beside the backlog. Without a warm-up of Apache Kafka, also of the busy ones.
     #[arg(long, default_value_t = 50_000.0, value_parser = positive)]
     rate: f64,
     #[command(flatten)]
@@ -44,6 +47,8 @@ pub(super) enum Mode {
     Fixed,
     /// The producer writes as fast as it can, and the consumer follows it.
     MaxRate,
+    /// The producer keeps a rate near the highest one of Apache Kafka, and the consumer follows it.
+    Busy,
     /// The producer keeps a rate while the consumer reads a backlog from the disk.
     Backlog,
 }
@@ -59,13 +64,14 @@ impl Mode {
         match self {
             Mode::Fixed => "fixed",
             Mode::MaxRate => "max-rate",
+            Mode::Busy => "busy",
             Mode::Backlog => "backlog",
         }
     }
 }
 
 /// The mode, the partitions and the bytes of a value of each workload.
-const WORKLOADS: [(Mode, i32, usize); 12] = [
+const WORKLOADS: [(Mode, i32, usize); 14] = [
     (Mode::Fixed, 1, 100),
     (Mode::Fixed, 16, 100),
     (Mode::Fixed, 1, 1024),
@@ -77,6 +83,8 @@ const WORKLOADS: [(Mode, i32, usize); 12] = [
     (Mode::MaxRate, 1, 1024),
     (Mode::MaxRate, 16, 1024),
     (Mode::MaxRate, 100, 1024),
+    (Mode::Busy, 16, 1024),
+    (Mode::Busy, 100, 1024),
     (Mode::Backlog, 16, 1024),
 ];
 
@@ -92,7 +100,13 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     if let Some(word) = options.words.iter().find(|word| !names.iter().any(|name| name.contains(*word))) {
         return Err(said(format_args!("no workload has \"{word}\" in its name; there are {}", names.join(" "))));
     }
-    works.retain(|work| options.words.is_empty() || options.words.iter().any(|word| work.name().contains(word)));
+    let is_asked = |name: &String| options.words.is_empty() || options.words.iter().any(|word| name.contains(word));
+    // A busy workload takes its rate from the one with the highest rate.
+    let sets_rate = |work: &Workload| {
+        let busy = work.name_as(Mode::Busy);
+        work.mode == Mode::MaxRate && names.contains(&busy) && is_asked(&busy)
+    };
+    works.retain(|work| is_asked(&work.name()) || sets_rate(work));
     let load = format!("OpenMessaging with three replicas; where the rate is fixed, {} records a second", options.rate);
     stage::run(&options.stage, &works, Results::new(load))
 }
@@ -106,17 +120,23 @@ struct Workload {
 }
 
 impl Work for Workload {
+    /// Thirty seconds of it count.
+    const DURATION: Duration = Duration::from_secs(34);
+
     fn name(&self) -> String {
-        let size = if self.size < 1024 { format!("{}b", self.size) } else { format!("{}kb", self.size / 1024) };
-        format!("{}-{}p-{size}", self.mode.name(), self.partitions)
+        self.name_as(self.mode)
     }
 
     fn has_tls(&self) -> bool {
         false
     }
 
-    fn partitions(&self) -> i32 {
-        self.partitions
+    fn topic(&self, duration: Duration) -> TopicShape {
+        let bytes_a_second = match self.mode {
+            Mode::Fixed | Mode::Backlog => self.rate * self.size as f64,
+            Mode::MaxRate | Mode::Busy => HIGH_BYTES_A_SECOND,
+        };
+        TopicShape::rolling(self.partitions, bytes_a_second * duration.as_secs_f64())
     }
 
     fn measure(&self, trial: &Trial<'_>) -> Result<Figures> {
@@ -124,6 +144,11 @@ impl Work for Workload {
         match self.mode {
             Mode::Fixed => self.follow(trial, Schedule { rate: Some(self.rate), ..schedule }),
             Mode::MaxRate => self.follow(trial, schedule),
+            Mode::Busy => {
+                let highest = trial.peer.get(&self.name_as(Mode::MaxRate)).and_then(|peer| peer.get(&Figure::Records));
+                let rate = highest.map_or(self.rate, |thousands| thousands * 1e3 * BUSY_SHARE);
+                self.follow(trial, Schedule { rate: Some(rate), ..schedule })
+            }
             Mode::Backlog => self.catch_up(trial, schedule),
         }
     }
@@ -133,32 +158,46 @@ impl Work for Workload {
 struct Traffic {
     written: Tally,
     read: Tally,
+    afterwards: Target,
 }
 
 impl Workload {
+    fn name_as(&self, mode: Mode) -> String {
+        let size = if self.size < 1024 { format!("{}b", self.size) } else { format!("{}kb", self.size / 1024) };
+        format!("{}-{}p-{size}", mode.name(), self.partitions)
+    }
+
     fn follow(&self, trial: &Trial<'_>, schedule: Schedule) -> Result<Figures> {
         let before = trial.cpu()?;
-        let Traffic { written, read } = self.write_and_read(&trial.target, schedule)?;
-        let cpu = trial.cpu()?.since(before).total();
-        let mut figures = self.producer_figures(&written);
-        figures.insert(Figure::Cpu, cpu.as_secs_f64() * 1e3 / self.megabytes(written.records));
-        figures.extend(latencies(&read.latency, [Figure::EndToEndP50, Figure::EndToEndP99]));
+        let Traffic { written, read, .. } = self.write_and_read(&trial.target, schedule)?;
+        let mut figures = self.producer_figures(trial, &written, trial.cpu()?.since(before).total());
+        if trial.shows_latency(written.elapsed) {
+            figures.extend(latencies(&read.latency, [Figure::EndToEndP50, Figure::EndToEndP99]));
+        }
         Ok(figures)
     }
 
-    /// Writes a backlog and drops it from the page cache. The producer then keeps its rate until the backlog is read.
+    /// Writes the records of one run as a backlog. The producer then keeps its rate, while the consumer reads the whole
+    /// topic from the disk again and again.
     fn catch_up(&self, trial: &Trial<'_>, schedule: Schedule) -> Result<Figures> {
-        let missed = (self.rate * trial.duration.as_secs_f64() * ABSENCE) as u64;
-        let records_max = missed.min(schedule.records_max / 3 * 2);
+        let records_max = ((self.rate * trial.duration.as_secs_f64()) as u64).min(schedule.records_max / 2);
         let unhurried = Schedule { duration: Duration::MAX, warm_up: 0.0, ..schedule };
         let run = Run::new(&trial.target, &self.batches, Schedule { records_max, packing: Packing::Full, ..unhurried });
         let backlog = run.produce()?.records;
-        drop_from_cache(&trial.cluster.segments())?;
-        let records_max = schedule.records_max.saturating_sub(backlog);
-        let live = Schedule { rate: Some(self.rate), records_max, ..unhurried };
-        let Traffic { written, read } = self.write_and_read(&run.target_afterwards(), live)?;
-        let mut figures = self.producer_figures(&written);
-        figures.insert(Figure::ReadMegabytes, self.megabytes(backlog) / read.elapsed.as_secs_f64());
+        let mut all =
+            Traffic { written: Tally::default(), read: Tally::default(), afterwards: run.target_afterwards() };
+        let before = trial.cpu()?;
+        while all.written.elapsed < trial.duration && backlog + all.written.records < schedule.records_max {
+            drop_from_cache(&trial.cluster.segments())?;
+            let stored = backlog + all.written.records;
+            let live = Schedule { rate: Some(self.rate), records_max: schedule.records_max - stored, ..unhurried };
+            let pass = self.write_and_read(&all.afterwards, live)?;
+            all.written.append(&Tally { elapsed: pass.written.elapsed.max(pass.read.elapsed), ..pass.written });
+            all.read.append(&Tally { records: stored, ..pass.read });
+            all.afterwards = pass.afterwards;
+        }
+        let mut figures = self.producer_figures(trial, &all.written, trial.cpu()?.since(before).total());
+        figures.insert(Figure::ReadMegabytes, self.megabytes(all.read.records) / all.read.elapsed.as_secs_f64());
         Ok(figures)
     }
 
@@ -168,13 +207,18 @@ impl Workload {
         std::thread::scope(|scope| {
             let consumer = scope.spawn(|| reading.consume());
             let written = run.produce()?;
-            Ok(Traffic { written, read: consumer.join().map_err(|_| said("the consumer panicked"))?? })
+            let read = consumer.join().map_err(|_| said("the consumer panicked"))??;
+            Ok(Traffic { written, read, afterwards: run.target_afterwards() })
         })
     }
 
-    fn producer_figures(&self, written: &Tally) -> Figures {
-        let mut figures = latencies(&written.latency, [Figure::AckP50, Figure::AckP99]);
+    fn producer_figures(&self, trial: &Trial<'_>, written: &Tally, cpu: Duration) -> Figures {
+        let mut figures = Figures::new();
+        if trial.shows_latency(written.elapsed) {
+            figures.extend(latencies(&written.latency, [Figure::AckP50, Figure::AckP99]));
+        }
         if written.records > 0 {
+            figures.insert(Figure::Cpu, cpu.as_secs_f64() * 1e3 / self.megabytes(written.records));
             let seconds = written.elapsed.as_secs_f64();
             figures.insert(Figure::WriteMegabytes, self.megabytes(written.records) / seconds);
             figures.insert(Figure::Records, written.records as f64 / 1e3 / seconds);

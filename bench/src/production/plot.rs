@@ -38,11 +38,12 @@ struct Chart {
     figures: [Figure; 2],
 }
 
-const CHARTS: [Chart; 5] = [
+const CHARTS: [Chart; 6] = [
     Chart { name: "cpu", mode: None, figures: [Figure::WriteCpu, Figure::ReadCpu] },
     Chart { name: "latency", mode: None, figures: [Figure::AckP50, Figure::AckP99] },
     Chart { name: "fixed", mode: Some(Mode::Fixed), figures: [Figure::AckP99, Figure::EndToEndP99] },
     Chart { name: "max-rate", mode: Some(Mode::MaxRate), figures: [Figure::WriteMegabytes, Figure::Cpu] },
+    Chart { name: "busy", mode: Some(Mode::Busy), figures: [Figure::AckP99, Figure::EndToEndP99] },
     Chart { name: "backlog", mode: Some(Mode::Backlog), figures: [Figure::ReadMegabytes, Figure::AckP99] },
 ];
 

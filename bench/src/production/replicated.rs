@@ -7,6 +7,7 @@ use ottla_wire::Codec;
 
 use super::results::{Figure, Figures, Results, latencies};
 use super::stage::{self, Trial, Work, positive, seconds};
+use crate::cluster::TopicShape;
 use crate::failure::Result;
 use crate::load::traffic::consumer::Reading;
 use crate::load::traffic::producer::Run;
@@ -69,6 +70,8 @@ struct Replicated<'a> {
 }
 
 impl Work for Replicated<'_> {
+    const DURATION: Duration = Duration::from_secs(5);
+
     fn name(&self) -> String {
         self.row.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
@@ -77,8 +80,11 @@ impl Work for Replicated<'_> {
         self.row != Row::Plaintext
     }
 
-    fn partitions(&self) -> i32 {
-        self.options.partitions
+    fn topic(&self, duration: Duration) -> TopicShape {
+        match self.options.megabytes {
+            Some(megabytes) => TopicShape::rolling(self.options.partitions, megabytes * 1e6 * duration.as_secs_f64()),
+            None => TopicShape::usual(self.options.partitions),
+        }
     }
 
     fn measure(&self, trial: &Trial<'_>) -> Result<Figures> {
@@ -95,7 +101,9 @@ impl Work for Replicated<'_> {
             (Figure::WriteSystem, cpu.system.as_secs_f64() / gigabytes),
             (Figure::WriteMegabytes, gigabytes * 1e3 / tally.elapsed.as_secs_f64()),
         ]);
-        figures.extend(latencies(&tally.latency, [Figure::AckP50, Figure::AckP99]));
+        if trial.shows_latency(tally.elapsed) {
+            figures.extend(latencies(&tally.latency, [Figure::AckP50, Figure::AckP99]));
+        }
         figures.extend(self.read(trial, &run.target_afterwards())?);
         Ok(figures)
     }

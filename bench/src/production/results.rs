@@ -63,7 +63,8 @@ impl Figure {
         [Figure::AckP50, Figure::AckP99, Figure::EndToEndP50, Figure::EndToEndP99].contains(&self)
     }
 
-    fn has_ratio(self) -> bool {
+    /// Returns whether it is the whole CPU of a part of a run.
+    pub(super) fn is_cpu(self) -> bool {
         [Figure::WriteCpu, Figure::ReadCpu, Figure::Cpu].contains(&self)
     }
 }
@@ -77,9 +78,11 @@ pub(super) fn latencies(histogram: &Histogram, figures: [Figure; 2]) -> Figures 
     if histogram.is_empty() { Figures::new() } else { figures.into_iter().zip(milliseconds).collect() }
 }
 
-/// Returns the figures of CPU and rate in one line.
+/// Returns the figures of CPU, rate and p99 in one line.
 pub(super) fn summary(figures: &Figures) -> String {
-    let shown = figures.iter().filter(|(figure, _)| figure.has_ratio() || **figure == Figure::WriteMegabytes);
+    let shown = figures
+        .iter()
+        .filter(|(figure, _)| figure.is_cpu() || [Figure::WriteMegabytes, Figure::AckP99].contains(figure));
     let part = |(figure, value): (&Figure, &f64)| {
         let Column { heading, unit, .. } = figure.column();
         format!("{heading} {} {unit}", rounded(*value))
@@ -150,7 +153,7 @@ impl Results {
         for figure in &figures {
             lines[0].push(figure.column().heading.to_owned());
             lines[1].push(figure.column().unit.to_owned());
-            if figure.has_ratio() {
+            if figure.is_cpu() {
                 lines[0].push("ratio".to_owned());
                 lines[1].push("to floor".to_owned());
             }
@@ -167,7 +170,7 @@ impl Results {
         for &figure in figures {
             let value = self.median(work, server, figure);
             cells.push(cell(value));
-            if figure.has_ratio() {
+            if figure.is_cpu() {
                 let floor = self.median(work, Kind::Floor.name(), figure);
                 cells.push(cell(value.zip(floor).map(|(value, floor)| value / floor)));
             }

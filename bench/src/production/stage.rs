@@ -1,26 +1,30 @@
 //! What the measurements of clusters share: their options, the order of runs, and a quiet machine before each run.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use super::cluster::Cluster;
 use super::results::{Figures, Results, summary};
 use crate::Scratch;
-use crate::cluster::NODES;
+use crate::cluster::{NODES, TopicShape};
 use crate::failure::{Result, said};
+use crate::load::LATENCY_RUN;
 use crate::load::traffic::{Batches, Packing, Schedule, Target};
 use crate::protocol::link::tls;
 use crate::server::Kind;
 use crate::server::ballast::Ballast;
 use crate::server::contender::{Binaries, Contender};
 use crate::server::process::Times;
+use crate::server::warm_up::WarmUp;
 
 /// The clusters are quiet if all their nodes together use at most `QUIET_CPU` during `QUIET_WINDOW`.
 const QUIET_WINDOW: Duration = Duration::from_millis(200);
 const QUIET_CPU: Duration = Duration::from_millis(20);
 const QUIET_WITHIN: Duration = Duration::from_secs(3);
 /// The share of a run with a fixed rate whose latencies do not count.
-const WARM_UP_SHARE: f64 = 0.2;
+const WARM_UP_SHARE: f64 = 0.1;
+const BALLAST_GIGABYTES_MAX: f64 = 16.0;
 /// Ottla needs only its buffers and connections, so a short run warms them.
 const SHORT_WARM_UP: Duration = Duration::from_millis(300);
 
@@ -35,19 +39,18 @@ pub(super) struct Options {
     /// Rounds; the report shows medians.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Seconds of each run, unless it reaches the limit of the disk before.
-    #[arg(long, default_value = "5", value_parser = seconds)]
-    seconds: Duration,
-    /// Gigabytes that all replicas of a run may write together.
-    #[arg(long, default_value_t = 4.0, value_parser = positive)]
-    gigabytes: f64,
-    /// Seconds of load on a cluster of Apache Kafka before the first round, so that the JVM has compiled its code.
-    #[arg(long, default_value = "60", value_parser = seconds)]
-    prepare: Duration,
+    /// Seconds of each run, unless it reaches the limit of the disk before [default: 5, for openmessaging 34].
+    #[arg(long, value_parser = seconds)]
+    seconds: Option<Duration>,
+    /// Gigabytes that all replicas of a run may write together [default: one for each second].
+    #[arg(long, value_parser = positive)]
+    gigabytes: Option<f64>,
+    #[command(flatten)]
+    warm_up: WarmUp,
     /// Seconds to wait after the process ids of a run are printed, to attach a profiler.
     #[arg(long, value_parser = seconds)]
     hold: Option<Duration>,
-    /// Gigabytes of memory that are kept in use for the files of a run; 0 for none [default: as --gigabytes].
+    /// Gigabytes of memory that are kept in use for the files of a run; 0 for none [default: as --gigabytes, at most 16].
     #[arg(long)]
     ballast: Option<f64>,
     /// Folder for the servers' data.
@@ -70,12 +73,14 @@ pub(super) fn seconds(text: &str) -> std::result::Result<Duration, &'static str>
 
 /// A row of the results.
 pub(super) trait Work {
+    /// The length of a run without `--seconds`.
+    const DURATION: Duration;
     /// Returns its name in the results.
     fn name(&self) -> String;
     /// Returns whether clients and nodes use TLS.
     fn has_tls(&self) -> bool;
-    /// Returns the number of partitions of its topic.
-    fn partitions(&self) -> i32;
+    /// Returns the topic for a run of this length.
+    fn topic(&self, duration: Duration) -> TopicShape;
     /// Does the work once.
     fn measure(&self, trial: &Trial<'_>) -> Result<Figures>;
 }
@@ -86,6 +91,8 @@ pub(super) struct Trial<'a> {
     pub(super) target: Target,
     pub(super) duration: Duration,
     disk_bytes: f64,
+    /// The figures of Apache Kafka at the end of each warm-up, by the name of the work.
+    pub(super) peer: &'a BTreeMap<String, Figures>,
 }
 
 impl Trial<'_> {
@@ -102,6 +109,13 @@ impl Trial<'_> {
         }
     }
 
+    /// Returns whether the latencies of a run of this length are figures. The floor has no segments.
+    pub(super) fn shows_latency(&self, elapsed: Duration) -> bool {
+        let replicas = NODES * self.target.partitions.len();
+        let has_rolled = !self.cluster.contender.kind.is_broker() || self.cluster.segments().len() >= 2 * replicas;
+        has_rolled && elapsed.mul_f64(1.0 - WARM_UP_SHARE) >= LATENCY_RUN
+    }
+
     /// Returns the CPU time of all nodes so far.
     pub(super) fn cpu(&self) -> Result<Times> {
         Times::of(&self.cluster.pids()?)
@@ -111,20 +125,25 @@ impl Trial<'_> {
 /// Runs each work on each server, round after round, and prints the results.
 ///
 /// TLS between nodes is a setting of a cluster, so the works in plaintext have their clusters and rounds first.
-pub(super) fn run(options: &Options, works: &[impl Work], mut results: Results) -> Result<()> {
+pub(super) fn run<W: Work>(options: &Options, works: &[W], mut results: Results) -> Result<()> {
     let contenders = options.binaries.contenders(&options.servers)?;
     // A wrong path is found before minutes are spent.
     options.json.iter().try_for_each(|path| results.write(path))?;
     let folder = crate::scratch_folder(options.folder.as_deref())?;
     tls::write_stores(folder.path())?;
-    let ballast = Ballast::new(folder.path(), options.ballast.unwrap_or(options.gigabytes))?;
-    let mut stage = Stage { options, clusters: Vec::new(), ballast, folder };
+    let duration = options.seconds.unwrap_or(W::DURATION);
+    let gigabytes = options.gigabytes.unwrap_or(duration.as_secs_f64());
+    let ballast = Ballast::new(folder.path(), options.ballast.unwrap_or(gigabytes.min(BALLAST_GIGABYTES_MAX)))?;
+    let mut stage =
+        Stage { options, duration, gigabytes, peer: BTreeMap::new(), clusters: Vec::new(), ballast, folder };
     let (secure, plain): (Vec<_>, Vec<_>) = works.iter().partition(|work| work.has_tls());
     for works in [plain, secure] {
         let Some(first) = works.first() else { continue };
         stage.start(&contenders, *first)?;
         eprintln!("warming up");
-        (0..stage.clusters.len()).try_for_each(|at| stage.warm(at, &works))?;
+        for work in &works {
+            (0..stage.clusters.len()).try_for_each(|at| stage.warm(at, *work))?;
+        }
         for round in 1..=options.rounds {
             for work in &works {
                 stage.compare(round, *work, &mut results)?;
@@ -132,11 +151,17 @@ pub(super) fn run(options: &Options, works: &[impl Work], mut results: Results) 
         }
     }
     print!("{}", results.text());
+    println!(
+        "Latencies are shown for runs that measure {LATENCY_RUN:?} and roll segments; see --seconds and --gigabytes."
+    );
     Ok(())
 }
 
 struct Stage<'a> {
     options: &'a Options,
+    duration: Duration,
+    gigabytes: f64,
+    peer: BTreeMap<String, Figures>,
     clusters: Vec<Cluster>,
     ballast: Ballast,
     /// The last field, so that the nodes end before their files are removed.
@@ -157,32 +182,32 @@ impl Stage<'_> {
         Ok(())
     }
 
-    /// Runs works without keeping their figures. A JVM gets each of them about twice.
-    fn warm(&mut self, at: usize, works: &[&impl Work]) -> Result<()> {
-        let time = match self.clusters[at].contender.kind {
-            Kind::Kafka | Kind::KafkaFlush => self.options.prepare,
-            Kind::Ottla | Kind::OttlaDurable => SHORT_WARM_UP,
-            Kind::Floor => Duration::ZERO,
-        };
-        let each = (time / 2 / works.len() as u32).max(SHORT_WARM_UP);
-        let start = Instant::now();
-        for work in works.iter().cycle().take_while(|_| start.elapsed() < time) {
-            let target = self.clusters[at].create_topic(work.partitions())?;
-            self.measure(at, *work, target, each)?;
+    /// Runs the work without adding its figures to the results.
+    fn warm(&mut self, at: usize, work: &impl Work) -> Result<()> {
+        let kind = self.clusters[at].contender.kind;
+        if kind.is_ottla() {
+            let target = self.clusters[at].create_topic(work.topic(self.duration))?;
+            self.measure(at, work, target, SHORT_WARM_UP)?;
         }
-        Ok(())
+        self.options.warm_up.server(kind, &work.name(), || {
+            let target = self.clusters[at].create_topic(work.topic(self.duration))?;
+            let figures = self.measure(at, work, target, self.duration)?;
+            let cost = figures.iter().filter(|(figure, _)| figure.is_cpu()).map(|(_, cpu)| cpu).sum();
+            self.peer.insert(work.name(), figures);
+            Ok(cost)
+        })
     }
 
     /// Runs the work on each cluster. The file of results is written after each run, so that a failure loses little.
     fn compare(&mut self, round: u32, work: &impl Work, results: &mut Results) -> Result<()> {
         for at in 0..self.clusters.len() {
-            let target = self.clusters[at].create_topic(work.partitions())?;
+            let target = self.clusters[at].create_topic(work.topic(self.duration))?;
             self.settle()?;
             let label = self.clusters[at].contender.label.clone();
             let pids: Vec<String> = self.clusters[at].pids()?.iter().map(u32::to_string).collect();
             eprintln!("round {round} {} {label}: pids {}", work.name(), pids.join(","));
             std::thread::sleep(self.options.hold.unwrap_or_default());
-            let figures = self.measure(at, work, target, self.options.seconds)?;
+            let figures = self.measure(at, work, target, self.duration)?;
             results.add(&work.name(), &label, figures);
             self.options.json.iter().try_for_each(|path| results.write(path))?;
         }
@@ -191,11 +216,10 @@ impl Stage<'_> {
 
     fn measure(&mut self, at: usize, work: &impl Work, target: Target, duration: Duration) -> Result<Figures> {
         let cluster = &mut self.clusters[at];
-        let trial = Trial { cluster, target, duration, disk_bytes: self.options.gigabytes * 1e9 };
+        let trial = Trial { cluster, target, duration, disk_bytes: self.gigabytes * 1e9, peer: &self.peer };
         let figures = self.ballast.lend(|| work.measure(&trial));
         let label = &cluster.contender.label;
         let figures = figures.map_err(|error| said(format_args!("{} on {label}: {error}", work.name())))?;
-        // The figures of the warm-up show whether a JVM still gets faster.
         eprintln!("  {} {label}: {}", work.name(), summary(&figures));
         cluster.delete_topic()?;
         self.ballast.regrow()?;

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use crate::failure::{Doing, Failure, Result};
 use crate::protocol::topics;
-use crate::server::{Kind, layout, process};
+use crate::server::warm_up::WarmUp;
+use crate::server::{Kind, Server, jvm, process};
 
 const PARTITIONS: i32 = 4;
 
@@ -23,6 +24,8 @@ pub(crate) struct Options {
     /// Rounds, each server in turn.
     #[arg(long, default_value_t = 3)]
     rounds: u32,
+    #[command(flatten)]
+    warm_up: WarmUp,
     /// Folder for the servers' data.
     #[arg(long)]
     folder: Option<PathBuf>,
@@ -35,25 +38,37 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     for kind in &options.servers {
         let mut server = super::formatted(*kind, folder.path())?;
         server.start()?;
+        options.warm_up.server(*kind, "producer-perf-test", || Ok(measure(&mut server, options)?.cpu_seconds))?;
         servers.push(server);
     }
-    for round in 0..options.rounds {
+    for _ in 0..options.rounds {
         for server in &mut servers {
-            let topic = format!("performance-{round}");
-            let mut client = server.connect()?;
-            topics::create(&mut client, &topics::NewTopic { name: &topic, partitions: PARTITIONS, configs: &[] })?;
-            let before = process::cpu(server.pid()?)?;
-            let said = tool(&server.address().to_string(), &topic, options)?;
-            let cpu = process::cpu(server.pid()?)?.saturating_sub(before);
-            println!("{:<14} {said}; {:.2} s of CPU", server.kind.name(), cpu.as_secs_f64());
-            topics::delete(&mut client, &topic)?;
+            let Outcome { line, cpu_seconds } = measure(server, options)?;
+            println!("{:<14} {line}; {cpu_seconds:.2} s of CPU", server.kind.name());
         }
     }
     Ok(())
 }
 
+/// The tool's last line, and the CPU of the server.
+struct Outcome {
+    line: String,
+    cpu_seconds: f64,
+}
+
+fn measure(server: &mut Server, options: &Options) -> Result<Outcome> {
+    let topic = format!("performance-{}", crate::wall_ms());
+    let mut client = server.connect()?;
+    topics::create(&mut client, &topics::NewTopic { name: &topic, partitions: PARTITIONS, configs: &[] })?;
+    let before = process::cpu(server.pid()?)?;
+    let line = tool(&server.address().to_string(), &topic, options)?;
+    let cpu_seconds = process::cpu(server.pid()?)?.saturating_sub(before).as_secs_f64();
+    topics::delete(&mut client, &topic)?;
+    Ok(Outcome { line, cpu_seconds })
+}
+
 fn tool(address: &str, topic: &str, options: &Options) -> Result<String> {
-    let mut command = layout::java("tools")?;
+    let mut command = jvm::command(&jvm::words("tools", None)?)?;
     command.args(["org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--throughput", "-1"]);
     command.args(["--num-records", &options.records.to_string(), "--record-size", &options.size.to_string()]);
     command.args(["--bootstrap-server", address, "--command-property", "acks=all"]);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::failure::Result;
 use crate::protocol::topics;
-use crate::server::{Kind, Server, process};
+use crate::server::{Kind, Server, layout, process};
 
 const TOPIC: &str = "startup";
 const IDLE: Duration = Duration::from_secs(5);
@@ -28,6 +28,10 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> Result<()> {
     for kind in &options.servers {
         let folder = crate::scratch_folder(options.folder.as_deref())?;
+        if kind.is_jvm() {
+            // Finding the JDK and the jars is no part of a start.
+            layout::broker_jvm()?;
+        }
         let (mut fresh, mut clean, mut killed, mut idle) = (Vec::new(), Vec::new(), Vec::new(), 0);
         for round in 0..options.rounds {
             let began = Instant::now();

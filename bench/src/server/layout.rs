@@ -4,14 +4,16 @@ use std::fmt::Write as _;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 
 use ottla_wire::Uuid;
 
-use super::Kind;
+use super::{Kind, jvm};
 use crate::failure::{Doing, Failure, Result};
 use crate::protocol::link::tls;
 
-const HEAP: &str = "-Xmx1g";
+/// `kafka-server-start.sh` begins with its whole heap.
+const BROKER_HEAP: &str = "-Xms1g";
 
 /// The place of a node in its cluster: its ports, and the controllers of all nodes.
 #[derive(Clone, Debug)]
@@ -117,7 +119,7 @@ pub(crate) fn format_command(kind: Kind, binary: Option<&Path>, folder: &Path, c
 
 /// The command that runs the broker.
 pub(crate) fn start_command(kind: Kind, binary: Option<&Path>, folder: &Path) -> Result<Command> {
-    let mut command = program(kind, binary, &["server", "--config"], &["kafka.Kafka"])?;
+    let mut command = program(kind, binary, &["server", "--config"], &[BROKER_HEAP, "kafka.Kafka"])?;
     command.arg(properties(folder));
     Ok(command)
 }
@@ -128,36 +130,19 @@ fn program(kind: Kind, binary: Option<&Path>, ottla: &[&str], kafka: &[&str]) ->
         command.args(ottla);
         return Ok(command);
     }
-    let mut command = java("broker")?;
+    let mut command = jvm::command(broker_jvm()?)?;
     command.args(kafka);
     Ok(command)
 }
 
-/// The JVM with the classes of Apache Kafka's `broker` or `tools`, fetched when they are not there.
-pub(crate) fn java(kind: &str) -> Result<Command> {
-    java_with(kind, None)
-}
-
-/// As [`java`], with the programs in the folder `sources` too, compiled when they have changed.
-pub(crate) fn java_with(kind: &str, sources: Option<&Path>) -> Result<Command> {
-    let interop = repository().join("interop");
-    let mut command = Command::new(interop.join("run"));
-    command.args(["--classpath", kind]);
-    if let Some(sources) = sources {
-        command.arg("--sources").arg(sources);
+/// Returns the words that start a JVM with Apache Kafka's broker. Only the first call takes time.
+pub(crate) fn broker_jvm() -> Result<&'static [String]> {
+    static WORDS: OnceLock<Vec<String>> = OnceLock::new();
+    if let Some(words) = WORDS.get() {
+        return Ok(words);
     }
-    let done = command.output().doing("run interop/run")?;
-    if !done.status.success() {
-        return Err(Failure::Said(format!(
-            "interop/run --classpath {kind}: {}",
-            String::from_utf8_lossy(&done.stderr)
-        )));
-    }
-    let classpath = String::from_utf8_lossy(&done.stdout).trim().to_owned();
-    let log4j = interop.join("kafka").join("log4j2.properties");
-    let mut command = Command::new("java");
-    command.arg(HEAP).arg(format!("-Dlog4j2.configurationFile={}", log4j.display())).args(["-cp", &classpath]);
-    Ok(command)
+    let words = jvm::words("broker", None)?;
+    Ok(WORDS.get_or_init(|| words))
 }
 
 /// `OTTLA_BIN`, or the `ottla` beside this program.

@@ -2,8 +2,10 @@
 
 pub(crate) mod ballast;
 pub(crate) mod contender;
+pub(crate) mod jvm;
 pub(crate) mod layout;
 pub(crate) mod process;
+pub(crate) mod warm_up;
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -64,6 +66,11 @@ impl Kind {
     /// Whether it is a broker with topics.
     pub(crate) fn is_broker(self) -> bool {
         self != Kind::Floor
+    }
+
+    /// Whether it runs in a JVM.
+    pub(crate) fn is_jvm(self) -> bool {
+        matches!(self, Kind::Kafka | Kind::KafkaFlush)
     }
 
     /// Whether its data directory and flags are Ottla's.

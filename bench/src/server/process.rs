@@ -1,5 +1,6 @@
-//! What the system knows of a process: CPU time, memory, descriptors.
+//! What the system knows of a process: CPU time, memory, descriptors, output.
 
+use std::process::Command;
 use std::time::Duration;
 
 use crate::failure::{Doing, Failure, Result};
@@ -66,6 +67,16 @@ pub(super) fn bytes_of(facts: &str, name: &str) -> Option<u64> {
 /// Open descriptors.
 pub(crate) fn descriptors(pid: u32) -> Result<usize> {
     Ok(std::fs::read_dir(format!("/proc/{pid}/fd")).doing("count the server's descriptors")?.count())
+}
+
+/// Runs a command to its end; returns its output, or fails with what it has said of its failure.
+pub(crate) fn output(command: &mut Command) -> Result<String> {
+    let program = command.get_program().to_string_lossy().into_owned();
+    let done = command.output().doing(&format!("run {program}"))?;
+    if done.status.success() {
+        return Ok(String::from_utf8_lossy(&done.stdout).into_owned());
+    }
+    Err(Failure::Said(format!("{program} ends with {}: {}", done.status, String::from_utf8_lossy(&done.stderr))))
 }
 
 #[cfg(test)]

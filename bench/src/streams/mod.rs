@@ -5,15 +5,19 @@ mod input;
 mod programs;
 mod progress;
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::Command;
 
 use ottla_client::admin::Topics;
 use ottla_client::{Client, Topic, Wait};
 
-use crate::clients::{median, output};
+use crate::clients::median;
 use crate::failure::{Doing, Failure, Result, said};
-use crate::server::{Kind, Server, layout};
+use crate::server::jvm::JavaProgram;
+use crate::server::process::output;
+use crate::server::warm_up::WarmUp;
+use crate::server::{Kind, Server};
 pub(crate) use application::Application;
 use input::Input;
 use programs::Program;
@@ -44,6 +48,8 @@ pub(crate) struct Options {
     /// Rounds, each library in turn.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
+    #[command(flatten)]
+    warm_up: WarmUp,
     /// Folder for the broker's data and the applications' state.
     #[arg(long)]
     folder: Option<PathBuf>,
@@ -100,6 +106,21 @@ struct Bench<'a> {
     state: PathBuf,
 }
 
+/// All runs of one program.
+struct Series {
+    program: Program,
+    /// The measured records of the input.
+    records: Range<u64>,
+    java: JavaProgram,
+    turns: u32,
+}
+
+/// What a library has needed in a round.
+struct Turn {
+    run: Needed,
+    restore: Option<Needed>,
+}
+
 impl Bench<'_> {
     fn measure(&self, program: Program) -> Result<()> {
         let measured = match program {
@@ -107,26 +128,19 @@ impl Bench<'_> {
             Program::Words | Program::Invoices => self.options.records / HEAVY,
         };
         let warm = (measured / MEASURED_FOR_WARM).max(1);
-        let mut written = warm + measured.max(1);
-        let input = Input { client: &self.client, partitions: self.options.partitions };
-        input.write(program, written)?;
-        let (mut runs, mut restores) = (Runs::default(), Runs::default());
-        for round in 0..self.options.rounds {
+        let records = warm..warm + measured.max(1);
+        self.input().write(program, records.end)?;
+        let java = JavaProgram::start("streams", "streams", "Application")?;
+        let mut series = Series { program, records, java, turns: 0 };
+        let name = format!("Kafka Streams in {}", program.name());
+        self.options.warm_up.jvm(&name, || Ok(self.turn(Library::Kafka, &mut series)?.run.cpu_seconds))?;
+        let mut runs = Runs::default();
+        let mut restores = Runs::default();
+        for _ in 0..self.options.rounds {
             for library in [Library::Ottla, Library::Kafka] {
-                let id = format!("{}-{}-{round}", program.name(), library.name());
-                for output in ["out", "abroad"] {
-                    input::create(&self.client, &format!("{id}-{output}"), self.options.partitions)?;
-                }
-                runs.of(library).push(self.run(library, (program, &id), warm..written)?);
-                if program == Program::Keys {
-                    // The application begins without state. It can process the new records once the table is restored.
-                    input.write_last_amounts()?;
-                    let new = u64::from(self.options.partitions.unsigned_abs());
-                    let restored = self.run(library, (program, &id), 0..new)?;
-                    restores.of(library).push(Needed { records: written, ..restored });
-                    written += new;
-                }
-                self.delete_topics(&id)?;
+                let Turn { run, restore } = self.turn(library, &mut series)?;
+                runs.of(library).push(run);
+                restores.of(library).extend(restore);
             }
         }
         runs.print(program.name());
@@ -136,8 +150,33 @@ impl Bench<'_> {
         Ok(())
     }
 
+    fn input(&self) -> Input<'_> {
+        Input { client: &self.client, partitions: self.options.partitions }
+    }
+
+    /// Runs a new application on the whole input.
+    fn turn(&self, library: Library, series: &mut Series) -> Result<Turn> {
+        series.turns += 1;
+        let id = format!("{}-{}-{}", series.program.name(), library.name(), series.turns);
+        for output in ["out", "abroad"] {
+            input::create(&self.client, &format!("{id}-{output}"), self.options.partitions)?;
+        }
+        let run = self.run(library, &id, series.records.clone(), series)?;
+        let mut restore = None;
+        if series.program == Program::Keys {
+            // The application begins without state. It can process the new records once the table is restored.
+            self.input().write_last_amounts()?;
+            let new = u64::from(self.options.partitions.unsigned_abs());
+            restore = Some(Needed { records: series.records.end, ..self.run(library, &id, 0..new, series)? });
+            series.records.end += new;
+        }
+        self.delete_topics(&id)?;
+        Ok(Turn { run, restore })
+    }
+
     /// Runs an application that measures the records of a range.
-    fn run(&self, library: Library, (program, id): (Program, &str), range: std::ops::Range<u64>) -> Result<Needed> {
+    fn run(&self, library: Library, id: &str, range: Range<u64>, series: &mut Series) -> Result<Needed> {
+        let program = series.program;
         let application = Application {
             program,
             address: self.address.clone(),
@@ -148,7 +187,11 @@ impl Bench<'_> {
             total: range.end * input::steps(program),
         };
         std::fs::create_dir_all(&self.state).doing("create the folder for state")?;
-        let said = output(library.command()?.args(application.words()))?;
+        let own = std::env::current_exe().doing("find this program")?;
+        let said = match library {
+            Library::Ottla => output(Command::new(own).arg("application").args(application.words()))?,
+            Library::Kafka => series.java.run(&application.words())?,
+        };
         std::fs::remove_dir_all(&self.state).doing("delete the application's state")?;
         let numbers: Vec<f64> = said.split_whitespace().filter_map(|word| word.parse().ok()).collect();
         let [seconds, cpu_seconds, resident] = numbers[..] else {
@@ -173,23 +216,6 @@ impl Library {
         match self {
             Library::Ottla => "ottla",
             Library::Kafka => "kafka",
-        }
-    }
-
-    /// Returns the command that runs a program, without its arguments.
-    fn command(self) -> Result<Command> {
-        match self {
-            Library::Ottla => {
-                let mut command = Command::new(std::env::current_exe().doing("find this program")?);
-                command.arg("application");
-                Ok(command)
-            }
-            Library::Kafka => {
-                let sources = layout::repository().join("bench/clients/streams");
-                let mut command = layout::java_with("streams", Some(&sources))?;
-                command.arg("Application");
-                Ok(command)
-            }
         }
     }
 }

@@ -1,27 +1,21 @@
 """Measures workers. The figures mean something only for a release build on a quiet machine."""
-import filecmp
+import functools
 import pathlib
 import statistics
 import time
 import urllib.request
-from typing import NamedTuple
+from collections.abc import Callable
 
+from .. import peer, processes
 from ..processes import cpu_s, memory_mib
 from ..servers import Node
 from ..waiting import until
-from .worker import Worker, append, sink, size, source
+from .worker import Settings, Worker, append, sink, size, source
 
 IDLE_S = 10
 # Both kinds have Kafka's default timeouts and the same batches.
 SETTINGS = {"session.timeout.ms": "10000", "heartbeat.interval.ms": "3000", "offset.flush.interval.ms": "10000",
             "producer.batch.size": "65536", "producer.linger.ms": "5", "exactly.once.source.support": "enabled"}
-
-
-class Copy(NamedTuple):
-    start_ms: float
-    cpu_s: float
-    wall_s: float
-    peak_mb: float
 
 
 def many_connectors(count: int, node: Node) -> None:
@@ -43,34 +37,44 @@ def many_connectors(count: int, node: Node) -> None:
 
 
 def copies(lines: int, node: Node) -> None:
-    """Both kinds take turns twice. The CPU time counts from the creation of the connectors, without the start."""
+    """Prints the start, the CPU and the memory of both kinds of workers."""
     file = node.directory / "figures.in"
     append(file, range(lines))
-    runs: dict[str, list[Copy]] = {"ottla": [], "kafka": []}
-    for turn, kind in enumerate(2 * list(runs)):
-        run = _copy(node, kind, f"figures-{turn}", file)
-        runs[kind].append(run)
-        print(f"     {kind}: first response after {run.start_ms:.0f} ms; {lines} lines in {run.wall_s:.1f} s and "
-              f"{run.cpu_s:.2f} CPU s; peak memory {run.peak_mb:.0f} MB", flush=True)
-    ours, theirs = (Copy(*map(statistics.mean, zip(*kind))) for kind in runs.values())
-    print(f"     Ottla copies {theirs.cpu_s / ours.cpu_s:.1f} times the lines per CPU second in 1/{theirs.peak_mb / ours.peak_mb:.1f} of the memory")
+    for kind in "ottla", "kafka":
+        with Worker(node, f"figures-{kind}", SETTINGS) as worker:
+            start_ms = _start_ms(worker, kind)
+            pid = worker.running().pid
+            used_s = peer.warm(kind, "copies", copier(worker, file, kind, {}, functools.partial(cpu_s, pid)))
+            print(f"     {kind}: first response after {start_ms:.0f} ms; {lines} lines in {used_s:.2f} CPU s; peak memory {memory_mib(pid):.0f} MB", flush=True)
+        processes.output(["cmp", "-n", str(size(file)), file, file.with_name(f"{kind}.out")])
 
 
-def _copy(node: Node, kind: str, name: str, file: pathlib.Path) -> Copy:
-    copy = node.directory / f"{name}.out"
-    with Worker(node, name, SETTINGS) as worker:
-        worker.launch(kind)
-        began = time.monotonic()
-        until("the worker responds", lambda: worker.call("GET", "/").status == 200, pause_s=0.005)
-        start_ms = 1000 * (time.monotonic() - began)
-        worker.wait_until_healthy()
-        began, before = time.monotonic(), cpu_s(worker.running().pid)
-        worker.configure(f"{name}-in", source(file, name))
-        worker.configure(f"{name}-out", sink(name, copy))
-        for tenth in range(1, 11):
-            until("the copy grows", lambda: 10 * size(copy) >= tenth * size(file))
-        run = Copy(start_ms, cpu_s(worker.running().pid) - before, time.monotonic() - began, memory_mib(worker.running().pid))
-    assert filecmp.cmp(file, copy, shallow=False), f"{copy} differs from its source"
+def _start_ms(worker: Worker, kind: str) -> float:
+    worker.launch(kind)
+    began = time.monotonic()
+    until("the worker responds", lambda: worker.call("GET", "/").status == 200, pause_s=0.005)
+    start_ms = 1000 * (time.monotonic() - began)
+    worker.wait_until_healthy()
+    return start_ms
+
+
+def copier(worker: Worker, file: pathlib.Path, name: str, settings: Settings, used_s: Callable[[], float]) -> Callable[[], float]:
+    """Starts a source and a sink. Returns a run, which sends the lines of `file` through both and returns its CPU."""
+    lines = file.with_name(f"{name}.in")
+    copy = file.with_name(f"{name}.out")
+    lines.touch()
+    worker.configure(f"{name}-in", source(lines, f"figures-{name}") | settings)
+    worker.configure(f"{name}-out", sink(f"figures-{name}", copy) | settings)
+    worker.wait_for(f"{name}-out", "RUNNING", "RUNNING")
+
+    def run() -> float:
+        before = used_s()
+        with lines.open("ab") as text:
+            text.write(file.read_bytes())
+        # Java's source keeps the last lines of a full buffer until further ones come.
+        until("the copy is complete", lambda: size(copy) >= size(lines) - min(size(file) // 100, 1 << 16), within_s=600)
+        return used_s() - before
+
     return run
 
 

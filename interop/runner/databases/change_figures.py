@@ -2,13 +2,14 @@
 import argparse
 import contextlib
 import functools
+import itertools
 import json
 import time
 from collections.abc import Iterator
 from subprocess import PIPE
 from typing import NamedTuple
 
-from .. import cache
+from .. import cache, peer
 from ..connect import Checks
 from ..connect.figures import SETTINGS
 from ..processes import Process, cpu_s, memory_mib
@@ -22,8 +23,8 @@ ROWS_PER_ROUND = 200_000
 CHANGES_PER_S = 5000
 PACED_ROWS = 10
 BULK_ROWS = 1000
-# The other lanes start Java quickly. Here it gets its whole compiler, and the collector and heap of Kafka's scripts.
-JAVA = "-XX:TieredStopAtLevel=4 -XX:-UseSerialGC -XX:+UseG1GC -Xms256m -Xmx2g"
+# Segments roll during the run for latency.
+SEGMENT_BYTES = 32 << 20
 
 
 class Figures(NamedTuple):
@@ -49,28 +50,66 @@ def compare(kind: type[Database], rounds: int, node: Node) -> None:
           f"{ours.p99_ms / theirs.p99_ms:.2f} of the p99, 1/{theirs.peak_mb / ours.peak_mb:.1f} of the memory")
 
 
+class Snapshot(NamedTuple):
+    first_record_ms: float
+    cpu_s: float
+
+
+class Capture:
+    """A worker with one connector at a time."""
+
+    def __init__(self, node: Node, database: Database, worker: ChangesWorker, rows: int) -> None:
+        self.node = node
+        self.database = database
+        self.worker = worker
+        self.rows = rows
+        self.names = (f"run{worker.port}_{number}" for number in itertools.count())
+        self.name = ""
+        self.topic = ""
+
+    def snapshot(self) -> Snapshot:
+        """Replaces the connector with a new one, which copies the table."""
+        if self.name:
+            self._remove()
+        self.name = next(self.names)
+        self.topic = topic_prefix(self.database, self.name) + "items"
+        self.node.create_topic(self.topic, 1, f"segment.bytes={SEGMENT_BYTES}", "file.delete.delay.ms=0")
+        own = {"slot.name": self.name, "schema.history.internal.kafka.bootstrap.servers": self.node.address,
+               "schema.history.internal.kafka.topic": f"{self.name}-history"}
+        with _probe(self.node, self.topic, 1) as first:
+            began = time.time()
+            before = cpu_s(self.worker.running().pid)
+            self.worker.configure(self.name, connector(self.database, self.name) | own)
+        _wait_for(self.node, self.topic, self.rows)
+        return Snapshot(1000 * (first["first_s"] - began), cpu_s(self.worker.running().pid) - before)
+
+    def change_half(self) -> float:
+        """Returns the worker's CPU for a change of half of the rows."""
+        self.node.delete_records(self.topic)
+        before = cpu_s(self.worker.running().pid)
+        start = _end(self.node, self.topic)
+        for low in range(0, self.rows // 2, BULK_ROWS):
+            self.database.sql(f"update items set version = version + 1 where id >= {low} and id < {low + BULK_ROWS}")
+        _wait_for(self.node, self.topic, start + self.rows // 2)
+        return cpu_s(self.worker.running().pid) - before
+
+    def _remove(self) -> None:
+        self.worker.call("DELETE", f"/connectors/{self.name}")
+        self.node.tool("topics", "--delete", "--topic", self.topic)
+        if isinstance(self.database, Postgres):
+            self.database.sql("select pg_drop_replication_slot(slot_name) from pg_replication_slots where not active")
+
+
 def _measure(node: Node, database: Database, kind: str, rounds: int) -> Figures:
-    name, rows = f"{kind}{database.port}", ROWS_PER_ROUND * rounds
-    topic = topic_prefix(database, name) + "items"
-    own = {"slot.name": name, "schema.history.internal.kafka.bootstrap.servers": node.address,
-           "schema.history.internal.kafka.topic": f"{name}-history"}
-    node.tool("topics", "--create", "--topic", topic)
-    with ChangesWorker(node, name, SETTINGS) as worker:
-        worker.environment["_JAVA_OPTIONS"] = JAVA
+    rows = ROWS_PER_ROUND * rounds
+    with ChangesWorker(node, f"{kind}{database.port}", SETTINGS) as worker:
         worker.start(kind)
-        with _probe(node, topic, 1) as first:
-            began, before = time.time(), cpu_s(worker.running().pid)
-            worker.configure(name, connector(database, name) | own)
-        _wait_for(node, topic, rows)
-        copied, start = cpu_s(worker.running().pid), _end(node, topic)
-        for low in range(0, rows // 2, BULK_ROWS):
-            database.sql(f"update items set version = version + 1 where id >= {low} and id < {low + BULK_ROWS}")
-        _wait_for(node, topic, start + rows // 2)
-        changed, seconds = cpu_s(worker.running().pid), min(2 * rounds, 10)
-        with _probe(node, topic, CHANGES_PER_S * seconds) as paced:
-            _pace(database, seconds)
-        figures = Figures(1000 * (first["first_s"] - began), rows / (copied - before), rows // 2 / (changed - copied),
-                          paced["p99_ms"], memory_mib(worker.running().pid))
+        capture = Capture(node, database, worker, rows)
+        snapshot = peer.warm(kind, "snapshots", capture.snapshot, lambda run: run.cpu_s)
+        changes_s = peer.warm(kind, "changes", capture.change_half)
+        with _probe(node, capture.topic, CHANGES_PER_S * peer.LATENCY_S) as paced:
+            _pace(database, peer.LATENCY_S)
+        figures = Figures(snapshot.first_record_ms, rows / snapshot.cpu_s, rows // 2 / changes_s, paced["p99_ms"], memory_mib(worker.running().pid))
     print(f"     {kind}: first record after {figures.first_record_ms:.0f} ms; {figures.rows_per_cpu_s:.0f} of {rows} rows and "
           f"{figures.changes_per_cpu_s:.0f} changes per CPU second; p99 {figures.p99_ms:.0f} ms at {CHANGES_PER_S} changes/s; "
           f"peak memory {figures.peak_mb:.0f} MB", flush=True)

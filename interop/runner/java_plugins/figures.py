@@ -1,20 +1,16 @@
 """Measures Java connectors beside Apache's worker, and a Java step. The figures need a release build on a quiet machine."""
 import pathlib
 
-from .. import cache, processes
-from ..connect.figures import SETTINGS
-from ..connect.worker import Settings, append, sink, size, source
+from .. import cache, peer, processes
+from ..connect.figures import SETTINGS, copier
+from ..connect.worker import Settings, append
 from ..processes import Process
 from ..servers import Node
 from ..waiting import until
 from .site import IN_JAVA, JavaWorker
 
-HEAP = "-Xmx512m"
 STEP = {"transforms": "t", "transforms.t.type": "org.apache.kafka.connect.transforms.InsertHeader", "transforms.t.header": "h",
         "transforms.t.value.literal": "v"}
-# The first copies let the JVM compile its hot code.
-WARM_UPS = 2
-RUNS = 3
 
 
 def compare(lines: int, node: Node) -> None:
@@ -27,10 +23,10 @@ def compare(lines: int, node: Node) -> None:
     with _worker(node, "ours") as worker:
         worker.start()
         until("the JVM has listed the plug-ins and ended", lambda: "no Java plug-in is in use" in worker.log.read_text())
-        built_in = _measure(worker, "built-in", file, STEP)
+        built_in = _measure(worker, "ottla", file, STEP)
         in_java = _measure(worker, "java", file, IN_JAVA)
         stepped = _measure(worker, "step", file, STEP | {"transforms.t.runtime": "java"})
-    print(f"     file to topic to file, {lines} lines; CPU of the worker and its JVM, the lowest of {RUNS} runs after {WARM_UPS} more")
+    print(f"     file to topic to file, {lines} lines; CPU of the worker and its JVM")
     for name, cpu_s in [("Java connectors, Apache's worker", apache), ("Java connectors, Ottla's worker", in_java),
                         ("built-in connectors and transforms", built_in), ("built-in connectors, two Java steps", stepped)]:
         print(f"     {name:<40}{1e6 * cpu_s / lines:8.2f} µs per record")
@@ -40,33 +36,19 @@ def compare(lines: int, node: Node) -> None:
 
 def _worker(node: Node, name: str) -> JavaWorker:
     worker = JavaWorker(node, f"figures-{name}", SETTINGS | {"consumer.isolation.level": "read_committed"})
-    worker.environment |= {"KAFKA_OPTS": "", "KAFKA_HEAP_OPTS": HEAP}
+    worker.environment |= {"KAFKA_HEAP_OPTS": " ".join(peer.WORKER_HEAP)}
     return worker
 
 
 def _launch_apache(worker: JavaWorker) -> None:
-    log4j = f"-Dlog4j2.configurationFile={cache.INTEROP / 'kafka' / 'log4j2.properties'}"
-    command = ["java", HEAP, log4j, "-cp", cache.jars("connect"), "org.apache.kafka.connect.cli.ConnectDistributed", str(worker.properties)]
+    command = cache.java("connect", "org.apache.kafka.connect.cli.ConnectDistributed", str(worker.properties))
     worker.process = Process(command, worker.log)
 
 
 def _measure(worker: JavaWorker, name: str, file: pathlib.Path, settings: Settings) -> float:
-    """Both connectors keep running, and each run appends the lines to their input again."""
-    lines, copy = worker.folder / f"{name}.in", worker.folder / f"{name}.out"
-    lines.touch()
-    worker.configure(f"{name}-in", source(lines, f"figures-{name}") | settings)
-    worker.configure(f"{name}-out", sink(f"figures-{name}", copy) | settings)
-    worker.wait_for(f"{name}-out", "RUNNING", "RUNNING")
-    times = []
-    for _ in range(WARM_UPS + RUNS):
-        before = _cpu_s(worker)
-        with lines.open("ab") as text:
-            text.write(file.read_bytes())
-        # Java's source keeps the last lines of a full buffer until further ones come.
-        until("the copy is complete", lambda: size(copy) >= size(lines) - min(size(file) // 100, 1 << 16))
-        times.append(_cpu_s(worker) - before)
+    used_s = peer.warm(name, "copies", copier(worker, file, name, settings, lambda: _cpu_s(worker)))
     worker.delete(f"{name}-in", f"{name}-out")
-    return min(times[WARM_UPS:])
+    return used_s
 
 
 def _cpu_s(worker: JavaWorker) -> float:

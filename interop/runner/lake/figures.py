@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
-from .. import cache, processes
+from .. import cache, peer, processes
 from ..connect.worker import Worker
 from ..processes import Process, cpu_s, memory_mib
 from ..programs import ottla_binary
@@ -22,7 +22,7 @@ INTERVAL_MS = 10_000
 
 
 class Measured(NamedTuple):
-    """The second burst of a process, and its peak memory."""
+    """A burst of a warm process, and its peak memory."""
 
     cpu_us: float
     peak_mb: float
@@ -65,16 +65,24 @@ def _rows(table: pathlib.Path) -> int:
 
 @processes.scope()
 def _measure(site: LakeSite, topic: str, count: int, table: pathlib.Path, start: Callable[[], Process]) -> Measured:
-    """The first burst warms the process up."""
     site.create_topic(topic, 4)
     _produce(site, topic, count)
     process = start()
-    until("the first burst is committed", lambda: _rows(table) >= count, lambda: _rows(table), pause_s=0.2, within_s=300)
-    before_s = cpu_s(process.pid)
-    _produce(site, topic, count)
-    produced = time.monotonic()
-    until("the second burst is committed", lambda: _rows(table) >= 2 * count, lambda: _rows(table), pause_s=0.2, within_s=300)
-    return Measured((cpu_s(process.pid) - before_s) / count * 1e6, memory_mib(process.pid), time.monotonic() - produced)
+
+    def wait_s() -> float:
+        began = time.monotonic()
+        records = sum(site.ends(topic))
+        until("the burst is committed", lambda: _rows(table) >= records, lambda: _rows(table), pause_s=0.2, within_s=300)
+        return time.monotonic() - began
+
+    def burst() -> Measured:
+        before_s = cpu_s(process.pid)
+        _produce(site, topic, count)
+        waited_s = wait_s()
+        return Measured((cpu_s(process.pid) - before_s) / count * 1e6, memory_mib(process.pid), waited_s)
+
+    wait_s()
+    return peer.warm("ottla" if topic == "ours" else "Iceberg's sink", "bursts", burst, lambda run: run.cpu_us)
 
 
 def _start_ours(site: LakeSite, topics: str = "ours", mode: str = "auto") -> Process:
@@ -95,7 +103,7 @@ def _start_theirs(site: LakeSite) -> Process:
         "iceberg.catalog.type": "hadoop", "iceberg.catalog.warehouse": site.location, "iceberg.kafka.bootstrap.servers": site.address,
         "iceberg.control.commit.interval-ms": str(INTERVAL_MS), "iceberg.control.commit.timeout-ms": "5000"})
     classes = f"{cache.jars('platform')}:{cache.project_classes(SOURCES / 'library')}"
-    return Process(["java", "-Xmx2g", "-cp", classes, "org.apache.kafka.connect.cli.ConnectStandalone", worker.properties, file], worker.log)
+    return Process([*peer.command(classes, peer.WORKER_HEAP), "org.apache.kafka.connect.cli.ConnectStandalone", worker.properties, file], worker.log)
 
 
 def _wide(site: LakeSite, name: str, tables: int, partitions: int, count: int) -> str:
@@ -139,7 +147,7 @@ def _upserts(site: LakeSite, keys: int) -> str:
 
 def _latencies(site: LakeSite, seconds: int) -> list[float]:
     """Returns the p99 of a steady producer alone, and while the broker's own lake fills tables with the topic `ours`."""
-    site.tool("topics", "--create", "--topic", "steady")
+    site.create_topic("steady", 1, f"segment.bytes={2 << 20}")
     alone = _p99_ms(site, seconds)
     for topic in "ours", "theirs":
         site.alter(topic, f"enable=true,ottla.lake.table=backfill.{topic},ottla.lake.commit.interval.ms={INTERVAL_MS}")
@@ -147,7 +155,7 @@ def _latencies(site: LakeSite, seconds: int) -> list[float]:
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """Each burst has `--megabytes` of JSON, and at most 220. `--only` takes `peer` or `scale`."""
+    """Each burst has `--megabytes` of JSON, and at most 220. `--only` takes `peer`, `scale` or `upserts`."""
     count = min(options.megabytes, RECORD_BYTES) * 1_000_000 // RECORD_BYTES
 
     def measure() -> None:
@@ -155,7 +163,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
             _payloads(site.folder / "payloads")
             ours = _measure(site, "ours", count, pathlib.Path(site.path("ours")), lambda: _start_ours(site))
             theirs = _measure(site, "theirs", count, pathlib.Path(site.path("theirs")), lambda: _start_theirs(site))
-            alone, beside = _latencies(site, 5)
+            alone, beside = _latencies(site, peer.LATENCY_S)
         print(f"{count} records a burst, an interval of {INTERVAL_MS} ms\n{'':34}{'Ottla':>9}{'sink':>9}{'ratio':>7}  goal")
         lines = {"CPU per record, warm (µs)": "0.2", "peak memory (MB)": "0.2", "wait for the last commit (s)": f"{INTERVAL_MS * 1.2 / 1000} s"}
         for (name, goal), own, other in zip(lines.items(), ours, theirs, strict=True):
@@ -167,8 +175,13 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
             _payloads(site.folder / "payloads")
             print(_wide(site, "partitions", 1, 200, 2 * count), flush=True)
             print(_wide(site, "tables", 100, 1, 2 * count), flush=True)
+
+    def upserts() -> None:
+        with running(folder / "upserts") as site:
+            _payloads(site.folder / "payloads")
+            print(_wide(site, "appends", 1, 4, 2 * count), flush=True)
             print(_upserts(site, 10 * count), flush=True)
 
-    parts = {"beside the peer": measure, "at scale": scale}
+    parts = {"beside the peer": measure, "at scale": scale, "of upserts": upserts}
     results = [tally.check(f"lake: figures {name}", part) for name, part in parts.items() if (options.only or "") in name]
     return all(results)

@@ -7,7 +7,7 @@ import random
 import time
 from collections.abc import Callable
 
-from .. import cache, processes
+from .. import cache, peer, processes
 from ..background import repeated
 from ..processes import Process, cpu_s, memory_mib
 from ..site import kafka
@@ -17,7 +17,9 @@ from .sites import MirrorSite
 
 PARTITIONS = 8
 RECORD_BYTES = 1000
-LIVE_S = 8
+# Segments roll during the run for latency, and those of the warm-up leave the disk.
+BROKER = {"log.segment.bytes": str(32 << 20), "log.retention.bytes": str(256 << 20), "log.retention.check.interval.ms": "5000",
+          "log.segment.delete.delay.ms": "1000"}
 MIRRORMAKER = """clusters=old,new
 old.bootstrap.servers={source}
 new.bootstrap.servers={target}
@@ -73,7 +75,7 @@ class Trial:
     def copy(self, name: str, start: Callable[[MirrorSite, MirrorSite], list[int]]) -> Figures:
         """`start` begins the copy, and returns the processes that it has started."""
         with processes.scope():
-            source, target = (sites.ottla(self.folder / name / side) for side in ("source", "target"))
+            source, target = (sites.ottla(self.folder / name / side, settings=BROKER) for side in ("source", "target"))
             source.create("load", PARTITIONS)
             source.create("probe", 1)
             broker = target.nodes[0].process.pid
@@ -82,13 +84,16 @@ class Trial:
             # The start of the JVM does not count.
             records.write(source, "probe", ["0"], 1)
             until("the copy has begun", lambda: target.ends("probe") == [1])
-            cpu_before = sum(map(cpu_s, pids))
-            processes.output(self._load(source, self.megabytes * 1000, -1))
-            until("the load is copied", lambda: target.ends("load") == source.ends("load"), pause_s=0.3)
-            cpu = sum(map(cpu_s, pids)) - cpu_before
+            cpu = peer.warm(name, "copies", lambda: self._burst(source, target, pids))
             read_twice = self._repeated(source, target)
             lag_ms = self._lag_ms(source, target)
             return Figures(cpu / (self.megabytes / 1000), sum(map(memory_mib, pids)) - memory_before, read_twice, lag_ms)
+
+    def _burst(self, source: MirrorSite, target: MirrorSite, pids: list[int]) -> float:
+        before = sum(map(cpu_s, pids))
+        processes.output(self._load(source, self.megabytes * 1000, -1))
+        until("the load is copied", lambda: target.ends("load") == source.ends("load"), pause_s=0.3)
+        return sum(map(cpu_s, pids)) - before
 
     def _repeated(self, source: MirrorSite, target: MirrorSite) -> str:
         """Both copies have the same offsets here, so the difference is what the group reads twice."""
@@ -110,7 +115,7 @@ class Trial:
             consumer.assign([kafka().TopicPartition("probe", 0, 0)])
             sender.list_topics("probe")
             consumer.poll(30)
-            with Process(self._load(source, self.rate * LIVE_S, self.rate)) as load, \
+            with Process(self._load(source, self.rate * peer.LATENCY_S, self.rate)) as load, \
                     repeated(lambda: sender.produce("probe", str(time.monotonic())), pause_s=0.01):
                 while load.poll() is None:
                     message = consumer.poll(0.1)
@@ -128,7 +133,7 @@ class Trial:
         """Starts MirrorMaker 2."""
         file = self.folder / "mirrormaker.properties"
         file.write_text(MIRRORMAKER.format(source=source.address, target=target.address))
-        process = Process(cache.java("mirrormaker", "org.apache.kafka.connect.mirror.MirrorMaker", str(file), heap="1g"),
+        process = Process(cache.java("mirrormaker", "org.apache.kafka.connect.mirror.MirrorMaker", str(file)),
                           self.folder / "mirrormaker.log")
         return [process.pid]
 
@@ -153,7 +158,7 @@ def measure(folder: pathlib.Path, megabytes: int) -> None:
     cache.jars("mirrormaker")
     with processes.scope():
         trial = Trial(folder, megabytes)
-        ours = trial.copy("mirror", trial.mirror)
+        ours = trial.copy("ottla", trial.mirror)
         stop_s, switch_s = trial.stop_and_switch()
         theirs = trial.copy("mirrormaker", trial.mirrormaker)
     rows = [(f"{megabytes} MB of 1 KB records, lz4", "mirror", f"MirrorMaker {cache.release('mirrormaker')}", "goal"),

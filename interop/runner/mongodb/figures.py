@@ -1,12 +1,14 @@
 """Records per CPU second and peak memory of the worker, with the built-in connectors and with the original."""
+import functools
+import itertools
 import json
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from .. import peer
 from ..connect.worker import Settings, Worker
 from ..processes import cpu_s, memory_mib
 from ..sinks.topics import JSON
-from ..site import kafka
 from ..waiting import until
 from .rig import Rig, with_original
 
@@ -40,29 +42,34 @@ def check(rounds: int, rig: Rig) -> None:
 
 
 def measure(rig: Rig, side: str, count: int, start: str) -> Measured:
-    """The start of the worker does not count, but the warm-up of compiled code does. The JVM has a heap of at most 512 MB."""
-    def has_records(topic: str) -> Callable[[], bool]:
-        consumer = kafka().Consumer({"bootstrap.servers": rig.node.address, "group.id": "none"})
-        return lambda: topic in rig.topics() and consumer.get_watermark_offsets(kafka().TopicPartition(topic, 0), 10)[1] >= count
+    """Each run has a new connector, which fills a topic or a collection of its own."""
+    runs = itertools.count()
 
-    def has_documents(collection: str) -> Callable[[], bool]:
-        return lambda: rig.client[side][collection].estimated_document_count() >= count
+    def cost(name: str, settings: Settings, is_done: Callable[[], bool]) -> float:
+        before = cpu_s(worker.running().pid)
+        worker.configure(name, settings)
+        until(f"{name} has finished", is_done, pause_s=0.2)
+        used_s = max(cpu_s(worker.running().pid) - before, 0.01)
+        worker.call("DELETE", f"/connectors/{name}")
+        return used_s
 
-    changes = {"topic.prefix": f"{side}.changes", "startup.mode": "timestamp", "startup.mode.timestamp.start.at.operation.time": start}
-    works: dict[str, tuple[Settings, Callable[[], bool]]] = {
-        "source, changes": (rig.source("figures", "orders", changes), has_records(f"{side}.changes.figures.orders")),
-        "source, copy": (rig.source("figures", "orders", {"topic.prefix": f"{side}.copy", "startup.mode": "copy_existing"}),
-                         has_records(f"{side}.copy.figures.orders")),
-        "sink, StringConverter": (rig.sink(side, "orders", {"collection": "texts"}), has_documents("texts")),
-        "sink, JsonConverter": (rig.sink(side, "orders", {"collection": "maps"} | JSON), has_documents("maps")),
+    def read(settings: Settings) -> float:
+        name = f"{side}{next(runs)}"
+        topic = f"{name}.figures.orders"
+        rig.node.create_topic(topic)
+        return cost(name, rig.source("figures", "orders", {"topic.prefix": name} | settings), lambda: rig.node.ends(topic)[0] >= count)
+
+    def write(settings: Settings) -> float:
+        name = f"{side}{next(runs)}"
+        return cost(name, rig.sink(side, "orders", {"collection": name} | settings), lambda: rig.client[side][name].estimated_document_count() >= count)
+
+    works = {
+        "source, changes": functools.partial(read, {"startup.mode": "timestamp", "startup.mode.timestamp.start.at.operation.time": start}),
+        "source, copy": functools.partial(read, {"startup.mode": "copy_existing"}),
+        "sink, StringConverter": functools.partial(write, {}),
+        "sink, JsonConverter": functools.partial(write, JSON),
     }
     with Worker(rig.node, f"figures-{side}", with_original() if side == "kafka" else {}) as worker:
         worker.start(side)
-        rates = {}
-        for number, (work, (settings, is_done)) in enumerate(works.items()):
-            before = cpu_s(worker.running().pid)
-            worker.configure(f"{side}-{number}", settings)
-            until(f"{side} has finished {work}", is_done, pause_s=0.2)
-            rates[work] = count / max(cpu_s(worker.running().pid) - before, 0.01)
-            worker.call("DELETE", f"/connectors/{side}-{number}")
+        rates = {work: count / peer.warm(side, work, run) for work, run in works.items()}
         return Measured(rates, memory_mib(worker.running().pid))

@@ -1,10 +1,11 @@
 """The lane `share-figures`: speed, CPU and memory of share groups at each server, with Kafka's Java clients as the load."""
 import argparse
+import itertools
 import pathlib
 import subprocess
 from subprocess import PIPE
 
-from .. import cache, processes
+from .. import cache, peer, processes
 from ..processes import Process, cpu_s, memory_mib
 from ..servers import Node
 from ..tally import Tally
@@ -14,11 +15,12 @@ from .queue import ALONE, SETTINGS, Queue
 
 # Sizes for each of --rounds.
 RECORDS = 200_000
-ROUND_TRIPS = 600
 SINGLE_RECORDS = 2000
 IDLE_GROUPS = 4
 PARTITIONS_OF_IDLE_GROUPS = 500
 KEYS = 10_000
+# Segments roll during a run for latency.
+SEGMENT_BYTES = 4 << 20
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -33,8 +35,8 @@ class Measured:
     def __init__(self, folder: pathlib.Path, server: str, rounds: int) -> None:
         self.server = server
         self.scale = rounds or 0.05
-        self.node = Node(folder, SETTINGS | ALONE)
-        self.node.JAVA = {"heap": "1g"}
+        self.node = Node(folder, SETTINGS | ALONE | {"log.segment.bytes": str(SEGMENT_BYTES)})
+        self.runs = itertools.count()
 
     @processes.scope()
     def run(self, tally: Tally) -> bool:
@@ -52,8 +54,7 @@ class Measured:
         queue = Queue(self.node.address, "rate", 1)
         queue.site.tool("producer-perf-test", "--topic", queue.name, "--num-records", str(count), "--record-size", "1024",
                         "--throughput", "-1", "--command-property", "batch.size=65536")
-        self._read(queue, "warm-up", count // 4)
-        rate, cpu = self._read(queue, "measured", count)
+        rate, cpu = peer.warm(self.server, "reads", lambda: self._read(queue, f"rate-{next(self.runs)}", count), lambda run: run[1])
         return f"1 KB records, 1 partition, 16 consumers: {rate:,.0f} records/s, {cpu:.2f} µs of broker CPU per record"
 
     def _order(self) -> str:
@@ -77,16 +78,17 @@ class Measured:
         return float(rate), (cpu_s(self.node.running().pid) - before) * 1e6 / int(read)
 
     def _latency(self) -> str:
-        p99, _ = self._java("latency", int(ROUND_TRIPS * self.scale))
+        seconds = int(peer.LATENCY_S * min(self.scale, 1))
+        p99, _ = peer.warm(self.server, "round trips", lambda: self._java("latency", seconds), lambda run: run[1])
         return f"produce, deliver, commitSync, one at a time: p99 {p99 / 1000:.2f} ms"
 
     def _single(self) -> str:
-        count, cpu = self._java("single", int(SINGLE_RECORDS * self.scale))
+        count, cpu = peer.warm(self.server, "acknowledgements", lambda: self._java("single", int(SINGLE_RECORDS * self.scale)), lambda run: run[1])
         return f"records acknowledged one by one, out of order: {cpu * 1e6 / count:.0f} µs of broker CPU each"
 
     def _java(self, load: str, count: int) -> tuple[int, float]:
         """Returns the number that a load prints, and the broker's seconds of CPU after the load was ready."""
-        command = [*cache.java_program(LANES / "java", "Figures"), self.node.address, load, load, str(count)]
+        command = [*cache.java_program(LANES / "java", "Figures"), self.node.address, f"{load}-{next(self.runs)}", load, str(count)]
         with Process(command, stdin=PIPE, stdout=PIPE) as process:
             process.read_line()
             before = cpu_s(self.node.running().pid)

@@ -13,7 +13,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
-from .. import cache, processes
+from .. import cache, peer, processes
 from ..nodes import Cluster
 from ..processes import cpu_s
 from ..tally import Tally
@@ -64,11 +64,11 @@ def _directory(folder: pathlib.Path, megabytes: int, server: str) -> None:
     topic = _topic(broker.address, min(megabytes, 2000))
     topic.write(min(megabytes, 2000))
     count = topic.count * 3 // 4
-    local = [_consume(broker, topic, count) for _ in range(3)][-1]
+    local = peer.warm(server, "local reads", lambda: _consume(broker, topic, count), lambda run: run.broker_cpu_s)
     local_ms = _first_record_s(topic, count) * 1000
     print(f"     upload: {_upload_cpu_s(broker, topic):.2f} CPU s per GB (goal: at most 0.5)")
     print(f"     first record after a seek: {_first_record_s(topic, count) * 1000:.1f} ms, from the disk {local_ms:.1f} ms (goal: 2 ms more)")
-    remote = [_consume(broker, topic, count) for _ in range(3)][-1]
+    remote = peer.warm(server, "remote reads", lambda: _consume(broker, topic, count), lambda run: run.broker_cpu_s)
     rate, cpu = remote.megabytes_per_second / local.megabytes_per_second, remote.broker_cpu_s / max(local.broker_cpu_s, 0.01)
     print(f"     remote read: {remote.megabytes_per_second:.0f} MB/s, {rate:.2f} × a local one (goal: at least 0.8), {cpu:.1f} × its CPU (at most 3)")
 
@@ -125,8 +125,8 @@ def _s3(folder: pathlib.Path, megabytes: int) -> None:
 
 
 def _live(broker: Broker, topic: Topic) -> None:
-    live = Topic(broker.address, "live")
-    count = str(min(topic.count // 500, 10_000))
+    live = Topic(broker.address, "live", f"--config=segment.bytes={8 * MIB}")
+    count = str(1000 * peer.LATENCY_S)
 
     def p99_ms() -> float:
         output = live.tool("producer-perf-test", "--topic", "live", "--num-records", count, "--record-size", "1000", "--throughput", "1000")

@@ -48,6 +48,15 @@ pub(crate) struct Tally {
     pub(crate) latency: Histogram,
 }
 
+impl Tally {
+    /// Adds a run that has followed this one.
+    pub(crate) fn append(&mut self, later: &Tally) {
+        self.records += later.records;
+        self.elapsed += later.elapsed;
+        self.latency.merge(&later.latency);
+    }
+}
+
 impl Target {
     /// Runs `work` on a thread for each leader, with the numbers of its partitions, and adds up the results.
     fn at_each_leader(&self, work: impl Fn(SocketAddr, Vec<usize>) -> Result<Tally> + Sync) -> Result<Tally> {

@@ -5,12 +5,15 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Random;
 import java.util.Scanner;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import org.apache.kafka.clients.consumer.AcknowledgeType;
 import org.apache.kafka.clients.producer.ProducerRecord;
 
-/** Loads that Kafka's own tools lack: `Figures ADDRESS NAME latency|single COUNT`. It prints `ready`, waits for a line, works, and prints a number. */
+/** Loads that Kafka's own tools lack: `Figures ADDRESS NAME latency SECONDS` or `single COUNT`. It prints `ready`, waits for a line, works, and prints a number. */
 public class Figures {
+    private static final int ROUND_TRIPS_A_SECOND = 400;
+
     public static void main(String[] arguments) throws Exception {
         int count = Integer.parseInt(arguments[3]);
         try (var queue = new Queue(arguments[0], arguments[1], 1)) {
@@ -19,12 +22,13 @@ public class Figures {
     }
 
     /** Returns the 99th percentile, in µs, of the time from sending a record to the confirmation of its acceptance. */
-    private static long latency(Queue queue, int count) throws Exception {
+    private static long latency(Queue queue, int seconds) throws Exception {
         var producer = queue.producer("linger.ms=0");
         var member = queue.join("share.acknowledgement.mode=implicit");
+        int count = seconds * ROUND_TRIPS_A_SECOND;
         long[] times = new long[count];
-        // The first half of the rounds warms both sides up.
-        for (int round = -count; round < count; round++) {
+        // The rounds before number 0 warm this client up.
+        for (int round = -count / 10; round < count; round++) {
             if (round == 0) {
                 ready();
             }
@@ -35,6 +39,7 @@ public class Figures {
             }
             Queue.equal(Queue.commit(member), "stored");
             times[Math.max(round, 0)] = (System.nanoTime() - begun) / 1000;
+            LockSupport.parkNanos(begun + 1_000_000_000 / ROUND_TRIPS_A_SECOND - System.nanoTime());
         }
         Arrays.sort(times);
         return times[count * 99 / 100];

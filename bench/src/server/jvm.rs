@@ -1,0 +1,67 @@
+//! The JVM of a peer: its command line, and a Java program that stays warm between its runs.
+
+use std::io::{BufRead, BufReader, Write};
+use std::path::Path;
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+
+use super::layout::repository;
+use super::process::output;
+use crate::failure::{Doing, Result, said};
+
+/// Returns the words that start the measured JDK, with the flags of Kafka's scripts and the jars of `kind`.
+/// The programs in the folder `sources` are compiled when they have changed.
+pub(crate) fn words(kind: &str, sources: Option<&Path>) -> Result<Vec<String>> {
+    let mut command = Command::new(repository().join("interop/run"));
+    command.args(["--peer-jvm", "--classpath", kind]);
+    if let Some(sources) = sources {
+        command.arg("--sources").arg(sources);
+    }
+    Ok(output(&mut command)?.lines().map(str::to_owned).collect())
+}
+
+/// Returns the command that [`words`] describes.
+pub(crate) fn command(words: &[String]) -> Result<Command> {
+    let (program, arguments) = words.split_first().ok_or_else(|| said("interop/run has printed no command"))?;
+    let mut command = Command::new(program);
+    command.args(arguments);
+    Ok(command)
+}
+
+/// A program that reads the arguments of each run as a line with tabs, and prints a line of figures.
+pub(crate) struct JavaProgram {
+    child: Child,
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+}
+
+impl JavaProgram {
+    /// Starts the class `main` from a folder of `bench/clients`.
+    pub(crate) fn start(kind: &str, folder: &str, main: &str) -> Result<JavaProgram> {
+        let mut command = command(&words(kind, Some(&repository().join("bench/clients").join(folder)))?)?;
+        let mut child = command.arg(main).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().doing("start Java")?;
+        let input = child.stdin.take().expect("the input is a pipe");
+        let output = BufReader::new(child.stdout.take().expect("the output is a pipe"));
+        Ok(JavaProgram { child, input, output })
+    }
+
+    /// Does one run, and returns its line. Log lines before it go to the standard error.
+    pub(crate) fn run(&mut self, arguments: &[String]) -> Result<String> {
+        writeln!(self.input, "{}", arguments.join("\t")).doing("send a run to the Java program")?;
+        for line in (&mut self.output).lines() {
+            let line = line.doing("read the figures of the Java program")?;
+            match line.strip_prefix("figures ") {
+                Some(figures) => return Ok(figures.to_owned()),
+                None => eprintln!("{line}"),
+            }
+        }
+        Err(said("the Java program has ended; its error is above"))
+    }
+}
+
+impl Drop for JavaProgram {
+    fn drop(&mut self) {
+        // Both fail only if the program has ended already.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
