@@ -14,16 +14,16 @@
 //! Why no member is left behind: it is put into the queue before the first runner is looked at, and a runner looks at the
 //! queue once more after it has said that it rests.
 
+mod load;
 mod member;
 mod shards;
 #[cfg(test)]
 mod tests;
 mod watch;
 
-use crate::tasks::{BoxFuture, TaskHandle};
 use member::Member;
 use parking_lot::Mutex;
-pub(super) use shards::{SHARD_THREADS, Shards, shards_for};
+pub(super) use shards::{Crews, SHARD_THREADS, shards_for};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,7 +31,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
-use watch::Watch;
+use watch::Turns;
 
 /// How long one runner gives short turns while members wait, until it wakes another.
 const ALONE: Duration = Duration::from_millis(1);
@@ -40,15 +40,13 @@ const TURNS_MAX: usize = 256;
 
 /// The ready members, and who gives them their turns. `ready` is a leaf of the lock order.
 #[derive(Debug)]
-pub(super) struct Crew {
+struct Crew {
     ready: Mutex<VecDeque<Arc<Member>>>,
     runners: Vec<Runner>,
     /// Number of runners that a backlog may wake. Only the watch wakes the others.
     backlog_runners: usize,
     runtime: Handle,
-    watch: Watch,
-    /// For a shard, the crew of the main runtime. That crew has no members, and lends its runtime and watch to heavy ones.
-    main: Option<Arc<Crew>>,
+    turns: Turns,
 }
 
 /// A task of the runtime that gives turns.
@@ -77,41 +75,19 @@ impl Runner {
 
 impl Crew {
     /// A crew with a runner for each thread of `runtime`.
-    pub(super) fn start(runtime: &Handle) -> Arc<Crew> {
-        Crew::start_with(runtime, runtime.metrics().num_workers(), None)
-    }
-
-    /// A crew whose heavy members run on the threads of `main`.
-    fn start_shard(runtime: &Handle, backlog_runners: usize, main: &Arc<Crew>) -> Arc<Crew> {
-        Crew::start_with(runtime, backlog_runners, Some(Arc::clone(main)))
-    }
-
-    fn start_with(runtime: &Handle, backlog_runners: usize, main: Option<Arc<Crew>>) -> Arc<Crew> {
+    fn start(runtime: &Handle, backlog_runners: usize) -> Arc<Crew> {
         let crew = Arc::new(Crew {
             ready: Mutex::default(),
             runners: (0..runtime.metrics().num_workers()).map(|_| Runner::new()).collect(),
             backlog_runners,
             runtime: runtime.clone(),
-            watch: Watch::default(),
-            main,
+            turns: Turns::default(),
         });
         for number in 0..crew.runners.len() {
             let crew = Arc::clone(&crew);
             runtime.spawn(poll_fn(move |context| crew.run(number, context)));
         }
         crew
-    }
-
-    /// Gives `task` turns until it ends.
-    pub(super) fn join(self: &Arc<Self>, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
-        Watch::start(self);
-        Watch::start(self.of_heavy());
-        Member::join(Arc::clone(self), task)
-    }
-
-    /// Returns the crew on whose threads the heavy members have their turns.
-    fn of_heavy(self: &Arc<Self>) -> &Arc<Crew> {
-        self.main.as_ref().unwrap_or(self)
     }
 
     /// Queues a member and wakes no runner. The caller must be a runner, which looks at the queue again. Tokio would run a
@@ -139,8 +115,8 @@ impl Crew {
         let since = Instant::now();
         for _ in 0..TURNS_MAX {
             let Some(member) = self.next(runner) else { return Poll::Pending };
-            self.watch.taken.fetch_add(1, Ordering::SeqCst);
-            let now = member.turn(&self.watch, Crew::push_quietly);
+            self.turns.taken.fetch_add(1, Ordering::SeqCst);
+            let now = member.turn(Some(self));
             if now.duration_since(since) > ALONE && self.has_ready() {
                 self.call_another(self.backlog_runners);
                 break;

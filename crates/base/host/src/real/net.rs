@@ -1,6 +1,6 @@
 //! TCP sockets of tokio without delay, with `sendfile` for regions of files.
 
-use super::crew::Shards;
+use super::crew::Crews;
 use super::platform;
 use super::runtime::inside;
 use crate::disk::File;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncReadExt, AsyncWrite, Interest};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, Id};
 
 /// Room made for a read when the caller's buffer has none.
 const READ_ROOM: usize = 16 * 1024;
@@ -26,11 +26,11 @@ const COPY_MAX: usize = 64 * 1024;
 #[derive(Debug)]
 pub(super) struct RealNet {
     runtime: Handle,
-    shards: Option<Arc<Shards>>,
+    shards: Option<Arc<Crews>>,
 }
 
 impl RealNet {
-    pub(super) fn new(runtime: Handle, shards: Option<Arc<Shards>>) -> RealNet {
+    pub(super) fn new(runtime: Handle, shards: Option<Arc<Crews>>) -> RealNet {
         RealNet { runtime, shards }
     }
 }
@@ -62,7 +62,7 @@ impl Net for RealNet {
             let stream = TcpStream::connect((host, port)).await?;
             let peer = stream.peer_addr()?;
             stream.set_nodelay(true)?;
-            Ok(Box::new(RealStream { stream, peer: canonical(peer), shards: None }) as Box<dyn Stream>)
+            Ok(Box::new(RealStream { stream, peer: canonical(peer), shards: None, shard: None }) as Box<dyn Stream>)
         };
         Box::pin(inside(self.runtime.clone(), connecting))
     }
@@ -79,7 +79,7 @@ fn canonical(address: SocketAddr) -> SocketAddr {
 struct RealPort {
     socket: TcpSocket,
     runtime: Handle,
-    shards: Option<Arc<Shards>>,
+    shards: Option<Arc<Crews>>,
 }
 
 impl BoundPort for RealPort {
@@ -98,7 +98,7 @@ impl BoundPort for RealPort {
 
 struct RealListener {
     listener: TcpListener,
-    shards: Option<Arc<Shards>>,
+    shards: Option<Arc<Crews>>,
 }
 
 impl Listener for RealListener {
@@ -111,15 +111,22 @@ impl Listener for RealListener {
         stream.set_nodelay(true)?;
         // Kafka's brokers set it too: the kernel notices peers that vanished without closing.
         rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
-        Poll::Ready(Ok(Box::new(RealStream { stream, peer: canonical(peer), shards: self.shards.clone() })))
+        Poll::Ready(Ok(Box::new(RealStream {
+            stream,
+            peer: canonical(peer),
+            shards: self.shards.clone(),
+            shard: None,
+        })))
     }
 }
 
 struct RealStream {
     stream: TcpStream,
     peer: SocketAddr,
-    /// The shards that an accepted socket may still move to. None from its first use on.
-    shards: Option<Arc<Shards>>,
+    /// The shards that an accepted socket moves between.
+    shards: Option<Arc<Crews>>,
+    /// The shard that has used it last.
+    shard: Option<Id>,
 }
 
 impl Stream for RealStream {
@@ -132,7 +139,7 @@ impl Stream for RealStream {
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<io::Result<usize>> {
-        self.move_to_shard();
+        self.move_to_shard(cx);
         if buffer.len() == buffer.capacity() {
             buffer.reserve(READ_ROOM);
         }
@@ -141,7 +148,7 @@ impl Stream for RealStream {
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        self.move_to_shard();
+        self.move_to_shard(cx);
         Pin::new(&mut self.stream).poll_write_vectored(cx, parts)
     }
 
@@ -152,7 +159,7 @@ impl Stream for RealStream {
         at: u64,
         len: usize,
     ) -> Poll<io::Result<usize>> {
-        self.move_to_shard();
+        self.move_to_shard(cx);
         let Some(descriptor) = file.descriptor() else { return self.poll_copy(cx, file, at, len) };
         match ready!(self.poll_sendfile(cx, descriptor, at, len)) {
             Err(error) if error.kind() == io::ErrorKind::Unsupported => self.poll_copy(cx, file, at, len),
@@ -170,13 +177,16 @@ impl Stream for RealStream {
 }
 
 impl RealStream {
-    /// Moves the socket to the epoll instance of the caller's shard, at its first use. No task waits for the socket yet, and
-    /// epoll reports a socket that is ready when it is added, so no event is lost.
-    fn move_to_shard(&mut self) {
-        if self.shards.take().is_none_or(|shards| shards.current().is_none()) {
+    /// Moves the socket to the epoll instance of the caller's shard. Epoll reports a socket that is ready when it is added, so
+    /// no event is lost.
+    fn move_to_shard(&mut self, cx: &Context<'_>) {
+        let Some(shard) = self.shards.as_deref().and_then(Crews::current) else { return };
+        if self.shard.replace(shard.id()) == Some(shard.id()) {
             return;
         }
-        // With a duplicate, the connection survives a failure: the listener's epoll instance goes on serving it.
+        // The task may wait for the other direction too. It registers that wait again in its next turn.
+        cx.waker().wake_by_ref();
+        // With a duplicate, the connection survives a failure: the former epoll instance goes on serving it.
         match self.stream.as_fd().try_clone_to_owned().and_then(|socket| TcpStream::from_std(socket.into())) {
             Ok(moved) => self.stream = moved,
             Err(error) => tracing::debug!(peer = %self.peer, %error, "cannot move a socket to its shard"),

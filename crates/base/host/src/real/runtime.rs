@@ -1,7 +1,7 @@
 //! The tokio runtime of a process and the host made on it.
 
 use super::clock::{RealChance, RealClock};
-use super::crew::{SHARD_THREADS, Shards, shards_for};
+use super::crew::{Crews, SHARD_THREADS, shards_for};
 use super::disk::RealDisk;
 use super::limits::process_reserves;
 use super::net::RealNet;
@@ -31,7 +31,7 @@ pub struct Runtime {
     runtime: tokio::runtime::Runtime,
     /// They end after `runtime`, whose workers poll their timers for heavy members. A timer panics once its runtime has ended.
     shard_runtimes: Vec<tokio::runtime::Runtime>,
-    pub(super) shards: Option<Arc<Shards>>,
+    pub(super) shards: Option<Arc<Crews>>,
     clock: RealClock,
 }
 
@@ -49,7 +49,9 @@ impl Runtime {
         for _ in 0..shards_for(started.runtime.metrics().num_workers()) {
             started.shard_runtimes.push(start_threads("ottla-shard", SHARD_THREADS)?);
         }
-        started.shards = Shards::start(started.runtime.handle(), &started.shard_runtimes);
+        if !started.shard_runtimes.is_empty() {
+            started.shards = Some(Crews::start(started.runtime.handle(), &started.shard_runtimes));
+        }
         Ok(started)
     }
 
@@ -105,7 +107,7 @@ pub fn host_of_caller() -> Option<Host> {
     Handle::try_current().ok().map(|runtime| host_on(&runtime, None, RealClock::start()))
 }
 
-fn host_on(runtime: &Handle, shards: Option<Arc<Shards>>, clock: RealClock) -> Host {
+fn host_on(runtime: &Handle, shards: Option<Arc<Crews>>, clock: RealClock) -> Host {
     Host {
         clock: Arc::new(clock),
         disk: Arc::new(RealDisk::new()),

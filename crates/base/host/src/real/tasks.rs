@@ -1,15 +1,17 @@
 //! Tasks and timers of tokio, and lanes of named threads.
 
 use super::clock::RealClock;
-use super::crew::{Crew, Shards};
+use super::crew::Crews;
 use super::lane::Lane;
 use super::runtime::inside;
 use crate::clock::Monotonic;
 use crate::tasks::{BoxFuture, TaskHandle, Tasks};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
@@ -18,14 +20,14 @@ use tokio::task::AbortHandle;
 pub(super) struct RealTasks {
     runtime: Handle,
     clock: RealClock,
-    shards: Option<Arc<Shards>>,
+    shards: Option<Arc<Crews>>,
     /// Made for the first brief task, unless there are shards.
-    crew: OnceLock<Arc<Crew>>,
+    crew: OnceLock<Arc<Crews>>,
     lanes: Mutex<BTreeMap<String, Lane>>,
 }
 
 impl RealTasks {
-    pub(super) fn new(runtime: Handle, shards: Option<Arc<Shards>>, clock: RealClock) -> RealTasks {
+    pub(super) fn new(runtime: Handle, shards: Option<Arc<Crews>>, clock: RealClock) -> RealTasks {
         RealTasks { runtime, clock, shards, crew: OnceLock::new(), lanes: Mutex::default() }
     }
 
@@ -50,7 +52,7 @@ impl Tasks for RealTasks {
         tracing::trace!(name, "task starts");
         match &self.shards {
             Some(shards) => shards.join(task),
-            None => self.crew.get_or_init(|| Crew::start(&self.runtime)).join(task),
+            None => self.crew.get_or_init(|| Crews::start(&self.runtime, &[])).join(task),
         }
     }
 
@@ -62,14 +64,33 @@ impl Tasks for RealTasks {
 
     fn sleep_until(&self, deadline: Monotonic) -> BoxFuture<'static, ()> {
         let deadline = self.clock.instant(deadline);
-        let runtime = self.shards.as_deref().and_then(Shards::current).unwrap_or_else(|| self.runtime.clone());
+        if let Some(shard) = self.shards.as_deref().and_then(Crews::current) {
+            return Box::pin(sleep_in_shards(shard, deadline));
+        }
         // The timer is made at the first poll, which is inside of the runtime.
-        Box::pin(inside(runtime, async move { tokio::time::sleep_until(deadline.into()).await }))
+        Box::pin(inside(self.runtime.clone(), async move { tokio::time::sleep_until(deadline.into()).await }))
     }
 
     fn offload(&self, lane: &str, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
         Box::pin(self.lane(lane).run(work))
     }
+}
+
+/// Sets the timer again when its member has moved to another shard. The former shard may end first, and its timers then panic.
+async fn sleep_in_shards(mut shard: Handle, deadline: Instant) {
+    let timer_of = |shard: &Handle| {
+        let _inside = shard.enter();
+        tokio::time::sleep_until(deadline.into())
+    };
+    let mut timer = pin!(timer_of(&shard));
+    poll_fn(|context| {
+        if let Some(current) = Handle::try_current().ok().filter(|current| current.id() != shard.id()) {
+            shard = current;
+            timer.set(timer_of(&shard));
+        }
+        timer.as_mut().poll(context)
+    })
+    .await;
 }
 
 /// Returns the sum over all threads of `runtime`.

@@ -1,7 +1,6 @@
 //! A task of a crew: its states, and its turns.
 
-use super::Crew;
-use super::watch::Watch;
+use super::{Crew, Crews};
 use crate::tasks::{BoxFuture, TaskHandle};
 use parking_lot::Mutex;
 use std::fmt;
@@ -35,12 +34,12 @@ const WOKEN: u8 = 3;
 /// Ready too, but its own task gives it the turn, since it is heavy.
 const READY_ALONE: u8 = 4;
 
-type Push = fn(&Crew, Arc<Member>);
-
 /// A task of a crew. Whoever moves `state` to READY puts it into the queue, and whoever moves it to READY_ALONE wakes its own
 /// task; so one of the two gives it a turn, once.
 pub(super) struct Member {
-    crew: Arc<Crew>,
+    crews: Arc<Crews>,
+    /// It decides the shard.
+    number: u64,
     /// None once it has ended. Locked by its runner alone, but for a look from outside.
     task: Mutex<Option<BoxFuture<'static, ()>>>,
     state: AtomicU8,
@@ -53,9 +52,10 @@ pub(super) struct Member {
 }
 
 impl Member {
-    pub(super) fn join(crew: Arc<Crew>, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
+    pub(super) fn join(crews: Arc<Crews>, number: u64, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
         let member = Arc::new(Member {
-            crew,
+            crews,
+            number,
             task: Mutex::new(Some(task)),
             state: AtomicU8::new(RESTING),
             is_aborted: AtomicBool::new(false),
@@ -72,15 +72,19 @@ impl Member {
         if self.weight.load(Ordering::SeqCst) >= HEAVY { READY_ALONE } else { READY }
     }
 
-    /// Asks for a turn, after `state` was moved to what `ready` says.
-    fn ask(self: Arc<Self>, ready: u8, push: Push) {
+    /// Asks for a turn, after `state` was moved to what `ready` says. `runner_of` is the caller's crew if it is a runner.
+    fn ask(self: &Arc<Self>, ready: u8, runner_of: Option<&Crew>) {
         if ready == READY {
-            push(&Arc::clone(&self.crew), self);
+            let crew = self.crews.of(self.number);
+            match runner_of.is_some_and(|own| std::ptr::eq(own, crew)) {
+                true => crew.push_quietly(Arc::clone(self)),
+                false => crew.push(Arc::clone(self)),
+            }
         } else if let Some(own) = self.own.get() {
             own.wake_by_ref();
         } else {
-            let runtime = self.crew.of_heavy().runtime.clone();
-            runtime.spawn(poll_fn(move |context| self.alone(context)));
+            let member = Arc::clone(self);
+            self.crews.main.runtime.spawn(poll_fn(move |context| member.alone(context)));
         }
     }
 
@@ -88,19 +92,23 @@ impl Member {
     fn alone(self: &Arc<Self>, context: &Context<'_>) -> Poll<()> {
         self.own.get_or_init(|| context.waker().clone());
         if self.state.load(Ordering::SeqCst) == READY_ALONE {
-            Arc::clone(self).turn(&self.crew.of_heavy().watch, Crew::push);
+            // Its sockets and timers find their shard by the runtime's context.
+            let _inside = self.crews.of(self.number).runtime.enter();
+            self.turn(None);
         }
         if self.has_ended.load(Ordering::SeqCst) { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    /// Has a turn under `watch`, and returns when it ended. If it is ready again, `push` puts it into the queue.
-    pub(super) fn turn(self: Arc<Self>, watch: &Watch, push: Push) -> Instant {
+    /// Has a turn, from a runner of this crew or from its own task, and returns when it ended.
+    pub(super) fn turn(self: &Arc<Self>, runner_of: Option<&Crew>) -> Instant {
+        let turns = &runner_of.unwrap_or(&self.crews.main).turns;
         self.state.store(RUNNING, Ordering::SeqCst);
-        watch.begin();
+        turns.begin();
+        self.crews.watch.wake();
         let begun = Instant::now();
         let goes_on = self.goes_on();
         let ended = Instant::now();
-        watch.end();
+        turns.end(ended.duration_since(begun));
         self.weigh(ended.duration_since(begun));
         if !goes_on {
             self.has_ended.store(true, Ordering::SeqCst);
@@ -108,7 +116,7 @@ impl Member {
         } else if self.state.compare_exchange(RUNNING, RESTING, Ordering::SeqCst, Ordering::SeqCst).is_err() {
             let ready = self.ready();
             self.state.store(ready, Ordering::SeqCst);
-            self.ask(ready, push);
+            self.ask(ready, runner_of);
         }
         ended
     }
@@ -154,7 +162,7 @@ impl Wake for Member {
             _ => None,
         });
         if before == Ok(RESTING) {
-            Arc::clone(self).ask(ready, Crew::push);
+            self.ask(ready, None);
         }
     }
 }

@@ -1,15 +1,17 @@
-//! The crews of a machine with many processors: one for every two of them, each on a small runtime of its own.
+//! The crews of a process. With many processors there is a shard for every two of them, which is a crew on a small runtime.
 //!
-//! A shard has its own queue, epoll instance and timer wheel, so members of different shards write no common memory. A member
-//! stays in its shard. While it is heavy, the workers of the main runtime give it its turns, so long turns are balanced over
-//! all processors. Each turn runs in the context of the shard's runtime, by which sockets and timers find the shard.
+//! A shard has its own queue, epoll instance and timer wheel, so members of different shards write no common memory. Only as
+//! many shards are in use as the load needs (`load.rs`), and a member that becomes ready is queued in one of those. While it is
+//! heavy, the workers of the main runtime give it its turns, so long turns are balanced over all processors. Each turn runs in
+//! the context of a shard's runtime, by which sockets and timers follow their member.
 
 use super::Crew;
-use crate::real::runtime::inside;
+use super::member::Member;
+use super::watch::Watch;
 use crate::striped::spread;
 use crate::tasks::{BoxFuture, TaskHandle};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use tokio::runtime::{Handle, Id, Runtime};
 
 /// Processors for each shard, and the runners that share its backlog. A crew leaves its further runners asleep while no member
@@ -23,33 +25,52 @@ pub(in crate::real) fn shards_for(workers: usize) -> usize {
     if workers < 2 * PROCESSORS { 0 } else { workers / PROCESSORS }
 }
 
-/// At least one shard.
+/// The crew of the main runtime, and the shards.
 #[derive(Debug)]
-pub(in crate::real) struct Shards {
-    crews: Vec<Arc<Crew>>,
-    /// Ids of the crews' runtimes. They are copied here because a crew's memory changes with each turn.
+pub(in crate::real) struct Crews {
+    /// If there are shards, it has only the turns of heavy members.
+    pub(super) main: Arc<Crew>,
+    pub(super) shards: Vec<Arc<Crew>>,
+    /// Ids of the shards' runtimes. They are copied here because a crew's memory changes with each turn.
     ids: Vec<Id>,
+    /// The first so many shards are in use; at least 1. The others still serve their queues, sockets and timers.
+    in_use: AtomicUsize,
     /// Members that have ever joined.
     joined: AtomicU64,
+    pub(super) watch: Watch,
 }
 
-impl Shards {
-    /// Starts a crew on each of `runtimes`, whose heavy members run on `main`. Returns None if there are no runtimes.
-    pub(in crate::real) fn start(main: &Handle, runtimes: &[Runtime]) -> Option<Arc<Shards>> {
-        if runtimes.is_empty() {
-            return None;
-        }
-        let main = Crew::start(main);
-        let crews = runtimes.iter().map(|runtime| Crew::start_shard(runtime.handle(), PROCESSORS, &main)).collect();
-        let ids = runtimes.iter().map(|runtime| runtime.handle().id()).collect();
-        Some(Arc::new(Shards { crews, ids, joined: AtomicU64::new(0) }))
+impl Crews {
+    /// Starts a crew on `main`, and one on each of `shards`.
+    pub(in crate::real) fn start(main: &Handle, shards: &[Runtime]) -> Arc<Crews> {
+        Arc::new(Crews {
+            main: Crew::start(main, main.metrics().num_workers()),
+            shards: shards.iter().map(|runtime| Crew::start(runtime.handle(), PROCESSORS)).collect(),
+            ids: shards.iter().map(|runtime| runtime.handle().id()).collect(),
+            in_use: AtomicUsize::new(1),
+            joined: AtomicU64::new(0),
+            watch: Watch::default(),
+        })
     }
 
-    /// Gives `task` turns in one of the shards until it ends. Taking the shards in order would leave half of them idle if
-    /// each client opened one connection to bootstrap and one to work.
-    pub(in crate::real) fn join(&self, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
-        let crew = &self.crews[spread(self.joined.fetch_add(1, Ordering::Relaxed), self.crews.len())];
-        crew.join(Box::pin(inside(crew.runtime.clone(), task)))
+    /// Gives `task` turns until it ends. Taking the shards in order would leave half of them idle if each client opened one
+    /// connection to bootstrap and one to work.
+    pub(in crate::real) fn join(self: &Arc<Self>, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
+        Watch::start(self);
+        Member::join(Arc::clone(self), self.joined.fetch_add(1, Ordering::Relaxed), task)
+    }
+
+    /// Returns the crew that the member with this number belongs to now.
+    pub(super) fn of(&self, member: u64) -> &Crew {
+        self.shards.get(spread(member, self.in_use.load(Ordering::Relaxed))).unwrap_or(&self.main)
+    }
+
+    pub(super) fn use_shards(&self, count: usize) {
+        self.in_use.store(count.max(1), Ordering::Relaxed);
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Crew> {
+        self.shards.iter().chain([&self.main]).map(Arc::as_ref)
     }
 
     /// Returns the runtime of the caller's shard, or None if the caller is not a member of one.
@@ -59,7 +80,7 @@ impl Shards {
 
     /// Returns the runtimes of all shards.
     pub(in crate::real) fn runtimes(&self) -> impl Iterator<Item = &Handle> {
-        self.crews.iter().map(|crew| &crew.runtime)
+        self.shards.iter().map(|crew| &crew.runtime)
     }
 }
 

@@ -1,43 +1,56 @@
-//! A thread that looks whether a turn takes long, and then wakes another runner; it sleeps while the crew does.
+//! A thread that wakes another runner when a turn takes long, and spreads a high load over more shards. It sleeps while all
+//! crews do.
 
-use super::Crew;
+use super::load::{Load, WINDOW};
+use super::{Crew, Crews};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread::{self, Thread};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Time between two looks. When a turn is under way and none has begun since the last one, it takes long.
 const LOOK: Duration = Duration::from_millis(4);
-/// Looks at a resting crew, after which the watch sleeps until the next turn.
+/// Looks at resting crews, after which the watch sleeps until the next turn.
 const RESTING_LOOKS_MAX: u32 = 25;
 
-/// The crew's side of the thread.
+/// The crews' side of the thread.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
     thread: OnceLock<Option<Thread>>,
     sleeps: AtomicBool,
-    /// Turns that have begun.
+}
+
+/// What the watch sees of one crew.
+#[derive(Debug, Default)]
+pub(super) struct Turns {
     begun: AtomicU64,
-    /// Turns that are under way.
     under_way: AtomicUsize,
+    /// The time of the turns that have ended in this window.
+    worked_ns: AtomicU64,
     /// Members that runners have taken off the queue.
     pub(super) taken: AtomicU64,
 }
 
+/// The counts of a crew at the last look.
+#[derive(Clone, Copy, Default)]
+struct Seen {
+    begun: u64,
+    taken: u64,
+}
+
 impl Watch {
-    /// Starts the thread of `crew` if it has none. Without one, long turns hold up the others, and nothing else changes.
-    pub(super) fn start(crew: &Arc<Crew>) {
-        crew.watch.thread.get_or_init(|| {
-            let watched = Arc::downgrade(crew);
-            let started = thread::Builder::new().name("ottla-watch".to_owned()).spawn(move || look(&watched));
-            started.ok().map(|handle| handle.thread().clone())
+    /// Starts the thread if there is none. Without one, long turns hold up the others, and all shards are in use.
+    pub(super) fn start(crews: &Arc<Crews>) {
+        crews.watch.thread.get_or_init(|| {
+            let watched = Arc::downgrade(crews);
+            let shards = crews.shards.len();
+            let started = thread::Builder::new().name("ottla-watch".to_owned()).spawn(move || look(&watched, shards));
+            started.inspect_err(|_| crews.use_shards(shards)).ok().map(|handle| handle.thread().clone())
         });
     }
 
-    /// A turn begins.
-    pub(super) fn begin(&self) {
-        self.begun.fetch_add(1, Ordering::SeqCst);
-        self.under_way.fetch_add(1, Ordering::SeqCst);
+    /// Call it after [`Turns::begin`].
+    pub(super) fn wake(&self) {
         if self.sleeps.load(Ordering::SeqCst)
             && self.sleeps.swap(false, Ordering::SeqCst)
             && let Some(thread) = self.thread.get().and_then(Option::as_ref)
@@ -45,32 +58,56 @@ impl Watch {
             thread.unpark();
         }
     }
+}
 
-    /// A turn is over.
-    pub(super) fn end(&self) {
+impl Turns {
+    pub(super) fn begin(&self) {
+        self.begun.fetch_add(1, Ordering::SeqCst);
+        self.under_way.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(super) fn end(&self, took: Duration) {
+        self.worked_ns.fetch_add(took.as_nanos() as u64, Ordering::Relaxed);
         self.under_way.fetch_sub(1, Ordering::SeqCst);
     }
 }
 
-/// Looks until the crew is gone.
-fn look(watched: &Weak<Crew>) {
-    let (mut seen, mut seen_taken) = (0, 0);
-    let mut resting = 0;
-    while let Some(crew) = watched.upgrade() {
-        let begun = crew.watch.begun.load(Ordering::SeqCst);
-        let is_idle = crew.watch.under_way.load(Ordering::SeqCst) == 0;
-        let taken = crew.watch.taken.load(Ordering::SeqCst);
-        // Nobody looks at the sockets, or no runner at the queue.
-        if (begun == seen && !is_idle) || (taken == seen_taken && crew.has_ready()) {
+impl Seen {
+    /// Wakes another runner if the crew is held up. Returns whether it has rested since the last look.
+    fn check(&mut self, crew: &Crew) -> bool {
+        let begun = crew.turns.begun.load(Ordering::SeqCst);
+        let is_idle = crew.turns.under_way.load(Ordering::SeqCst) == 0;
+        let taken = crew.turns.taken.load(Ordering::SeqCst);
+        let last = std::mem::replace(self, Seen { begun, taken });
+        // No thread looks at the sockets, or no runner at the queue.
+        if (begun == last.begun && !is_idle) || (taken == last.taken && crew.has_ready()) {
             crew.call_another(crew.runners.len());
         }
-        resting = if begun == seen && is_idle { resting + 1 } else { 0 };
-        (seen, seen_taken) = (begun, taken);
+        begun == last.begun && is_idle
+    }
+}
+
+/// Looks until the crews are gone.
+fn look(watched: &Weak<Crews>, shards: usize) {
+    let mut seen = vec![Seen::default(); shards + 1];
+    let mut resting: u32 = 0;
+    let mut load = Load::new(shards);
+    let mut window = Instant::now();
+    while let Some(crews) = watched.upgrade() {
+        let all_rest = crews.all().zip(&mut seen).fold(true, |all_rest, (crew, seen)| seen.check(crew) & all_rest);
+        resting = if all_rest { resting.saturating_add(1) } else { 0 };
+        if window.elapsed() >= WINDOW
+            && let Some(busiest) = crews.shards.iter().map(|crew| crew.turns.worked_ns.swap(0, Ordering::Relaxed)).max()
+        {
+            let length = std::mem::replace(&mut window, Instant::now()).elapsed();
+            crews.use_shards(load.step(length, Duration::from_nanos(busiest)));
+        }
         let sleeps = resting > RESTING_LOOKS_MAX;
-        crew.watch.sleeps.store(sleeps, Ordering::SeqCst);
+        crews.watch.sleeps.store(sleeps, Ordering::SeqCst);
         // A turn that began before the mark was set has not woken this thread.
-        let sleeps = sleeps && crew.watch.begun.load(Ordering::SeqCst) == seen;
-        drop(crew);
+        let sleeps =
+            sleeps && crews.all().zip(&seen).all(|(crew, seen)| crew.turns.begun.load(Ordering::SeqCst) == seen.begun);
+        drop(crews);
         if sleeps { thread::park_timeout(Duration::from_secs(1)) } else { thread::sleep(LOOK) }
     }
 }

@@ -2,6 +2,8 @@
 
 use crate::Host;
 use crate::real::Runtime;
+use crate::real::crew::load::WINDOW;
+use crate::real::crew::member::Member;
 use bytes::BytesMut;
 use std::collections::HashSet;
 use std::future::poll_fn;
@@ -9,10 +11,10 @@ use std::io::{IoSlice, Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Sender, channel};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::task::Poll;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
@@ -25,21 +27,51 @@ fn thread_name() -> String {
     thread::current().name().unwrap_or_default().to_owned()
 }
 
-/// Returns the number of runtimes that 100 members run in.
-fn runtimes_in_use(runtime: &Runtime) -> usize {
-    let (tasks, (sender, ids)) = (runtime.host().tasks, channel());
-    for _ in 0..100 {
-        let sender = sender.clone();
-        tasks.spawn_brief("member", Box::pin(async move { sender.send(Handle::current().id()).unwrap() }));
-    }
-    (0..100).map(|_| ids.recv_timeout(PATIENCE).unwrap()).collect::<HashSet<_>>().len()
+#[test]
+fn there_is_a_shard_for_every_two_workers_from_four_on() {
+    let count = |runtime: Runtime| runtime.shards.as_ref().map_or(0, |crews| crews.shards.len());
+    assert_eq!(
+        [1, 2, 3, 4, WORKERS].map(|workers| count(Runtime::start_sharded(workers).unwrap())),
+        [0, 0, 0, 2, SHARDS]
+    );
+    assert_eq!(count(Runtime::start(WORKERS).unwrap()), 0);
 }
 
 #[test]
-fn there_is_a_shard_for_every_two_workers_from_four_on() {
-    let in_use = [1, 2, 3, 4, WORKERS].map(|workers| runtimes_in_use(&Runtime::start_sharded(workers).unwrap()));
-    assert_eq!(in_use, [1, 1, 1, 2, SHARDS]);
-    assert_eq!(runtimes_in_use(&Runtime::start(WORKERS).unwrap()), 1);
+fn high_load_spreads_over_all_shards() {
+    let runtime = Runtime::start_sharded(WORKERS).unwrap();
+    let (sender, ids) = channel();
+    let begun = Instant::now();
+    let mut in_use = HashSet::new();
+    while in_use.len() < SHARDS {
+        assert!(begun.elapsed() < PATIENCE, "{} shards are in use", in_use.len());
+        let sender = sender.clone();
+        let member = async move {
+            thread::sleep(2 * WINDOW);
+            sender.send(Handle::current().id()).unwrap();
+        };
+        runtime.host().tasks.spawn_brief("member", Box::pin(member));
+        in_use.insert(ids.recv_timeout(PATIENCE).unwrap());
+    }
+}
+
+/// Changes the number of shards in use again and again, until the returned sender is dropped.
+fn keep_moving(runtime: &Runtime) -> Sender<()> {
+    let crews = runtime.shards.clone().unwrap();
+    let (sender, end) = channel();
+    thread::spawn(move || {
+        let goes_on = |_: &usize| end.recv_timeout(Duration::from_micros(300)) == Err(RecvTimeoutError::Timeout);
+        (1..=SHARDS).cycle().take_while(goes_on).for_each(|count| crews.use_shards(count));
+    });
+    sender
+}
+
+#[test]
+fn sockets_follow_their_members_without_losing_an_event() {
+    let runtime = Runtime::start_sharded(WORKERS).unwrap();
+    let mut clients = echoes(&runtime.host(), 2 * SHARDS);
+    let _moving = keep_moving(&runtime);
+    (0..100).for_each(|_| all_respond(&mut clients));
 }
 
 /// Ends its turn and asks for another.
@@ -81,6 +113,7 @@ fn no_wake_is_lost_between_shards() {
     const MEMBERS: usize = 64;
     const HOPS: usize = 300;
     let runtime = Runtime::start_sharded(WORKERS).unwrap();
+    let _moving = keep_moving(&runtime);
     let (tasks, (arrived, arrivals)) = (runtime.host().tasks, channel());
     let (senders, receivers): (Vec<_>, Vec<_>) = (0..MEMBERS).map(|_| mpsc::channel::<usize>(MEMBERS)).unzip();
     for (number, mut tokens) in receivers.into_iter().enumerate() {
@@ -159,14 +192,15 @@ fn sockets_and_timers_of_members_do_not_need_the_main_runtime() {
 }
 
 #[test]
-fn connections_are_served_while_two_threads_of_each_shard_wait_for_a_disk() {
+fn connections_are_served_while_two_threads_of_a_shard_wait_for_a_disk() {
     let runtime = Runtime::start_sharded(WORKERS).unwrap();
     let (host, is_freed, (blocked, blocks)) = (runtime.host(), Arc::<AtomicBool>::default(), channel());
     let mut clients = echoes(&host, 2 * SHARDS);
-    for crew in runtime.shards.iter().flat_map(|shards| &shards.crews).flat_map(|crew| [crew, crew]) {
-        crew.join(Box::pin(block(is_freed.clone(), blocked.clone())));
+    for _ in 0..2 {
+        // The member with the number 0 is in the first shard, however many are in use.
+        Member::join(runtime.shards.clone().unwrap(), 0, Box::pin(block(is_freed.clone(), blocked.clone())));
     }
-    (0..2 * SHARDS).for_each(|_| blocks.recv_timeout(PATIENCE).unwrap());
+    (0..2).for_each(|_| blocks.recv_timeout(PATIENCE).unwrap());
     let responded = thread::spawn(move || all_respond(&mut clients)).join();
     is_freed.store(true, Ordering::SeqCst);
     responded.unwrap();
