@@ -3,6 +3,8 @@
 //! The index is a cache of the table's files. It reads the keys of each file that it does not know, whether a merge, a
 //! former owner or another program has written it. An entry whose row is deleted, or whose file has left, counts as none.
 
+mod runs;
+
 use super::deletes::Deletes;
 use super::reader::Reader;
 use super::state::Table;
@@ -10,27 +12,29 @@ use crate::columns::{Batch, KEY, PARTITION, TIMESTAMP};
 use crate::error::TableError;
 use crate::format::manifest::{Content, DataFile};
 use crate::records::KeyFields;
-use fjall::config::PartitioningPolicy;
-use fjall::{Database, Keyspace, KeyspaceCreateOptions};
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use ottla_host::CollectTree;
 use parking_lot::Mutex;
+use runs::{RunWriter, Runs, VALUE_BYTES, Value};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-const CACHE_BYTES: u64 = 16 << 20;
+/// So many times the keys in memory are merged on disk before other tasks get the thread.
+const SPILLS_AT_ONCE: usize = 4;
 
-/// The disk under the indexes of a process. It is opened when the first one has outgrown its memory.
+/// The disk under the indexes of a process. It is used when the first one has outgrown its memory.
 pub(crate) struct Indexes {
-    directory: PathBuf,
+    /// It exists only while a file is made. Lock order: a leaf.
+    directory: Mutex<PathBuf>,
     /// The most keys that one index has in memory. All together have less than twice as many.
     keys_max: usize,
     /// Each index with keys has a reference.
     seats: Arc<()>,
-    database: Mutex<Option<Database>>,
-    keyspaces: AtomicU64,
+    files: AtomicU64,
 }
 
 /// Where and when a record was written.
@@ -64,19 +68,7 @@ pub(super) struct Index {
     key_fields: Arc<KeyFields>,
     seat: Option<Arc<()>>,
     memory: HashMap<u128, Slot>,
-    disk: Option<Disk>,
-}
-
-struct Disk {
-    database: Database,
-    keyspace: Keyspace,
-}
-
-/// Filters and indexes are read in pieces. A whole one outgrows a shard of the cache, and each lookup then reads it again.
-fn options() -> KeyspaceCreateOptions {
-    KeyspaceCreateOptions::default()
-        .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
-        .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+    disk: Runs,
 }
 
 impl Origin {
@@ -89,46 +81,36 @@ impl Origin {
 impl Indexes {
     /// What an earlier process has left in `directory` is deleted at the first use.
     pub(crate) fn new(directory: PathBuf, keys_max: usize) -> Indexes {
-        Indexes { directory, keys_max, seats: Arc::default(), database: Mutex::default(), keyspaces: AtomicU64::new(0) }
+        Indexes { directory: directory.into(), keys_max, seats: Arc::default(), files: AtomicU64::new(0) }
     }
 
-    fn new_disk(&self) -> fjall::Result<Disk> {
-        let mut opened = self.database.lock();
-        let database = match opened.clone() {
-            Some(database) => database,
-            None => {
-                // If this fails, the new keyspaces are cleared below.
-                let _ = std::fs::remove_dir_all(&self.directory);
-                let builder =
-                    Database::builder(&self.directory).temporary(true).cache_size(CACHE_BYTES).worker_threads(1);
-                opened.insert(builder.open()?).clone()
-            }
-        };
-        let name = self.keyspaces.fetch_add(1, Ordering::Relaxed).to_string();
-        let keyspace = database.keyspace(&name, options)?;
-        keyspace.clear()?;
-        Ok(Disk { database, keyspace })
+    fn merged_at_once(&self) -> usize {
+        self.keys_max.max(1).saturating_mul(SPILLS_AT_ONCE)
     }
 
-    fn failure(&self, error: &fjall::Error) -> TableError {
-        *self.database.lock() = None;
-        let directory = self.directory.display();
+    /// Returns a file whose name is removed already.
+    fn new_file(&self) -> io::Result<File> {
+        let directory = self.directory.lock();
+        std::fs::create_dir_all(&*directory)?;
+        let path = directory.join(format!("run-{}", self.files.fetch_add(1, Ordering::Relaxed)));
+        let file = File::create_new(&path)?;
+        std::fs::remove_dir_all(&*directory).map(|()| file)
+    }
+
+    fn failure(&self, error: &io::Error) -> TableError {
+        let directory = self.directory.lock().display().to_string();
         TableError::Unavailable(format!("the index in {directory} fails: {error}; check ottla.lake.state.dir"))
     }
 }
 
-impl Drop for Disk {
-    fn drop(&mut self) {
-        // The directory is deleted at the next start in any case.
-        let _ = self.database.delete_keyspace(self.keyspace.clone());
-    }
-}
-
 impl Slot {
-    fn to_bytes(self) -> Vec<u8> {
-        let Slot { file, row, origin } = self;
-        [&file.to_le_bytes()[..], &row.to_le_bytes(), &origin.partition.to_le_bytes(), &origin.timestamp.to_le_bytes()]
-            .concat()
+    fn to_bytes(self) -> Value {
+        let mut bytes = [0; VALUE_BYTES];
+        bytes[..4].copy_from_slice(&self.file.to_le_bytes());
+        bytes[4..8].copy_from_slice(&self.row.to_le_bytes());
+        bytes[8..12].copy_from_slice(&self.origin.partition.to_le_bytes());
+        bytes[12..].copy_from_slice(&self.origin.timestamp.to_le_bytes());
+        bytes
     }
 
     fn parse(bytes: &[u8]) -> Option<Slot> {
@@ -146,13 +128,11 @@ impl Index {
         deletes: &Deletes,
         indexes: &Indexes,
     ) -> Result<Option<Found>, TableError> {
-        let slot = match (self.memory.get(&key), &self.disk) {
-            (Some(slot), _) => Some(*slot),
-            (None, None) => None,
-            (None, Some(disk)) => match disk.keyspace.get(key.to_be_bytes()) {
-                Ok(bytes) => bytes.and_then(|bytes| Slot::parse(&bytes)),
-                Err(error) => return Err(self.fail(indexes, &error)),
-            },
+        let slot = match self.memory.get(&key) {
+            Some(slot) => Some(*slot),
+            None => {
+                self.disk.get(key).map_err(|error| self.fail(indexes, &error))?.and_then(|bytes| Slot::parse(&bytes))
+            }
         };
         let found = slot.and_then(|slot| {
             Some(Found { file: self.files.get(&slot.file)?.clone(), row: slot.row as usize, origin: slot.origin })
@@ -160,7 +140,7 @@ impl Index {
         Ok(found.filter(|found| !deletes.has(&found.file.path, found.row)))
     }
 
-    fn fail(&mut self, indexes: &Indexes, error: &fjall::Error) -> TableError {
+    fn fail(&mut self, indexes: &Indexes, error: &io::Error) -> TableError {
         *self = Index::default();
         indexes.failure(error)
     }
@@ -188,18 +168,30 @@ impl Index {
         self.spill(indexes).map_err(|error| self.fail(indexes, &error))
     }
 
-    fn spill(&mut self, indexes: &Indexes) -> fjall::Result<()> {
-        let disk = match self.disk.take() {
-            Some(disk) => disk,
-            None => indexes.new_disk()?,
-        };
+    fn spill(&mut self, indexes: &Indexes) -> io::Result<()> {
         let mut entries: Vec<(u128, Slot)> = std::mem::take(&mut self.memory).into_iter().collect();
         entries.sort_unstable_by_key(|(key, _)| *key);
-        let mut ingestion = self.disk.insert(disk).keyspace.start_ingestion()?;
-        for (key, slot) in entries {
-            ingestion.write(key.to_be_bytes(), slot.to_bytes())?;
+        let mut writer = RunWriter::new(indexes.new_file()?);
+        entries.into_iter().try_for_each(|(key, slot)| writer.push(key, &slot.to_bytes()))?;
+        self.disk.push(writer)?;
+        // A file may be half entered now, so only `compact` knows which entries are live.
+        while let Some(merge) = self.disk.merge(indexes.merged_at_once(), || indexes.new_file())? {
+            merge.advance(usize::MAX, |_| true)?;
         }
-        ingestion.finish()
+        Ok(())
+    }
+
+    /// Does the large merges, which also drop the entries of files that have left the table.
+    async fn compact(&mut self, indexes: &Indexes) -> io::Result<()> {
+        let live: HashSet<u32> = self.files.keys().copied().collect();
+        let is_live = |bytes: &Value| Slot::parse(bytes).is_some_and(|slot| live.contains(&slot.file));
+        while let Some(mut merge) = self.disk.merge(usize::MAX, || indexes.new_file())? {
+            while let Some(rest) = merge.advance(indexes.merged_at_once(), is_live)? {
+                merge = rest;
+                tokio::task::yield_now().await;
+            }
+        }
+        Ok(())
     }
 
     /// Notes that the entries are those of the table's present snapshot.
@@ -220,13 +212,16 @@ impl Index {
         let layout = Arc::new(table.layout.only(&[PARTITION, TIMESTAMP, KEY]));
         let new: Vec<&Arc<DataFile>> =
             table.files(Content::Rows).map(|entry| &entry.file).filter(|file| !known.contains(&file.path)).collect();
+        let indexes = &table.context.indexes;
+        self.compact(indexes).await.map_err(|error| self.fail(indexes, &error))?;
         for file in new {
             let reader = Reader::open(table.folder(), file).await?;
             // The file counts as known only when all its keys are entered.
             self.last_number += 1;
             let is_live = |row: usize| !deletes.has(&file.path, row);
-            reader.scan(&layout, |first, batch| self.enter(batch, first, is_live, &table.context.indexes)).await?;
+            reader.scan(&layout, |first, batch| self.enter(batch, first, is_live, indexes)).await?;
             self.files.insert(self.last_number, file.clone());
+            self.compact(indexes).await.map_err(|error| self.fail(indexes, &error))?;
         }
         Ok(())
     }
