@@ -9,6 +9,17 @@ use std::io::Write;
 
 pub(super) type Written = Result<(), BadRecord>;
 
+/// The bytes that begin an escaped letter. Most strings are too short for vector instructions, so a table is faster.
+static IS_ESCAPED: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = 0;
+    while byte < table.len() {
+        table[byte] = matches!(byte as u8, ..0x20 | b'"' | b'\\' | 0xf0..);
+        byte += 1;
+    }
+    table
+};
+
 impl Format {
     /// Appends the JSON of `value` to `out`.
     pub(crate) fn write(self, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Written {
@@ -47,11 +58,8 @@ impl Format {
         let is_replaced = matches!(value, Value::Null) && (self.uses_defaults || !schema.is_optional);
         match if is_replaced { &schema.default } else { value } {
             Value::Null if schema.is_optional => Ok(value),
-            Value::Null => Err(BadRecord("null value for field that is required and has no default value".into())),
-            value if schema.fits(value) => Ok(value),
-            value => {
-                Err(BadRecord(format!("the {} does not follow its {} schema", value.type_name(), schema.kind.name())))
-            }
+            value if !matches!(value, Value::Null) && schema.fits(value) => Ok(value),
+            value => Err(misfit(schema, value)),
         }
     }
 
@@ -81,6 +89,14 @@ impl Format {
             list(*b"[]", [(keys, key), (values, value)], out, |(schema, part), out| self.write(schema, part, out))
         })
     }
+}
+
+#[cold]
+fn misfit(schema: &Schema, value: &Value) -> BadRecord {
+    if matches!(value, Value::Null) {
+        return BadRecord("null value for field that is required and has no default value".into());
+    }
+    BadRecord(format!("the {} does not follow its {} schema", value.type_name(), schema.kind.name()))
 }
 
 /// Writes items with commas between them and brackets around them.
@@ -113,8 +129,7 @@ pub(super) fn plain(value: impl Display, out: &mut Vec<u8>) {
 /// Writes a string with Jackson's escapes: capital hex digits, and surrogate pairs above U+FFFF.
 pub(crate) fn string(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
-    // Without an early exit, the compiler checks many bytes at once.
-    let has_escapes = text.bytes().fold(false, |found, byte| found | matches!(byte, ..0x20 | b'"' | b'\\' | 0xf0..));
+    let has_escapes = text.bytes().fold(false, |found, byte| found | IS_ESCAPED[usize::from(byte)]);
     if has_escapes {
         text.chars().for_each(|letter| escape(letter, out));
     } else {
