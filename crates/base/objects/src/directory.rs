@@ -15,6 +15,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
+use std::time::Duration;
 use twox_hash::XxHash3_64;
 
 /// The folder of files that are being written.
@@ -23,6 +24,9 @@ const PARTIAL: &str = ".partial";
 const ABANDONED_MS: i64 = 24 * 3_600_000;
 /// The file that `Disk::lock_dir` locks.
 const LOCK: &str = ".lock";
+/// How long and how often a put tries to get that lock.
+const LOCKED_MAX: Duration = Duration::from_secs(2);
+const LOCK_RETRY: Duration = Duration::from_millis(10);
 /// The thread of all changes. Its order lets a deletion follow the abandoned put that precedes it.
 const WRITER: &str = "objects-write";
 /// The threads of reads. A file system on the network needs several requests in flight.
@@ -99,14 +103,21 @@ impl Directory {
             let file = file.clone();
             self.run(WRITER, move |_| append(&*file, &part, at)).await?;
         }
-        let path = partial.path.clone();
-        let key = key.clone();
-        let finish = move |root: &Root| {
-            file.sync()?;
-            drop_pages(&*file, 0..size);
-            root.publish(&path, &key, how)
-        };
-        self.run(WRITER, finish).await
+        self.run(WRITER, move |_| file.sync().map(|()| drop_pages(&*file, 0..size))).await?;
+        self.publish(&partial.path, key, how).await
+    }
+
+    /// Waits while another process creates an object, because all creations of a directory share one lock.
+    async fn publish(&self, partial: &Path, key: &Key, how: Put) -> Result<(), StoreError> {
+        let deadline = self.host.clock.monotonic() + LOCKED_MAX;
+        loop {
+            let path = partial.to_owned();
+            let key = key.clone();
+            match self.run(WRITER, move |root| root.publish(&path, &key, how)).await {
+                Err(StoreError::Busy) if self.host.clock.monotonic() < deadline => self.host.sleep(LOCK_RETRY).await,
+                outcome => return outcome,
+            }
+        }
     }
 }
 
