@@ -30,7 +30,7 @@ jobs:
       - name: Install the tools for packages and images
         run: |
           apt-get update -q
-          apt-get install -qy rpm bash-static busybox-static ca-certificates tzdata zstd maven openjdk-17-jdk-headless
+          apt-get install -qy rpm python3 bash-static busybox-static ca-certificates tzdata zstd maven openjdk-17-jdk-headless
           git config --global --add safe.directory "$PWD"
       - run: cargo xtask package
       - run: cargo xtask image

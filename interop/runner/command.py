@@ -14,7 +14,7 @@ import traceback
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, packages, processes, promises, quick,
                registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
-               streams_random, tier, tools, transactions, typed)
+               streams_random, strimzi, tier, tools, transactions, typed)
 from .certificates import run as run_certificates
 from .console import figures as console_figures
 from .console import releases as console_releases
@@ -24,6 +24,7 @@ from .console import scale as console_scale
 from .growing import run as growing
 from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
+from .packages import temporary
 from .programs import BUILDS, bench, prebuilt
 from .servers import Node
 from .tally import Tally
@@ -192,6 +193,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "readme-picture": picture.run,
     "golden": _golden_lane,
     "packages": packages.run,
+    "temporary": temporary.run,
+    "temporary-short": temporary.run_short,
+    "temporary-figures": temporary.run_figures,
     "promises": lambda _options, _folder, tally: promises.run(tally),
     "streams-groups": streams_groups.run,
     "streams-groups-figures": streams_groups.run_figures,
@@ -228,6 +232,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "monitoring": monitoring.run,
     "monitoring-short": _part(monitoring.run, "rules"),
     "image": image.run,
+    "strimzi": strimzi.run,
     "image-short": image.run_short,
     "image-figures": image.run_figures,
     "kill9": _kill9_lane,
@@ -252,7 +257,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
-GATE = ["answers", "backups-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
+GATE = ["answers", "backups-short", "temporary-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
         "lake-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
         "promises", "kill9", "stored", "monitoring-short", "book"]
 

@@ -12,7 +12,9 @@ cargo xtask generate              Rust of every message from the definitions
 cargo xtask docs                  the generated parts of docs/reference
 cargo xtask java [--check]        the jar that runs Java plug-ins, from its source
 cargo xtask package [--binary PATH] [--out DIRECTORY]
-                                  the tar.gz, the deb and the rpm, in target/package
+                                  the tar.gz, the deb, the rpm, the wheel and the npm package, in target/package
+cargo xtask test-packages [--binary PATH] [--out DIRECTORY]
+                                  only the wheel and the npm package
 cargo xtask image [--java] [--binary PATH] [--out DIRECTORY]
                                   the container image, or its variant with Java, in target/package
 cargo xtask soak                  the heavy suites in full size, kept in target/soak.md";
@@ -45,6 +47,7 @@ fn main() -> ExitCode {
         ["java", "--check"] => java::check(root),
         ["image", options @ ..] => image::image(root, options),
         ["package", options @ ..] => package::package(root, options),
+        ["test-packages", options @ ..] => package::test_packages(root, options),
         ["soak"] => soak::soak(root).map(|count| format!("{count} suites passed, kept in target/soak.md")),
         _ => Err(USAGE.to_owned()),
     };

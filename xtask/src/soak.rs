@@ -78,6 +78,7 @@ const SUITES: &[(&str, &str)] = &[
          (cd $other; CARGO_TARGET_DIR=$other/target cargo xtask package); \
          cmp target/package/SHA256SUMS $other/target/package/SHA256SUMS; rm -rf $other",
     ),
+    ("Figures of temporary clusters", "interop/run temporary-figures"),
     ("Figures of tiered storage", "interop/run tier-figures --megabytes 2000"),
     ("Tiered storage: 100 kills", "interop/run tier-kills --rounds 100"),
     ("Tiered storage: 100 kills on MinIO", "interop/run tier-kills --only minio --rounds 100"),

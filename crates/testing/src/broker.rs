@@ -13,11 +13,15 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 
-/// Settings that differ from Kafka's defaults, because those only delay tests. Settings of the test come on top.
-const SETTINGS: [(&str, &str); 6] = [
+/// Settings of a broker in the process of a test.
+const SETTINGS: [(&str, &str); 2] = [
     // A clock that is moved ahead closes no connection.
     ("connections.max.idle.ms", "-1"),
     ("ottla.http.listener", ""),
+];
+
+/// Settings that differ from Kafka's defaults, because those only delay tests. Settings of the test come on top.
+pub const WITHOUT_DELAYS: [(&str, &str); 4] = [
     // A group does not wait for more members than the test has.
     ("group.initial.rebalance.delay.ms", "0"),
     ("offsets.topic.num.partitions", "4"),
@@ -95,7 +99,7 @@ impl Broker {
     }
 
     async fn scripted(settings: &[(&str, &str)], script: Script) -> Broker {
-        let all = SETTINGS.iter().chain(settings);
+        let all = SETTINGS.iter().chain(&WITHOUT_DELAYS).chain(settings);
         let settings = all.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         let dir = tempfile::tempdir().expect("a temporary directory can be made");
         let (address, ahead, state) = (String::new(), Ahead::default(), State::Stopped(dir));
@@ -186,7 +190,7 @@ impl Broker {
         let (ended, stopped) = oneshot::channel();
         let run = move || {
             let settings: Vec<_> = settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-            let node = match Node::open(dir, &settings, |host| net::scripted(ahead.moved(host), script)) {
+            let node = match Node::open(dir, &settings, |host| net::scripted(ahead.moved(host), script, None)) {
                 Ok(node) => node,
                 // If the test has gone, it needs no answer.
                 Err(error) => return drop(started.send(Err(error.to_string()))),

@@ -19,6 +19,8 @@ mod node;
 mod refusal;
 mod release;
 mod script;
+#[doc(hidden)]
+pub mod temporary;
 
 pub use broker::Broker;
 pub use node::Node;

@@ -14,11 +14,12 @@ use std::task::{Context, Poll, ready};
 /// Room made for requests when the broker's buffer has none.
 const READ_ROOM: usize = 16 * 1024;
 
-/// A host like `host` whose connections follow `script`.
-pub(crate) fn scripted(host: Host, script: Script) -> Host {
+/// A host like `host` whose connections follow `script`: those to `only_port`, or else all.
+pub(crate) fn scripted(host: Host, script: Script, only_port: Option<u16>) -> Host {
     let net = Arc::new(ScriptedNet {
         net: host.net,
         script,
+        only_port,
         time: Time { clock: host.clock.clone(), tasks: host.tasks.clone() },
     });
     Host { net, ..host }
@@ -27,6 +28,7 @@ pub(crate) fn scripted(host: Host, script: Script) -> Host {
 struct ScriptedNet {
     net: Arc<dyn Net>,
     script: Script,
+    only_port: Option<u16>,
     time: Time,
 }
 
@@ -44,6 +46,9 @@ impl Net for ScriptedNet {
 
     fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn BoundPort>> {
         let port = self.net.bind(address)?;
+        if self.only_port.is_some_and(|only| only != address.port()) {
+            return Ok(port);
+        }
         Ok(Box::new(ScriptedPort { port, script: self.script.clone(), time: self.time.clone() }))
     }
 

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 /// What happens to a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Trick {
+pub enum Trick {
     /// It fails with this code and has no effect.
     Refuse(ErrorCode),
     /// It fails with this code for one partition, which it does not change.
@@ -29,9 +29,11 @@ pub(crate) enum Trick {
 
 /// A partition of a topic.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Place {
-    pub(crate) topic: String,
-    pub(crate) partition: i32,
+pub struct Place {
+    /// The name of the topic.
+    pub topic: String,
+    /// The index of the partition.
+    pub partition: i32,
 }
 
 /// A trick that the next requests of an API meet.

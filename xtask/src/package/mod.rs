@@ -1,13 +1,18 @@
-//! `cargo xtask package`: the tar.gz, the deb and the rpm, with checksums and licences. Two builds of a commit are equal.
+//! `cargo xtask package`: the tar.gz, the deb, the rpm, the wheel and the npm package, with checksums and licences.
+//! Two builds of a commit are equal.
 
 pub(crate) mod archive;
 pub(crate) mod binary;
+mod for_tests;
 mod formats;
 pub(crate) mod licences;
 mod manual;
 pub(crate) mod shell;
 
+pub use for_tests::test_packages;
+
 use binary::Program;
+use for_tests::Contents;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -50,6 +55,11 @@ impl Options {
         }
         Ok(options)
     }
+
+    /// Returns the level of compression.
+    fn level(&self) -> u8 {
+        if self.binary.is_some() { 1 } else { 9 }
+    }
 }
 
 impl Release<'_> {
@@ -63,21 +73,25 @@ impl Release<'_> {
 pub fn package(root: &Path, words: &[&str]) -> Result<String, String> {
     let options = Options::parse(root, words)?;
     // A missing program must not show up only after the long build.
-    for program in ["objcopy", "dpkg-deb", "rpmbuild"] {
+    for program in ["objcopy", "dpkg-deb", "rpmbuild", "python3"] {
         shell::run(Command::new(program).arg("--version"))?;
     }
     let (epoch, licences) = (archive::epoch(root)?, licences::text(root)?);
-    let level = if options.binary.is_some() { 1 } else { 9 };
+    let level = options.level();
     let work = options.out.join("package.partial");
     shell::remove(&work)?;
     let program = binary::program(root, options.binary.as_deref(), &work)?;
     let manual = manual::page(root, &program.stripped)?;
+    let contents =
+        Contents { root, options: &options, work: &work, program: &program.stripped, licences: &licences, epoch };
+    let wheel = contents.wheel()?;
+    let npm = contents.npm()?;
     let release = Release { root, out: options.out, work, program, manual, licences, epoch, level };
     let (debug, list) = (release.out.join(format!("{}.debug", Release::name())), release.out.join("licences.txt"));
     shell::copy(&release.program.debug, &debug, 0o644)?;
     shell::write(&list, &release.licences, 0o644)?;
     let tree = release.system_tree()?;
-    let files = [release.tarball()?, release.rpm(&tree)?, release.deb(&tree)?, debug, list];
+    let files = [release.tarball()?, release.rpm(&tree)?, release.deb(&tree)?, wheel, npm, debug, list];
     let names = files.iter().filter_map(|file| file.file_name());
     let sums = shell::run(Command::new("sha256sum").args(names).current_dir(&release.out))?;
     shell::write(&release.out.join("SHA256SUMS"), &sums, 0o644)?;

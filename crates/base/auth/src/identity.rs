@@ -6,4 +6,4 @@ mod token;
 
 pub use keys::KeySet;
 pub use provider::{Pace, Provider};
-pub use token::{Expected, Signature, check, key_id, unchecked_claims};
+pub use token::{Expected, Signature, Verified, check, key_id, unchecked_claims, verify};

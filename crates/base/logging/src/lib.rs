@@ -24,9 +24,8 @@ pub enum Format {
 
 /// Starts logging for the rest of the process, at `level` unless the environment says otherwise. Returns the levels of
 /// the root and of `parts`, which are names of crates.
-pub fn start(format: Format, level: &str, parts: &'static [&'static str]) -> Arc<dyn Loggers> {
-    let given = std::env::var(LEVELS).ok().filter(|text| EnvFilter::try_new(text).is_ok());
-    let levels = Levels { at_start: given.unwrap_or_else(|| level.to_owned()), changed: BTreeMap::new() };
+pub fn start(format: Format, level: &str, parts: &'static [&'static str]) -> Arc<ProcessLog> {
+    let levels = Levels { at_start: unless_overridden(level), changed: BTreeMap::new() };
     // Where nobody reads standard error any more, lines are lost and the program goes on.
     let lines = tracing_subscriber::fmt()
         .with_env_filter(levels.filter())
@@ -50,6 +49,11 @@ pub fn start(format: Format, level: &str, parts: &'static [&'static str]) -> Arc
     Arc::new(ProcessLog { levels: Mutex::new(levels), reload, parts })
 }
 
+/// Returns the levels of the environment if it has any, or else the program's own.
+fn unless_overridden(levels: &str) -> String {
+    std::env::var(LEVELS).ok().filter(|text| EnvFilter::try_new(text).is_ok()).unwrap_or_else(|| levels.to_owned())
+}
+
 /// Whether the user wants no colours anywhere (<https://no-color.org>).
 fn is_plain() -> bool {
     std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty())
@@ -59,7 +63,7 @@ fn is_plain() -> bool {
 type Reload = Box<dyn Fn(EnvFilter) -> bool + Send + Sync>;
 
 /// The log of this process.
-struct ProcessLog {
+pub struct ProcessLog {
     /// A leaf of the lock order.
     levels: Mutex<Levels>,
     reload: Reload,
@@ -101,6 +105,15 @@ impl Levels {
         let target = if name == ROOT { "" } else { name };
         let found = levels.iter().find(|(level, _)| targets.would_enable(target, level));
         found.map_or(LogLevel::Fatal, |(_, level)| *level)
+    }
+}
+
+impl ProcessLog {
+    /// Replaces the levels that [`start`] was given. Levels that were set on request stay.
+    pub fn replace_levels(&self, directives: &str) {
+        let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        levels.at_start = unless_overridden(directives);
+        (self.reload)(levels.filter());
     }
 }
 

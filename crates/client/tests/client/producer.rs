@@ -213,7 +213,7 @@ async fn work_is_done_exactly_once_although_steps_fail() {
     assert_eq!(committed(&client, "invoices", 100).await, expected);
 }
 
-/// The example of `docs/develop/client.md`.
+/// The example of `docs/develop/testing.md`.
 #[tokio::test]
 async fn greeting_is_written_although_the_leader_moves() {
     let broker = Broker::start().await;

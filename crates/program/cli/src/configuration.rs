@@ -1,9 +1,11 @@
 //! A broker's configuration from a properties file with overrides.
 
+pub(crate) mod kubernetes;
+
 use crate::failure::{Failure, While};
 use crate::properties;
 use ottla_host::java::SystemProperties;
-use ottla_host::properties::providers::{self, Resolved};
+use ottla_host::properties::providers::{Providers, Resolved};
 use ottla_metadata::settings::{BrokerConfig, broker};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -58,5 +60,7 @@ pub(crate) fn checked(settings: &BTreeMap<String, String>) -> Result<BrokerConfi
 pub(crate) fn resolved(settings: &BTreeMap<String, String>) -> Result<Resolved, Failure> {
     let allowed = SystemProperties::of_environment().check_providers(|name| settings.get(name).map(String::as_str));
     allowed.map_err(|error| Failure::new(error.to_string()))?;
-    providers::resolve(settings, ottla_java::pattern::matches).map_err(|error| Failure::new(error.to_string()))
+    let providers = Providers::with_foreign(settings, ottla_java::pattern::matches).map_err(Failure::of)?;
+    let fetched = kubernetes::texts(&providers, settings).map_err(Failure::of)?;
+    providers.resolve_with(settings, &fetched).map_err(Failure::of)
 }

@@ -76,5 +76,6 @@ fn started(line: Vec<OsString>) -> Option<Started> {
 
 /// A process with several nodes is no broker: it starts a process for each, and ends when the last of them has stopped.
 fn quickly(quick: QuickStart) -> Option<Started> {
-    (quick.nodes == 1).then_some(Started::Quickly(quick))
+    // A temporary broker belongs to its test.
+    (quick.nodes == 1 && !quick.temporary).then_some(Started::Quickly(quick))
 }

@@ -32,8 +32,24 @@ pub enum Signature {
     Absent,
 }
 
+/// A token whose signature, times, issuer and audience are as expected.
+pub struct Verified {
+    /// Its payload, a JSON object.
+    pub claims: Map<String, Value>,
+    /// When it expires, in milliseconds since the epoch.
+    pub expires_ms: i64,
+}
+
 /// Returns a token's bearer, or why the token is invalid.
 pub fn check(token: &str, keys: &KeySet, expected: &Expected, now: WallClock) -> Result<Bearer, String> {
+    let Verified { claims, expires_ms } = verify(token, keys, expected, now)?;
+    let user = claims.get(&expected.subject).and_then(Value::as_str).map(str::trim).filter(|user| !user.is_empty());
+    let user = user.ok_or_else(|| wrong(&claims, &expected.subject, "a user name"))?;
+    Ok(Bearer { user: user.to_owned(), expires_ms })
+}
+
+/// Like [`check`], for a caller that has its own rules for the name of the user.
+pub fn verify(token: &str, keys: &KeySet, expected: &Expected, now: WallClock) -> Result<Verified, String> {
     let parts: Vec<&str> = token.split('.').collect();
     let [header, claims, signature] = parts[..] else { return Err("it does not have three parts".to_owned()) };
     let named = object(header, "header")?;
@@ -51,7 +67,8 @@ pub fn check(token: &str, keys: &KeySet, expected: &Expected, now: WallClock) ->
         Signature::Absent if algorithm == "none" && signature.is_empty() => {}
         Signature::Absent => return Err("it is signed, and only unsigned tokens are expected here".to_owned()),
     }
-    check_claims(&object(claims, "payload")?, expected, now)
+    let claims = object(claims, "payload")?;
+    Ok(Verified { expires_ms: check_claims(&claims, expected, now)?, claims })
 }
 
 /// Returns the signing key id from a token's header.
@@ -70,7 +87,8 @@ fn object(part: &str, what: &str) -> Result<Map<String, Value>, String> {
     serde_json::from_slice(&bytes).map_err(|_| format!("its {what} is no JSON object"))
 }
 
-fn check_claims(claims: &Map<String, Value>, expected: &Expected, now: WallClock) -> Result<Bearer, String> {
+/// Returns when the token expires.
+fn check_claims(claims: &Map<String, Value>, expected: &Expected, now: WallClock) -> Result<i64, String> {
     let now_s = now.0 / 1000;
     let expires_ms = time(claims, "exp")?.ok_or_else(|| wrong(claims, "exp", "a time"))?;
     if now.0.saturating_sub(expected.skew_ms) >= expires_ms {
@@ -97,9 +115,7 @@ fn check_claims(claims: &Map<String, Value>, expected: &Expected, now: WallClock
     if !expected.audiences.is_empty() && !is_for_us {
         return Err(wrong(claims, "aud", format_args!("one of {:?}", expected.audiences)));
     }
-    let user = claims.get(&expected.subject).and_then(Value::as_str).map(str::trim).filter(|user| !user.is_empty());
-    let user = user.ok_or_else(|| wrong(claims, &expected.subject, "a user name"))?;
-    Ok(Bearer { user: user.to_owned(), expires_ms })
+    Ok(expires_ms)
 }
 
 /// Describes a claim for the log. JSON escapes line breaks, so a client cannot forge lines.

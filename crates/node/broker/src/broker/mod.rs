@@ -4,6 +4,9 @@ mod accept;
 mod bounds;
 mod dirs;
 mod observed;
+mod progress;
+
+pub use progress::{Stage, StartProgress};
 
 use crate::api::context::RequestContext;
 use crate::api::own::Own;
@@ -130,7 +133,16 @@ impl Broker {
     /// Listeners of the controller serve from the moment the quorum runs: other nodes may need this one to find a leader.
     /// The other listeners refuse connections until the broker serves, so that clients turn to another broker at once.
     pub async fn start(host: Host, config: BrokerConfig) -> Result<Broker, StartError> {
-        Broker::start_over(host, config, None).await
+        Broker::start_watched(host, config, &StartProgress::default()).await
+    }
+
+    /// Like [`Broker::start`], and shows in `progress` how far it has come.
+    pub async fn start_watched(
+        host: Host,
+        config: BrokerConfig,
+        progress: &StartProgress,
+    ) -> Result<Broker, StartError> {
+        Broker::start_over(host, config, None, progress).await
     }
 
     /// Like [`Broker::start`], but tiered storage uses `store` in place of the configured one.
@@ -139,13 +151,14 @@ impl Broker {
         config: BrokerConfig,
         store: Arc<dyn Store>,
     ) -> Result<Broker, StartError> {
-        Broker::start_over(host, config, Some(store)).await
+        Broker::start_over(host, config, Some(store), &StartProgress::default()).await
     }
 
     async fn start_over(
         host: Host,
         mut config: BrokerConfig,
         store: Option<Arc<dyn Store>>,
+        progress: &StartProgress,
     ) -> Result<Broker, StartError> {
         add_system_properties(&mut config, &SystemProperties::of_environment()).map_err(SecurityError::Java)?;
         let config = Arc::new(config);
@@ -192,6 +205,7 @@ impl Broker {
         };
         let (controllers, clients) = sockets.into_iter().partition(|bound| bound.kind == ListenerKind::Controller);
         broker.accept(controllers)?;
+        progress.follow(&broker.storage, &broker.shown);
         broker.open_http(&config).await?;
         let joined = tokio::select! {
             biased;
@@ -207,6 +221,7 @@ impl Broker {
         if config.roles.broker {
             let own_client = broker.own_client_settings();
             broker.tasks.extend(mirror::start(&broker.server.cx.cluster, &broker.storage, own_client));
+            broker.tasks.extend(broker.server.cx.access.quotas.watch_volumes());
         }
         broker.shown.accepting.store(true, Ordering::SeqCst);
         Ok(broker)

@@ -60,7 +60,7 @@ impl Broker {
             metrics::reserves::collect(&server.host.reserves, limits, scrape);
         }));
         self.show_gathered();
-        let task = http::serve(self.server.host.clone(), socket, self.shown.clone());
+        let task = http::serve(self.server.host.clone(), socket, self.shown.clone(), self.server.cx.config.clone());
         self.tasks.push(self.server.host.tasks.spawn("http", Box::pin(task)));
         Ok(())
     }

@@ -4,6 +4,7 @@ mod spelling;
 
 use ottla_host::net::Listener;
 use ottla_host::{BoxFuture, Host, metric};
+use ottla_metadata::BrokerConfig;
 use ottla_net::http::{Handler, Method, Query, Request, Response, Server, StatusCode, response};
 use spelling::Spelling;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -37,13 +38,16 @@ impl Shown {
 }
 
 /// Serves the port for as long as the task runs.
-pub(crate) async fn serve(host: Host, socket: Box<dyn Listener>, shown: Arc<Shown>) {
-    Server::new(&host).admits_guests().serve(socket, Arc::new(Port { host, shown })).await;
+pub(crate) async fn serve(host: Host, socket: Box<dyn Listener>, shown: Arc<Shown>, config: Arc<BrokerConfig>) {
+    let usual = config.has_strimzi_reporter().then_some(Spelling::Reporter);
+    Server::new(&host).admits_guests().serve(socket, Arc::new(Port { host, shown, usual })).await;
 }
 
 struct Port {
     host: Host,
     shown: Arc<Shown>,
+    /// Applies if a scrape names none.
+    usual: Option<Spelling>,
 }
 
 impl Port {
@@ -52,7 +56,7 @@ impl Port {
             prepare().await;
         }
         let text = self.shown.metrics.text(self.host.clock.monotonic());
-        spelling.map(|spelling| spelling.rewrite(&text)).unwrap_or(text)
+        spelling.or(self.usual).map(|spelling| spelling.rewrite(&text)).unwrap_or(text)
     }
 }
 

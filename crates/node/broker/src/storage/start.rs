@@ -13,6 +13,7 @@ use ottla_log::dir::boot::LastEnd;
 use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::internal::is_internal_topic;
 use ottla_metadata::{Image, Topic};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 impl Storage {
@@ -53,6 +54,17 @@ impl Storage {
     /// Returns whether every partition is open or has failed to open.
     pub(crate) fn is_open(&self) -> bool {
         self.opening.is_done()
+    }
+
+    /// Returns the directories of the logs that the image assigns to this broker, and that the start has yet to open.
+    pub(crate) fn logs_to_open(&self) -> Vec<PathBuf> {
+        if self.is_open() {
+            return Vec::new();
+        }
+        let dirs = self.dirs();
+        let found = self.found.lock();
+        let wanted = found.values().filter(|log| log.is_wanted);
+        wanted.filter_map(|log| Some(dirs.get(log.at)?.path().join(&log.dir_name))).collect()
     }
 
     /// Waits until every partition is open.

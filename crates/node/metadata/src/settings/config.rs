@@ -9,6 +9,7 @@ mod provided;
 mod quorum;
 mod quotas;
 pub mod shares;
+pub mod strimzi;
 pub mod tiering;
 mod tokens;
 pub mod transactions;
@@ -99,6 +100,8 @@ pub struct BrokerConfig {
     pub tokens: TokensConfig,
     /// The time over which the rates of client quotas are taken.
     pub quota_windows: Windows,
+    /// The settings of Strimzi's quota plug-in, if `client.quota.callback.class` names it.
+    pub static_quotas: Option<strimzi::StaticQuotas>,
     /// The same for throttled replicas.
     pub replication_windows: Windows,
     /// The same for changes of partitions.
@@ -302,14 +305,16 @@ fn known(name: &str) -> Option<&'static Setting> {
 
 /// Settings handed to plugins under a prefix mean nothing without the plugin. Those of config providers were followed before.
 fn is_plugin_config(name: &str) -> bool {
-    ["rsm.config.", "rlmm.config.", "config.providers."].iter().any(|prefix| name.starts_with(prefix))
+    ["rsm.config.", "rlmm.config.", "config.providers.", strimzi::QUOTA_CLIENT]
+        .iter()
+        .any(|prefix| name.starts_with(prefix))
 }
 
 fn check_given(setting: &'static Setting, name: &str, text: &str) -> Result<(), ConfigFault> {
     let value = setting.check(text)?;
     protections::check(setting.name, name, text)?;
     match setting.effect {
-        Effect::Refused(remedy) if !is_default(setting, &value) => {
+        Effect::Refused(remedy) if !is_default(setting, &value) && !strimzi::is_built_in(setting.name, text) => {
             let shown = if setting.kind == Kind::Password { "[hidden]" } else { text };
             Err(ConfigFault::Refused { name: name.to_owned(), value: shown.to_owned(), remedy })
         }
@@ -327,7 +332,8 @@ fn lost_plugin(setting: &'static Setting, text: &str) -> Option<String> {
     let Effect::None(why) = setting.effect else { return None };
     let names_a_class =
         setting.kind == Kind::Class || setting.name.ends_with(".class") || setting.name.ends_with(".reporters");
-    let asks = names_a_class && !is_default(setting, &setting.check(text).ok()?);
+    let asks =
+        names_a_class && !strimzi::is_built_in(setting.name, text) && !is_default(setting, &setting.check(text).ok()?);
     asks.then(|| format!("{}={text} has no effect: {why}", setting.name))
 }
 

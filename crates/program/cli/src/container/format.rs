@@ -35,12 +35,18 @@ pub(super) fn if_new(sources: &Sources<'_>, image: Image, file: &Path) -> Result
         }
     }
     let id = wanted.as_deref().unwrap_or(DEFAULT_CLUSTER_ID);
-    let mut words = ["storage", "format", "--config"].map(str::to_owned).to_vec();
-    words.extend([file.display().to_string(), format!("--cluster-id={id}")]);
+    let mut words = vec![format!("--cluster-id={id}")];
     words.extend(quorum(sources, image, &config)?);
     if image == Image::Bitnami {
         words.extend(bitnami::scram_users(sources)?.iter().map(|user| format!("--add-scram={user}")));
     }
+    run(file, words)
+}
+
+/// Runs `ottla storage format` for a properties file with these options.
+pub(super) fn run(file: &Path, options: Vec<String>) -> Result<(), Failure> {
+    let words =
+        ["storage", "format", "--config", &file.display().to_string()].map(str::to_owned).into_iter().chain(options);
     let matches = storage::Arguments::augment_args(clap::Command::new("storage")).try_get_matches_from(words);
     storage::run(
         &matches.and_then(|matches| storage::Arguments::from_arg_matches(&matches)).during(|| "format".into())?,

@@ -3,7 +3,7 @@
 use super::variables::{Variables, items};
 
 /// Kafka's packages, without `org.apache.`, and the parts of this program that do their work.
-const PACKAGES: [(&str, &str); 12] = [
+const PACKAGES: [(&str, &str); 14] = [
     ("kafka", "ottla"),
     ("kafka.server", "ottla_broker"),
     ("kafka.network", "ottla_broker::net"),
@@ -15,8 +15,13 @@ const PACKAGES: [(&str, &str); 12] = [
     ("kafka.storage", "ottla_log"),
     ("kafka.raft", "ottla_raft"),
     ("kafka.cluster", "ottla_replica"),
+    ("kafka.authorizer.logger", "kafka.authorizer.logger"),
+    ("audit", "audit"),
     ("state.change.logger", "ottla_replica"),
 ];
+
+/// The levels of this program, the most verbose first.
+pub(super) const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "off"];
 
 /// Returns the levels in the syntax of `OTTLA_LOG`, and warnings. As in Kafka, a wrong level does not stop the start.
 pub(super) fn directives(variables: &Variables) -> (String, Vec<String>) {
@@ -42,16 +47,16 @@ pub(super) fn directives(variables: &Variables) -> (String, Vec<String>) {
     (directives, warnings)
 }
 
-fn level(text: &str) -> Option<&'static str> {
+pub(super) fn level(text: &str) -> Option<&'static str> {
     match text.trim().to_lowercase().as_str() {
         "all" => Some("trace"),
         "fatal" => Some("error"),
-        text => ["trace", "debug", "info", "warn", "error", "off"].into_iter().find(|level| *level == text),
+        text => LEVELS.into_iter().find(|level| *level == text),
     }
 }
 
 /// Returns None for a logger of a single Java class or of a library.
-fn part(logger: &str) -> Option<&str> {
+pub(super) fn part(logger: &str) -> Option<&str> {
     if logger.starts_with("ottla") && logger.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_') {
         return Some(logger);
     }

@@ -9,6 +9,7 @@ mod ready;
 mod settings;
 mod single;
 mod sources;
+mod strimzi;
 mod topics;
 mod variables;
 mod zookeeper;
@@ -63,6 +64,8 @@ enum Step {
     Configure,
     /// Format new log directories and serve from /etc/kafka/kafka.properties, as Confluent's script `launch` does.
     Launch,
+    /// Format new volumes and serve from /opt/kafka/custom-config, as Strimzi's script `kafka_run.sh` does.
+    Strimzi,
 }
 
 impl Arguments {
@@ -72,6 +75,7 @@ impl Arguments {
             Step::Run => Path::new(FINAL_FILE),
             Step::Start { config } => config,
             Step::Launch => Path::new(CONFLUENT_FILE),
+            Step::Strimzi => Path::new(strimzi::SERVER_FILE),
             Step::Setup { .. } | Step::Configure => return None,
         };
         Some(ServerArguments::of_file(file, self.log_format))
@@ -96,6 +100,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         Step::Configure => configure(&usual, Image::Confluent, CONFLUENT_FILE.as_ref())?,
         Step::Launch => format::if_new(&usual, Image::Confluent, CONFLUENT_FILE.as_ref())?,
+        Step::Strimzi => return strimzi::run(&variables, arguments.log_format),
         Step::Start { .. } => {}
     }
     let Some(server) = arguments.server() else { return Ok(()) };

@@ -37,6 +37,14 @@ impl Line {
         Line { name, state: State::LeftOut(why.to_string()) }
     }
 
+    /// Returns the URL if this is the line of the server `name`, and it serves.
+    pub(super) fn url_of(&self, name: &str) -> Option<&str> {
+        match &self.state {
+            State::Serving { url, .. } => (self.name == name).then_some(url),
+            State::LeftOut(_) => None,
+        }
+    }
+
     pub(super) fn log(&self) {
         match &self.state {
             State::Serving { url, .. } => tracing::info!("{} on {url}", self.name),

@@ -1,7 +1,6 @@
 //! The log of a server, and the flag that chooses its format.
 
-use ottla_host::Loggers;
-use ottla_logging::Format;
+use ottla_logging::{Format, ProcessLog};
 use std::sync::Arc;
 
 pub(super) use ottla_logging::LEVELS;
@@ -30,6 +29,6 @@ impl From<LogFormat> for Format {
 }
 
 /// Starts logging for the rest of the process, at `level` unless the environment says otherwise. Returns its levels.
-pub(crate) fn start(format: LogFormat, level: &str) -> Arc<dyn Loggers> {
+pub(crate) fn start(format: LogFormat, level: &str) -> Arc<ProcessLog> {
     ottla_logging::start(format.into(), level, &PARTS)
 }

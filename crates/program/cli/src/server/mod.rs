@@ -23,16 +23,19 @@ mod service;
 mod stop;
 mod systemd;
 
-pub(crate) use logging::LogFormat;
+pub(crate) use logging::{LogFormat, start as start_logging};
 pub(crate) use serve::OnReady;
 pub(crate) use service::ServiceArguments;
 pub(crate) use stop::{StopArguments, stop};
 
 use crate::configuration;
 use crate::failure::{Failure, While};
+use ottla_broker::broker::StartProgress;
+use ottla_host::Loggers;
 use ottla_host::real::platform::terminate_with_parent;
 use rustix::process::{Pid, getppid};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Instant;
 
 /// Start a broker, a schema registry, a Connect worker, a REST proxy and the console for this machine.
@@ -59,6 +62,10 @@ pub(crate) struct QuickStart {
     /// Also run a small shop: orders in Avro, a stream processor, a group that lags and a queue with a dead letter.
     #[arg(long)]
     pub(crate) demo: bool,
+    /// For tests: take free ports and a temporary directory, print the addresses as one line of JSON, and clean up when
+    /// standard input closes.
+    #[arg(long, conflicts_with_all = ["listen", "data", "demo"])]
+    pub(crate) temporary: bool,
 }
 
 /// Start a broker or controller from a Kafka server.properties.
@@ -111,13 +118,24 @@ pub(crate) enum Started {
 /// Runs the broker that needs no configuration.
 pub(crate) fn quick_start(arguments: &QuickStart) -> Result<(), Failure> {
     let since = Instant::now();
+    if arguments.temporary {
+        return nodes::temporary::run(arguments);
+    }
     if arguments.nodes > 1 {
         return nodes::run(arguments, since);
     }
     let loggers = logging::start(arguments.log_format, "warn");
     let (config, beside) = beside::split(quick::settings(arguments)?)?;
     let data = Some(arguments.data.clone());
-    let start = serve::Start { since, loggers, format_if_empty: true, data, beside, on_ready: None };
+    let start = serve::Start {
+        since,
+        loggers,
+        format_if_empty: true,
+        data,
+        beside,
+        on_ready: None,
+        progress: StartProgress::default(),
+    };
     serve::serve(config, &start)
 }
 
@@ -142,7 +160,22 @@ pub(crate) fn from_file_with(
     }
     let loggers = logging::start(arguments.log_format, levels);
     let format_if_empty = arguments.format_if_empty;
-    serve::serve(config, &serve::Start { since, loggers, format_if_empty, data: None, beside, on_ready })
+    let progress = StartProgress::default();
+    serve::serve(config, &serve::Start { since, loggers, format_if_empty, data: None, beside, on_ready, progress })
+}
+
+/// Runs a broker on formatted directories, for a caller that has started the log and watches the start.
+pub(crate) fn from_settings(
+    settings: service::Settings,
+    loggers: Arc<dyn Loggers>,
+    progress: StartProgress,
+) -> Result<(), Failure> {
+    let since = Instant::now();
+    let (config, beside) = beside::split(settings)?;
+    serve::serve(
+        config,
+        &serve::Start { since, loggers, format_if_empty: false, data: None, beside, on_ready: None, progress },
+    )
 }
 
 /// Asks the system for a SIGTERM when the parent process ends, however it ends.

@@ -7,6 +7,7 @@ use super::holder::holder;
 use super::{console, health, registry, systemd};
 use crate::failure::{Failure, While};
 use crate::tools::storage;
+use ottla_broker::broker::StartProgress;
 use ottla_broker::{Broker, StartError};
 use ottla_host::real::{ProcessMetrics, Runtime, raise_file_limit, stop_signal};
 use ottla_host::{Host, Loggers};
@@ -18,7 +19,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long tasks may take to end after the broker has stopped.
-const LAST_TASKS: Duration = Duration::from_millis(500);
+pub(super) const LAST_TASKS: Duration = Duration::from_millis(500);
 
 /// Is called once, when the node with this id serves. It must not block.
 pub(crate) type OnReady = Box<dyn Fn(&Broker, BrokerId)>;
@@ -37,6 +38,8 @@ pub(super) struct Start {
     pub(super) beside: Beside,
     /// Reports the start to the user of a container.
     pub(super) on_ready: Option<OnReady>,
+    /// Shows probes how far the start has come.
+    pub(super) progress: StartProgress,
 }
 
 /// Serves until SIGTERM or Ctrl-C.
@@ -60,7 +63,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
                 tracing::info!("{name}: stopping before the node has joined its cluster");
                 return Ok(());
             }
-            started = Broker::start(host.clone(), config) => started.map_err(|error| explained(&error))?,
+            started = Broker::start_watched(host.clone(), config, &start.progress) => started.map_err(|error| explained(&error))?,
         };
         broker.add_metrics(Box::new(ProcessMetrics));
         health::add_metric(&own, &broker);

@@ -1,8 +1,11 @@
 //! Tracks recent quota usage of clients.
 
+mod strimzi;
+
 use super::Caller;
 use crate::cluster::Cluster;
 use ottla_host::striped::{Padded, spread};
+use ottla_host::tasks::TaskHandle;
 use ottla_metadata::quota::{Bucket, Limit, Limited, Rate, connection_rate, find};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -10,6 +13,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use strimzi::SharedLimits;
 
 /// Maximum number of tracked clients. Clients choose their ids, and must not be able to exhaust memory.
 const SHARERS_MAX: usize = 10_000;
@@ -24,6 +28,8 @@ type Sharer = (Limited, Option<Box<str>>, Option<Box<str>>);
 /// Usage by quota key. Lock order: each is a leaf.
 pub(crate) struct Quotas {
     cluster: Arc<Cluster>,
+    /// Replaces the quotas of users and client ids.
+    shared: Option<Arc<SharedLimits>>,
     rates: [Padded<Mutex<BTreeMap<Sharer, Usage>>>; PARTS],
     mutations: Mutex<BTreeMap<Sharer, Bucket>>,
     connections: Mutex<BTreeMap<IpAddr, Rate>>,
@@ -47,12 +53,25 @@ pub(crate) enum Mutation {
 
 impl Quotas {
     pub(super) fn new(cluster: Arc<Cluster>) -> Quotas {
-        Quotas { cluster, rates: Default::default(), mutations: Mutex::default(), connections: Mutex::default() }
+        let shared = cluster.config.static_quotas.clone().map(|settings| Arc::new(SharedLimits::new(settings)));
+        Quotas {
+            cluster,
+            shared,
+            rates: Default::default(),
+            mutations: Mutex::default(),
+            connections: Mutex::default(),
+        }
+    }
+
+    /// Starts the task of Strimzi's storage quota.
+    pub(crate) fn watch_volumes(&self) -> Option<Arc<dyn TaskHandle>> {
+        let watch = self.shared.clone()?.watch_volumes(self.cluster.clone());
+        Some(self.cluster.host.tasks.spawn("storage quota", Box::pin(watch)))
     }
 
     /// Returns whether any client may have a quota.
     pub(crate) fn exist(&self) -> bool {
-        self.cluster.image().quota_count() > 0
+        self.shared.is_some() || self.cluster.image().quota_count() > 0
     }
 
     /// Adds `amount` to the client's usage, and returns the throttle time.
@@ -62,6 +81,7 @@ impl Quotas {
         let mut rates = self.rates_of(&sharer).lock();
         let usage = slot(&mut rates, PART_SHARERS_MAX, sharer, |usage| usage.rate.is_idle(windows, now));
         let wait = usage.rate.record(windows, now, (amount, limit.per_second));
+        let wait = self.shared.as_ref().map_or(wait, |shared| shared.bounded(wait));
         // Kafka caps the throttle time of the request quota at one sample window.
         usage.throttled = if limited == Limited::RequestTime { wait.min(windows.length) } else { wait };
         usage.throttled
@@ -152,7 +172,10 @@ impl Quotas {
     /// Returns the client's limit and its quota key.
     fn limit(&self, caller: &impl Caller, client: &str, limited: Limited) -> Option<(Limit, Sharer)> {
         let user = caller.principal().name();
-        let limit = find(&self.cluster.image(), limited, user, client)?;
+        let limit = match &self.shared {
+            Some(shared) => shared.find(limited, user)?,
+            None => find(&self.cluster.image(), limited, user, client)?,
+        };
         let sharer = (limited, limit.is_per_user.then(|| user.into()), limit.is_per_client.then(|| client.into()));
         Some((limit, sharer))
     }

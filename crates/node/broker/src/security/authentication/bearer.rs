@@ -1,5 +1,8 @@
 //! Server side of OAUTHBEARER: validates an identity provider's tokens and extracts their subject (KIP-255, KIP-768).
 
+mod filter;
+mod strimzi;
+
 use super::error::SecurityError;
 use crate::cluster::Cluster;
 use ottla_auth::identity::{self, Expected, KeySet, Pace, Provider, Signature};
@@ -32,6 +35,8 @@ const KEYS_BYTES_MAX: u64 = 1 << 20;
 pub(super) struct Validator {
     expected: Expected,
     keys: Keys,
+    /// The further rules of Strimzi's handler, if the settings name that.
+    strimzi: Option<strimzi::Rules>,
 }
 
 /// Source of the keys that verify tokens.
@@ -67,7 +72,11 @@ impl Validator {
                 let reason = format!("has {REQUIRED_SCOPE}, but scopes are not checked: remove that option");
                 return Err(SecurityError::Bearer { setting: name("sasl.jaas.config"), reason });
             }
-            return Ok(Validator { expected: unsecured(module), keys: Keys::None });
+            return Ok(Validator { expected: unsecured(module), keys: Keys::None, strimzi: None });
+        }
+        if class == strimzi::HANDLER {
+            return strimzi::validator(module)
+                .map_err(|reason| SecurityError::Bearer { setting: name("sasl.jaas.config"), reason });
         }
         if !VALIDATORS.contains(&class.as_str()) {
             return Err(SecurityError::Class { setting: name(HANDLER), class, expected: VALIDATORS[0] });
@@ -104,6 +113,7 @@ impl Validator {
                 subject: setting("sasl.oauthbearer.sub.claim.name").unwrap_or_else(|| "sub".to_owned()),
             },
             keys,
+            strimzi: None,
         })
     }
 
@@ -122,7 +132,13 @@ impl Validator {
             }
             Keys::Provider(provider) => provider.keys()?,
         };
-        let checked = identity::check(token.reveal(), &keys, &self.expected, cluster.host.clock.wall());
+        let now = cluster.host.clock.wall();
+        let checked = match &self.strimzi {
+            Some(rules) => {
+                identity::verify(token.reveal(), &keys, &self.expected, now).and_then(|token| rules.bearer(&token))
+            }
+            None => identity::check(token.reveal(), &keys, &self.expected, now),
+        };
         if let (Err(_), Keys::Provider(provider)) = (&checked, &self.keys)
             && identity::key_id(token.reveal()).is_some_and(|id| !keys.has(&id))
         {

@@ -30,5 +30,15 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("replication.quota.window.size.seconds", Kind::Int, "1").valid(Valid::AtLeast(1)).low().doc("Length of each sample of replication throttles."),
     Setting::new("alter.log.dirs.replication.quota.window.size.seconds", Kind::Int, "1").valid(Valid::AtLeast(1)).low().without_effect(NO_QUOTAS),
     Setting::new("controller.quota.window.size.seconds", Kind::Int, "1").valid(Valid::AtLeast(1)).low().doc("Length of each sample of the quota for partition changes."),
-    Setting::new("client.quota.callback.class", Kind::Class, "").null().low().refused("Java callbacks cannot be loaded; remove it"),
+    Setting::new("client.quota.callback.class", Kind::Class, "").null().low().refused("Java callbacks cannot be loaded; only io.strimzi.kafka.quotas.StaticQuotaCallback is built in"),
+    // Kafka does not describe the settings of a plug-in, so those of Strimzi's callback are internal.
+    Setting::new("client.quota.callback.static.produce", Kind::Double, "").null().internal().doc("Bytes per second that all producers of a broker share."),
+    Setting::new("client.quota.callback.static.fetch", Kind::Double, "").null().internal().doc("Bytes per second that all consumers of a broker share."),
+    Setting::new("client.quota.callback.static.request", Kind::Double, "").null().internal().doc("Percent of one thread that all clients of a broker share."),
+    Setting::new("client.quota.callback.static.excluded.principal.name.list", Kind::String, "").internal().doc("Principals without a quota, such as User:a;User:b."),
+    Setting::new("client.quota.callback.static.storage.check-interval", Kind::Int, "60").valid(Valid::AtLeast(0)).internal().doc("Seconds between two checks of the free space; 0 for none."),
+    Setting::new("client.quota.callback.static.storage.per.volume.limit.min.available.bytes", Kind::Long, "").null().valid(Valid::AtLeast(0)).internal().doc("Producers are held while any volume of the cluster has at most this free space."),
+    Setting::new("client.quota.callback.static.storage.per.volume.limit.min.available.ratio", Kind::Double, "").null().valid(Valid::Fraction(0.0, 1.0)).internal().doc("Producers are held while at most this part of any volume of the cluster is free."),
+    Setting::new("client.quota.callback.static.throttle.factor.fallback", Kind::Double, "1.0").valid(Valid::Fraction(0.0, 1.0)).internal().doc("The part of their quota that producers get while the free space is unknown."),
+    Setting::new("client.quota.callback.static.throttle.factor.validity.duration", Kind::String, "PT5M").internal().doc("How long a check of the free space counts if later ones fail."),
 ];

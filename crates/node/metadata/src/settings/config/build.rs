@@ -7,6 +7,7 @@ mod quorum;
 mod selection;
 mod shares;
 mod streams;
+mod strimzi;
 mod tiering;
 mod transactions;
 
@@ -133,6 +134,7 @@ pub(super) fn build(given: &Configs, plugins: &Configs, mut warnings: Vec<String
             renewal_ms_max: read.number("delegation.token.expiry.time.ms"),
         },
         quota_windows: windows(read, "quota.window.num", "quota.window.size.seconds"),
+        static_quotas: strimzi::static_quotas(read)?,
         replication_windows: windows(read, "replication.quota.window.num", "replication.quota.window.size.seconds"),
         mutation_windows: windows(read, "controller.quota.window.num", "controller.quota.window.size.seconds"),
         groups: groups::groups(read, streams::streams_groups(read)?)?,

@@ -2,9 +2,11 @@
 
 mod part;
 mod port;
+mod reserved;
 mod running;
 mod timers;
 
+pub(super) use reserved::ReservedPorts;
 pub(super) use running::{Node, Services};
 
 use super::service::{Embedded, Settings};
@@ -36,6 +38,8 @@ pub(super) enum Quick {
 /// The servers that the settings ask for.
 pub(super) struct Beside {
     pub(super) quick: Quick,
+    pub(super) ports: UsualPorts,
+    _reserved: ReservedPorts,
     registry: Option<Embedded>,
     console: Option<Embedded>,
     rest: Option<Embedded>,
@@ -44,7 +48,22 @@ pub(super) struct Beside {
     backup: Option<BackupConfig>,
 }
 
+/// The ports of the servers whose settings name none. Port 0 is any free one.
+#[derive(Clone, Copy)]
+pub(super) struct UsualPorts {
+    pub(super) registry: u16,
+    pub(super) proxy: u16,
+    pub(super) worker: u16,
+}
+
 impl Quick {
+    fn ports(self) -> UsualPorts {
+        match self {
+            Quick::Container => UsualPorts { registry: 0, proxy: 0, worker: 0 },
+            Quick::Off | Quick::Local | Quick::Demo => UsualPorts { registry: 8081, proxy: 8082, worker: 8083 },
+        }
+    }
+
     /// Returns whether a person has started this node for this machine, and reads a banner.
     pub(super) fn is_local(self) -> bool {
         matches!(self, Quick::Local | Quick::Demo)
@@ -84,6 +103,7 @@ impl Quick {
 pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Beside), Failure> {
     let quick = Quick::take(&mut settings)?;
     quick.close_unnamed_ports(&mut settings);
+    let reserved = ReservedPorts::for_registry(&mut settings)?;
     // The registry and the proxy read some settings of the console.
     let registry = registry::take(&mut settings)?;
     let lake = lake::take(&mut settings, registry.as_ref())?;
@@ -105,7 +125,10 @@ pub(super) fn split(mut settings: Settings) -> Result<(BrokerConfig, Beside), Fa
     let of_registry = registry.as_ref().map_or(Ok(Vec::new()), |it| registry::warnings(it, &config))?;
     config.warnings.extend(of_registry);
     config.warnings.extend(rest.as_ref().map_or(Ok(Vec::new()), rest::warnings)?);
-    Ok((config, Beside { quick, registry, console, rest, worker, lake, backup }))
+    Ok((
+        config,
+        Beside { quick, ports: quick.ports(), _reserved: reserved, registry, console, rest, worker, lake, backup },
+    ))
 }
 
 #[cfg(test)]

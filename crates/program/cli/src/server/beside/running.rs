@@ -3,7 +3,7 @@
 use super::part::{Due, Part};
 use super::port::with_ports;
 use super::timers::Timers;
-use super::{Beside, Quick};
+use super::{Beside, Quick, UsualPorts};
 use crate::failure::Failure;
 use crate::server::banner::{self, Line};
 use crate::server::holder::holder;
@@ -25,13 +25,13 @@ const CONSOLE_IN_CONTAINER: &str = "http://0.0.0.0:8080";
 /// A server's name in the banner, its usual port, and the setting that names another.
 struct Usual {
     name: &'static str,
-    port: u16,
+    port: fn(UsualPorts) -> u16,
     setting: &'static str,
 }
 
-const REGISTRY: Usual = Usual { name: banner::REGISTRY, port: 8081, setting: registry::LISTENERS };
-const PROXY: Usual = Usual { name: "REST proxy", port: 8082, setting: rest::EMBEDDED_LISTENERS };
-const WORKER: Usual = Usual { name: "Connect", port: 8083, setting: connect::LISTENERS };
+const REGISTRY: Usual = Usual { name: banner::REGISTRY, port: |ports| ports.registry, setting: registry::LISTENERS };
+const PROXY: Usual = Usual { name: "REST proxy", port: |ports| ports.proxy, setting: rest::EMBEDDED_LISTENERS };
+const WORKER: Usual = Usual { name: "Connect", port: |ports| ports.worker, setting: connect::LISTENERS };
 
 /// The running broker.
 #[derive(Clone, Copy)]
@@ -252,12 +252,13 @@ impl<'a> Services<'a> {
     }
 
     fn hold(&self, usual: &Usual) -> io::Result<Part> {
-        Part::unasked(self.node.host, if self.beside.quick == Quick::Container { 0 } else { usual.port })
+        Part::unasked(self.node.host, (usual.port)(self.beside.ports))
     }
 
     /// Adds the line that says where a server is, or why it is left out.
     fn report(&mut self, usual: &Usual, held: io::Result<Part>) -> Option<Part> {
         let Usual { name, port, setting } = *usual;
+        let port = port(self.beside.ports);
         self.lines.push(match &held {
             Ok(part) => Line::at(name, &part.origin.to_string()),
             Err(error) => {

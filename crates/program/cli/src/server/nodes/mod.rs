@@ -4,6 +4,7 @@ mod directories;
 mod plan;
 mod process;
 mod report;
+pub(super) mod temporary;
 
 pub(super) use plan::NODES_MAX;
 
