@@ -65,6 +65,7 @@ def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally)
 
 
 def _run(checks: Checks, folder: pathlib.Path, tally: Tally) -> bool:
+    folder.mkdir(exist_ok=True)
     return all(tally.check(name, functools.partial(check, folder)) for name, check in checks.items())
 
 

@@ -41,10 +41,10 @@ def _serves(operator: Operator) -> None:
         pod.shell("/opt/kafka/kafka_liveness.sh")
         clients.round_trip(operator.port)
         assert len(clients.metadata(operator.port).topics["greetings"].partitions) == 3
+        assert "WARN" not in pod.errors() and "PRIVATE KEY" not in pod.errors() + pod.output(), pod.errors()
         assert operator.get(8443, STATE, operator.tls()) == '{"brokerState":3}'
         assert operator.get(8443, STATE, ssl.create_default_context(cafile=operator.keys / "ca.pem")) is None
         assert operator.get(8080, STATE) is None and operator.get(9404, "/metrics") is None
-        assert "WARN" not in pod.errors() and "PRIVATE KEY" not in pod.errors() + pod.output(), pod.errors()
 
 
 def _without_quorum(operator: Operator) -> None:
