@@ -41,7 +41,7 @@ export interface Cluster extends AsyncDisposable {
   readonly directory: string;
   readonly nodes: { id: number; address: string; metricsUrl: string | null }[];
 
-  /** Refuses requests, as in `fail("Produce", "NOT_ENOUGH_REPLICAS")`, or one partition of them. They have no effect. */
+  /** Refuses requests, as in `fail("Produce", "NOT_ENOUGH_REPLICAS")`, or one topic or partition of them. They have no effect. */
   fail(api: string, error: string, options?: FaultOptions & { topic?: string; partition?: number }): Promise<Fault>;
   /** Carries requests out, and sends their responses late. */
   delay(api: string, ms: number, options?: FaultOptions): Promise<Fault>;

@@ -63,6 +63,7 @@ async function start({ nodes = 1, settings = {} } = {}) {
   const overrides = Object.entries(settings).map(([name, value]) => `--override=${name}=${value}`);
   const child = new Process(["--temporary", `--nodes=${nodes}`, ...overrides]);
   const found = await child.read();
+  for (const text of found.warnings) process.emitWarning(`ottla: ${text}`);
   return {
     bootstrapServers: found.bootstrap_servers,
     brokers: found.nodes.map((node) => node.address),

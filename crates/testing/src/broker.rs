@@ -130,7 +130,7 @@ impl Broker {
     /// If requests of `api` cannot be refused for one partition.
     pub fn answer_for(&self, (topic, partition): (&str, i32), api: ApiKey, error: ErrorCode) -> Fault {
         assert!(refusal::partial::is_known(api), "the test broker has no way to refuse {api} for one partition");
-        let place = Place { topic: topic.to_owned(), partition };
+        let place = Place { topic: topic.to_owned(), partition: Some(partition) };
         self.script.plan(api, Trick::RefusePartition(error, place))
     }
 

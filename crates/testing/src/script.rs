@@ -32,8 +32,8 @@ pub enum Trick {
 pub struct Place {
     /// The name of the topic.
     pub topic: String,
-    /// The index of the partition.
-    pub partition: i32,
+    /// The index of the partition; None for each of the topic.
+    pub partition: Option<i32>,
 }
 
 /// A trick that the next requests of an API meet.
@@ -151,7 +151,7 @@ impl Script {
 
     /// Whether `place` is a partition that a request calls by the topic's name or id, whichever its version has.
     pub(crate) fn is_at(&self, place: &Place, topic: &str, id: Uuid, partition: i32) -> bool {
-        if place.partition != partition {
+        if place.partition.is_some_and(|own| own != partition) {
             return false;
         }
         if !topic.is_empty() {

@@ -97,7 +97,7 @@ def _three_nodes(folder: pathlib.Path) -> None:
     cluster = Temporary(folder, "--nodes=3")
     cluster.tool("topics --create --topic a --replication-factor 3")
     of_followers = cluster.send("disconnect", api="Fetch", times=None)
-    faults = [cluster.send("fail", api="Produce", error="NOT_ENOUGH_REPLICAS", topic="a", partition=0), cluster.send("lose_answer", api="Produce")]
+    faults = [cluster.send("fail", api="Produce", error="NOT_ENOUGH_REPLICAS", topic="a"), cluster.send("lose_answer", api="Produce")]
     assert cluster.send("restart", node=1) == {}
     cluster.tool("console-producer --topic a --producer-property retries=100", "once\n")
     assert [cluster.send("met", **fault)["met"] for fault in (*faults, of_followers)] == [1, 1, 0]
@@ -105,9 +105,17 @@ def _three_nodes(folder: pathlib.Path) -> None:
     cluster.close()
 
 
+def _secured(folder: pathlib.Path) -> None:
+    cluster = Temporary(folder, "--override=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+    assert [cluster.found[server] for server in ("schema_registry_url", "connect_url", "iceberg_catalog_url")] == [None] * 3
+    cluster.close()
+
+
 def _mistakes(folder: pathlib.Path) -> None:
-    cluster = Temporary(folder)
+    cluster = Temporary(folder, "--override=num.partitons=3")
+    assert cluster.found["warnings"] == ["unknown setting num.partitons is ignored"]
     for named, reply in {
+        "times": cluster.send("disconnect", api="Fetch", times=0),
         "explode": cluster.send("explode"),
         "nodes": cluster.send("stop", nodes=1),
         "no node 2": cluster.send("stop", node=2),
@@ -193,6 +201,7 @@ def _measure(folder: pathlib.Path, rounds: int) -> None:
 OF_PROGRAM: Checks = {
     "program: every server keeps its address over a restart, and the registry meets no fault": _servers,
     "program: with three nodes, faults meet clients and no followers": _three_nodes,
+    "program: servers without a login do not run beside an authorizer": _secured,
     "program: wrong commands and settings are named": _mistakes,
     "program: signals leave no directory, and the next start removes that of SIGKILL": _signals,
 }

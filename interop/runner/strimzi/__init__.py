@@ -113,6 +113,7 @@ def _quotas(operator: Operator) -> None:
     for excluded in ("User:other", "User:other;User:ANONYMOUS"):
         with operator.ready(full | {f"{prefix}excluded.principal.name.list": excluded}) as pod:
             pod.until(lambda: "reached the storage quota" in pod.errors(), "a check of the volumes")
+            assert "storage quota holds" in output([ottla_binary(), "health", f"--bootstrap-server=localhost:{operator.port}"], code=1)
             assert _is_throttled(operator.port, 1000) == (excluded == "User:other")
 
 

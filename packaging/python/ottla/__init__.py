@@ -8,6 +8,7 @@ import json
 import pathlib
 import subprocess
 import threading
+import warnings
 from collections.abc import Mapping
 from typing import IO, Any, cast, final
 
@@ -116,9 +117,15 @@ class Cluster:
         self.cluster_id: str = found["cluster_id"]
         self.directory = pathlib.Path(found["directory"])
         self.nodes: list[dict[str, Any]] = found["nodes"]
+        with contextlib.ExitStack() as on_error:
+            # A filter may turn a warning into an exception.
+            on_error.callback(self.close)
+            for text in found["warnings"]:
+                warnings.warn(f"ottla: {text}", stacklevel=3)
+            on_error.pop_all()
 
     def fail(self, api: str, error: str, *, times: int | None = 1, topic: str | None = None, partition: int | None = None) -> Fault:
-        """Refuses requests, as in `fail("Produce", "NOT_ENOUGH_REPLICAS")`, or one partition of them. They have no effect."""
+        """Refuses requests, as in `fail("Produce", "NOT_ENOUGH_REPLICAS")`, or one topic or partition of them. They have no effect."""
         return Fault(self._process, "fail", api=api, error=error, times=times, topic=topic, partition=partition)
 
     def delay(self, api: str, *, seconds: float, times: int | None = 1) -> Fault:

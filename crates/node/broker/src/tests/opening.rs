@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::crashes::format_dirs;
 use super::stalled::{FAST, SLOW, config};
-use crate::broker::{Broker, OPENING_MAX};
+use crate::broker::{Broker, OPENING_MAX, Stage, StartProgress};
 use ottla_log::PartitionName;
 use ottla_log::dir::boot::LastEnd;
 use ottla_log::dir::checkpoint::{HIGH_WATERMARK, LOG_START, Offsets, RECOVERY_POINT, read_offsets};
@@ -71,10 +71,14 @@ impl World {
     }
 
     async fn start(&self) -> Broker {
+        self.start_watched(StartProgress::default()).await
+    }
+
+    async fn start_watched(&self, progress: StartProgress) -> Broker {
         let started: Arc<Mutex<Option<Broker>>> = Arc::default();
         let (answer, host) = (started.clone(), self.node.host());
         self.node.spawn("broker", async move {
-            let broker = Broker::start(host, config(false)).await.expect("the broker starts");
+            let broker = Broker::start_watched(host, config(false), &progress).await.expect("the broker starts");
             *answer.lock() = Some(broker);
         });
         loop {
@@ -336,5 +340,19 @@ fn a_full_disk_refuses_records_and_takes_them_again_when_there_is_room() {
         }
         broker.stop().await;
         assert!(world.is_clean(SLOW) && world.is_clean(FAST));
+    });
+}
+
+#[test]
+fn progress_names_the_logs_that_are_not_open_yet() {
+    Sim::run(1, async |sim: Sim| {
+        let world = World::prepare(sim).await;
+        world.node.disk().stall_lane(OPENING_LANES, STALL);
+        let progress = StartProgress::default();
+        assert_eq!(progress.stage(), Stage::Loading);
+        let broker = world.start_watched(progress.clone()).await;
+        assert_eq!(progress.stage(), Stage::Recovering(vec![Path::new(SLOW).join(format!("t-{}", world.slow))]));
+        broker.until_open().await;
+        assert_eq!(progress.stage(), Stage::Running);
     });
 }

@@ -21,6 +21,8 @@ pub struct Condition {
     pub strays: Option<Strays>,
     /// The partition, the target and the error of a move between its log directories.
     pub failed_move: Option<String>,
+    /// Why Strimzi's storage quota holds its producers.
+    pub storage_quota: Option<String>,
     /// The size of the journal in each of its log directories.
     pub journal_bytes: i64,
     /// What keeps its tiered storage from working. The first word of each line is the kind.
@@ -58,6 +60,7 @@ impl Condition {
             memory_waits: after("memory-waits ").and_then(|count| count.parse().ok()).unwrap_or(0),
             strays: after("strays ").and_then(strays),
             failed_move: after("failed-move ").map(str::to_owned),
+            storage_quota: after("storage-quota ").map(str::to_owned),
             tier: text.lines().filter_map(|line| line.strip_prefix("tier ")).map(str::to_owned).collect(),
             journal_bytes: after("journal ").and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
         }

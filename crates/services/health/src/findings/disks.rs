@@ -16,6 +16,13 @@ const REMEDY: &str = "Delete a topic or lower its retention, or enlarge the disk
 pub(super) fn troubled(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
         findings.extend(broker.disks.iter().filter_map(|disk| trouble(facts, BrokerId(broker.id), disk)));
+        if let Some(cause) = &broker.condition.storage_quota {
+            let sentence = format!("The storage quota holds the producers of broker {}", broker.id);
+            let evidence = format!("{cause}. {REMEDY}");
+            let finding =
+                Finding::new(Kind::DiskFull, Severity::Critical, &sentence, &evidence, "ottla log-dirs --describe");
+            findings.push(finding.about(Subject::Broker(broker.id)).affecting(held_by(facts, broker.id)));
+        }
     }
 }
 

@@ -174,6 +174,7 @@ fn condition(cx: &RequestContext) -> String {
             others.strays.first().map(|path| line("strays", &format!("{} {}", others.strays.len(), path.display()))),
         );
     }
+    lines.extend(cx.access.quotas.cause_of_hold().map(|cause| line("storage-quota", &cause)));
     lines.extend(cx.partitions.storage.moves().failure().map(|text| line("failed-move", &text)));
     let renewal = cx.access.tls_listeners().iter().find_map(|tls| tls.refused_renewal(&cx.host));
     let renewal = renewal.or_else(|| cx.cluster.control.outgoing().refused_renewal(&cx.host));

@@ -69,6 +69,11 @@ impl Quotas {
         Some(self.cluster.host.tasks.spawn("storage quota", Box::pin(watch)))
     }
 
+    /// Returns why the storage quota holds producers, if it does.
+    pub(crate) fn cause_of_hold(&self) -> Option<String> {
+        self.shared.as_ref()?.cause_of_hold()
+    }
+
     /// Returns whether any client may have a quota.
     pub(crate) fn exist(&self) -> bool {
         self.shared.is_some() || self.cluster.image().quota_count() > 0

@@ -54,13 +54,16 @@ pub(super) struct UsualPorts {
     pub(super) registry: u16,
     pub(super) proxy: u16,
     pub(super) worker: u16,
+    pub(super) catalog: u16,
 }
 
 impl Quick {
     fn ports(self) -> UsualPorts {
         match self {
-            Quick::Container => UsualPorts { registry: 0, proxy: 0, worker: 0 },
-            Quick::Off | Quick::Local | Quick::Demo => UsualPorts { registry: 8081, proxy: 8082, worker: 8083 },
+            Quick::Container => UsualPorts { registry: 0, proxy: 0, worker: 0, catalog: 0 },
+            Quick::Off | Quick::Local | Quick::Demo => {
+                UsualPorts { registry: 8081, proxy: 8082, worker: 8083, catalog: 8181 }
+            }
         }
     }
 

@@ -88,8 +88,8 @@ impl<'a> Services<'a> {
             services.open_console(embedded).await?;
         }
         let registry_url = services.registry_url();
-        let is_local = beside.quick.is_local();
-        services.lake = Box::pin(lake::open(node, &beside.lake, registry_url, is_local, &mut services.lines)).await?;
+        let port = beside.quick.is_local().then_some(beside.ports.catalog);
+        services.lake = Box::pin(lake::open(node, &beside.lake, registry_url, port, &mut services.lines)).await?;
         let registry_topic = beside.registry.as_ref().map(registry::topic);
         services.backup = backup::start(node, beside.backup.as_ref(), registry_topic, &mut services.lines)?;
         services.balancer = balancer::start(node.config, node.broker)?;

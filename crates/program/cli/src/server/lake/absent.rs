@@ -34,7 +34,7 @@ pub(super) async fn open(
     node: Node<'_>,
     _: &Taken,
     _: Option<String>,
-    _: bool,
+    _: Option<u16>,
     _: &mut Vec<Line>,
 ) -> Result<Option<Running>, Failure> {
     node.broker.ignore_tables();

@@ -26,7 +26,6 @@ use std::time::Duration;
 
 /// The location that a quick start gives unless the user names one. Its directory is made with the first table.
 const QUICK_LOCATION: &str = "ottla.lake.quick.location";
-const QUICK_LISTENER: &str = "http://127.0.0.1:8181";
 const QUICK_REGISTRY: &str = "http://127.0.0.1:8081";
 /// The name of the catalog's line in the banner.
 const CATALOG: &str = "Iceberg";
@@ -120,12 +119,12 @@ fn add_bucket_of_tiers(all: &Settings, settings: &mut Settings) {
     }
 }
 
-/// Opens the port of the catalog. Returns None if the node is no broker.
+/// Opens the port of the catalog, which is `usual_port` unless the settings name one. Returns None if the node is no broker.
 pub(super) async fn open(
     node: Node<'_>,
     taken: &Taken,
     registry_url: Option<String>,
-    is_local: bool,
+    usual_port: Option<u16>,
     lines: &mut Vec<Line>,
 ) -> Result<Option<Running>, Failure> {
     let Node { config: own, broker, host } = node;
@@ -135,12 +134,12 @@ pub(super) async fn open(
     super::service::admit_advertised(&mut settings, LakeConfig::ALLOWED_HOSTS, own);
     // The catalog shows the columns of all tables, so it runs unasked only beside a broker that demands no login.
     let is_open = own.authorizer.is_none() && registry::plain_listener(own).is_some();
-    let is_unasked = is_local
+    let is_unasked = usual_port.is_some()
         && is_open
         && !settings.contains_key(LakeConfig::LISTENERS)
         && !settings.contains_key("ottla.lake.catalog.uri");
-    if is_unasked {
-        settings.insert(LakeConfig::LISTENERS.to_owned(), QUICK_LISTENER.to_owned());
+    if let Some(port) = usual_port.filter(|_| is_unasked) {
+        settings.insert(LakeConfig::LISTENERS.to_owned(), format!("http://127.0.0.1:{port}"));
     }
     let config = LakeConfig::parse(&settings).map_err(|fault| hidden(&taken.source, &fault))?;
     let config = if taken.makes_directory { config.making_directory() } else { config };

@@ -156,10 +156,12 @@ impl Node {
             OF_ONE_NODE.contains(&name.as_str()) && (name.as_str(), value.as_str()) != (METRICS, "")
         };
         if let Some((name, _)) = given.iter().find(differs) {
-            let text = format!(
-                "--override {name}: each node of a cluster has a value of its own; use --listen and --data, or `ottla server`"
-            );
-            return Err(Failure::new(text));
+            let reason = if arguments.temporary {
+                "--temporary chooses the ids, ports and directories itself"
+            } else {
+                "each node of a cluster has a value of its own; use --listen and --data, or `ottla server`"
+            };
+            return Err(Failure::new(format!("--override {name}: {reason}")));
         }
         settings.extend(given);
         quick::add_kind(&mut settings, arguments);

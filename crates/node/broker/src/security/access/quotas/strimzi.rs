@@ -19,10 +19,12 @@ pub(super) struct SharedLimits {
     settings: StaticQuotas,
     /// The part of their quota that producers get. Lock order: a leaf.
     factor: Mutex<f64>,
+    /// The latest check. Lock order: a leaf.
+    volumes: Mutex<Volumes>,
 }
 
 /// The result of a check of free space. A later variant outweighs an earlier one.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Volumes {
     Roomy,
     Unknown { broker: BrokerId, reason: String },
@@ -31,7 +33,7 @@ enum Volumes {
 
 impl SharedLimits {
     pub(super) fn new(settings: StaticQuotas) -> SharedLimits {
-        SharedLimits { settings, factor: Mutex::new(1.0) }
+        SharedLimits { settings, factor: Mutex::new(1.0), volumes: Mutex::new(Volumes::Roomy) }
     }
 
     /// Returns the limit that a user shares with all others.
@@ -54,6 +56,18 @@ impl SharedLimits {
     /// Limits the wait of a held producer to the next check. At one byte per second it would last days after space is free.
     pub(super) fn bounded(&self, wait: Duration) -> Duration {
         self.settings.storage.filter(|_| *self.factor.lock() <= 0.0).map_or(wait, |quota| wait.min(quota.interval))
+    }
+
+    /// Returns why producers get less than their quota, if they do.
+    pub(super) fn cause_of_hold(&self) -> Option<String> {
+        if *self.factor.lock() >= 1.0 {
+            return None;
+        }
+        match &*self.volumes.lock() {
+            Volumes::Roomy => None,
+            Volumes::Unknown { broker, .. } => Some(format!("The free space of broker {broker} cannot be read")),
+            Volumes::NearlyFull { broker, dir } => Some(format!("{dir} of broker {broker} has too little free space")),
+        }
     }
 
     /// Checks the volumes of all active brokers for as long as the task runs.
@@ -91,6 +105,7 @@ impl SharedLimits {
                 0.0
             }
         };
+        *self.volumes.lock() = volumes.clone();
         *self.factor.lock() = factor;
     }
 }

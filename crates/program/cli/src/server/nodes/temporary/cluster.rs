@@ -76,6 +76,7 @@ impl Cluster {
         all["cluster_id"] = self.id.as_str().into();
         all["directory"] = self.folder.to_string_lossy().into();
         all["nodes"] = each.collect();
+        all["warnings"] = self.serving().take(1).flat_map(|node| node.warnings.clone()).collect();
         all
     }
 

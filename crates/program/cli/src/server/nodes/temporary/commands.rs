@@ -7,7 +7,6 @@ use ottla_testing::temporary::{Place, Trick};
 use ottla_testing::{ErrorCode, Fault};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
 /// A command without `node` concerns all nodes.
@@ -24,7 +23,7 @@ enum Command {
     },
     Delay {
         api: String,
-        ms: u32,
+        ms: i32,
         #[serde(default = "once")]
         times: Times,
     },
@@ -56,7 +55,7 @@ enum Command {
 }
 
 /// The requests that meet a fault; None for all until the fault is ended.
-type Times = Option<NonZeroUsize>;
+type Times = Option<i32>;
 
 /// The faults that have been planned. A test refers to one by its index.
 #[derive(Default)]
@@ -70,7 +69,8 @@ impl Controls {
                 return self.plan(cluster, &api, refusal(&error, topic, partition)?, times);
             }
             Command::Delay { api, ms, times } => {
-                return self.plan(cluster, &api, Trick::Delay(Duration::from_millis(ms.into())), times);
+                let ms = u64::try_from(ms).map_err(|_| Failure::new("a delay cannot be negative"))?;
+                return self.plan(cluster, &api, Trick::Delay(Duration::from_millis(ms)), times);
             }
             Command::LoseAnswer { api, times } => return self.plan(cluster, &api, Trick::Lose, times),
             Command::Disconnect { api, times } => return self.plan(cluster, &api, Trick::Disconnect, times),
@@ -87,15 +87,17 @@ impl Controls {
     }
 
     fn plan(&mut self, cluster: &Cluster, api: &str, trick: Trick, times: Times) -> Result<Value, Failure> {
+        let times = times.map_or(Some(usize::MAX), |times| usize::try_from(times).ok()).filter(|times| *times > 0);
+        let times = times.ok_or_else(|| Failure::new("times has to be at least 1"))?;
         let key = API_TABLE.iter().map(|row| row.key).find(|key| key.name().eq_ignore_ascii_case(api));
         let key = key.ok_or_else(|| {
             Failure::new(format!("{api:?} is no API of Kafka, such as Produce, Fetch or OffsetCommit"))
         })?;
-        let scope = if matches!(trick, Trick::RefusePartition(..)) { " for one partition" } else { "" };
+        let scope = if matches!(trick, Trick::RefusePartition(..)) { " for one topic" } else { "" };
         let fault = cluster.faults.plan(key, trick);
         let fault = fault
             .ok_or_else(|| Failure::new(format!("{key} cannot fail{scope}; the other faults work for every API")))?;
-        fault.times(times.map_or(usize::MAX, NonZeroUsize::get));
+        fault.times(times);
         self.0.push(fault);
         Ok(json!({"fault": self.0.len() - 1}))
     }
@@ -106,7 +108,7 @@ impl Controls {
 }
 
 fn once() -> Times {
-    Some(NonZeroUsize::MIN)
+    Some(1)
 }
 
 fn refusal(error: &str, topic: Option<String>, partition: Option<i32>) -> Result<Trick, Failure> {
@@ -116,7 +118,7 @@ fn refusal(error: &str, topic: Option<String>, partition: Option<i32>) -> Result
         code.ok_or_else(|| Failure::new(format!("{error:?} is no error of Kafka, such as NOT_LEADER_OR_FOLLOWER")))?;
     match (topic, partition) {
         (None, None) => Ok(Trick::Refuse(code)),
-        (Some(topic), Some(partition)) => Ok(Trick::RefusePartition(code, Place { topic, partition })),
-        (Some(_), None) | (None, Some(_)) => Err(Failure::new("name both topic and partition, or neither")),
+        (Some(topic), partition) => Ok(Trick::RefusePartition(code, Place { topic, partition })),
+        (None, Some(_)) => Err(Failure::new("a partition needs its topic")),
     }
 }

@@ -20,6 +20,12 @@ pub(super) struct Folder {
 impl Folder {
     /// Makes a private directory in `parent`.
     pub(super) fn create(parent: &Path) -> Result<Folder, Failure> {
+        let whole = std::path::absolute(parent).during(|| "find the directory that TMPDIR names".to_owned())?;
+        if whole.to_str().is_none_or(|path| path.contains(',')) {
+            return Err(Failure::new(format!(
+                "log.dirs cannot name {whole:?}: set TMPDIR to a path in UTF-8 without a comma"
+            )));
+        }
         for entry in parent.read_dir().into_iter().flatten().flatten() {
             if entry.file_name().as_encoded_bytes().starts_with(PREFIX.as_bytes()) {
                 // An error means that the directory is in use, or that another start is removing it.
@@ -61,6 +67,11 @@ fn remove_if_orphaned(dir: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::{Folder, OWNER, fs};
+
+    #[test]
+    fn path_that_log_dirs_would_split_is_refused() {
+        assert!(Folder::create(tempfile::TempDir::with_prefix("a,b").unwrap().path()).is_err());
+    }
 
     #[test]
     fn start_removes_only_the_directories_of_dead_clusters() {

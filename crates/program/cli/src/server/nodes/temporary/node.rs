@@ -31,6 +31,8 @@ pub(super) struct Run {
 pub(super) struct Serving {
     pub(super) metadata: Metadata,
     pub(super) beside: Vec<Line>,
+    /// What is doubtful in its settings.
+    pub(super) warnings: Vec<String>,
 }
 
 /// How a node ends.
@@ -99,7 +101,11 @@ async fn serve(host: &Host, config: &BrokerConfig, beside: &Beside, mut signals:
     };
     broker.until_open().await;
     let mut services = Box::pin(Services::open(Node { config, broker: &broker, host }, beside)).await?;
-    drop(signals.started.send(Serving { metadata: broker.metadata(), beside: std::mem::take(&mut services.lines) }));
+    drop(signals.started.send(Serving {
+        metadata: broker.metadata(),
+        beside: std::mem::take(&mut services.lines),
+        warnings: config.warnings.clone(),
+    }));
     let mut how = Stop::Cleanly;
     let end = async {
         tokio::select! {

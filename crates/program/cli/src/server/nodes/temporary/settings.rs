@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use crate::server::beside::{ReservedPorts, UsualPorts};
 use crate::server::nodes::plan::{self, CONTROLLER, Node};
 use crate::server::service::Settings;
-use crate::server::{QuickStart, console};
+use crate::server::{QuickStart, console, registry};
 use ottla_testing::temporary::WITHOUT_DELAYS;
 use std::path::Path;
 
@@ -22,9 +22,10 @@ pub(super) struct NodePlan {
 
 /// Plans the nodes of a cluster in `folder`.
 pub(super) fn plan(arguments: &QuickStart, folder: &Path, ports: &mut ReservedPorts) -> Result<Vec<NodePlan>, Failure> {
-    let beside = UsualPorts { registry: ports.add()?, proxy: ports.add()?, worker: ports.add()? };
-    let overrides = [defaults(beside, folder, ports)?, arguments.overrides.clone()].concat();
-    let arguments = QuickStart { listen: String::new(), data: folder.join("data"), overrides, ..*arguments };
+    let beside =
+        UsualPorts { registry: ports.add()?, proxy: ports.add()?, worker: ports.add()?, catalog: ports.add()? };
+    let overrides = [defaults(folder, ports)?, arguments.overrides.clone()].concat();
+    let mut arguments = QuickStart { listen: String::new(), data: folder.join("data"), overrides, ..*arguments };
     let mut plans = Vec::new();
     for id in 1..=arguments.nodes {
         let client_port = ports.add()?;
@@ -43,20 +44,22 @@ pub(super) fn plan(arguments: &QuickStart, folder: &Path, ports: &mut ReservedPo
         // The servers beside a broker use its first plaintext listener.
         let listeners = plan.settings.entry("listeners".to_owned()).or_default();
         listeners.insert_str(0, &format!("{INTERNAL}://{},", local(ports.add()?)));
+        if plan.node.id == 1 {
+            // The other nodes find the registry by this setting. The first one lacks it, so that its registry starts on demand.
+            arguments.overrides.insert(0, format!("{}=http://{}", registry::LISTENERS, local(beside.registry)));
+        }
     }
     Ok(plans)
 }
 
 /// Returns the settings that the test may override.
-fn defaults(beside: UsualPorts, folder: &Path, ports: &mut ReservedPorts) -> Result<Vec<String>, Failure> {
+fn defaults(folder: &Path, ports: &mut ReservedPorts) -> Result<Vec<String>, Failure> {
     let mut all = WITHOUT_DELAYS.map(|(name, value)| format!("{name}={value}")).to_vec();
     all.push(format!("inter.broker.listener.name={INTERNAL}"));
     all.push(format!("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,{INTERNAL}:PLAINTEXT,{CONTROLLER}:PLAINTEXT"));
     all.push(format!("{}=http://{}", console::LISTENERS, local(ports.add()?)));
     if cfg!(feature = "lake") {
-        all.push(format!("ottla.lake.listeners=http://{}", local(ports.add()?)));
         all.push(format!("ottla.lake.state.dir={}", folder.display()));
-        all.push(format!("ottla.lake.schema.registry.url=http://{}", local(beside.registry)));
     }
     Ok(all)
 }
