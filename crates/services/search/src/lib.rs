@@ -17,6 +17,7 @@ mod originals;
 mod plan;
 mod query;
 mod run;
+pub mod sheet;
 mod spans;
 mod value;
 

@@ -1,7 +1,7 @@
 //! The list of a page as CSV. It is read from the page's own markup, so it has no cell that the page hides.
 
-use super::csv;
 use maud::Markup;
+use ottla_search::sheet::csv;
 
 /// How the list begins in the markup.
 const LIST: &str = "<table data-list>";

@@ -2,7 +2,6 @@
 
 mod address;
 pub(crate) mod copy;
-pub(crate) mod csv;
 pub(crate) mod export;
 pub(crate) mod form;
 pub(crate) mod number;

@@ -1,13 +1,13 @@
 //! Downloads: the hits of a search as lines of JSON or as CSV, and one key or value.
 
 use super::{one, source};
-use crate::parts::csv;
 use crate::visit::{Answer, Outcome, PageContext, Problem};
 use jiff::Timestamp;
 use ottla_client::data::Part;
 use ottla_net::http::header::{CONTENT_DISPOSITION, HeaderValue};
 use ottla_net::http::{Sink, StatusCode, escape, streamed};
 use ottla_search::display::{Body, Hit, may_have_secrets};
+use ottla_search::sheet::csv;
 use ottla_search::{Found, Limits, Query};
 use std::io;
 

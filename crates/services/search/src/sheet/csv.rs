@@ -1,12 +1,12 @@
 //! CSV as RFC 4180 has it, with cells that a spreadsheet neither runs nor converts.
 
 /// The byte order mark, without which Excel does not read UTF-8.
-pub(crate) const START: &str = "\u{feff}";
+pub const START: &str = "\u{feff}";
 /// A spreadsheet rounds an integer with more digits.
 const DIGITS_MAX: usize = 15;
 
 /// Returns a line with its end.
-pub(crate) fn line<T: AsRef<str>>(cells: impl IntoIterator<Item = T>) -> String {
+pub fn line<T: AsRef<str>>(cells: impl IntoIterator<Item = T>) -> String {
     cells.into_iter().map(|text| cell(text.as_ref())).collect::<Vec<_>>().join(",") + "\r\n"
 }
 
