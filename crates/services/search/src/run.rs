@@ -200,7 +200,7 @@ impl Searches {
     }
 
     /// Fetches a range. A broker responds without records while it downloads them from tiered storage.
-    pub(super) async fn fetch(
+    pub async fn fetch(
         &self,
         client: &Client,
         place: &TopicPartition,

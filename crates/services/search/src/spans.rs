@@ -13,19 +13,19 @@ const SKIPS_REMOTE: &str = "The search stops at the local start. Older records a
 
 /// Where a search reads.
 #[derive(Debug, Default)]
-pub(super) struct Spans {
+pub struct Spans {
     /// What is to be read.
-    pub(super) wanted: Cursor,
+    pub wanted: Cursor,
     /// The end of each partition as an empty range.
-    pub(super) ends: Cursor,
+    pub ends: Cursor,
     /// What is left out, and why.
-    pub(super) remarks: Vec<String>,
+    pub remarks: Vec<String>,
     /// Whether records in tiered storage are left out.
     pub(super) skips_remote: bool,
 }
 
 /// Returns the offsets that the query names and the logs have, in these partitions in ascending order.
-pub(super) async fn spans(
+pub async fn spans(
     client: &Client,
     query: &Query,
     topic: &TopicDescription,

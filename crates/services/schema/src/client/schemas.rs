@@ -5,6 +5,7 @@ use super::naming::Naming;
 use super::settings::ClientSettings;
 use super::stored::{self, Reference, Version};
 use crate::frame::SchemaId;
+use crate::value::Codec;
 use crate::{Format, Import, InvalidSchema, Policy, Schema};
 use ottla_client::data::Part;
 use ottla_host::BoxFuture;
@@ -143,6 +144,42 @@ impl RegistryClient {
         }
     }
 
+    /// Returns whether a subject has a version, even one that cannot be used.
+    #[doc(hidden)]
+    pub async fn has_subject(&self, host: &Host, subject: &str) -> Result<bool, ClientError> {
+        let target = format!("/subjects/{}/versions/latest", escape(subject));
+        match self.connection.call::<Version>(host, &target, None).await {
+            Err(ClientError::Refused(_)) => Ok(false),
+            found => found.map(|_| true),
+        }
+    }
+
+    /// Returns the text and the references of the schema with an id.
+    #[doc(hidden)]
+    pub async fn stored(&self, host: &Host, id: i32) -> Result<stored::Schema, ClientError> {
+        self.connection.call(host, &SchemaId::Number(id).target(), None).await
+    }
+
+    /// Like [`Self::schema_to_write`], for JSON that is typed for a schema whose imports are registered already.
+    #[doc(hidden)]
+    pub async fn schema_for_typed(
+        &self,
+        host: &Host,
+        topic: &str,
+        part: Part,
+        schema: stored::Schema,
+    ) -> Result<Registered, ClientError> {
+        let body = json!(schema).to_string();
+        let name = Codec::new(self.parse(host, Version { schema, ..Version::default() }).await?.schema)?.record_name();
+        let subject = self.subject(topic, part, &Definition { name, ..Definition::default() })?;
+        let wanted = match &self.settings {
+            ClientSettings { registers: false, fixed_id: id @ 0.., .. } => Wanted::Id(*id),
+            ClientSettings { registers: false, uses_latest: true, .. } => Wanted::Latest,
+            _ => Wanted::Number(self.submit(host, &subject, body).await?.number),
+        };
+        Ok(self.version(host, &subject, &wanted).await?.1)
+    }
+
     fn subject(&self, topic: &str, part: Part, own: &Definition) -> Result<String, ClientError> {
         let strategy = self.strategy(part);
         let unnamed = || ClientError::Refused(format!("the schema of the {part} has no name, which {strategy} needs"));
@@ -170,8 +207,7 @@ impl RegistryClient {
                 }
                 Wanted::Latest => self.connection.call(host, &target("/versions/latest"), None).await?,
                 Wanted::Id(id) => {
-                    let schema: stored::Schema =
-                        self.connection.call(host, &SchemaId::Number(*id).target(), None).await?;
+                    let schema = self.stored(host, *id).await?;
                     Version { id: *id, ..self.connection.call(host, &lookup, Some(json!(schema).to_string())).await? }
                 }
                 Wanted::Text(format, text) => {

@@ -11,6 +11,7 @@ mod sample;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use protobuf::wrapped;
 pub use sample::sample;
 
 use crate::error::InputError;

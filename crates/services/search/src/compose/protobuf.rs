@@ -40,7 +40,7 @@ pub(super) fn message(of: &MessageDescriptor, tree: &Tree) -> Result<Value, Misf
 }
 
 /// Returns the only field of a message such as `google.protobuf.Int32Value`.
-pub(super) fn wrapped(of: &MessageDescriptor) -> Option<FieldDescriptor> {
+pub(crate) fn wrapped(of: &MessageDescriptor) -> Option<FieldDescriptor> {
     (of.package_name() == "google.protobuf" && of.name().ends_with("Value")).then(|| of.get_field_by_name("value"))?
 }
 

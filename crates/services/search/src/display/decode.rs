@@ -19,6 +19,8 @@ use std::cell::RefCell;
 /// The most schemas that one pass over some records asks for.
 const MISSING_MAX: usize = 16;
 
+const NO_REGISTRY: &str = "no registry is named (--registry, or ottla.console.schema.registry.url for the console)";
+
 /// Decodes the records of one topic.
 pub(crate) struct Decoder<'d> {
     pub(crate) topic: &'d str,
@@ -105,13 +107,24 @@ impl<'d> Decoder<'d> {
     /// Decodes and masks a whole record.
     pub(crate) fn hit(&self, record: &RawRecord<'_>) -> Hit {
         let RawRecord { partition, offset, timestamp, .. } = *record;
-        let [key, value] = [Part::Key, Part::Value].map(|part| {
-            let Decoded { content, format, has_schema, remark } = self.decode(record, part);
-            let size = record.part(part).map_or(0, <[u8]>::len);
-            Shown { body: content.into_body(self.audience), format: format.into_owned(), has_schema, size, remark }
-        });
+        let [key, value] = [Part::Key, Part::Value].map(|part| self.shown(record, part));
         let headers = record.headers().map(|header| self.shown_header(header)).collect();
         Hit { partition, offset, timestamp, key, value, headers }
+    }
+
+    /// Decodes and masks the key or the value, and names its format.
+    pub(crate) fn shown(&self, record: &RawRecord<'_>, part: Part) -> Shown {
+        let Decoded { content, format, has_schema, remark } = self.decode(record, part);
+        let size = record.part(part).map_or(0, <[u8]>::len);
+        Shown { body: content.into_body(self.audience), format: format.into_owned(), has_schema, size, remark }
+    }
+
+    /// Returns the schemas that a record names and that are not known yet.
+    pub(crate) fn missing_schemas(&self, record: &RawRecord<'_>) -> Vec<SchemaId> {
+        for part in [Part::Key, Part::Value].into_iter().filter(|part| self.format(*part) == Format::Detect) {
+            self.payload(record, part);
+        }
+        self.missing.take()
     }
 
     /// Returns the key or the value as a page shows it.
@@ -217,7 +230,7 @@ impl<'d> Decoder<'d> {
     }
 
     fn schema(&self, id: SchemaId) -> Result<&'d Codec, String> {
-        let schemas = self.schemas.ok_or("ottla.console.schema.registry.url names no registry")?;
+        let schemas = self.schemas.ok_or(NO_REGISTRY)?;
         let Some(known) = schemas.get(&id) else {
             let mut missing = self.missing.borrow_mut();
             if missing.len() < MISSING_MAX && !missing.contains(&id) {

@@ -18,6 +18,6 @@ pub use format::Format;
 pub use line::{LINE_BYTES, is_hidden, with_codes};
 pub(crate) use mask::Mask;
 pub use mask::Masks;
-pub(crate) use record::RawRecord;
 pub use record::{Body, Hit, Shown, hex};
+pub(crate) use record::{MASKED, RawRecord};
 pub use workers::may_have_secrets;

@@ -1,6 +1,7 @@
 //! A record as it is stored, and as it is shown.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use jiff::Timestamp;
 use ottla_client::Record;
 use ottla_client::data::Part;
 use ottla_messages::json::quoted;
@@ -8,7 +9,7 @@ use ottla_wire::batch::{Header, Headers};
 use std::fmt::Write;
 
 /// What stands for a masked value.
-pub(super) const MASKED: &str = "••••";
+pub(crate) const MASKED: &str = "••••";
 
 /// A record as it is stored.
 #[derive(Clone, Copy, Debug, Default)]
@@ -103,17 +104,27 @@ impl<'a> RawRecord<'a> {
 impl Hit {
     /// Returns the record as one line of JSON. Bytes that have no other format are in Base64.
     pub fn to_json(&self) -> String {
-        let header = |(name, body): &(String, Body)| {
-            let member = if matches!(body, Body::Bytes(_)) { "base64" } else { "value" };
-            format!(r#"{{"name":{},"{member}":{}}}"#, quoted(name), body.to_json())
-        };
-        let headers: Vec<String> = self.headers.iter().map(header).collect();
         let Hit { partition, offset, timestamp, key, value, .. } = self;
         let mut out = format!(r#"{{"partition":{partition},"offset":{offset},"timestamp":{timestamp}"#);
         for (name, shown) in [("key", key), ("value", value)] {
             let _ = write!(out, r#","{name}":{},"{name}_format":{}"#, shown.body.to_json(), quoted(&shown.format));
         }
-        out + r#","headers":["# + &headers.join(",") + "]}"
+        out + r#","headers":"# + &self.headers_json() + "}"
+    }
+
+    /// Returns the list of headers as [`Hit::to_json`] has it.
+    pub fn headers_json(&self) -> String {
+        let headers = self.headers.iter().map(|(name, body)| format!("{{{}}}", body.header_members(name)));
+        format!("[{}]", headers.collect::<Vec<_>>().join(","))
+    }
+
+    /// Returns its time as ISO 8601 has it, or an empty text if it has none.
+    pub fn time_text(&self) -> String {
+        match Timestamp::from_millisecond(self.timestamp) {
+            _ if self.timestamp < 0 => String::new(),
+            Ok(at) => format!("{at:.3}"),
+            Err(_) => self.timestamp.to_string(),
+        }
     }
 
     /// Returns about how many bytes of memory it holds.
@@ -140,7 +151,13 @@ impl Body {
         }
     }
 
-    fn to_json(&self) -> String {
+    /// Returns the members of the JSON object for a header with this content.
+    pub(crate) fn header_members(&self, name: &str) -> String {
+        let member = if matches!(self, Body::Bytes(_)) { "base64" } else { "value" };
+        format!(r#""name":{},"{member}":{}"#, quoted(name), self.to_json())
+    }
+
+    pub(crate) fn to_json(&self) -> String {
         match self {
             Body::Null => "null".to_owned(),
             // In valid JSON, a line break can only stand between two tokens.

@@ -113,7 +113,8 @@ impl Pass<'_> {
         searched.hits = hits;
     }
 
-    fn takes(&mut self, record: &RawRecord<'_>) -> bool {
+    /// Returns whether the record has the key and passes the filter.
+    pub(super) fn takes(&mut self, record: &RawRecord<'_>) -> bool {
         if (self.is_dropped)() || !self.has_key(record) {
             return false;
         }

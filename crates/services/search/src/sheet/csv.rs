@@ -2,8 +2,10 @@
 
 /// The byte order mark, without which Excel does not read UTF-8.
 pub const START: &str = "\u{feff}";
+/// The first columns of records whose fields have columns too.
+pub const RECORD_COLUMNS: [&str; 4] = ["partition", "offset", "timestamp", "key"];
 /// A spreadsheet rounds an integer with more digits.
-const DIGITS_MAX: usize = 15;
+pub(super) const DIGITS_MAX: usize = 15;
 
 /// Returns a line with its end.
 pub fn line<T: AsRef<str>>(cells: impl IntoIterator<Item = T>) -> String {
@@ -17,6 +19,13 @@ fn cell(text: &str) -> String {
     }
     let is_marked = text.starts_with(['\'', '\t', '\r', '\n']) || is_formula(text) || is_converted(text);
     format!("\"{}{}\"", if is_marked { "'" } else { "" }, text.replace('"', "\"\""))
+}
+
+/// Removes the apostrophe with which [`line`] has marked a cell as text.
+pub fn unmark(cell: &mut String) {
+    if cell.starts_with('\'') {
+        cell.remove(0);
+    }
 }
 
 fn is_plain_integer(text: &str) -> bool {

@@ -1,6 +1,16 @@
-//! Records as rows: the fields of a value as columns, and cells of CSV.
+//! Records as rows, and rows as records: the fields of a value as columns, and the cells of CSV with their types.
 
+mod cells;
 pub mod csv;
 mod fields;
+mod layout;
+mod row;
+#[cfg(test)]
+mod tests;
+mod types;
 
+pub use cells::{Guess, Locale};
 pub use fields::{Columns, Field};
+pub use layout::{Layout, Source, is_same_name};
+pub use row::{Row, StrayQuote, delimiter_of};
+pub use types::field_names;

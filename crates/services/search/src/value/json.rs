@@ -114,6 +114,18 @@ pub(crate) fn payload(text: &str) -> Option<&str> {
     payload.filter(|_| is_typed && tokens.next().is_some_and(|token| &text[token] == "}"))
 }
 
+/// Returns the names of an object, each with the text of its value. None if there is no member.
+pub(crate) fn members(text: &str) -> Option<Vec<(String, &str)>> {
+    let mut tokens = tokens(text);
+    let mut members = Vec::new();
+    while matches!(&text[tokens.next()?], "{" | ",") {
+        let name = serde_json::from_str(&text[tokens.next()?]).ok()?;
+        tokens.next()?;
+        members.push((name, &text[skip_value(text, &mut tokens)?]));
+    }
+    Some(members).filter(|members| !members.is_empty())
+}
+
 fn child(text: &str, step: &str) -> Option<Range<usize>> {
     let mut tokens = tokens(text);
     let is_object = match &text[tokens.next()?] {

@@ -50,7 +50,7 @@ pub(crate) enum Dial {
 /// A type that counts units of time since 1970, or since midnight.
 #[derive(Clone, Copy)]
 pub(crate) struct Clock {
-    dial: Dial,
+    pub(crate) dial: Dial,
     unit_ns: i128,
 }
 

@@ -1,0 +1,148 @@
+//! Turns the cells of a row into the JSON of a value.
+
+use super::cells::{Guess, Kind, Locale};
+use super::types::Type;
+use crate::error::InputError;
+use crate::value::Tree;
+use ottla_schema::value::Codec;
+
+/// The most names that lead to a field. Further dots belong to the last name.
+const DEPTH_MAX: usize = 64;
+
+/// Which cell fills which field.
+pub struct Layout {
+    root: Node,
+    locale: Locale,
+}
+
+/// A column that belongs to the value.
+pub struct Source<'a> {
+    /// Its position in a row.
+    pub column: usize,
+    /// The name of its field, as [`super::Field`] has it.
+    pub name: &'a str,
+    /// Its kind, unless the schema has one.
+    pub guess: Guess,
+}
+
+/// A field. It may have both a cell and inner fields, as a map has that is empty in some rows.
+#[derive(Default)]
+struct Node {
+    name: String,
+    cell: Option<Cell>,
+    inner: Vec<Node>,
+    /// What stands for it if all its cells are empty.
+    empty: Option<Tree>,
+}
+
+struct Cell {
+    column: usize,
+    heading: String,
+    kind: Kind,
+}
+
+/// Returns whether a heading means a name: `Order ID` means `order_id` and `orderId`.
+pub fn is_same_name(heading: &str, name: &str) -> bool {
+    let letters =
+        |text: &str| text.to_lowercase().replace(|it: char| it.is_whitespace() || matches!(it, '_' | '-'), "");
+    letters(heading) == letters(name)
+}
+
+impl Layout {
+    /// Finds the field of each column. A column that the schema lacks is refused when a value is encoded.
+    pub fn new(sources: &[Source<'_>], codec: Option<&Codec>, locale: Locale) -> Result<Layout, InputError> {
+        let mut root = Node::default();
+        for source in sources {
+            root.insert(&codec.map_or(Type::Unknown, Type::of), &steps(source.name), source)?;
+        }
+        Ok(Layout { root, locale })
+    }
+
+    /// Returns the JSON of a row.
+    pub fn value(&self, cells: &[String]) -> Result<String, InputError> {
+        Ok(self.object(&self.root, cells)?.to_string())
+    }
+
+    /// Returns a cell as its field has it, so that `1,001` and `1001` give one key. None if the cell is empty.
+    pub fn text(&self, column: usize, cells: &[String]) -> Option<String> {
+        let text = cells.get(column).filter(|text| !text.trim().is_empty())?;
+        let value = self.locale.read(self.root.kind(column).unwrap_or(Kind::Text), text).ok()?;
+        Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+    }
+
+    fn object(&self, node: &Node, cells: &[String]) -> Result<Tree, InputError> {
+        let mut members = Vec::new();
+        for inner in &node.inner {
+            members.extend(self.field(inner, cells)?.map(|value| (inner.name.clone(), value)));
+        }
+        Ok(Tree::Object(members))
+    }
+
+    fn field(&self, node: &Node, cells: &[String]) -> Result<Option<Tree>, InputError> {
+        let has_inner = node.inner.iter().any(|inner| inner.is_filled(cells));
+        let Some((cell, text)) = node.cell.as_ref().and_then(|cell| Some((cell, cell.text(cells)?))) else {
+            return if has_inner { self.object(node, cells).map(Some) } else { Ok(node.empty.clone()) };
+        };
+        let misfit = |why: String| InputError::Misfit { field: cell.heading.clone(), why };
+        if has_inner {
+            return Err(misfit("has a value, and so has a column of one of its fields".to_owned()));
+        }
+        self.locale.read(cell.kind, text).map(Some).map_err(|why| misfit(format!("is \"{text:.60}\", {why}")))
+    }
+}
+
+impl Node {
+    fn insert(&mut self, of: &Type<'_>, steps: &[String], source: &Source<'_>) -> Result<(), InputError> {
+        let Some((step, rest)) = steps.split_first() else {
+            let kind = of.kind().or(source.guess.0).unwrap_or(Kind::Text);
+            let earlier = self.cell.replace(Cell { column: source.column, heading: source.name.to_owned(), kind });
+            let twice = |cell: Cell| Err(InputError::Misfit { field: cell.heading, why: "has two columns".to_owned() });
+            return earlier.map_or(Ok(()), twice);
+        };
+        let fields = of.fields();
+        let declared = fields.iter().filter(|(name, _)| is_same_name(step, name)).min_by_key(|(name, _)| name != step);
+        let name = declared.map_or(step, |(name, _)| name);
+        let inner = declared.map(|(_, inner)| inner.clone()).or_else(|| of.entry()).unwrap_or(Type::Unknown);
+        let at = self.inner.iter().position(|node| node.name == *name).unwrap_or(self.inner.len());
+        if at == self.inner.len() {
+            let empty = inner.empty().filter(|_| declared.is_some() || matches!(of, Type::Unknown));
+            self.inner.push(Node { name: name.clone(), empty, ..Node::default() });
+        }
+        self.inner[at].insert(&inner, rest, source)
+    }
+
+    fn kind(&self, column: usize) -> Option<Kind> {
+        let own = self.cell.as_ref().filter(|cell| cell.column == column).map(|cell| cell.kind);
+        own.or_else(|| self.inner.iter().find_map(|inner| inner.kind(column)))
+    }
+
+    fn is_filled(&self, cells: &[String]) -> bool {
+        self.cell.as_ref().is_some_and(|cell| cell.text(cells).is_some())
+            || self.inner.iter().any(|it| it.is_filled(cells))
+    }
+}
+
+impl Cell {
+    fn text<'c>(&self, cells: &'c [String]) -> Option<&'c str> {
+        let text = cells.get(self.column)?.as_str();
+        (!if self.kind == Kind::Text { text } else { text.trim() }.is_empty()).then_some(text)
+    }
+}
+
+/// Splits a name at its dots. The dot of an abbreviation, as in `No.` or `incl. tax`, is part of the name.
+fn steps(name: &str) -> Vec<String> {
+    let mut steps = Vec::new();
+    let mut step = String::new();
+    let mut letters = name.chars().peekable();
+    while let Some(letter) = letters.next() {
+        match letter {
+            '\\' => step.push(letters.next_if(|next| matches!(next, '.' | '\\')).unwrap_or(letter)),
+            '.' if steps.len() < DEPTH_MAX && letters.peek().is_some_and(|next| !matches!(next, ' ' | ')')) => {
+                steps.push(std::mem::take(&mut step));
+            }
+            _ => step.push(letter),
+        }
+    }
+    steps.push(step);
+    steps
+}

@@ -1,0 +1,90 @@
+use super::{Guess, Layout, Locale, Row, Source, delimiter_of};
+use ottla_schema::value::Codec;
+use ottla_schema::{Format, Schema};
+
+const ORDER: &str = r#"{"type":"record","name":"Order","fields":[
+    {"name":"zip_code","type":"string"}, {"name":"total","type":["null","double"]}, {"name":"id","type":"long"},
+    {"name":"day","type":{"type":"int","logicalType":"date"}}, {"name":"tags","type":{"type":"map","values":"string"}},
+    {"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}}]}"#;
+
+/// Returns the JSON of the first row below the names, or its error.
+fn first(schema: Option<(Format, &str)>, locale: Locale, csv: &str) -> String {
+    let locale = Locale { delimiter: delimiter_of(csv.lines().next().unwrap()), ..locale };
+    let cells = |line| {
+        let mut row = Row::default();
+        assert_eq!(row.add(line, locale.delimiter), Ok(true));
+        row.cells
+    };
+    let rows: Vec<_> = csv.lines().map(cells).collect();
+    let mut sources = Vec::new();
+    for (column, name) in rows[0].iter().enumerate() {
+        let mut guess = Guess::default();
+        rows[1..].iter().for_each(|row| guess.see(&row[column], &locale));
+        sources.push(Source { column, name, guess });
+    }
+    let codec = schema.map(|(format, text)| Codec::new(Schema::parse(format, text, &[]).unwrap()).unwrap());
+    let value = Layout::new(&sources, codec.as_ref(), locale).and_then(|layout| layout.value(&rows[1]));
+    value.unwrap_or_else(|error| error.to_string())
+}
+
+fn order(csv: &str) -> String {
+    first(Some((Format::Avro, ORDER)), Locale::default(), csv)
+}
+
+#[test]
+fn column_without_a_schema_has_the_kind_of_all_its_cells() {
+    let plain = |csv| first(None, Locale::default(), csv);
+    assert_eq!(
+        plain("zip,a.b,No.,e\n12345,1.10,TRUE,\n01234,,false,"),
+        r#"{"zip":"12345","a":{"b":1.10},"No.":true,"e":null}"#
+    );
+    for code in ["+4930", "1e5", "10.100.100.100", "555 123", "9007199254740993", "1,2", "1.", "-"] {
+        assert_eq!(first(None, Locale::default(), &format!("a\n\"{code}\"")), format!(r#"{{"a":"{code}"}}"#));
+    }
+}
+
+#[test]
+fn schema_gives_each_column_its_name_and_kind() {
+    assert_eq!(
+        order("Zip Code,total,id,tags.a,tags.b\n1,,007,2,"),
+        r#"{"zip_code":"1","total":null,"id":7,"tags":{"a":"2"}}"#
+    );
+    let protobuf = "syntax = \"proto3\"; message M { string a = 1; bool b = 2; int32 c = 3; }";
+    let json = r#"{"properties":{"a":{"type":["null","string"]},"b":{"type":"boolean"},"c":{"type":"integer"}}}"#;
+    for schema in [(Format::Protobuf, protobuf), (Format::Json, json)] {
+        assert_eq!(first(Some(schema), Locale::default(), "a,b,c\n1,1,"), r#"{"a":"1","b":true}"#);
+    }
+}
+
+#[test]
+fn numbers_and_dates_of_other_countries_are_read() {
+    for row in ["1234.5;2026-12-31", "1234,5;31.12.2026", "1.234,5;2026/12/31", "1,234.5;2026-12-31 00:00:00"] {
+        assert_eq!(order(&format!("total;day\n{row}")), r#"{"total":1234.5,"day":"2026-12-31"}"#);
+    }
+}
+
+#[test]
+fn cell_with_two_meanings_needs_an_option() {
+    for (row, advice) in [
+        ("1.234;;;", "--decimal"),
+        (";1/2/2026;;", "--date-format"),
+        (";01.02.26;;", "--date-format"),
+        (";46000;;", "--date-format"),
+        (";;2026-01-02 03:04;", "--time-zone"),
+        (";;;1.23E+15", "rounded"),
+    ] {
+        assert!(order(&format!("total;day;at;id\n{row}")).contains(advice), "{row}");
+    }
+    let zone = Some(jiff::tz::TimeZone::UTC);
+    let locale = Locale { decimal: Some(','), date_format: Some("%m/%d/%Y".into()), zone, ..Locale::default() };
+    let value = first(Some((Format::Avro, ORDER)), locale, "total;at\n1.234;1/2/2026 3:04 PM");
+    assert_eq!(value, r#"{"total":1234,"at":"2026-01-02T15:04:00Z"}"#);
+}
+
+#[test]
+fn quotes_span_lines_and_a_stray_one_is_refused() {
+    let mut row = Row::default();
+    assert_eq!(["5\" disk,\"a,\"\"", "\"\"b\","].map(|line| row.add(line, ',')), [Ok(false), Ok(true)]);
+    assert_eq!(row.cells, ["5\" disk", "a,\"\n\"b", ""]);
+    assert!(Row::default().add("\"a\"b", ',').is_err());
+}
