@@ -5,6 +5,7 @@ mod dashes;
 mod help;
 pub(crate) mod shell;
 
+use crate::failure::Failure;
 use crate::output;
 use crate::server::console::ConsoleArguments;
 use crate::server::{QuickStart, ServerArguments, ServiceArguments, StopArguments, connect};
@@ -12,6 +13,7 @@ use crate::tools::{safe_to_stop, secure, storage, tier};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use ottla_tools::Tool;
+use ottla_tools::common::{self, Caller, Common};
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
@@ -58,6 +60,36 @@ const SCRIPTS: &[(&str, &str, Option<&str>)] = &[
     ("kafka-producer-perf-test", "producer-perf-test", Some("ProducerPerformance")),
     ("kafka-verifiable-consumer", "verifiable-consumer", Some("VerifiableConsumer")),
     ("kafka-verifiable-producer", "verifiable-producer", Some("VerifiableProducer")),
+    (
+        "kafka-avro-console-consumer",
+        "console-consumer --formatter=io.confluent.kafka.formatter.AvroMessageFormatter",
+        None,
+    ),
+    (
+        "kafka-avro-console-producer",
+        "console-producer --line-reader=io.confluent.kafka.formatter.AvroMessageReader",
+        None,
+    ),
+    (
+        "kafka-protobuf-console-consumer",
+        "console-consumer --formatter=io.confluent.kafka.formatter.protobuf.ProtobufMessageFormatter",
+        None,
+    ),
+    (
+        "kafka-protobuf-console-producer",
+        "console-producer --line-reader=io.confluent.kafka.formatter.protobuf.ProtobufMessageReader",
+        None,
+    ),
+    (
+        "kafka-json-schema-console-consumer",
+        "console-consumer --formatter=io.confluent.kafka.formatter.json.JsonSchemaMessageFormatter",
+        None,
+    ),
+    (
+        "kafka-json-schema-console-producer",
+        "console-producer --line-reader=io.confluent.kafka.formatter.json.JsonSchemaMessageReader",
+        None,
+    ),
 ];
 
 /// How the names of Kafka's scripts begin; a link with such a name never starts a broker by accident.
@@ -72,7 +104,7 @@ const KAFKA_VERSION: &str = "4.4.0";
 /// A link to this program with the name of one of Kafka's scripts, such as kafka-topics.sh, is that tool.
 #[derive(Parser, Debug)]
 #[command(name = "ottla", version, propagate_version = true, infer_long_args = true)]
-#[command(args_conflicts_with_subcommands = true)]
+#[command(args_conflicts_with_subcommands = true, mut_subcommands(common::with_json), arg(common::profile_option()))]
 pub(crate) struct Arguments {
     /// What to do.
     #[command(subcommand)]
@@ -80,6 +112,9 @@ pub(crate) struct Arguments {
     /// How the broker starts that no command is needed for.
     #[command(flatten)]
     pub(crate) quick: QuickStart,
+    /// What `--profile` and `--json` mean for the command.
+    #[arg(skip)]
+    pub(crate) common: Common,
 }
 
 /// The tools.
@@ -133,20 +168,26 @@ pub(crate) enum Unparsed {
     NoTool(String),
     /// `kafka-run-class` was called without the class of a tool. Holds the text for the user.
     NoClass(String),
+    /// `--profile` or `--json` cannot be used.
+    Common(Failure),
 }
 
 /// Parses the arguments, the program's own name included.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arguments, Unparsed> {
-    let arguments = classes::as_script(arguments.into_iter().collect()).map_err(Unparsed::NoClass)?;
-    let mut arguments = by_script_name(arguments)?;
+    let mut arguments = classes::as_script(arguments.into_iter().collect()).map_err(Unparsed::NoClass)?;
+    let caller = by_script_name(&mut arguments)?;
+    let profile = common::take_profile(&mut arguments);
     let command = help::grouped(Arguments::command());
     dashes::double(&command, &mut arguments);
+    let chosen =
+        common::apply_profile(&command, &mut arguments, profile.as_deref(), caller).map_err(Unparsed::Common)?;
     let is_tool = arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-"));
-    let parsed = command.try_get_matches_from(arguments);
-    parsed.and_then(|matches| Arguments::from_arg_matches(&matches)).map_err(|error| match error.kind() {
+    let matches = command.try_get_matches_from(arguments).map_err(|error| match error.kind() {
         ErrorKind::DisplayVersion if is_tool => Unparsed::ToolVersion,
         _ => Unparsed::Usage(error),
-    })
+    })?;
+    let common = Common::read(&matches, chosen).map_err(Unparsed::Common)?;
+    Ok(Arguments { common, ..Arguments::from_arg_matches(&matches).map_err(Unparsed::Usage)? })
 }
 
 /// Prints a usage error, the help text or a version. Usage errors exit with 1, as Kafka's tools do.
@@ -165,6 +206,10 @@ pub(crate) fn report(unparsed: &Unparsed) -> ExitCode {
             output::note(text);
             ExitCode::FAILURE
         }
+        Unparsed::Common(failure) => {
+            output::note(failure);
+            ExitCode::FAILURE
+        }
         Unparsed::NoTool(script) => {
             let known: Vec<&str> = SCRIPTS.iter().map(|(name, ..)| *name).collect();
             output::note(format_args!(
@@ -178,15 +223,17 @@ pub(crate) fn report(unparsed: &Unparsed) -> ExitCode {
 }
 
 /// Puts the subcommand in when the program was called by the name of one of Kafka's scripts.
-fn by_script_name(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, Unparsed> {
+fn by_script_name(arguments: &mut Vec<OsString>) -> Result<Caller, Unparsed> {
     let name = arguments.first().and_then(|first| Path::new(first).file_name()).and_then(|name| name.to_str());
     let script = name.map(|name| name.strip_suffix(".sh").unwrap_or(name)).unwrap_or_default();
     if let Some((_, command, _)) = SCRIPTS.iter().find(|(known, ..)| script == *known) {
-        arguments.insert(1, OsString::from(command));
-    } else if SCRIPT_FAMILIES.iter().any(|family| script.starts_with(family)) {
+        arguments.splice(1..1, command.split(' ').map(OsString::from));
+        return Ok(Caller::Script);
+    }
+    if SCRIPT_FAMILIES.iter().any(|family| script.starts_with(family)) {
         return Err(Unparsed::NoTool(name.unwrap_or_default().to_owned()));
     }
-    Ok(arguments)
+    Ok(Caller::Ottla)
 }
 
 #[cfg(test)]

@@ -21,11 +21,11 @@ fn main() -> ExitCode {
     refuse_huge_pages();
     memory::configure();
     refuse_name_plugins();
-    let arguments = match arguments::parse(std::env::args_os()) {
+    let mut arguments = match arguments::parse(std::env::args_os()) {
         Ok(arguments) => arguments,
         Err(error) => return arguments::report(&error),
     };
-    match run(arguments) {
+    match std::mem::take(&mut arguments.common).around(|| run(arguments)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if !failure.is_silent() {

@@ -1,5 +1,6 @@
 //! Lines for the user: on standard output what was asked for, on standard error what there is to tell about it.
 
+pub mod json;
 pub(crate) mod progress;
 
 use rustix::event::{PollFd, PollFlags, poll};
@@ -29,6 +30,9 @@ pub(crate) fn end_with_reader() {
 
 /// Prints text. Without a reader the tool goes on, so that it completes its changes and its exit code stays true.
 pub fn text(text: impl fmt::Display) {
+    if json::is_wanted() {
+        return;
+    }
     let Err(error) = write!(std::io::stdout().lock(), "{text}") else { return };
     if error.kind() == ErrorKind::BrokenPipe {
         if ENDS_WITH_READER.load(Ordering::Relaxed) {
@@ -38,6 +42,12 @@ pub fn text(text: impl fmt::Display) {
     }
     note(format_args!("could not write to standard output: {error}"));
     std::process::exit(FAILED);
+}
+
+/// Prints a failure to standard output, as Kafka's tools do. With `--json` it goes to standard error and fails the command.
+pub(crate) fn problem(text: impl fmt::Display) {
+    json::mark_incomplete();
+    if json::is_wanted() { note(text.to_string().trim_start()) } else { line(text) }
 }
 
 /// Returns when nobody can read standard output any more, as after `| head` has ended. A file or a terminal can always be

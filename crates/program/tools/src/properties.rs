@@ -31,9 +31,28 @@ pub(crate) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, Failur
     texts.iter().map(|text| pair(text).map_err(Failure::of)).collect()
 }
 
+/// Returns the text of a properties file.
+pub(crate) fn to_text(properties: &BTreeMap<String, String>) -> String {
+    let escaped = |text: &str, signs: &str| -> String {
+        let is_plain =
+            |at: usize, letter: char| !(letter.is_control() || signs.contains(letter) || at == 0 && letter == ' ');
+        let spelled = |(at, letter)| {
+            if is_plain(at, letter) { String::from(letter) } else { format!("\\u{:04x}", u32::from(letter)) }
+        };
+        text.char_indices().map(spelled).collect()
+    };
+    properties.iter().map(|(name, value)| escaped(name, "\\ =:#!") + "=" + &escaped(value, "\\") + "\n").collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::pair;
+
+    #[test]
+    fn written_properties_are_read_back() {
+        let properties = [("#a b=".to_owned(), " p\\ä\"ss\n=word\\".to_owned())].into();
+        assert_eq!(ottla_host::properties::parse(&super::to_text(&properties)).unwrap(), properties);
+    }
 
     #[test]
     fn an_override_needs_an_equals_sign() {

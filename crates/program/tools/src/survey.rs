@@ -4,10 +4,11 @@ use crate::connection::{Bootstrap, Properties, admin_client, limit_waits, named_
 use crate::failure::{Failure, While};
 use crate::output;
 use ottla_client::{Client, RequestError, Wait};
-use ottla_health::facts::Facts;
-use ottla_health::findings::{Finding, needs_rates};
+use ottla_health::facts::{Facts, Subject};
+use ottla_health::findings::{Finding, Object, needs_rates};
 use ottla_health::survey::{self, REQUEST_TIMEOUT_MS, Rounds, StatusTopics};
 use ottla_host::real::Runtime;
+use serde_json::{Value, json};
 use std::time::Duration;
 
 /// Time between two rounds for the pace of groups. Consumers commit every 5 s by default.
@@ -74,4 +75,24 @@ pub(crate) fn paragraph(finding: &Finding) -> String {
 /// Replaces control characters. Clients choose the names of groups, which must not steer the operator's terminal.
 pub(crate) fn printable(text: &str) -> String {
     text.replace(char::is_control, "\u{fffd}")
+}
+
+/// Returns a finding for `--json`.
+pub(crate) fn finding_as_json(finding: &Finding, bootstrap: &Bootstrap) -> Value {
+    let object = match &finding.object {
+        Object::Cluster => json!({ "kind": "cluster", "name": null }),
+        Object::Part(Subject::Broker(id)) => json!({ "kind": "broker", "name": id.to_string() }),
+        Object::Part(Subject::Topic(name)) => json!({ "kind": "topic", "name": &**name }),
+        Object::Part(Subject::Group(name)) => json!({ "kind": "group", "name": &**name }),
+        Object::Job(name) => json!({ "kind": "job", "name": name }),
+    };
+    json!({
+        "name": finding.kind.name(),
+        "severity": finding.severity.name(),
+        "object": object,
+        "topics": finding.affected.iter().map(|affected| &*affected.topic).collect::<Value>(),
+        "summary": finding.sentence,
+        "consequence": finding.evidence,
+        "command": next_command(finding, bootstrap),
+    })
 }

@@ -1,7 +1,7 @@
 //! The only list of the tools. A tool is a module with `Arguments` and `run`, and a row here.
 
 use crate::failure::Failure;
-use crate::{access, backups, cluster, groups, mirrors, output, records, topics};
+use crate::{access, backups, cluster, groups, mirrors, output, records, terminal, topics};
 
 macro_rules! tools {
     ($($(#[$help:meta])+ $name:ident => $folder:ident::$module:ident,)+) => {
@@ -55,6 +55,13 @@ tools! {
     LeaderElection => topics::leader_election,
     /// Move replicas between brokers and log directories.
     ReassignPartitions => topics::reassign_partitions,
+
+    /// Print the records of a topic, decoded and filtered, as text, JSON or CSV.
+    Consume => terminal::consume,
+    /// Write lines, JSON or CSV to a topic, encoded with its schema.
+    Produce => terminal::produce,
+    /// Keep the address and the login of a cluster under a name, for --profile.
+    Profile => terminal::profile,
 
     /// Send lines from standard input to a topic.
     ConsoleProducer => records::console_producer,
@@ -130,4 +137,25 @@ tools! {
     Acls => access::acls,
     /// Create, renew, expire and describe delegation tokens.
     DelegationTokens => access::delegation_tokens,
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::common::READINGS;
+    use clap::{Command, Subcommand};
+
+    #[test]
+    fn each_action_that_lists_or_describes_takes_json() {
+        for tool in super::Tool::augment_subcommands(Command::new("ottla")).get_subcommands() {
+            let options = tool.get_arguments().filter_map(|option| Some(format!("--{}", option.get_long()?)));
+            let actions = options.chain(tool.get_subcommands().map(|action| action.get_name().to_owned()));
+            for action in
+                actions.filter(|it| matches!(it.trim_start_matches('-').split('-').next(), Some("list" | "describe")))
+            {
+                let is_listed =
+                    READINGS.iter().any(|(name, known)| *name == tool.get_name() && known.contains(&&*action));
+                assert!(is_listed, "{tool} {action} needs a row in READINGS");
+            }
+        }
+    }
 }

@@ -16,7 +16,8 @@ const SIZES: [(&str, u64); 10] = [
     ("tib", 1 << 40),
 ];
 /// Units of time, each with its milliseconds.
-const TIMES: [(&str, u64); 5] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("min", 60_000), ("h", 3_600_000)];
+const TIMES: [(&str, u64); 6] =
+    [("ms", 1), ("s", 1_000), ("m", 60_000), ("min", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 /// The longest time for which a tool measures.
 const MEASURING_MAX: Duration = Duration::from_secs(3600);
 /// The longest time of any option. It can be added to each reading of a clock.

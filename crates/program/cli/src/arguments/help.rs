@@ -16,7 +16,7 @@ const GROUPS: [Group; 10] = [
     },
     Group {
         heading: "Commands to write and read records",
-        names: "console-producer console-consumer console-share-consumer",
+        names: "produce consume console-producer console-consumer console-share-consumer",
     },
     Group {
         heading: "Commands to manage topics",
@@ -44,7 +44,7 @@ const GROUPS: [Group; 10] = [
         names: "producer-perf-test consumer-perf-test share-consumer-perf-test e2e-latency verifiable-producer \
                 verifiable-consumer verifiable-share-consumer",
     },
-    Group { heading: "Commands for the shell", names: "links completions help" },
+    Group { heading: "Commands for the shell", names: "profile links completions help" },
 ];
 
 /// The parser adds the command `help` only when it runs.

@@ -5,6 +5,7 @@
 mod admin;
 mod advice;
 mod blocked;
+mod common;
 mod doors;
 mod encrypted;
 mod hostile;

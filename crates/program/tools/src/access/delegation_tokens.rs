@@ -2,12 +2,14 @@
 
 use crate::connection::{Bootstrap, required};
 use crate::failure::{Failure, While};
+use crate::output::json;
 use crate::{output, when};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ottla_client::admin::{NewToken, Token, TokenExpiry, Tokens};
 use ottla_client::{Admin, Wait};
 use ottla_wire::sasl::token::TokenHmac;
+use serde_json::{Value, json};
 
 /// The help text of --command-config.
 const LOGIN: &str = "A properties file with a login: brokers give tokens only to those whom they know";
@@ -104,6 +106,7 @@ fn describe(admin: &Admin, owners: &[String]) -> Result<(), Failure> {
     }
     let tokens = admin.list(owners.iter().fold(Tokens::all(), Tokens::of)).wait()?;
     output::text(format_args!("Total number of tokens : {}", tokens.len()));
+    tokens.iter().for_each(|token| json::item(|| as_json(token)));
     print(&tokens);
     Ok(())
 }
@@ -138,4 +141,17 @@ fn print(tokens: &[Token]) {
     };
     line(&HEAD.map(str::to_owned));
     tokens.iter().map(row).for_each(|cells| line(&cells));
+}
+
+fn as_json(token: &Token) -> Value {
+    json!({
+        "token_id": token.id,
+        "hmac": BASE64_STANDARD.encode(token.hmac.reveal()),
+        "owner": token.owner,
+        "requester": token.requester,
+        "renewers": token.renewers,
+        "issued_ms": token.issued,
+        "expires_ms": token.expires,
+        "max_ms": token.ends,
+    })
 }

@@ -3,6 +3,7 @@
 use super::store::{Opened, StoreOptions, bytes, bytes_done, client_settings};
 use crate::connection::{self, Bootstrap};
 use crate::failure::{Failure, While};
+use crate::output::json;
 use crate::output::progress::{Amount, Progress};
 use crate::{output, when};
 use ottla_backup::Archive;
@@ -13,6 +14,7 @@ use ottla_backup::writer::{Board, Coverage, Writer};
 use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
 use ottla_guard::Place;
 use ottla_health::words::{count, counted, span_ms};
+use serde_json::{Value, json};
 use std::time::Duration;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -72,7 +74,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             is_sound &= check(&opened, &archive)?;
             continue;
         }
-        match opened.runtime.block_on(listing(&archive)).map_err(Failure::of)? {
+        let listing = opened.runtime.block_on(listing(&archive)).map_err(Failure::of)?;
+        json::item(|| json!({ "cluster_id": archive.cluster_id(), "points": listing.as_ref().map(as_json) }));
+        match listing {
             Some(listing) => print_listing(&listing),
             None => output::line("Its first point is not complete."),
         }
@@ -200,4 +204,23 @@ fn check(opened: &Opened, archive: &Archive) -> Result<bool, Failure> {
         false => "`ottla backup --once --anew` makes a whole point of what the cluster has now.".to_owned(),
     });
     Ok(verdict.faults.is_empty())
+}
+
+fn as_json(Listing { summary, topics, damage }: &Listing) -> Value {
+    let topics =
+        topics.iter().map(|it| json!({ "topic": it.name, "partitions": it.partitions, "offsets": it.offsets }));
+    let deleted = summary.deleted.iter().map(|it| json!({ "topic": it.name, "last_point_ms": it.last_point_ms }));
+    let incidents = summary.incidents.iter().map(|it| json!({ "time_ms": it.time_ms, "summary": it.sentence }));
+    json!({
+        "oldest_ms": summary.oldest_ms,
+        "newest_ms": summary.newest_ms,
+        "retention_ms": summary.retention_ms,
+        "bytes": summary.bytes,
+        "selection": summary.selection,
+        "topics": topics.collect::<Value>(),
+        "deleted_topics": deleted.collect::<Value>(),
+        "lacks": summary.lacks,
+        "incidents": incidents.collect::<Value>(),
+        "damage": damage.iter().map(ToString::to_string).collect::<Value>(),
+    })
 }

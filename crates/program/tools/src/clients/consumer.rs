@@ -175,11 +175,15 @@ fn matching(text: &str) -> Result<impl Fn(&str) -> bool + use<>, Failure> {
 
 /// Checks that what is to be read exists, and waits for a topic that is being created.
 fn check(client: &Client, subscription: &Subscription) -> Result<(), Failure> {
-    let (topic, partition) = match subscription {
-        Subscription::Matching(_) => return Ok(()),
-        Subscription::Topic(topic) => (topic, None),
-        Subscription::Partition(place, _) => (&place.topic, Some(place.partition)),
-    };
+    match subscription {
+        Subscription::Matching(_) => Ok(()),
+        Subscription::Topic(topic) => wait_for_topic(client, topic, None),
+        Subscription::Partition(place, _) => wait_for_topic(client, &place.topic, Some(place.partition)),
+    }
+}
+
+/// Waits until each partition of a topic has a leader. Brokers that create topics by themselves create it.
+pub(crate) fn wait_for_topic(client: &Client, topic: &str, partition: Option<i32>) -> Result<(), Failure> {
     let since = Instant::now();
     loop {
         let trouble = match look(client, topic) {

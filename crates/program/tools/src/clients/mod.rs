@@ -5,10 +5,11 @@ pub(crate) mod member;
 mod options;
 mod producer;
 mod record;
+pub(crate) mod registry;
 mod settings;
 mod stop;
 
-pub(crate) use consumer::{Change, Consumer, Subscription};
+pub(crate) use consumer::{Change, Consumer, Subscription, wait_for_topic};
 pub(crate) use options::Options;
 pub(crate) use producer::{Listener, Producer, Written};
 pub(crate) use record::Record;

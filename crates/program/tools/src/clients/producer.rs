@@ -25,6 +25,8 @@ pub(crate) struct Written {
 /// Is told how each record ended, by what was given with it.
 pub(crate) type Listener<'l, T> = &'l mut dyn FnMut(T, Result<Written, &Trouble>);
 
+type RawRecord<'a> = NewRecord<'a, Option<&'a [u8]>, Option<&'a [u8]>>;
+
 /// Sends records to one topic.
 pub(crate) struct Producer<T> {
     topic: String,
@@ -82,17 +84,16 @@ impl<T> Producer<T> {
         let batch::NewRecord { timestamp, key, value, headers } = *record;
         let record = NewRecord::to(&self.topic).timestamp(timestamp).key(key).value(value);
         let record = headers.iter().fold(record, |record, header| record.raw_header(header.key, header.value));
-        let delivery = match &self.writer {
-            Writer::Plain(producer) => match producer.try_enqueue(&record) {
-                Err(SendError::Full { .. }) => producer.enqueue(record).wait(),
-                other => other,
-            },
-            Writer::Transactional(engine) => engine.enqueue(record).wait(),
-        };
-        match delivery {
+        match self.writer.enqueue(record) {
             Ok(delivery) => self.waiting.push_back((tag, delivery)),
             Err(error) => listener(tag, Err(&trouble(&error))),
         }
+        Ok(())
+    }
+
+    /// Like [`Producer::add`], for a record that may name its partition. It gets no report if this call fails.
+    pub(crate) fn enqueue(&mut self, record: RawRecord<'_>, tag: T) -> Result<(), Trouble> {
+        self.waiting.push_back((tag, self.writer.enqueue(record).map_err(|error| trouble(&error))?));
         Ok(())
     }
 
@@ -120,6 +121,18 @@ impl<T> Producer<T> {
             let _ = producer.flush().wait();
         }
         self.poll(listener);
+    }
+}
+
+impl Writer {
+    fn enqueue(&self, record: RawRecord<'_>) -> Result<Delivery, SendError> {
+        match self {
+            Writer::Plain(producer) => match producer.try_enqueue(&record) {
+                Err(SendError::Full { .. }) => producer.enqueue(record).wait(),
+                other => other,
+            },
+            Writer::Transactional(engine) => engine.enqueue(record).wait(),
+        }
     }
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
     topic: String,
-    settings: BTreeMap<String, String>,
+    pub(crate) settings: BTreeMap<String, String>,
 }
 
 /// Settings that say nothing here: bytes are sent as they are.
@@ -24,7 +24,8 @@ impl Settings {
         let mut given = Given::default();
         settings.iter().for_each(|(name, value)| given.set(name, value));
         config::Settings::check(producer::ROWS, &given).map_err(Failure::of)?;
-        for (name, _) in given.iter().filter(|(name, _)| !IGNORED.contains(name)) {
+        for (name, _) in given.iter().filter(|(name, _)| !IGNORED.contains(name) && !super::registry::is_setting(name))
+        {
             let row = client::ROWS.iter().chain(producer::ROWS).find(|row| row.name == name);
             if row.is_none_or(|row| matches!(row.effect, Effect::None(_))) {
                 output::note(format_args!("WARN The setting {name} does nothing here."));

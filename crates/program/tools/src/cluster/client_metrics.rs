@@ -2,11 +2,12 @@
 
 use crate::connection::{Bootstrap, Trouble};
 use crate::failure::{Failure, While};
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{ConfigKind, ConfigResources, Configs};
 use ottla_client::{Admin, Wait};
 use ottla_host::real::Runtime;
 use ottla_metadata::random_uuid;
+use serde_json::{Value, json};
 
 /// List, describe, alter and delete subscriptions to the metrics of clients.
 #[derive(clap::Args, Debug)]
@@ -48,7 +49,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let properties = arguments.bootstrap.properties()?;
     let connected = arguments.bootstrap.admin_with(&properties).map_err(Trouble::from);
     connected.and_then(|admin| act(&admin, arguments)).map_err(|trouble| {
-        output::line(format_args!("Error while executing client metrics command : {}", trouble.text()));
+        output::problem(format_args!("Error while executing client metrics command : {}", trouble.text()));
         Failure::silent()
     })
 }
@@ -88,7 +89,9 @@ impl Arguments {
 
 fn act(admin: &Admin, arguments: &Arguments) -> Result<(), Trouble> {
     if arguments.list {
-        output::line(subscriptions(admin)?.join("\n"));
+        let names = subscriptions(admin)?;
+        names.iter().for_each(|name| json::item(|| json!({ "name": name })));
+        output::line(names.join("\n"));
         return Ok(());
     }
     if arguments.describe {
@@ -134,14 +137,17 @@ fn describe(admin: &Admin, name: Option<&str>) -> Result<(), Trouble> {
     if let Some(name) = name {
         names.retain(|known| known == name);
         if names.is_empty() {
-            output::line(format_args!(
+            output::problem(format_args!(
                 "The client metric resource {name} doesn't exist and doesn't have dynamic config."
             ));
         }
     }
     for name in names {
         output::line(format_args!("Client metrics configs for {name} are:"));
-        for setting in admin.describe(subscription(&name)).wait()? {
+        let settings = admin.describe(subscription(&name)).wait()?;
+        let configs = settings.iter().map(|setting| (&setting.name, setting.value.clone()));
+        json::item(|| json!({ "name": name, "configs": configs.collect::<Value>() }));
+        for setting in settings {
             output::line(format_args!("  {}={}", setting.name, setting.value.as_deref().unwrap_or("null")));
         }
     }

@@ -2,11 +2,12 @@
 
 use crate::connection::{Connection, Trouble, properties, renamed};
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{Broker, Brokers, ClusterId, Registration};
 use ottla_client::{Admin, Wait};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use serde_json::json;
 
 /// Print the id, nodes and versions of a cluster, and unregister nodes.
 #[derive(clap::Args, Debug)]
@@ -54,7 +55,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let admin = connection.open_with(&properties(config)?)?;
     match &arguments.command {
         Command::ClusterId => {
-            output::line(format_args!("Cluster ID: {}", admin.describe(ClusterId).wait()?));
+            let id = admin.describe(ClusterId).wait()?;
+            json::whole(|| json!({ "cluster_id": id }));
+            output::line(format_args!("Cluster ID: {id}"));
             Ok(())
         }
         Command::Unregister { id } => unregister(&admin, "broker", *id, Registration::of_broker),
@@ -91,7 +94,11 @@ fn endpoints(admin: &Admin, fenced: bool, controllers: bool) -> Result<(), Failu
         return Err(Failure::new(text));
     }
     let nodes = if fenced { Brokers::all().with_fenced() } else { Brokers::all() };
-    lines(&admin.list(nodes).wait()?, controllers).iter().for_each(output::line);
+    let nodes = admin.list(nodes).wait()?;
+    for Broker { id, host, port, rack, is_fenced } in &nodes {
+        json::item(|| json!({ "id": id.0, "host": host, "port": port, "rack": rack, "fenced": is_fenced }));
+    }
+    lines(&nodes, controllers).iter().for_each(output::line);
     Ok(())
 }
 

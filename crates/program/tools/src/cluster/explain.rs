@@ -2,13 +2,14 @@
 
 use crate::connection::Bootstrap;
 use crate::failure::Failure;
-use crate::output;
-use crate::survey::{Surveyor, paragraph};
+use crate::output::{self, json};
+use crate::survey::{Surveyor, finding_as_json, paragraph};
 use ottla_balance::{Remote, Verdict};
 use ottla_client::{Admin, TopicPartition};
 use ottla_health::facts::Facts;
 use ottla_health::findings::{Finding, find_for};
 use ottla_health::survey::StatusTopics;
+use serde_json::{Value, json};
 
 /// Say why a topic or a partition is under-replicated, offline or moving, and what to do.
 #[derive(clap::Args, Debug)]
@@ -39,6 +40,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     let paragraphs: Vec<String> = details.iter().flatten().cloned().chain(findings.iter().map(paragraph)).collect();
     if !paragraphs.is_empty() {
+        let findings = findings.iter().map(|finding| finding_as_json(finding, &arguments.bootstrap));
+        json::whole(|| json!({ "details": details.as_ref().ok(), "findings": findings.collect::<Value>() }));
         output::line(paragraphs.join("\n\n"));
     }
     details.map(drop)

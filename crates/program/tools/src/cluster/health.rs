@@ -2,10 +2,10 @@
 
 use crate::connection::Bootstrap;
 use crate::failure::Failure;
-use crate::output;
-use crate::survey::{Surveyor, next_command, paragraph, printable};
-use ottla_health::facts::{Facts, Subject};
-use ottla_health::findings::{self, Finding, Kind, Object, Severity};
+use crate::output::{self, json};
+use crate::survey::{Surveyor, finding_as_json, next_command, paragraph, printable};
+use ottla_health::facts::Facts;
+use ottla_health::findings::{self, Finding, Kind, Severity};
 use ottla_health::jobs::{self, Job};
 use ottla_health::survey::StatusTopics;
 use ottla_health::words::{counted, span_ms};
@@ -19,9 +19,6 @@ const UNKNOWN: u8 = 2;
 pub struct Arguments {
     #[command(flatten)]
     bootstrap: Bootstrap,
-    /// Print one JSON object.
-    #[arg(long)]
-    json: bool,
     /// Leave out the findings with these names, such as single-replica,group-idle-members.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
     ignore: Vec<Kind>,
@@ -46,23 +43,22 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let ignored = findings.extract_if(.., |finding| arguments.ignore.contains(&finding.kind)).count();
     let worst = findings.iter().map(|finding| finding.severity).min();
     let jobs = jobs::all(&facts);
-    if arguments.json {
-        output::line(json!({
+    json::whole(|| {
+        json!({
             "status": worst.map_or("ok", Severity::name),
             "cluster_id": facts.fault.is_none().then_some(&facts.cluster_id),
             "findings": findings.iter().map(|it| finding_as_json(it, &arguments.bootstrap)).collect::<Value>(),
             "ignored": ignored,
             "jobs": jobs.iter().map(job_as_json).collect::<Value>(),
-        }));
-    } else {
-        let ignored = if ignored > 0 { format!(" Ignored: {}.", counted(ignored, "finding")) } else { String::new() };
-        output::line(headline(&facts, &findings) + &ignored);
-        for finding in &findings {
-            let command = printable(&next_command(finding, &arguments.bootstrap));
-            output::line(format_args!("\n{}\n  Next: {command}", paragraph(finding)));
-        }
-        print_jobs(&facts, &jobs);
+        })
+    });
+    let ignored = if ignored > 0 { format!(" Ignored: {}.", counted(ignored, "finding")) } else { String::new() };
+    output::line(headline(&facts, &findings) + &ignored);
+    for finding in &findings {
+        let command = printable(&next_command(finding, &arguments.bootstrap));
+        output::line(format_args!("\n{}\n  Next: {command}", paragraph(finding)));
     }
+    print_jobs(&facts, &jobs);
     match worst {
         None => Ok(()),
         Some(Severity::Critical | Severity::Warning) => Err(Failure::silent()),
@@ -100,25 +96,6 @@ fn print_jobs(facts: &Facts, jobs: &[Job]) {
         output::line("");
         output::table(&["JOB", "NAME", "STATE", "SINCE"], &jobs.iter().map(row).collect::<Vec<_>>());
     }
-}
-
-fn finding_as_json(finding: &Finding, bootstrap: &Bootstrap) -> Value {
-    let object = match &finding.object {
-        Object::Cluster => json!({ "kind": "cluster", "name": null }),
-        Object::Part(Subject::Broker(id)) => json!({ "kind": "broker", "name": id.to_string() }),
-        Object::Part(Subject::Topic(name)) => json!({ "kind": "topic", "name": &**name }),
-        Object::Part(Subject::Group(name)) => json!({ "kind": "group", "name": &**name }),
-        Object::Job(name) => json!({ "kind": "job", "name": name }),
-    };
-    json!({
-        "name": finding.kind.name(),
-        "severity": finding.severity.name(),
-        "object": object,
-        "topics": finding.affected.iter().map(|affected| &*affected.topic).collect::<Value>(),
-        "summary": finding.sentence,
-        "consequence": finding.evidence,
-        "command": next_command(finding, bootstrap),
-    })
 }
 
 fn job_as_json(job: &Job) -> Value {

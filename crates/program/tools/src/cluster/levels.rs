@@ -1,8 +1,9 @@
 //! Which feature levels belong to a release, and what a level needs.
 
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use ottla_metadata::features::{METADATA_VERSION, MetadataVersion};
+use serde_json::json;
 
 /// A feature that a release brings with it.
 pub(super) struct Feature {
@@ -60,7 +61,9 @@ pub fn print_mapping(text: Option<&str>) -> Result<(), Failure> {
     let text = text.unwrap_or(newest);
     let release = release(text)?;
     output::line(format_args!("{METADATA_VERSION}={} ({text})", release.0));
+    json::item(|| json!({ "feature": METADATA_VERSION, "level": release.0 }));
     for feature in &FEATURES {
+        json::item(|| json!({ "feature": feature.name, "level": feature.default_level(release) }));
         output::line(format_args!("{}={}", feature.name, feature.default_level(release)));
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use crate::connection::{Bootstrap, Trouble, exception};
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::Wait;
 use ottla_client::admin::{Brokers, LogDir, LogDirs};
 use ottla_wire::ids::BrokerId;
@@ -42,7 +42,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         described.push(json!({ "broker": broker, "logDirs": dirs }));
     }
     output::line(format_args!("Received log directory information from brokers {}", list(&brokers)));
-    output::line(json!({ "brokers": described, "version": 1 }));
+    let document = json!({ "brokers": described, "version": 1 });
+    output::line(&document);
+    json::whole(|| document);
     Ok(())
 }
 

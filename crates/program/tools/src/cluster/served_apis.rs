@@ -1,11 +1,12 @@
 //! The versions of each API that a node serves, as Kafka's tools print them.
 
 use crate::connection::Trouble;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{Broker, ServedApi, Versions};
 use ottla_client::{Admin, Wait};
 use ottla_host::CollectTree;
 use ottla_messages::api::{API_TABLE, ApiKey};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Prints a node with a line for each API, or why they are not known.
@@ -13,9 +14,12 @@ pub(super) fn print(admin: &Admin, node: &Broker) {
     let Broker { id, host, port, rack, is_fenced } = node;
     let rack = rack.as_deref().unwrap_or("null");
     let name = format!("{host}:{port} (id: {id} rack: {rack} isFenced: {is_fenced})");
-    match admin.describe(Versions::of(*id)).wait() {
+    let versions = admin.describe(Versions::of(*id)).wait();
+    let apis = || versions.as_ref().ok().map(|versions| versions.apis.iter().copied().map(as_json).collect::<Value>());
+    json::item(|| json!({ "id": id.0, "host": host, "port": port, "apis": apis() }));
+    match versions {
         Ok(versions) => output::line(format_args!("{name} -> (\n\t{}\n)", lines(&versions.apis).join(",\n\t"))),
-        Err(error) => output::line(format_args!("{name} -> ERROR: {}", Trouble::from(error))),
+        Err(error) => output::problem(format_args!("{name} -> ERROR: {}", Trouble::from(error))),
     }
 }
 
@@ -42,6 +46,15 @@ fn line(api: ServedApi) -> String {
         format!("usable: {}", ours.max.min(max))
     };
     format!("{}({number}): {range} [{usable}]", key.info().name)
+}
+
+fn as_json(api: ServedApi) -> Value {
+    json!({
+        "key": api.key,
+        "name": ApiKey::try_from(api.key).ok().map(|key| key.info().name),
+        "min_version": api.min,
+        "max_version": api.max,
+    })
 }
 
 #[cfg(test)]

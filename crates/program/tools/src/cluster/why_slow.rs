@@ -2,12 +2,14 @@
 
 use crate::connection::{Bootstrap, limit_waits};
 use crate::failure::Failure;
+use crate::output::json;
 use crate::{output, units};
 use ottla_balance::timings::{Latency, Measured, Response, STAGES, Window, causes, millis};
 use ottla_client::admin::{Brokers, Timings, Topics};
 use ottla_client::{Admin, RequestError, Wait};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// The help text of --command-config.
@@ -49,6 +51,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let brokers = watch_all(&admin, &ids, arguments.seconds)?;
     let slow_ms = u32::try_from(arguments.slow_ms.as_millis()).unwrap_or(u32::MAX);
     let found = causes(&brokers, slow_ms.into());
+    let listed = found.iter().map(|it| json!({ "summary": it.sentence, "evidence": it.evidence, "remedy": it.remedy }));
+    json::whole(|| {
+        json!({
+            "causes": listed.collect::<Value>(),
+            "out_of_sync": json::ids(&out_of_sync),
+            "brokers": brokers.iter().map(as_json).collect::<Value>(),
+        })
+    });
     for cause in &found {
         output::line(format_args!("{}.\n  {}\n  {}\n", cause.sentence, cause.evidence, cause.remedy));
     }
@@ -170,4 +180,18 @@ fn print_limits(brokers: &[Measured]) {
 fn named(ids: &[BrokerId]) -> String {
     let numbers: Vec<String> = ids.iter().map(BrokerId::to_string).collect();
     format!("broker{} {}", if ids.len() == 1 { "" } else { "s" }, numbers.join(", "))
+}
+
+fn as_json(one: &Measured) -> Value {
+    let latency = |latency: &Latency, names: [&str; 5]| {
+        let stages =
+            |times: [f64; 5]| names.into_iter().zip(times).filter(|(name, _)| !name.is_empty()).collect::<Value>();
+        json!({ "count": latency.count, "average_ms": stages(latency.average), "slowest_ms": stages(latency.slowest) })
+    };
+    json!({
+        "id": one.broker.0,
+        "response_ms": if let Response::After(ms) = one.response { Some(ms) } else { None },
+        "produce": one.window.as_ref().and_then(|window| window.produce.as_ref()).map(|it| latency(it, STAGES)),
+        "fetch": one.window.as_ref().and_then(|window| window.fetch.as_ref()).map(|it| latency(it, FETCH_STAGES)),
+    })
 }

@@ -204,7 +204,8 @@ pub(crate) fn limit_waits(properties: &mut Properties, timeout_ms: &str) {
     }
 }
 
-fn connect([option, setting, addresses]: [&str; 3], properties: &Properties) -> Result<Client, Failure> {
+/// Checks the value of an option that names nodes.
+pub(crate) fn check_addresses(option: &str, addresses: &str) -> Result<(), Failure> {
     let mut listed = addresses.split(',').map(str::trim).filter(|address| !address.is_empty()).peekable();
     if listed.peek().is_none() {
         return Err(Failure::new(format!("{option} names no node")));
@@ -213,6 +214,11 @@ fn connect([option, setting, addresses]: [&str; 3], properties: &Properties) -> 
         let text = format!("{option}: {wrong:?} is not of the form host:port, such as {LOCAL}");
         return Err(Failure::new(text));
     }
+    Ok(())
+}
+
+fn connect([option, setting, addresses]: [&str; 3], properties: &Properties) -> Result<Client, Failure> {
+    check_addresses(option, addresses)?;
     let mut properties = properties.clone();
     properties.entry("client.id".to_owned()).or_insert_with(|| CLIENT_ID.to_owned());
     // Interceptors see records, so Kafka's admin client ignores them in a file that it shares with producers and consumers.

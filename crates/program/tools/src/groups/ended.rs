@@ -84,5 +84,5 @@ pub(super) fn count(options: &[bool]) -> usize {
 
 /// Prints a failure to standard output, as Kafka's tools for groups do.
 pub(super) fn print_error(text: &str) {
-    output::line(format_args!("\nError: {text}"));
+    output::problem(format_args!("\nError: {text}"));
 }

@@ -51,7 +51,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             Ok(())
         }
         Err(text) => {
-            output::line(format_args!("Error while executing groups command : {text}"));
+            output::problem(format_args!("Error while executing groups command : {text}"));
             Err(Failure::silent())
         }
     }
@@ -92,6 +92,7 @@ fn shown(arguments: &Arguments, listing: &GroupListing) -> bool {
 }
 
 fn print_table(listed: Vec<GroupListing>) {
+    listed.iter().for_each(super::listing::report);
     let kind =
         |kind: &str| TYPES.iter().find(|known| known.eq_ignore_ascii_case(kind)).map_or(kind, |known| known).to_owned();
     let rows: Vec<[String; 3]> =

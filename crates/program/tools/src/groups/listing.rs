@@ -1,15 +1,17 @@
-//! The list of share or streams groups, and the filters of --list.
+//! The list of share or streams groups, the filters of --list, and the JSON that the tools for groups share.
 
 use super::ended::Ended;
 use super::options::Options;
 use super::table::{self, Column, WIDE};
-use crate::output;
-use ottla_client::admin::GroupListing;
+use crate::output::{self, json};
+use ottla_client::admin::{Broker, GroupDescription, GroupListing};
 use ottla_client::{Admin, Groups, RequestError, Wait};
+use serde_json::json;
 
 /// Prints the names of the groups of a `kind`, which may be in the `known` states; with --state as a table.
 pub(super) fn print(admin: &Admin, options: &Options, kind: &str, known: &[&'static str]) -> Result<(), Ended> {
     let groups = listed(admin, kind, &states(options, known)?)?;
+    groups.iter().for_each(report);
     if options.state.is_none() {
         groups.iter().for_each(|group| output::line(&group.name));
         return Ok(());
@@ -54,6 +56,45 @@ pub(super) fn names(
         }
     }
     Ok(names)
+}
+
+/// Reports a group for `--json`.
+pub(super) fn report(group: &GroupListing) {
+    let GroupListing { name, kind, protocol, state, .. } = group;
+    json::item(|| json!({ "group": name, "type": kind.to_lowercase(), "protocol": protocol, "state": state }));
+}
+
+/// Reports the members of a consumer or share group for `--json`.
+pub(super) fn report_members(group: &GroupDescription) {
+    for member in &group.members {
+        json::item(|| {
+            json!({
+                "group": group.name,
+                "consumer_id": member.id,
+                "instance_id": member.instance,
+                "host": member.host,
+                "client_id": member.client,
+                "epoch": member.epoch,
+                "assignment": json::partitions(&member.assigned),
+                "target_assignment": member.target.as_ref().map(json::partitions),
+            })
+        });
+    }
+}
+
+/// Reports the state of a consumer or share group for `--json`.
+pub(super) fn report_state(group: &GroupDescription, coordinator: &Broker) {
+    json::item(|| {
+        json!({
+            "group": group.name,
+            "state": group.state,
+            "coordinator": coordinator.id.0,
+            "assignor": group.assignor,
+            "epoch": group.epochs.map(|(own, _)| own),
+            "assignment_epoch": group.epochs.map(|(_, target)| target),
+            "members": group.members.len(),
+        })
+    });
 }
 
 #[cfg(test)]

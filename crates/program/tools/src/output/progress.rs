@@ -30,6 +30,8 @@ pub(crate) struct Progress {
     /// Returns a text such as `1.2 GB of 3.0 GB copied`.
     describe: fn(Amount) -> String,
     is_terminal: bool,
+    /// Prints a line.
+    print: fn(&dyn Display),
     begun: Instant,
     meter: Mutex<Meter>,
 }
@@ -52,29 +54,44 @@ struct Reading {
 
 impl Progress {
     pub(crate) fn new(describe: fn(Amount) -> String) -> Progress {
-        let is_dumb = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
-        let is_terminal = stdout().is_terminal() && stderr().is_terminal() && !is_dumb;
-        Progress { describe, is_terminal, begun: Instant::now(), meter: Mutex::default() }
+        let is_terminal = stdout().is_terminal() && can_draw();
+        let print = |line: &dyn Display| drop(writeln!(stdout(), "{line}"));
+        Progress { describe, is_terminal, print, begun: Instant::now(), meter: Mutex::default() }
+    }
+
+    /// Returns one that leaves standard output to the records of a command, and shows nothing for short work.
+    pub(crate) fn beside_output(describe: fn(Amount) -> String) -> Progress {
+        let meter = Mutex::new(Meter { shown_at: ESTIMATE_AFTER, ..Meter::default() });
+        Progress { describe, is_terminal: can_draw(), print: |line| super::note(line), begun: Instant::now(), meter }
     }
 
     /// Shows an amount, unless one was shown a moment ago. An amount of zero begins a new estimate.
     pub(crate) fn show(&self, amount: Amount) {
+        let left = self.meter().time_left(self.begun.elapsed(), amount);
+        if amount.done >= amount.total {
+            return self.meter().draw(String::new());
+        }
+        self.show_text(|| {
+            let text = status(amount, &(self.describe)(amount), left);
+            if self.is_terminal { format!("{} {text}", bar(amount)) } else { text }
+        });
+    }
+
+    /// Like [`Progress::show`], for work whose total is unknown.
+    pub(crate) fn show_text(&self, text: impl FnOnce() -> String) {
         let now = self.begun.elapsed();
         let mut meter = self.meter();
-        let left = meter.time_left(now, amount);
-        let is_complete = amount.done >= amount.total;
-        let pause = if self.is_terminal { BAR_PAUSE } else { LINE_PAUSE };
-        if is_complete {
-            meter.draw(String::new());
-        } else if now.saturating_sub(meter.shown_at) >= pause {
+        if now.saturating_sub(meter.shown_at) >= if self.is_terminal { BAR_PAUSE } else { LINE_PAUSE } {
             meter.shown_at = now;
-            let text = status(amount, &(self.describe)(amount), left);
-            if self.is_terminal {
-                meter.draw(format!("{} {text}", bar(amount)));
-            } else {
-                drop(writeln!(stdout(), "{text}"));
-            }
+            if self.is_terminal { meter.draw(text()) } else { (self.print)(&text()) }
         }
+    }
+
+    /// Erases the bar before other output. It returns when that output pauses.
+    pub(crate) fn hide(&self) {
+        let mut meter = self.meter();
+        meter.shown_at = self.begun.elapsed() + ESTIMATE_AFTER;
+        meter.draw(String::new());
     }
 
     /// Prints a line above the bar.
@@ -82,7 +99,7 @@ impl Progress {
         let mut meter = self.meter();
         let bar = meter.bar.clone();
         meter.draw(String::new());
-        drop(writeln!(stdout(), "{line}"));
+        (self.print)(&line);
         meter.draw(bar);
     }
 
@@ -114,6 +131,10 @@ impl Meter {
         }
         self.bar = bar;
     }
+}
+
+fn can_draw() -> bool {
+    stderr().is_terminal() && std::env::var_os("TERM").is_none_or(|name| name != "dumb")
 }
 
 /// Returns how many of `parts` are done, rounded down.

@@ -87,6 +87,9 @@ impl Printer<'_> {
         let shown = Record { epoch: None, delivery_count: Some(record.delivery_count()), ..Record::from(*record) };
         let mut line = Vec::new();
         if let Err(why) = self.formatter.write(&shown, &mut line) {
+            if self.formatter.lacks_registry() {
+                return Err(Failure::new(why));
+            }
             if !self.arguments.reject_message_on_error {
                 return Err(Failure::new(format!("{why} (--reject-message-on-error rejects such records)")));
             }

@@ -2,10 +2,11 @@
 
 use crate::connection::{Bootstrap, Trouble};
 use crate::failure::{Failure, While};
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{LogOffsets, Topics};
 use ottla_client::{At, Partitions, TopicPartition, Wait};
 use ottla_java::pattern::Pattern;
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -80,9 +81,11 @@ fn print(arguments: &Arguments) -> Result<(), Failure> {
         match offset {
             Ok(None) => {}
             Ok(Some(found)) => {
+                json::item(|| json!({ "topic": place.topic, "partition": place.partition, "offset": found.offset }));
                 lines.insert(place.to_string(), format!("{}:{}:{}", place.topic, place.partition, found.offset));
             }
             Err(error) => {
+                json::mark_incomplete();
                 let text = Trouble::from(error);
                 output::note(format_args!("Skip getting offsets for topic-partition {place} due to error: {text}"));
             }

@@ -2,12 +2,14 @@
 
 use crate::connection::Bootstrap;
 use crate::failure::Failure;
+use crate::output::json;
 use crate::{output, when};
 use ottla_balance::tables::{self, ENABLE, GROUP_PREFIX, TableState};
 use ottla_balance::words::{bytes, seconds};
 use ottla_client::admin::{Configs, Topics};
 use ottla_client::{Admin, Groups, Wait};
 use ottla_host::CollectTree;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 const COLUMNS: [&str; 11] =
@@ -52,6 +54,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     output::table(&COLUMNS, &states.iter().map(|(topic, state)| row(topic, state, now_ms)).collect::<Vec<_>>());
     for (topic, state) in &states {
+        json::item(|| as_json(topic, state));
         if arguments.topic.is_some() {
             let nodes = Some(state.nodes.join(", ")).filter(|nodes| !nodes.is_empty());
             output::line(format_args!(
@@ -127,4 +130,26 @@ fn row(topic: &str, state: &TableState, now_ms: i64) -> Vec<String> {
         known(state.bad_records),
         known(state.committed_ms.map(|time| format!("{} ago", span((now_ms - time).max(1))))),
     ]
+}
+
+fn as_json(topic: &str, state: &TableState) -> Value {
+    json!({
+        "topic": topic,
+        "table": state.table,
+        "state": state.state,
+        "mode": state.mode,
+        "rows": state.rows,
+        "lag": state.lag,
+        "delay_ms": state.delay_ms,
+        "files": state.files,
+        "bytes": state.bytes,
+        "bad_records": state.bad_records,
+        "committed_ms": state.committed_ms,
+        "location": state.location,
+        "format": state.format,
+        "nodes": state.nodes,
+        "problem": state.problem,
+        "differences": state.differences,
+        "lost_offsets": state.lost_offsets,
+    })
 }

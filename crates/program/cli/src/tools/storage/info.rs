@@ -2,11 +2,12 @@
 
 use super::directories;
 use crate::failure::{Failure, While};
-use crate::output;
+use crate::output::{self, json};
 use ottla_host::Host;
 use ottla_log::dir::meta::MetaProperties;
 use ottla_metadata::settings::BrokerConfig;
 use ottla_raft::format;
+use serde_json::json;
 
 /// Prints the directories, their metadata and what is wrong with them.
 pub(super) fn print(host: &Host, config: &BrokerConfig) -> Result<(), Failure> {
@@ -28,6 +29,14 @@ pub(super) fn print(host: &Host, config: &BrokerConfig) -> Result<(), Failure> {
             }
         }
     }
+    json::whole(|| {
+        json!({
+            "directories": found,
+            "cluster_id": first.as_ref().map(|meta| meta.cluster_id.as_str()),
+            "node_id": first.as_ref().map(|meta| meta.node_id),
+            "problems": problems,
+        })
+    });
     list("Found log director", ["y", "ies"], &found);
     if let Some(meta) = first {
         let directory = meta.directory_id.map_or_else(String::new, |id| format!("directory.id={id}, "));

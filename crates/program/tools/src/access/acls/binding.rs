@@ -1,6 +1,7 @@
 //! The two halves of an access control list, with Kafka's numbers, as Kafka's tool prints them.
 
 use ottla_metadata::acl::{Filter, Operation, PatternType, Permission, ResourceType};
+use serde_json::{Value, json};
 use std::fmt;
 
 /// Which resources are meant.
@@ -48,4 +49,17 @@ impl fmt::Display for Entry {
             self.principal, self.host
         )
     }
+}
+
+/// Returns an ACL for `--json`.
+pub(super) fn as_json(pattern: &Pattern, entry: &Entry) -> Value {
+    json!({
+        "resource_type": name(ResourceType::from_code(pattern.resource_type)),
+        "name": pattern.name,
+        "pattern_type": name(PatternType::from_code(pattern.pattern_type)),
+        "principal": entry.principal,
+        "host": entry.host,
+        "operation": name(Operation::from_code(entry.operation)),
+        "permission": name(Permission::from_code(entry.permission)),
+    })
 }

@@ -8,7 +8,7 @@ pub(crate) use arguments::Arguments;
 
 use crate::connection::Trouble;
 use crate::failure::{Failure, While};
-use crate::output;
+use crate::output::{self, json};
 use arguments::Action;
 use binding::{Entry, Pattern};
 use ottla_client::admin::{Acl, AclFilter, Operation, Pattern as Naming, ResourceKind};
@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn report(reason: impl fmt::Display) -> Failure {
-    output::line(format_args!("Error while executing ACL command: {reason}"));
+    output::problem(format_args!("Error while executing ACL command: {reason}"));
     Failure::silent()
 }
 
@@ -159,6 +159,7 @@ fn list(admin: &Admin, patterns: &BTreeSet<Pattern>, principals: &BTreeSet<Strin
 
 fn print(bindings: &Bindings) {
     for (pattern, entries) in bindings {
+        entries.iter().for_each(|entry| json::item(|| binding::as_json(pattern, entry)));
         output::line(format_args!("Current ACLs for resource `{pattern}`:\n{}\n", Lines(entries)));
     }
 }

@@ -4,10 +4,11 @@ use super::Ended;
 use super::changes::Changes;
 use super::entity::{Entity, Kind};
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{Quota, QuotaEntity, QuotaFilter};
 use ottla_client::{Admin, RequestError, Wait};
 use ottla_java::float;
+use serde_json::json;
 use std::collections::BTreeMap;
 
 /// Quotas of users and clients.
@@ -23,6 +24,7 @@ const NAMES: [(Kind, &str, &str); 3] =
 /// Prints a line for each entity that has quotas.
 pub(super) fn describe(admin: &Admin, entities: &[Entity]) -> Result<(), Ended> {
     for (entity, quotas) in find(admin, entities)? {
+        json::item(|| json!({ "entity": entity, "quotas": quotas }));
         let of: Vec<String> = NAMES.iter().filter_map(|(_, kind, shown)| part(&entity, kind, shown)).collect();
         let quotas: Vec<String> =
             quotas.iter().map(|(name, value)| format!("{name}={}", float::text(*value))).collect();

@@ -4,9 +4,10 @@ use super::Ended;
 use super::changes::Changes;
 use super::entity::{Entity, Kind};
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{Brokers, ConfigKind, ConfigResources, Configs, Setting, SettingSource, Topics};
 use ottla_client::{Admin, Groups, RequestError, Wait};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// An entity that DescribeConfigs knows.
@@ -65,7 +66,7 @@ pub(super) fn describe(admin: &Admin, resource: &Resource<'_>, all: bool) -> Res
         names.retain(|known| known == name);
         if names.is_empty() {
             let kind = resource.singular;
-            output::line(format_args!("The {kind} '{name}' doesn't exist and doesn't have dynamic config."));
+            output::problem(format_args!("The {kind} '{name}' doesn't exist and doesn't have dynamic config."));
         }
     }
     for name in names {
@@ -78,7 +79,10 @@ pub(super) fn describe(admin: &Admin, resource: &Resource<'_>, all: bool) -> Res
         }
         let of_default = name.is_empty() && resource.kind == ConfigKind::Broker;
         let source = if of_default { SettingSource::AllBrokers } else { resource.source };
-        settings.iter().filter(|setting| all || setting.source == source).map(line).for_each(output::line);
+        for setting in settings.iter().filter(|setting| all || setting.source == source) {
+            json::item(|| as_json(resource.singular, &name, setting));
+            output::line(line(setting));
+        }
     }
     Ok(())
 }
@@ -126,6 +130,16 @@ pub(super) fn alter(admin: &Admin, resource: &Resource<'_>, changes: &Changes) -
     }
     let removed = changes.removed.iter().fold(configs, |configs, name| configs.unset(name));
     Ok(admin.alter(changes.added.iter().fold(removed, |configs, (name, value)| configs.set(name, value))).wait()?)
+}
+
+fn as_json(kind: &str, name: &str, setting: &Setting) -> Value {
+    json!({
+        "entity": { kind: Some(name).filter(|name| !name.is_empty()) },
+        "name": setting.name,
+        "value": setting.value,
+        "source": source(setting.source),
+        "sensitive": setting.is_sensitive,
+    })
 }
 
 #[cfg(test)]

@@ -6,11 +6,12 @@ use super::entity::{Entity, Kind};
 use super::quotas;
 use crate::connection::Trouble;
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{User, Users};
 use ottla_client::{Admin, Wait};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::sasl::scram::{ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
+use serde_json::{Value, json};
 
 /// Whether the changes are about credentials and not about quotas; refuses both at once, and names of neither.
 pub(super) fn is_meant(entities: &[Entity], changes: &Changes) -> Result<bool, Failure> {
@@ -62,10 +63,13 @@ pub(super) fn describe(admin: &Admin, entities: &[Entity]) -> Result<(), Ended> 
             Err(error) => {
                 let why = Trouble::from(error).to_string();
                 let why = why.strip_prefix("org.apache.kafka.common.errors.").unwrap_or(&why);
-                output::line(format_args!("Error retrieving {of}: {why}"));
+                output::problem(format_args!("Error retrieving {of}: {why}"));
                 continue;
             }
         };
+        let iterations =
+            credentials.iter().map(|it| (it.mechanism.map_or("UNKNOWN", ScramMechanism::name), it.iterations));
+        json::item(|| json!({ "entity": { "user": user }, "scram_iterations": iterations.collect::<Value>() }));
         let shown = credentials.iter().map(|credential| {
             let mechanism = credential.mechanism.map_or("UNKNOWN", ScramMechanism::name);
             format!("{mechanism}=iterations={}", credential.iterations)

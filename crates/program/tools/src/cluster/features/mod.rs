@@ -5,10 +5,11 @@ mod update;
 use super::levels::{print_dependencies, print_mapping, shown};
 use crate::connection::Connection;
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::Wait;
 use ottla_client::admin::{Versions, VersionsDescription};
 use ottla_wire::ids::BrokerId;
+use serde_json::json;
 
 /// Describe, upgrade, downgrade and disable features.
 #[derive(clap::Args, Debug)]
@@ -65,7 +66,19 @@ fn describe(connection: &Connection, node_id: Option<i32>) -> Result<(), Failure
         return Err(Failure::new(format!("Invalid node id {id}: must be non-negative.")));
     }
     let node = node_id.map_or_else(Versions::any, |id| Versions::of(BrokerId(id)));
-    lines(&connection.open()?.describe(node).wait()?).iter().for_each(output::line);
+    let node = connection.open()?.describe(node).wait()?;
+    for (name, levels) in node.features.iter().filter(|(_, levels)| levels.max > 0) {
+        json::item(|| {
+            json!({
+                "feature": name,
+                "supported_min": levels.min,
+                "supported_max": levels.max,
+                "finalized": levels.finalized,
+                "epoch": node.features_epoch,
+            })
+        });
+    }
+    lines(&node).iter().for_each(output::line);
     Ok(())
 }
 

@@ -2,11 +2,12 @@
 
 use crate::connection::Connection;
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use crate::when::now_ms;
 use ottla_client::admin::{ClusterId, Endpoint, Quorum, QuorumDescription, QuorumReplica};
 use ottla_client::{Admin, Wait};
 use ottla_wire::Uuid;
+use serde_json::{Value, json};
 
 /// What a column shows where a time is not known.
 const UNKNOWN: i64 = -1;
@@ -49,6 +50,18 @@ fn status(admin: &Admin) -> Result<(), Failure> {
     let quorum = admin.describe(Quorum).wait()?;
     let leader = leader(&quorum)?;
     let behind = quorum.voters.iter().min_by_key(|voter| voter.end).unwrap_or(leader);
+    json::whole(|| {
+        json!({
+            "cluster_id": cluster_id,
+            "leader": quorum.leader.0,
+            "leader_epoch": quorum.leader_epoch,
+            "high_watermark": quorum.high_watermark,
+            "max_follower_lag": leader.end - behind.end,
+            "max_follower_lag_ms": Some(lag_ms(leader, behind)).filter(|ms| *ms != UNKNOWN),
+            "voters": quorum.voters.iter().map(|voter| voter.id.0).collect::<Value>(),
+            "observers": quorum.observers.iter().map(|observer| observer.id.0).collect::<Value>(),
+        })
+    });
     let lines = [
         ("ClusterId", cluster_id),
         ("LeaderId", quorum.leader.to_string()),
@@ -100,6 +113,7 @@ fn replication(admin: &Admin, human_readable: bool) -> Result<(), Failure> {
         at => at.unwrap_or(UNKNOWN).to_string(),
     };
     let row = |replica: &QuorumReplica, status: &str| {
+        json::item(|| as_json(replica, leader, status));
         vec![
             replica.id.to_string(),
             replica.directory.unwrap_or(Uuid::ZERO).to_string(),
@@ -118,4 +132,17 @@ fn replication(admin: &Admin, human_readable: bool) -> Result<(), Failure> {
         ["NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status"];
     output::table(&columns, &rows);
     Ok(())
+}
+
+fn as_json(replica: &QuorumReplica, leader: &QuorumReplica, status: &str) -> Value {
+    let end = Some(replica.end).filter(|end| *end != UNKNOWN);
+    json!({
+        "id": replica.id.0,
+        "directory_id": replica.directory.map(|id| id.to_string()),
+        "log_end_offset": end,
+        "lag": end.map(|end| leader.end - end),
+        "last_fetch_ms": replica.fetched_ms,
+        "last_caught_up_ms": replica.caught_up_ms,
+        "status": status,
+    })
 }

@@ -4,10 +4,12 @@ use super::shows;
 use crate::connection::Trouble;
 use crate::groups::ended::Ended;
 use crate::groups::table::{self, Column, WIDE, cell};
+use crate::output::json;
 use ottla_client::admin::{GroupDescription, LogOffsets};
 use ottla_client::{Admin, At, Committed, Offsets, RequestError, Topic, TopicPartition, Wait};
 use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A line of the table.
@@ -16,7 +18,7 @@ struct Row {
     committed: Option<Committed>,
     end: Option<i64>,
     /// Member id, host, client id.
-    reader: [String; 3],
+    reader: Option<[String; 3]>,
 }
 
 /// Prints a table for each group.
@@ -27,6 +29,7 @@ pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool
     }
     for (group, rows) in described.iter().zip(tables) {
         if shows(group, rows.len())? {
+            rows.iter().for_each(|row| json::item(|| as_json(&group.name, row)));
             print_table(group, &rows, verbose);
         }
     }
@@ -40,16 +43,16 @@ fn rows(admin: &Admin, group: &GroupDescription) -> Result<Vec<Row>, Trouble> {
     let assigned: BTreeSet<&TopicPartition> = readers.iter().flat_map(|member| &member.assigned).collect_tree();
     let unread: BTreeSet<&TopicPartition> = committed.keys().filter(|place| !assigned.contains(place)).collect_tree();
     let ends = ends(admin, assigned.union(&unread).map(|place| (*place).clone()))?;
-    let row = |place: &TopicPartition, reader: [String; 3]| {
+    let row = |place: &TopicPartition, reader: Option<[String; 3]>| {
         let end = ends.get(place).copied();
         Row { place: place.clone(), committed: committed.get(place).cloned(), end, reader }
     };
     let mut rows = Vec::new();
     for member in readers {
         let reader = [member.id.clone(), member.host.clone(), member.client.clone()];
-        rows.extend(member.assigned.iter().map(|place| row(place, reader.clone())));
+        rows.extend(member.assigned.iter().map(|place| row(place, Some(reader.clone()))));
     }
-    rows.extend(unread.into_iter().map(|place| row(place, ["-"; 3].map(str::to_owned))));
+    rows.extend(unread.into_iter().map(|place| row(place, None)));
     Ok(rows)
 }
 
@@ -92,7 +95,7 @@ fn print_table(group: &GroupDescription, rows: &[Row], verbose: bool) {
 fn cells(group: &str, row: &Row) -> [String; 10] {
     let offset = row.committed.as_ref().map(|committed| committed.offset);
     let epoch = row.committed.as_ref().and_then(|committed| committed.leader_epoch);
-    let [id, host, client] = row.reader.clone();
+    let [id, host, client] = row.reader.clone().unwrap_or_else(|| ["-"; 3].map(str::to_owned));
     [
         group.to_owned(),
         row.place.topic.clone(),
@@ -105,4 +108,20 @@ fn cells(group: &str, row: &Row) -> [String; 10] {
         host,
         client,
     ]
+}
+
+fn as_json(group: &str, row: &Row) -> Value {
+    let offset = row.committed.as_ref().map(|committed| committed.offset);
+    let reader = |at: usize| row.reader.as_ref().map(|reader| &reader[at]);
+    json!({
+        "group": group,
+        "topic": row.place.topic,
+        "partition": row.place.partition,
+        "current_offset": offset,
+        "log_end_offset": row.end,
+        "lag": offset.zip(row.end).map(|(offset, end)| end - offset),
+        "consumer_id": reader(0),
+        "host": reader(1),
+        "client_id": reader(2),
+    })
 }

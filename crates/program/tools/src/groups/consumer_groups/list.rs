@@ -2,7 +2,7 @@
 
 use super::{Arguments, CONSUMERS};
 use crate::groups::ended::Ended;
-use crate::groups::listing::{names, states};
+use crate::groups::listing::{names, report, states};
 use crate::groups::table::{self, Column, WIDE, width};
 use crate::output;
 use ottla_client::admin::GroupListing;
@@ -20,6 +20,7 @@ pub(super) fn list(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     let states = states(&arguments.options, &STATES)?;
     let types = names(arguments.kind.as_ref(), &TYPES, "Invalid types list", "Valid types are")?;
     let listed = consumers(admin, &states, &types)?;
+    listed.iter().for_each(report);
     if arguments.options.state.is_none() && arguments.kind.is_none() {
         for listing in listed {
             output::line(listing.name);

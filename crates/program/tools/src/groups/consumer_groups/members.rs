@@ -2,6 +2,7 @@
 
 use super::shows;
 use crate::groups::ended::Ended;
+use crate::groups::listing::report_members;
 use crate::groups::table::{self, Column, WIDE, assignment, cell};
 use ottla_client::Partitions;
 use ottla_client::admin::{GroupDescription, MemberDescription};
@@ -10,6 +11,7 @@ use ottla_client::admin::{GroupDescription, MemberDescription};
 pub(super) fn print(described: &[GroupDescription], verbose: bool) -> Result<(), Ended> {
     for group in described {
         shows(group, group.members.len())?;
+        report_members(group);
         let rows: Vec<_> = group.members.iter().map(|member| row(group, member)).collect();
         table::print_apart(&columns(&group.members, verbose), &rows);
     }

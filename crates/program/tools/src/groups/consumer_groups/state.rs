@@ -2,6 +2,7 @@
 
 use super::shows;
 use crate::groups::ended::Ended;
+use crate::groups::listing::report_state;
 use crate::groups::table::{self, Column, WIDE, cell};
 use ottla_client::admin::{Broker, Coordinator, GroupDescription};
 use ottla_client::{Admin, Wait};
@@ -11,6 +12,7 @@ pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool
     for group in described {
         let coordinator = admin.describe(Coordinator::of_group(&group.name)).wait()?;
         if shows(group, 1)? {
+            report_state(group, &coordinator);
             print_table(group, &coordinator, verbose);
         }
     }

@@ -2,10 +2,12 @@
 
 use super::{Arguments, chosen};
 use crate::groups::ended::{Ended, print_error};
+use crate::groups::listing::{report_members, report_state};
 use crate::groups::table::{self, Column, WIDE, assignment, cell};
-use crate::output;
-use ottla_client::admin::{Coordinator, GroupDescription, MemberDescription, ShareGroup, ShareOffsets};
-use ottla_client::{Admin, Wait};
+use crate::output::{self, json};
+use ottla_client::admin::{Coordinator, GroupDescription, MemberDescription, ShareGroup, ShareOffset, ShareOffsets};
+use ottla_client::{Admin, TopicPartition, Wait};
+use serde_json::{Value, json};
 
 /// Prints a table for each group.
 pub(super) fn groups(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
@@ -25,6 +27,7 @@ pub(super) fn groups(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> 
 
 fn offsets(admin: &Admin, group: &str, verbose: bool) -> Result<(), Ended> {
     let offsets = admin.describe(ShareOffsets::of(group)).wait()?;
+    offsets.iter().for_each(|(place, offset)| json::item(|| as_json(group, place, offset)));
     if offsets.is_empty() {
         output::line(format_args!("\nShare group '{group}' has no offset information."));
         return Ok(());
@@ -48,6 +51,7 @@ fn offsets(admin: &Admin, group: &str, verbose: bool) -> Result<(), Ended> {
 fn state(admin: &Admin, group: &GroupDescription, verbose: bool) -> Result<(), Ended> {
     let broker = admin.describe(Coordinator::of_group(&group.name)).wait()?;
     note_state(group);
+    report_state(group, &broker);
     let coordinator = format!("{}:{}  ({})", broker.host, broker.port, broker.id);
     let (own, assignment) = group.epochs.unwrap_or_default();
     let members = group.members.len().to_string();
@@ -66,6 +70,7 @@ fn state(admin: &Admin, group: &GroupDescription, verbose: bool) -> Result<(), E
 
 fn members(group: &GroupDescription, verbose: bool) {
     note_state(group);
+    report_members(group);
     let row = |member: &MemberDescription| {
         let (count, epoch) = (member.assigned.len().to_string(), member.epoch.unwrap_or_default().to_string());
         [
@@ -100,4 +105,14 @@ fn note_state(group: &GroupDescription) {
         "Empty" => output::note(format_args!("\nShare group '{}' has no active members.", group.name)),
         _ => {}
     }
+}
+
+fn as_json(group: &str, place: &TopicPartition, offset: &ShareOffset) -> Value {
+    json!({
+        "group": group,
+        "topic": place.topic,
+        "partition": place.partition,
+        "start_offset": offset.start,
+        "lag": offset.lag,
+    })
 }

@@ -3,10 +3,11 @@
 use super::Arguments;
 use crate::groups::ended::{Ended, print_error};
 use crate::groups::table::{self, Column, WIDE, cell};
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{Coordinator, LogOffsets, StreamsGroup, StreamsGroupDescription, Tasks};
 use ottla_client::{Admin, At, Offsets, Partitions, TopicPartition, Wait};
 use ottla_host::CollectTree;
+use serde_json::json;
 use std::collections::BTreeMap;
 
 /// Least width of the columns with long titles.
@@ -19,10 +20,11 @@ pub(super) fn print(admin: &Admin, arguments: &Arguments, name: &str) -> Result<
         topology(&group);
         return Ok(());
     }
-    if group.members.is_empty() {
+    if group.members.is_empty() && !json::is_wanted() {
         print_error(&format!("Streams group '{name}' has no active members."));
     }
     if arguments.options.members {
+        report_members(&group);
         members(&group, arguments.options.verbose);
         Ok(())
     } else if arguments.options.state.is_some() {
@@ -102,6 +104,17 @@ fn state(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Resul
         group.assignment_epoch.to_string(),
         group.members.len().to_string(),
     ];
+    json::item(|| {
+        json!({
+            "group": group.name,
+            "state": group.state,
+            "coordinator": broker.id.0,
+            "assignor": group.assignor,
+            "epoch": group.epoch,
+            "assignment_epoch": group.assignment_epoch,
+            "members": group.members.len(),
+        })
+    });
     table::print(&columns, &[row]);
     Ok(())
 }
@@ -124,6 +137,16 @@ fn lag(admin: &Admin, group: &StreamsGroupDescription, verbose: bool) -> Result<
     let rows = ends.iter().map(|(place, end)| {
         let known = committed.get(place);
         let next = known.map(|known| known.offset).or(starts.get(place).copied());
+        json::item(|| {
+            json!({
+                "group": group.name,
+                "topic": place.topic,
+                "partition": place.partition,
+                "current_offset": known.map(|known| known.offset),
+                "log_end_offset": end,
+                "lag": next.map(|next| end - next),
+            })
+        });
         [
             group.name.clone(),
             place.topic.clone(),
@@ -159,6 +182,16 @@ fn log_offsets(admin: &Admin, places: &Partitions, at: At) -> Result<BTreeMap<To
 fn topology(group: &StreamsGroupDescription) {
     output::line("Topologies:");
     for (id, known) in &group.subtopologies {
+        json::item(|| {
+            json!({
+                "group": group.name,
+                "subtopology": id,
+                "sources": known.sources,
+                "repartition_sources": known.repartition_sources,
+                "repartition_sinks": known.repartition_sinks,
+                "changelogs": known.changelogs,
+            })
+        });
         output::line(format_args!("   Sub-topology: {id}"));
         let kinds = [
             ("Source topics", &known.sources),
@@ -169,5 +202,22 @@ fn topology(group: &StreamsGroupDescription) {
         for (kind, topics) in kinds.into_iter().filter(|(_, topics)| !topics.is_empty()) {
             output::line(format_args!("    {kind}: [{}]", topics.join(", ")));
         }
+    }
+}
+
+fn report_members(group: &StreamsGroupDescription) {
+    let tasks = |tasks: &Tasks| json!({ "active": tasks.active, "standby": tasks.standby, "warmup": tasks.warmup });
+    for member in &group.members {
+        json::item(|| {
+            json!({
+                "group": group.name,
+                "member_id": member.id,
+                "process": member.process,
+                "client_id": member.client,
+                "epoch": member.epoch,
+                "assignment": tasks(&member.assigned),
+                "target_assignment": tasks(&member.target),
+            })
+        });
     }
 }

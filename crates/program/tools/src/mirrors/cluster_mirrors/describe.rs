@@ -1,7 +1,7 @@
 //! `--list` and `--describe`, as tables and as JSON. What is unknown is `unknown` or `null`, and never 0.
 
 use crate::mirrors::words;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::TopicPartition;
 use ottla_metadata::mirror::{BOOTSTRAP_SERVERS, SOURCE_CLUSTER_ID, State};
 use ottla_mirror::overview::{Lag, MirrorView, PartitionView};
@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 const NONE: &str = "This cluster has no mirror.";
 
 pub(super) fn print_list(views: &[MirrorView]) {
+    views.iter().for_each(|view| json::item(|| summary(view)));
     if views.is_empty() {
         return output::line(NONE);
     }
@@ -35,6 +36,7 @@ fn failed(view: &MirrorView) -> usize {
 }
 
 pub(super) fn print_partitions(views: &[MirrorView], selected: &Patterns) {
+    views.iter().for_each(|view| json::item(|| details(view)));
     if views.is_empty() {
         return output::line(NONE);
     }
@@ -80,10 +82,6 @@ fn row(mirror: &str, place: TopicPartition, partition: &PartitionView) -> Vec<St
     ]
 }
 
-pub(super) fn print_json(views: &[MirrorView], of: fn(&MirrorView) -> Value) {
-    output::line(format_args!("{:#}", views.iter().map(of).collect::<Value>()));
-}
-
 fn lag_records(lag: Lag) -> Option<i64> {
     Some(lag.records).filter(|_| lag.known > 0 && lag.unknown == 0 && !lag.is_outdated)
 }
@@ -92,7 +90,7 @@ fn lag_ms(lag: Lag) -> Option<u64> {
     Some(lag.ms).filter(|_| lag.known > 0 && lag.untimed == 0)
 }
 
-pub(super) fn summary(view: &MirrorView) -> Value {
+fn summary(view: &MirrorView) -> Value {
     json!({
         "mirror": view.mirror.name,
         "bootstrapServers": view.mirror.get(BOOTSTRAP_SERVERS),
@@ -105,7 +103,7 @@ pub(super) fn summary(view: &MirrorView) -> Value {
     })
 }
 
-pub(super) fn details(view: &MirrorView) -> Value {
+fn details(view: &MirrorView) -> Value {
     let partition = |(place, partition): (TopicPartition, &PartitionView)| {
         json!({
             "topic": place.topic,

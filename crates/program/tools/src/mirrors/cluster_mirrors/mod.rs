@@ -59,9 +59,6 @@ pub struct Arguments {
     /// With --start, regular expressions of topics that are not copied.
     #[arg(long, conflicts_with_all = ["create", "alter", "stop", "pause", "resume", "recover", "delete", "reading"])]
     exclude: Option<String>,
-    /// Print --list or --describe as JSON.
-    #[arg(long, requires = "reading")]
-    json: bool,
     #[command(flatten)]
     bootstrap: Bootstrap,
 }
@@ -81,14 +78,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         (Arguments { pause: true, .. }, _) => topics::change_state(target, name, selected, State::Paused),
         (Arguments { resume: true, .. }, _) => topics::change_state(target, name, selected, State::Mirroring),
         (Arguments { recover: true, .. }, _) => recover::run(target, name, selected),
-        (Arguments { mirror, list, json, .. }, _) => {
+        (Arguments { mirror, list, .. }, _) => {
             let mirrors = if mirror.is_some() { vec![target.mirror(name)?] } else { target.mirrors()? };
             let views = target.views(mirrors, selected)?;
-            match (list, json) {
-                (true, false) => describe::print_list(&views),
-                (false, false) => describe::print_partitions(&views, selected),
-                (true, true) => describe::print_json(&views, describe::summary),
-                (false, true) => describe::print_json(&views, describe::details),
+            if *list {
+                describe::print_list(&views);
+            } else {
+                describe::print_partitions(&views, selected);
             }
             Ok(())
         }

@@ -71,7 +71,7 @@ impl Printer {
         let before = self.out.len();
         if let Err(why) = self.format.write(record, &mut self.out) {
             self.out.truncate(before);
-            if !self.skips {
+            if !self.skips || self.format.lacks_registry() {
                 self.unreadable = Some(why);
                 return false;
             }
@@ -100,7 +100,12 @@ impl Session {
                 }
             }
             if let Some(why) = self.printer.unreadable.take() {
-                return Err(Failure::new(format!("{why} (--skip-message-on-error passes over such records)")));
+                let advice = if self.printer.format.lacks_registry() {
+                    ""
+                } else {
+                    " (--skip-message-on-error passes over such records)"
+                };
+                return Err(Failure::new(why + advice));
             }
             if self.printer.printed > before {
                 self.last = Instant::now();

@@ -3,6 +3,7 @@
 mod input;
 mod line;
 mod options;
+mod schemas;
 
 pub(crate) use options::Arguments;
 
@@ -13,6 +14,7 @@ use crate::when::now_ms;
 use input::Input;
 use line::{Line, LineFormat};
 use ottla_wire::batch::{Header, NewRecord};
+use schemas::Declared;
 use std::cell::OnceCell;
 use std::io::{IsTerminal, Write};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
@@ -23,10 +25,28 @@ const LINES_AHEAD: usize = 1024;
 
 /// Reads lines until the input ends, sending them in batches.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let format = LineFormat::new(&arguments.reader()?).map_err(Failure::new)?;
+    let mut properties = arguments.reader()?;
     let settings = arguments.settings()?;
+    let declared =
+        arguments.language().map(|it| Declared::take(it, &mut properties, &settings.settings)).transpose()?;
+    let format = LineFormat::new(&properties).map_err(Failure::new)?;
+    let producer = Producer::start(settings)?;
+    let serializers = declared.map(|declared| declared.register(arguments.topic())).transpose()?;
+    send(arguments, producer, |number, text| {
+        let line = format.read(number, text).map_err(Failure::new)?;
+        match &serializers {
+            Some(serializers) => serializers.encode(number, line),
+            None => Ok(line),
+        }
+    })
+}
+
+fn send(
+    arguments: &Arguments,
+    mut producer: Producer<()>,
+    read: impl Fn(usize, &str) -> Result<Line, Failure>,
+) -> Result<(), Failure> {
     let topic = arguments.topic();
-    let mut producer = Producer::start(settings)?;
     let lines = read_lines();
     let mut number = 0;
     let refused = OnceCell::new();
@@ -40,7 +60,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         match next(&lines, producer.due()) {
             Next::Line(line) => {
                 number += 1;
-                let line = format.read(number, &line?).map_err(Failure::new)?;
+                let line = read(number, &line?)?;
                 add(&mut producer, &line, &mut listener)?;
                 if arguments.sync {
                     producer.flush(&mut listener);

@@ -9,6 +9,7 @@ use std::path::Path;
 
 /// Send lines from standard input to a topic.
 #[derive(clap::Args, Debug)]
+#[command(mut_arg("bootstrap_server", |option| option.alias("broker-list")))]
 pub struct Arguments {
     #[command(flatten)]
     bootstrap: Bootstrap,
@@ -51,8 +52,8 @@ pub struct Arguments {
     /// Accepted; the system sizes the buffers of a connection.
     #[arg(long)]
     socket_buffer_size: Option<u64>,
-    /// The class that reads lines; Kafka's own is there.
-    #[arg(long)]
+    /// The class that reads lines; Kafka's own is there, and Confluent's for Avro, Protobuf and JSON Schema.
+    #[arg(long, overrides_with = "line_reader")]
     line_reader: Option<String>,
     /// How a line is read, `parse.key=true`, `key.separator=:` and so on; may be repeated.
     #[arg(long, visible_alias = "property")]
@@ -80,9 +81,17 @@ impl Arguments {
         &self.topic
     }
 
+    /// Returns the language of the schemas, if the reader is one of Confluent's.
+    pub(super) fn language(&self) -> Option<ottla_schema::Format> {
+        let found = super::schemas::READERS.iter().find(|(class, _)| self.line_reader.as_deref() == Some(class));
+        found.map(|(_, format)| *format)
+    }
+
     /// The properties of the reader.
     pub(super) fn reader(&self) -> Result<BTreeMap<String, String>, Failure> {
-        if let Some(class) = self.line_reader.as_deref().filter(|class| !READERS.contains(class)) {
+        if let Some(class) =
+            self.line_reader.as_deref().filter(|class| !READERS.contains(class) && self.language().is_none())
+        {
             return Err(Failure::new(format!("the line reader {class} is not there; {} is", READERS[0])));
         }
         let mut all = match &self.reader_config {

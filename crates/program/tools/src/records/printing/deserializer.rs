@@ -5,6 +5,13 @@ use ottla_java::float;
 /// The package of the classes.
 const PACKAGE: &str = "org.apache.kafka.common.serialization.";
 
+/// Confluent's classes. Each reads all three languages here.
+pub(super) const WITH_SCHEMAS: [&str; 3] = [
+    "io.confluent.kafka.serializers.KafkaAvroDeserializer",
+    "io.confluent.kafka.serializers.protobuf.KafkaProtobufDeserializer",
+    "io.confluent.kafka.serializers.json.KafkaJsonSchemaDeserializer",
+];
+
 /// How bytes are read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Deserializer {
@@ -20,6 +27,8 @@ pub(super) enum Deserializer {
     Bytes,
     /// There must be none.
     Void,
+    /// With the schema that a key or value names.
+    Schema,
 }
 
 /// The classes, less `Deserializer` at the end.
@@ -42,6 +51,9 @@ impl Deserializer {
     /// The deserializer of a class name.
     pub(super) fn of(class: &str) -> Result<Deserializer, String> {
         let class = class.trim();
+        if WITH_SCHEMAS.contains(&class) {
+            return Ok(Deserializer::Schema);
+        }
         let name = class.strip_prefix(PACKAGE).and_then(|name| name.strip_suffix("Deserializer"));
         let found = CLASSES.iter().find(|(known, _)| name == Some(known));
         found.map(|(_, deserializer)| *deserializer).ok_or_else(|| {
@@ -65,6 +77,7 @@ impl Deserializer {
                 [other] => return Err(format!("Unexpected byte received by BooleanDeserializer: {other}")),
             },
             Deserializer::Bytes => bytes.iter().map(|byte| escaped(*byte)).collect(),
+            Deserializer::Schema => return Err("only keys and values can be read with a schema".to_owned()),
             Deserializer::Void => return Err("Data should be null for a VoidDeserializer.".to_owned()),
         };
         Ok(text.into_bytes())

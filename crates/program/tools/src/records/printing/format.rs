@@ -1,11 +1,12 @@
 //! A record as the console consumer prints it: Kafka's `DefaultMessageFormatter` properties.
 
 use super::deserializer::Deserializer;
+use super::schemas::Schemas;
 use crate::clients::Record;
+use ottla_client::data::Part;
 use std::collections::BTreeMap;
 
 /// What is printed of a record, and between its parts.
-#[derive(Debug)]
 pub(crate) struct RecordFormat {
     timestamp: bool,
     partition: bool,
@@ -22,6 +23,7 @@ pub(crate) struct RecordFormat {
     key_deserializer: Deserializer,
     value_deserializer: Deserializer,
     headers_deserializer: Deserializer,
+    pub(super) schemas: Option<Box<Schemas>>,
 }
 
 const KNOWN: [&str; 15] = [
@@ -44,7 +46,7 @@ const KNOWN: [&str; 15] = [
 
 impl RecordFormat {
     /// Reads the properties; unknown ones are named.
-    pub(crate) fn new(properties: &BTreeMap<String, String>) -> Result<RecordFormat, String> {
+    pub(super) fn new(properties: &BTreeMap<String, String>, schemas: Option<Schemas>) -> Result<RecordFormat, String> {
         // A deserializer's own settings begin with its name; those that are there have none.
         let known = |key: &str| KNOWN.contains(&key) || key.contains(".deserializer.");
         if let Some(unknown) = properties.keys().find(|key| !known(key)) {
@@ -72,6 +74,7 @@ impl RecordFormat {
             key_deserializer: deserializer("key.deserializer")?,
             value_deserializer: deserializer("value.deserializer")?,
             headers_deserializer: deserializer("headers.deserializer")?,
+            schemas: schemas.map(Box::new),
         })
     }
 
@@ -101,14 +104,23 @@ impl RecordFormat {
             parts.push(self.headers(record)?);
         }
         if self.key {
-            parts.push(self.shown(self.key_deserializer, record.key)?);
+            parts.push(self.part(record, Part::Key)?);
         }
         if self.value {
-            parts.push(self.shown(self.value_deserializer, record.value)?);
+            parts.push(self.part(record, Part::Value)?);
         }
         out.extend_from_slice(&parts.join(&self.key_separator[..]));
         out.extend_from_slice(&self.line_separator);
         Ok(())
+    }
+
+    fn part(&self, record: &Record<'_>, part: Part) -> Result<Vec<u8>, String> {
+        let deserializer = if part == Part::Key { self.key_deserializer } else { self.value_deserializer };
+        let bytes = if part == Part::Key { record.key } else { record.value };
+        match (deserializer, &self.schemas, bytes) {
+            (Deserializer::Schema, Some(schemas), Some(bytes)) => schemas.show(record, part, bytes),
+            _ => self.shown(deserializer, bytes),
+        }
     }
 
     fn headers(&self, record: &Record<'_>) -> Result<Vec<u8>, String> {
@@ -144,7 +156,7 @@ mod tests {
             value: Some(b"hello"),
         };
         let mut out = Vec::new();
-        RecordFormat::new(&properties).unwrap().write(&record, &mut out).unwrap();
+        RecordFormat::new(&properties, None).unwrap().write(&record, &mut out).unwrap();
         String::from_utf8(out).unwrap()
     }
 

@@ -1,6 +1,7 @@
 //! Kafka's formatters by class name.
 
 use super::format::RecordFormat;
+use super::schemas::Schemas;
 use crate::clients::Record;
 use crate::output;
 use ottla_messages::layout::{Kind, Layout};
@@ -8,7 +9,6 @@ use ottla_wire::ApiVersion;
 use std::collections::BTreeMap;
 
 /// What becomes of a record.
-#[derive(Debug)]
 pub(crate) enum Formatter {
     /// Its parts are printed in a line.
     Line(RecordFormat),
@@ -30,15 +30,26 @@ const PACKAGES: [&str; 4] = [
     "kafka.tools.",
 ];
 
+/// Confluent's classes, which are the default one with its deserializers.
+pub(super) const WITH_SCHEMAS: [&str; 3] = [
+    "io.confluent.kafka.formatter.AvroMessageFormatter",
+    "io.confluent.kafka.formatter.protobuf.ProtobufMessageFormatter",
+    "io.confluent.kafka.formatter.json.JsonSchemaMessageFormatter",
+];
+
 impl Formatter {
     /// The formatter of a class name, or the default one.
-    pub(super) fn new(class: Option<&str>, properties: &BTreeMap<String, String>) -> Result<Formatter, String> {
-        let class = class.unwrap_or(DEFAULT);
+    pub(super) fn new(
+        class: Option<&str>,
+        properties: &BTreeMap<String, String>,
+        schemas: Option<Schemas>,
+    ) -> Result<Formatter, String> {
+        let class = class.filter(|class| !WITH_SCHEMAS.contains(class)).unwrap_or(DEFAULT);
         let name = PACKAGES.iter().find_map(|package| class.strip_prefix(package));
         let coordinator = |group, types| Ok(Formatter::Coordinator { group, types });
         match name.unwrap_or_default() {
-            "DefaultMessageFormatter" => Ok(Formatter::Line(RecordFormat::new(properties)?)),
-            "LoggingMessageFormatter" => Ok(Formatter::Logged(RecordFormat::new(properties)?)),
+            "DefaultMessageFormatter" => Ok(Formatter::Line(RecordFormat::new(properties, schemas)?)),
+            "LoggingMessageFormatter" => Ok(Formatter::Logged(RecordFormat::new(properties, schemas)?)),
             "NoOpMessageFormatter" => Ok(Formatter::Nothing),
             "OffsetsMessageFormatter" => coordinator("group", &[0, 1]),
             "GroupMetadataMessageFormatter" => coordinator("group", &[2]),
@@ -46,6 +57,12 @@ impl Formatter {
             "ShareGroupStateMessageFormatter" => coordinator("share", &[]),
             _ => Err(format!("the formatter {class} is not there; {DEFAULT} is")),
         }
+    }
+
+    /// Returns whether the last error was an outage of the registry, for which no record may be passed over.
+    pub(crate) fn lacks_registry(&self) -> bool {
+        let (Formatter::Line(format) | Formatter::Logged(format)) = self else { return false };
+        format.schemas.as_ref().is_some_and(|schemas| schemas.is_unavailable.get())
     }
 
     /// Appends what is printed of the record to `out`; an error if it cannot be read.

@@ -3,6 +3,7 @@
 mod deserializer;
 mod format;
 mod formatter;
+mod schemas;
 
 pub(super) use formatter::Formatter;
 
@@ -35,8 +36,8 @@ pub(super) struct Printing {
     #[arg(long)]
     consumer_property: Vec<String>,
     /// The class of the formatter: Kafka's Default, Logging, NoOp, Offsets, GroupMetadata, TransactionLog and
-    /// ShareGroupState formatters are there.
-    #[arg(long)]
+    /// ShareGroupState formatters are there, and Confluent's for Avro, Protobuf and JSON Schema.
+    #[arg(long, overrides_with = "formatter")]
     formatter: Option<String>,
     /// What is printed, `print.key=true`, `key.separator=:` and so on; may be repeated.
     #[arg(long, visible_alias = "property")]
@@ -72,7 +73,15 @@ impl Printing {
             all.extend(class.iter().filter(|class| !class.is_empty()).map(|class| (key.to_owned(), class.clone())));
         }
         all.extend(properties::pairs(&self.formatter_property)?);
-        Formatter::new(self.formatter.as_deref(), &all).map_err(Failure::new)
+        if self.formatter.as_deref().is_some_and(|class| formatter::WITH_SCHEMAS.contains(&class)) {
+            let with_schema = deserializer::WITH_SCHEMAS[0].to_owned();
+            all.entry("key.deserializer".to_owned()).or_insert_with(|| with_schema.clone());
+            all.insert("value.deserializer".to_owned(), with_schema);
+        }
+        let has_schemas = all.values().any(|class| deserializer::WITH_SCHEMAS.contains(&class.trim()));
+        let schemas =
+            has_schemas.then(|| schemas::Schemas::take(&mut all, &self.bootstrap.properties()?)).transpose()?;
+        Formatter::new(self.formatter.as_deref(), &all, schemas).map_err(Failure::new)
     }
 
     /// Returns the consumer's settings, with `group` as group.id. The `older` name of --command-config may have given a `file`.

@@ -98,8 +98,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     arguments.check()?;
     act(arguments).map_err(|ended| {
         match ended {
-            Ended::Terse(text) => output::line(text),
-            Ended::Error(text) => output::line(format_args!("Error: {text}")),
+            Ended::Terse(text) => output::problem(text),
+            Ended::Error(text) => output::problem(format_args!("Error: {text}")),
         }
         Failure::silent()
     })

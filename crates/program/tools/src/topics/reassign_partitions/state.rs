@@ -2,11 +2,12 @@
 
 use super::Ended;
 use super::plan::{Assignment, list};
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{Reassignment, Reassignments};
 use ottla_client::{Admin, RequestError, Topic, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use serde_json::json;
 use std::collections::BTreeSet;
 
 /// The replicas of every partition of these topics; a topic that does not exist has none.
@@ -39,6 +40,15 @@ pub(super) fn print_moving(admin: &Admin) -> Result<(), Ended> {
     }
     output::line("Current partition reassignments:");
     for (place, moving) in &moving {
+        json::item(|| {
+            json!({
+                "topic": place.topic,
+                "partition": place.partition,
+                "replicas": json::ids(&moving.replicas),
+                "adding_replicas": json::ids(&moving.adding),
+                "removing_replicas": json::ids(&moving.removing),
+            })
+        });
         output::line(line(place, moving));
     }
     Ok(())

@@ -5,6 +5,7 @@ mod survey;
 
 use crate::connection::{Bootstrap, limit_waits, timeout};
 use crate::failure::Failure;
+use crate::output::json;
 use crate::{output, units};
 use ottla_balance::tiering::REMEDY;
 use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
@@ -41,11 +42,12 @@ pub fn print_tiers(arguments: &TierArguments) -> Result<(), Failure> {
     } else {
         output::table(&report::TOPIC_COLUMNS, &report::by_topic(&survey.partitions, survey.at));
     }
+    survey.partitions.iter().for_each(|partition| json::item(|| report::as_json(partition)));
     for gap in &survey.gaps {
         output::note(gap);
     }
     let lagging: Vec<&Partition> = survey.partitions.iter().filter(|partition| partition.standing.lags).collect();
-    if !lagging.is_empty() {
+    if !lagging.is_empty() && !json::is_wanted() {
         output::line(format_args!("\n{}", report::lag(&lagging)));
         print_disks(&client, &survey, &lagging, arguments.seconds);
         output::line(REMEDY);

@@ -7,6 +7,7 @@ use ottla_client::TopicPartition;
 use ottla_client::admin::{LogDir, ReplicaSize};
 use ottla_host::{CollectTree, WallClock};
 use ottla_wire::ids::BrokerId;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -133,6 +134,25 @@ pub(super) fn forecast(broker: BrokerId, before: &[LogDir], dir: &LogDir, time: 
             words::seconds(time.as_secs())
         ),
     }
+}
+
+/// Returns a partition for `--json`. A figure that is unknown is null.
+pub(super) fn as_json(partition: &Partition) -> Value {
+    let Partition { place, start, log, bytes, standing, copies, .. } = partition;
+    json!({
+        "topic": place.topic,
+        "partition": place.partition,
+        "log_start": start,
+        "local_start": log.map(|log| log.local_start),
+        "copied_end": log.map(copied_end),
+        "log_end": log.map(|log| log.end),
+        "local_bytes": bytes,
+        "remote_bytes": standing.remote_bytes,
+        "backlog_bytes_min": standing.backlog,
+        "last_copy_ms": standing.last_copy.map(|at| at.0),
+        "copies": copies,
+        "lags": log.map(|_| standing.lags),
+    })
 }
 
 #[cfg(test)]

@@ -2,18 +2,21 @@
 
 use super::Arguments;
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use ottla_client::admin::{
     Configs, PartitionDescription, Reassignment, Reassignments, SettingSource, TopicDescription,
 };
 use ottla_client::{Admin, CallError, RequestError, Topic, TopicPartition, Wait};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// A topic's settings that are not the default.
 struct Settings {
     text: String,
+    /// None if the user may not see them.
+    json: Option<Value>,
     has_own: bool,
     min_isr: usize,
 }
@@ -21,7 +24,7 @@ struct Settings {
 /// Prints each topic with its partitions, filtered as the arguments say.
 pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription]) -> Result<(), Failure> {
     let mut running = None;
-    for TopicDescription { name, id, .. } in topics {
+    for listed @ TopicDescription { name, .. } in topics {
         let settings = settings(admin, arguments, name)?;
         if arguments.topics_with_overrides && !settings.has_own {
             continue;
@@ -35,27 +38,44 @@ pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDesc
         if running.is_none() && partitions.iter().any(|partition| partition.isr.len() < partition.replicas.len()) {
             running = Some(reassignments(admin)?);
         }
-        let moving = |partition: &PartitionDescription| {
-            running.as_ref()?.get(&TopicPartition::new(name.as_str(), partition.partition))
-        };
-        if !filters_partitions(arguments) {
-            let replicas = partitions.first().map_or(0, |first| replication_factor(first, moving(first)));
-            output::line(format_args!(
-                "Topic: {name}\tTopicId: {id}\tPartitionCount: {}\tReplicationFactor: {replicas}\tConfigs: {}",
-                partitions.len(),
-                settings.text
-            ));
-        }
-        if arguments.topics_with_overrides {
-            continue;
-        }
-        for partition in &partitions {
-            if shows(arguments, partition, moving(partition), settings.min_isr) {
-                output::line(line(name, partition, moving(partition)));
-            }
-        }
+        print(arguments, &TopicDescription { partitions, ..listed.clone() }, &settings, running.as_ref());
     }
     Ok(())
+}
+
+fn print(
+    arguments: &Arguments,
+    topic: &TopicDescription,
+    settings: &Settings,
+    running: Option<&BTreeMap<TopicPartition, Reassignment>>,
+) {
+    let TopicDescription { name, id, partitions, .. } = topic;
+    let moving =
+        |partition: &PartitionDescription| running?.get(&TopicPartition::new(name.as_str(), partition.partition));
+    let replicas = partitions.first().map_or(0, |first| replication_factor(first, moving(first)));
+    let shown: Vec<_> = partitions.iter().filter(|it| shows(arguments, it, moving(it), settings.min_isr)).collect();
+    if !filters_partitions(arguments) {
+        output::line(format_args!(
+            "Topic: {name}\tTopicId: {id}\tPartitionCount: {}\tReplicationFactor: {replicas}\tConfigs: {}",
+            partitions.len(),
+            settings.text
+        ));
+    } else if shown.is_empty() {
+        return;
+    }
+    json::item(|| {
+        json!({
+            "topic": name,
+            "topic_id": id.to_string(),
+            "partition_count": partitions.len(),
+            "replication_factor": replicas,
+            "configs": settings.json,
+            "partitions": shown.iter().map(|it| as_json(it, moving(it))).collect::<Value>(),
+        })
+    });
+    if !arguments.topics_with_overrides {
+        shown.iter().for_each(|partition| output::line(line(name, partition, moving(partition))));
+    }
 }
 
 /// Lists the running reassignments; none if the user may not see them or the cluster cannot list them.
@@ -127,13 +147,29 @@ fn settings(admin: &Admin, arguments: &Arguments, topic: &str) -> Result<Setting
         settings => settings?,
     };
     let changed = settings.iter().filter(|setting| setting.source != SettingSource::Default);
-    let pairs: Vec<String> =
-        changed.map(|setting| format!("{}={}", setting.name, setting.value.as_deref().unwrap_or_default())).collect();
+    let pairs: Vec<String> = changed
+        .clone()
+        .map(|setting| format!("{}={}", setting.name, setting.value.as_deref().unwrap_or_default()))
+        .collect();
     let min_isr = settings.iter().find(|setting| setting.name == "min.insync.replicas");
     Ok(Settings {
         text: pairs.join(","),
+        json: (!settings.is_empty()).then(|| changed.map(|setting| (&setting.name, setting.value.clone())).collect()),
         has_own: settings.iter().any(|setting| setting.source == SettingSource::Topic),
         min_isr: min_isr.and_then(|setting| setting.value.as_deref()?.parse().ok()).unwrap_or(1),
+    })
+}
+
+fn as_json(partition: &PartitionDescription, moving: Option<&Reassignment>) -> Value {
+    json!({
+        "partition": partition.partition,
+        "leader": partition.leader.map(|leader| leader.0),
+        "replicas": json::ids(&partition.replicas),
+        "isr": json::ids(&partition.isr),
+        "adding_replicas": moving.map(|moving| json::ids(&moving.adding)),
+        "removing_replicas": moving.map(|moving| json::ids(&moving.removing)),
+        "elr": partition.eligible.as_deref().map(json::ids),
+        "last_known_elr": partition.last_eligible.as_deref().map(json::ids),
     })
 }
 

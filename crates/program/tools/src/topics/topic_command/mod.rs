@@ -8,7 +8,8 @@ mod select;
 pub(crate) use arguments::Arguments;
 
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
+use serde_json::json;
 
 /// Does what the one action option says. Kafka's tool prints every failure on standard output, where scripts look for it.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -16,9 +17,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return Err(Failure::new(settings_refused(arguments)));
     }
     act(arguments).map_err(|failure| {
-        output::line(format_args!("Error while executing topic command : {failure}"));
+        output::problem(format_args!("Error while executing topic command : {failure}"));
         // Kafka's tool also logs the reason to standard error. Whoever reads both in one place sees it once.
-        if output::is_one_stream() { Failure::silent() } else { Failure::new(format!("ERROR {failure}")) }
+        if output::is_one_stream() || json::is_wanted() {
+            Failure::silent()
+        } else {
+            Failure::new(format!("ERROR {failure}"))
+        }
     })
 }
 
@@ -46,6 +51,7 @@ fn act(arguments: &Arguments) -> Result<(), Failure> {
     let topics = select::topics(&admin, arguments)?;
     if arguments.list {
         for topic in topics {
+            json::item(|| json!({ "topic": topic.name, "internal": topic.is_internal }));
             output::line(topic.name);
         }
         Ok(())

@@ -4,12 +4,13 @@ use super::arguments::{Describe, DescribeProducers};
 use super::failed;
 use crate::connection::Trouble;
 use crate::failure::Failure;
-use crate::output;
+use crate::output::{self, json};
 use crate::when::now_ms;
 use ottla_client::admin::{Coordinator, ProducerState, Producers, Transaction, TransactionDescription};
 use ottla_client::{Admin, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use serde_json::json;
 
 const TRANSACTION: [&str; 9] = [
     "CoordinatorId",
@@ -36,6 +37,18 @@ pub(super) fn transaction(admin: &Admin, describe: &Describe) -> Result<(), Fail
     let (coordinator, found) = find(admin, id).map_err(|trouble| {
         failed(&format!("Failed to describe transaction state of transactional-id `{id}`"), &trouble)
     })?;
+    json::item(|| {
+        json!({
+            "transactional_id": id,
+            "coordinator": coordinator.0,
+            "producer_id": found.producer.0,
+            "producer_epoch": found.producer_epoch,
+            "state": found.state,
+            "timeout_ms": found.timeout.as_millis(),
+            "started_ms": found.started_ms,
+            "partitions": json::partitions(&found.partitions),
+        })
+    });
     let or_none = |time: Option<i64>| time.map_or_else(|| "None".to_owned(), |time| time.to_string());
     let partitions: Vec<String> = found.partitions.iter().map(ToString::to_string).collect();
     let row = [
@@ -76,6 +89,7 @@ pub(super) fn producers(admin: &Admin, describe: &DescribeProducers) -> Result<(
         let broker = describe.broker_id.map_or_else(|| "leader".to_owned(), |id| format!("broker {id}"));
         failed(&format!("Failed to describe producers for partition {place} on {broker}"), &trouble)
     })?;
+    found.iter().for_each(|(place, producer)| report(place, producer));
     let rows: Vec<_> = found
         .into_iter()
         .map(|(_, producer)| {
@@ -100,4 +114,20 @@ pub(super) fn known(admin: &Admin, producers: Producers) -> Result<Vec<(TopicPar
         known.extend(found?.into_iter().map(|producer| (place.clone(), producer)));
     }
     Ok(known)
+}
+
+/// Reports a producer of a partition for `--json`.
+pub(super) fn report(place: &TopicPartition, producer: &ProducerState) {
+    json::item(|| {
+        json!({
+            "topic": place.topic,
+            "partition": place.partition,
+            "producer_id": producer.producer.0,
+            "producer_epoch": producer.producer_epoch,
+            "coordinator_epoch": producer.coordinator_epoch,
+            "last_sequence": producer.last_sequence,
+            "last_timestamp_ms": producer.last_timestamp_ms,
+            "transaction_start_offset": producer.transaction_start,
+        })
+    });
 }

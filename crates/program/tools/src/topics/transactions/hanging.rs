@@ -91,6 +91,7 @@ fn open(admin: &Admin, places: &BTreeMap<BrokerId, Vec<TopicPartition>>) -> Resu
 }
 
 fn print(hanging: &[Open]) {
+    hanging.iter().for_each(|(place, producer)| super::describe::report(place, producer));
     let now = now_ms();
     let rows: Vec<_> = hanging
         .iter()

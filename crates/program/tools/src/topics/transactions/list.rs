@@ -3,9 +3,10 @@
 use super::arguments::List;
 use super::failed;
 use crate::failure::Failure;
-use crate::output;
-use ottla_client::admin::Transactions;
+use crate::output::{self, json};
+use ottla_client::admin::{TransactionListing, Transactions};
 use ottla_client::{Admin, Wait};
+use serde_json::{Value, json};
 use std::time::Duration;
 
 pub(super) fn run(admin: &Admin, list: &List) -> Result<(), Failure> {
@@ -20,8 +21,18 @@ pub(super) fn run(admin: &Admin, list: &List) -> Result<(), Failure> {
     let rows: Vec<_> = listed
         .map_err(|error| failed("Failed to list transactions", &error.into()))?
         .into_iter()
+        .inspect(|one| json::item(|| as_json(one)))
         .map(|one| [one.id, one.coordinator.to_string(), one.producer.to_string(), one.state])
         .collect();
     output::table(&["TransactionalId", "Coordinator", "ProducerId", "TransactionState"], &rows);
     Ok(())
+}
+
+fn as_json(one: &TransactionListing) -> Value {
+    json!({
+        "transactional_id": one.id,
+        "coordinator": one.coordinator.0,
+        "producer_id": one.producer.0,
+        "state": one.state,
+    })
 }

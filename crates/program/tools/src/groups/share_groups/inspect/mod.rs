@@ -5,7 +5,7 @@ mod reason;
 use super::settings;
 use crate::failure::Failure;
 use crate::groups::table::{self, Column, width};
-use crate::output;
+use crate::output::{self, json};
 use crate::when::now_ms;
 use ottla_client::admin::{
     GroupDescription, RangeReader, ShareGroup, ShareOffset, ShareOffsets, ShareRange, ShareState,
@@ -13,6 +13,7 @@ use ottla_client::admin::{
 use ottla_client::{Client, Record, RequestError, TopicPartition, Wait};
 use ottla_wire::error::ErrorCode;
 use reason::{First, Queue, Rules, age, is_finished};
+use serde_json::json;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -34,6 +35,16 @@ pub(super) fn print(client: &Client, name: &str, timeout: Duration) -> Result<()
         let number = offset.lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
         let oldest = queue.first.as_ref().filter(|first| first.timestamp >= 0).map(|first| age(now - first.timestamp));
         rows.push([place.to_string(), number, oldest.unwrap_or_else(|| "-".to_owned()), queue.cell(&rules)]);
+        json::item(|| {
+            json!({
+                "group": name,
+                "topic": place.topic,
+                "partition": place.partition,
+                "lag": offset.lag,
+                "first_unfinished_offset": queue.first.as_ref().map(|first| first.offset),
+                "reason": queue.reason(&rules, now),
+            })
+        });
         sentences.extend(queue.reason(&rules, now).map(|reason| format!("{place}: {reason}")));
     }
     output::line(format_args!("Share group {name} has {}.", output::counted(group.members.len() as i64, "member")));

@@ -1,0 +1,4 @@
+//! The options that all tools share.
+
+mod json;
+mod profiles;

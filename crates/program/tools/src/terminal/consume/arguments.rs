@@ -1,0 +1,109 @@
+//! The options of `ottla consume`.
+
+use crate::terminal::endpoints::Endpoints;
+use crate::{units, when};
+use ottla_search::display::Format;
+use ottla_search::{Audience, KeyScope, Query, Start};
+
+/// Print the records of a topic, decoded. It joins no group, and stops at the end unless it follows.
+#[derive(clap::Args, Debug)]
+pub struct Arguments {
+    /// The topic to read.
+    pub(super) topic: String,
+    /// Begin with this many of the newest records that match.
+    #[arg(long, value_name = "COUNT", conflicts_with = "until")]
+    pub(super) last: Option<usize>,
+    /// Only records from this time on: -1h, -2d, 2026-12-23 in UTC, or 2026-12-23T03:57+01:00.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = time)]
+    since: Option<i64>,
+    /// Only records before this time.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = time, conflicts_with = "follow")]
+    until: Option<i64>,
+    /// Only this partition.
+    #[arg(long)]
+    partition: Option<i32>,
+    /// Begin at this offset of each partition.
+    #[arg(long, value_parser = clap::value_parser!(i64).range(0..))]
+    offset: Option<i64>,
+    /// Only records with this key.
+    #[arg(long)]
+    key: Option<String>,
+    /// Only records with this text, or for which an expression such as 'value.total > 100' is true.
+    #[arg(long)]
+    filter: Option<String>,
+    /// Stop after this many records.
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(super) limit: Option<u64>,
+    /// Wait for new records instead of stopping at the end.
+    #[arg(long, short)]
+    pub(super) follow: bool,
+    /// How records are printed; without it, text on a terminal and json elsewhere.
+    #[arg(long, value_enum)]
+    pub(super) format: Option<Style>,
+    /// The same as --format json.
+    #[arg(long, conflicts_with = "format")]
+    pub(super) json: bool,
+    /// Read keys as json, text, int, long, double, protobuf, msgpack or bytes, instead of detecting their format.
+    #[arg(long, value_name = "FORMAT", value_parser = Format::named)]
+    key_format: Option<Format>,
+    /// Read values in one of these formats.
+    #[arg(long, value_name = "FORMAT", value_parser = Format::named)]
+    value_format: Option<Format>,
+    /// Also print the records of open and aborted transactions.
+    #[arg(long)]
+    uncommitted: bool,
+    #[command(flatten)]
+    pub(super) endpoints: Endpoints,
+}
+
+/// How records are printed.
+#[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
+pub(super) enum Style {
+    /// A heading and the whole value.
+    Text,
+    /// A line of JSON, which `ottla produce` takes back without loss.
+    Json,
+    /// A row with a column for each field, for spreadsheets.
+    Csv,
+    /// The same columns, aligned, with long cells cut.
+    Table,
+    /// The stored bytes of the value, and a line break.
+    Raw,
+}
+
+impl Arguments {
+    /// Returns the search as the console would run it.
+    pub(super) fn query(&self) -> Query {
+        Query {
+            topic: self.topic.clone(),
+            start: self.offset.map(Start::Offset).or(self.since.map(Start::Time)).unwrap_or(Start::Oldest),
+            partition: self.partition,
+            key: self.key.clone(),
+            key_scope: KeyScope::All,
+            filter: self.filter.as_deref().unwrap_or_default().trim().to_owned(),
+            key_format: self.key_format.unwrap_or_default(),
+            value_format: self.value_format.unwrap_or_default(),
+            is_committed: !self.uncommitted,
+            audience: Audience::People,
+            ..Query::default()
+        }
+    }
+
+    /// Returns whether a record of this time is wanted. Producers set the times, so a log may have them in any order.
+    pub(super) fn covers(&self, timestamp: i64) -> bool {
+        self.since.is_none_or(|since| timestamp >= since) && self.until.is_none_or(|until| timestamp < until)
+    }
+}
+
+/// Returns ms since 1970. A plain number must have the digits of such a time, so that seconds are not taken for it.
+fn time(text: &str) -> Result<i64, &'static str> {
+    const EARLIEST_MS: i64 = 100_000_000_000;
+    let ago = || i64::try_from(units::seconds(text.trim_start_matches('-')).ok()?.as_millis()).ok();
+    let time = match text.parse::<i64>() {
+        Ok(ms) => Some(ms).filter(|ms| *ms >= EARLIEST_MS),
+        Err(_) => ago().map(|ms| when::now_ms() - ms).or_else(|| ottla_search::time(text)),
+    };
+    let help =
+        "give a time ago such as -90s, -5min, -1h or -2d, a time such as 2026-12-23T03:57+01:00, or ms since 1970";
+    time.map(|ms| ms.max(0)).ok_or(help)
+}

@@ -1,0 +1,242 @@
+//! Reads ranges of several partitions as one stream, in the order of time as far as a fixed memory allows.
+//!
+//! A partition has one batch open, and fetches only when that is used up. So its records come once and in order.
+
+use crate::failure::Failure;
+use ottla_client::admin::LogOffsets;
+use ottla_client::consume::{RangeRecords, ReadRange, Records};
+use ottla_client::{At, Batch, Client, Record, RequestError, TopicPartition, Wait};
+use ottla_host::real::Runtime;
+use ottla_search::{Cursor, Searches};
+use ottla_wire::ErrorCode;
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, VecDeque};
+use std::ops::{ControlFlow, Range};
+use std::time::{Duration, Instant};
+
+/// Above this, a partition waits with its next batch until others have used up theirs.
+const HELD_BYTES_MAX: usize = 24 << 20;
+/// One fetch of each partition together, and the least for one partition.
+const ROUND_BYTES: usize = 4 << 20;
+const FETCH_BYTES_MIN: usize = 16 << 10;
+/// A new leader serves its last records only when its followers have fetched from it.
+const EMPTY_FETCHES_FOR: Duration = Duration::from_secs(30);
+const EMPTY_FETCH_PAUSE: Duration = Duration::from_millis(100);
+
+/// What fetches records.
+pub(super) struct Fetcher {
+    pub(super) client: Client,
+    pub(super) searches: Searches,
+    pub(super) runtime: Runtime,
+    pub(super) is_committed: bool,
+}
+
+/// What happens next in the stream.
+pub(super) enum Step<'a> {
+    Record(&'a Record<'a>),
+    Fetching {
+        offsets_left: i64,
+    },
+    /// Some offsets cannot be read.
+    Gap(String),
+}
+
+type Reader<'r> = &'r mut dyn FnMut(Step<'_>) -> Result<ControlFlow<()>, Failure>;
+
+/// The state of one stream.
+pub(super) struct Merge<'f> {
+    fetcher: &'f Fetcher,
+    partitions: Vec<Partition>,
+    /// The partitions with an open batch, by the time of their next record.
+    ready: BinaryHeap<Reverse<Turn>>,
+    /// The other partitions that have offsets left.
+    waiting: VecDeque<usize>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    timestamp: i64,
+    at: usize,
+}
+
+struct Partition {
+    place: TopicPartition,
+    /// The offsets that were not fetched yet.
+    left: Range<i64>,
+    fetched: Option<RangeRecords>,
+    open: Option<OpenBatch>,
+    /// The memory of `open` after decompression.
+    open_bytes: usize,
+}
+
+struct Position<'b> {
+    next: Option<Record<'b>>,
+    rest: Records<'b>,
+}
+
+self_cell::self_cell! {
+    struct OpenBatch {
+        owner: Batch,
+        #[covariant]
+        dependent: Position,
+    }
+}
+
+impl<'f> Merge<'f> {
+    pub(super) fn new(fetcher: &'f Fetcher, topic: &str, wanted: &Cursor) -> Merge<'f> {
+        let partitions = wanted.0.iter().filter(|(_, range)| !range.is_empty()).map(|(number, range)| Partition {
+            place: TopicPartition::new(topic, *number),
+            left: range.clone(),
+            fetched: None,
+            open: None,
+            open_bytes: 0,
+        });
+        let partitions: Vec<Partition> = partitions.collect();
+        Merge { fetcher, waiting: (0..partitions.len()).collect(), partitions, ready: BinaryHeap::new() }
+    }
+
+    /// Hands each step to `reader`, until all is read or the reader has enough.
+    pub(super) fn run(mut self, reader: Reader<'_>) -> Result<ControlFlow<()>, Failure> {
+        loop {
+            if self.fill(reader)?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+            if self.ready.is_empty() {
+                return Ok(ControlFlow::Continue(()));
+            }
+            if self.drain(reader)?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+        }
+    }
+
+    /// Opens the next batch of the waiting partitions, as long as there is room.
+    fn fill(&mut self, reader: Reader<'_>) -> Result<ControlFlow<()>, Failure> {
+        let bytes_max = (ROUND_BYTES / self.partitions.len().max(1)).max(FETCH_BYTES_MIN);
+        while (self.ready.is_empty() || self.partitions.iter().map(Partition::bytes).sum::<usize>() < HELD_BYTES_MAX)
+            && let Some(at) = self.waiting.pop_front()
+        {
+            let offsets_left = self.partitions.iter().map(|it| (it.left.end - it.left.start).max(0)).sum();
+            if reader(Step::Fetching { offsets_left })?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+            let partition = &mut self.partitions[at];
+            while let Some(gap) = partition.open_next(self.fetcher, bytes_max).map_err(Failure::of)? {
+                let _ = reader(Step::Gap(gap))?;
+            }
+            self.ready.extend(partition.next().map(|record| Reverse(Turn { timestamp: record.timestamp, at })));
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// Hands out records until a batch is used up.
+    fn drain(&mut self, reader: Reader<'_>) -> Result<ControlFlow<()>, Failure> {
+        while let Some(Reverse(Turn { at, .. })) = self.ready.pop() {
+            let partition = &mut self.partitions[at];
+            let of_others = self.ready.peek().map_or(i64::MAX, |Reverse(turn)| turn.timestamp);
+            while let Some(record) = partition.next().filter(|record| record.timestamp <= of_others) {
+                if reader(Step::Record(record))?.is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+                partition.advance();
+            }
+            let Some(record) = partition.next() else {
+                partition.close();
+                self.waiting.push_back(at);
+                break;
+            };
+            self.ready.push(Reverse(Turn { timestamp: record.timestamp, at }));
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+}
+
+impl Partition {
+    fn bytes(&self) -> usize {
+        self.open_bytes + self.fetched.as_ref().map_or(0, |fetched| fetched.bytes)
+    }
+
+    fn next(&self) -> Option<&Record<'_>> {
+        self.open.as_ref()?.borrow_dependent().next.as_ref().filter(|record| record.offset < self.left.end)
+    }
+
+    fn advance(&mut self) {
+        if let Some(open) = &mut self.open {
+            open.with_dependent_mut(|_, position| position.next = position.rest.next());
+        }
+    }
+
+    /// Frees the open batch, and its fetch if that has no further batch.
+    fn close(&mut self) {
+        let end = self.open.take().map(|open| open.borrow_owner().end().offset);
+        self.fetched.take_if(|fetched| Some(fetched.reached) == end);
+        self.open_bytes = 0;
+    }
+
+    /// Opens the next batch, if there is one. Returns early with a sentence about offsets that it has passed over.
+    fn open_next(&mut self, fetcher: &Fetcher, bytes_max: usize) -> Result<Option<String>, RequestError> {
+        while self.next().is_none() {
+            self.close();
+            match self.fetched.as_mut().and_then(Iterator::next) {
+                Some(Ok(batch)) => self.open(batch),
+                Some(Err(error)) => {
+                    self.left.start = self.left.end;
+                    return Ok(Some(format!("The rest of {} is left out: {error}", self.place)));
+                }
+                None => {
+                    self.fetched = None;
+                    if self.left.is_empty() {
+                        break;
+                    }
+                    if let Some(gap) = self.fetch(fetcher, bytes_max)? {
+                        return Ok(Some(gap));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn open(&mut self, batch: Batch) {
+        let size = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+        let of_headers =
+            |record: &Record<'_>| record.headers.iter().map(|it| it.key.len() + size(it.value)).sum::<usize>();
+        self.open_bytes =
+            batch.records().map(|it| size_of::<i64>() + size(it.key) + size(it.value) + of_headers(&it)).sum();
+        self.open = Some(OpenBatch::new(batch, |batch| {
+            let mut rest = batch.records();
+            Position { next: rest.next(), rest }
+        }));
+    }
+
+    fn fetch(&mut self, fetcher: &Fetcher, bytes_max: usize) -> Result<Option<String>, RequestError> {
+        let Fetcher { client, searches, runtime, is_committed } = fetcher;
+        let bytes_max = i32::try_from(bytes_max).unwrap_or(i32::MAX);
+        let range = ReadRange { offsets: self.left.clone(), bytes_max, is_committed: *is_committed };
+        let begun = Instant::now();
+        while begun.elapsed() < EMPTY_FETCHES_FOR {
+            match runtime.block_on(searches.fetch(client, &self.place, &range)) {
+                Ok(fetched) if fetched.reached > self.left.start || fetched.clone().next().is_some() => {
+                    self.left.start = fetched.reached;
+                    self.fetched = Some(fetched);
+                    return Ok(None);
+                }
+                Ok(_) => std::thread::sleep(EMPTY_FETCH_PAUSE),
+                Err(error) if error.code() == Some(ErrorCode::OFFSET_OUT_OF_RANGE) => {
+                    let mut starts =
+                        client.admin().describe(LogOffsets::of([self.place.clone()], At::Earliest)).wait()?;
+                    let start = starts.remove(&self.place).transpose()?.flatten().map(|found| found.offset);
+                    let start = start.filter(|start| *start > self.left.start).ok_or(error)?;
+                    return Ok(Some(self.pass_over(start, "were deleted before they were read")));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Some(self.pass_over(self.left.end, "cannot be read now")))
+    }
+
+    fn pass_over(&mut self, end: i64, why: &str) -> String {
+        let first = std::mem::replace(&mut self.left.start, end);
+        format!("Offsets {first} to {} of {} {why}.", end.min(self.left.end) - 1, self.place)
+    }
+}

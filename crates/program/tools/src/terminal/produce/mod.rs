@@ -1,0 +1,182 @@
+//! `ottla produce`: writes lines, JSON or CSV to a topic, encoded with its schemas.
+//!
+//! A file is read twice by the same code: once to check every record, and once to send them. Neither pass keeps records.
+
+mod arguments;
+mod destination;
+mod draft;
+mod encodings;
+mod input;
+mod lines;
+mod rows;
+mod sender;
+mod sheet;
+
+pub(crate) use arguments::Arguments;
+
+use crate::clients::Stop;
+use crate::connection::{Properties, admin_client, named_brokers};
+use crate::failure::Failure;
+use crate::output;
+use crate::output::progress::{Amount, Progress};
+use crate::survey::printable;
+use arguments::Shape;
+use destination::Destination;
+use draft::{Fault, Taker};
+use encodings::Encodings;
+use input::Input;
+use ottla_client::{Client, Topic, Wait};
+use ottla_health::words::{bytes, exact};
+use sender::Sender;
+use sheet::Sheet;
+use std::io::IsTerminal;
+
+/// The check ends when it has named this many lines.
+const FAULTS_MAX: usize = 10;
+/// The topic in which a schema registry keeps its schemas by default.
+const SCHEMAS_TOPIC: &str = "_schemas";
+
+/// An input with all that turns it into records.
+struct Job<'a> {
+    arguments: &'a Arguments,
+    input: Input,
+    /// None unless the input is CSV.
+    sheet: Option<Sheet>,
+    encodings: Encodings,
+    destination: Destination<'a>,
+}
+
+/// Checks and sends the input.
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let input = Input::open(arguments.file.as_deref(), arguments.encoding)?;
+    let settings = arguments.endpoints.settings()?;
+    let client = admin_client(named_brokers(&settings).unwrap_or_default(), &settings)?;
+    if arguments.file.is_none() && std::io::stdin().is_terminal() {
+        output::note("Type a record in each line, and end with Ctrl-D.");
+    }
+    let mut job = Job::prepare(arguments, input, &client, &settings)?;
+    if job.input.is_file() || arguments.dry_run {
+        let count = job.check().map_err(|why| Failure::new(format!("{why}\nNothing was sent.").trim_start()))?;
+        if arguments.dry_run {
+            job.report("Would write", count);
+            return Ok(());
+        }
+    }
+    job.destination.create(&client)?;
+    job.report("Wrote", job.send(settings)?);
+    Ok(())
+}
+
+fn shape(arguments: &Arguments) -> Shape {
+    let extension = arguments.file.as_ref().and_then(|file| file.extension()?.to_str()).map(str::to_ascii_lowercase);
+    arguments.format.unwrap_or(match extension.as_deref() {
+        _ if arguments.delimiter.is_some() => Shape::Csv,
+        Some("csv" | "tsv") => Shape::Csv,
+        Some("json" | "jsonl" | "ndjson") => Shape::Json,
+        _ => Shape::Lines,
+    })
+}
+
+fn bytes_done(amount: Amount, verb: &str) -> String {
+    format!("{} of {} {verb}", bytes(amount.done.cast_signed()), bytes(amount.total.cast_signed()))
+}
+
+impl<'a> Job<'a> {
+    fn prepare(
+        arguments: &'a Arguments,
+        mut input: Input,
+        client: &Client,
+        settings: &Properties,
+    ) -> Result<Job<'a>, Failure> {
+        let encodings = Encodings::find(arguments, settings)?;
+        let mut destination = Destination::describe(client, arguments, settings)?;
+        if encodings.value.is_open() {
+            destination.look_for_schema(client)?;
+        }
+        if encodings.lacks_registry() && client.admin().describe(Topic::named(SCHEMAS_TOPIC)).wait().is_ok() {
+            output::note("This cluster has a schema registry. Without its address in --registry, no schema is used.");
+        }
+        let mut sheet = None;
+        if shape(arguments) == Shape::Csv {
+            input.make_file()?;
+            rows::settle_encoding(&mut input)?;
+            let progress = Progress::beside_output(|amount| bytes_done(amount, "read"));
+            sheet = Some(Sheet::survey(&input, arguments, encodings.value.encoding.codec(), &progress)?);
+        }
+        Ok(Job { arguments, input, sheet, encodings, destination })
+    }
+
+    fn read(&self, progress: &Progress, take: Taker<'_>) -> Result<(), Failure> {
+        let admit: Taker<'_> = &mut |line, draft| {
+            self.input.show(progress, line);
+            if line < self.arguments.from_line {
+                return Ok(());
+            }
+            take(line, draft.and_then(|draft| self.destination.admit(draft)))
+        };
+        match &self.sheet {
+            Some(sheet) => sheet.read(&self.input, &self.encodings, admit),
+            None => lines::read(&self.input, shape(self.arguments), self.arguments, &self.encodings, admit),
+        }
+    }
+
+    /// Names the wrong lines, or returns the number of records.
+    fn check(&self) -> Result<i64, Failure> {
+        let progress = Progress::beside_output(|amount| bytes_done(amount, "checked"));
+        let mut records = 0;
+        let mut faults = 0;
+        self.read(&progress, &mut |line, draft| {
+            match draft {
+                Ok(_) => records += 1,
+                Err(Fault::Run(failure)) => return Err(failure),
+                Err(Fault::Line(_)) if faults == FAULTS_MAX => return Err(Failure::new("Further lines are wrong.")),
+                Err(fault @ Fault::Line(_)) => {
+                    faults += 1;
+                    progress.line(self.failure(line, fault));
+                }
+            }
+            Ok(())
+        })?;
+        if faults == 0 { Ok(records) } else { Err(Failure::silent()) }
+    }
+
+    /// Returns the number of records, all of which the brokers have acknowledged.
+    fn send(&self, settings: Properties) -> Result<i64, Failure> {
+        let mut sender = Sender::start(&self.arguments.topic, settings, &self.destination)?;
+        // A read from a pipe may wait for ever, so there a signal ends the process at once.
+        let stop = self
+            .input
+            .is_file()
+            .then(|| Stop::listen_with_last_words("It is unknown which lines were written."))
+            .transpose()?;
+        let progress = Progress::beside_output(|amount| bytes_done(amount, "sent"));
+        let read = self.read(&progress, &mut |line, draft| {
+            if stop.as_ref().is_some_and(Stop::is_asked) {
+                return Err(Failure::new("The command was interrupted."));
+            }
+            sender.send(line, &draft.map_err(|fault| self.failure(line, fault))?)
+        });
+        let account = sender.finish();
+        match account.refusal.clone().or(read.err().map(|failure| failure.to_string())) {
+            Some(why) => Err(Failure::new(format!("{why}\n{}", account.remains()))),
+            None => Ok(account.written),
+        }
+    }
+
+    fn failure(&self, line: u64, fault: Fault) -> Failure {
+        match fault {
+            Fault::Line(why) => Failure::new(format!("{}, line {line}: {}", self.input.name, printable(&why))),
+            Fault::Run(failure) => failure,
+        }
+    }
+
+    fn report(&self, verb: &str, count: i64) {
+        let records = if count == 1 { "record" } else { "records" };
+        output::line(format_args!(
+            "{verb} {} {records} to {}{}.",
+            exact(count),
+            self.arguments.topic,
+            self.encodings.value.words()
+        ));
+    }
+}

@@ -1,0 +1,160 @@
+//! The rows of CSV as spreadsheets save them: with a title, a line `sep=;`, empty rows, or in Windows' encoding.
+
+use super::arguments::Arguments;
+use super::input::{Input, LINE_BYTES_MAX, Lines};
+use crate::failure::Failure;
+use crate::output;
+use crate::survey::printable;
+use encoding_rs::WINDOWS_1252;
+use ottla_search::sheet::{Row, delimiter_of, is_same_name};
+
+/// The most lines of a title.
+const TITLE_LINES_MAX: u64 = 20;
+/// Western languages have fewer accented letters in a row. Other alphabets have whole words of such bytes.
+const FOREIGN_RUN: usize = 4;
+const NAME_THE_ENCODING: &str = "It is not UTF-8. Name the encoding of the file, as in --encoding windows-1251.";
+
+/// The row with the names of the columns.
+pub(super) struct Head {
+    pub(super) names: Vec<String>,
+    pub(super) delimiter: char,
+    /// The line on which it ends.
+    pub(super) line: u64,
+}
+
+/// One pass over the rows.
+pub(super) struct Rows<'i> {
+    lines: Lines<'i>,
+    /// None while each line is split by the delimiter that it seems to have.
+    delimiter: Option<char>,
+}
+
+/// A row that has some content.
+pub(super) struct Cells {
+    /// The line on which it begins.
+    pub(super) line: u64,
+    pub(super) cells: Vec<String>,
+    delimiter: char,
+}
+
+/// Reads a file that is not UTF-8 as Excel saves it in western countries, and says so.
+pub(super) fn settle_encoding(input: &mut Input) -> Result<(), Failure> {
+    let mut lines = input.lines()?;
+    let mut example = None;
+    let mut is_doubtful = input.encoding.is_some();
+    while lines.advance()? {
+        if str::from_utf8(&lines.line).is_ok() {
+            is_doubtful |= !lines.line.is_ascii();
+        } else {
+            is_doubtful |= lines.line.split(u8::is_ascii).any(|run| run.len() >= FOREIGN_RUN);
+            example.get_or_insert_with(|| (lines.number, WINDOWS_1252.decode(&lines.line).0.into_owned()));
+        }
+        if let Some((number, _)) = example.as_ref().filter(|_| is_doubtful) {
+            lines.number = *number;
+            return Err(lines.failure(NAME_THE_ENCODING));
+        }
+    }
+    drop(lines);
+    if let Some((number, text)) = example {
+        let word = printable(text.split([',', ';', '\t']).find(|word| !word.is_ascii()).unwrap_or_default());
+        output::note(format_args!(
+            "{} is read as windows-1252, so line {number} has \"{word:.60}\". --encoding names another one.",
+            input.name
+        ));
+        input.encoding = Some(WINDOWS_1252);
+    }
+    Ok(())
+}
+
+impl Head {
+    /// Takes the first row that has an `expected` name, or else the first one that is no title.
+    pub(super) fn find(input: &Input, arguments: &Arguments, expected: &[String]) -> Result<Head, Failure> {
+        let mut rows = Rows::behind(input, arguments.names_line.unwrap_or(1).saturating_sub(1), arguments.delimiter)?;
+        let mut heads = Vec::new();
+        let is_expected = |name: &String| {
+            expected.iter().any(|known| is_same_name(name, known) || name.starts_with(&format!("{known}.")))
+        };
+        while let Some(Cells { cells, delimiter, .. }) = rows.next()? {
+            let names: Vec<String> = cells.iter().map(|name| name.trim().to_owned()).collect();
+            let is_title = names.len() > 1 && names.iter().filter(|name| !name.is_empty()).count() == 1;
+            let is_head =
+                arguments.names_line.is_some() || names.iter().any(is_expected) || expected.is_empty() && !is_title;
+            let head = Head { names, delimiter, line: rows.lines.number };
+            if is_head || head.is_export() {
+                if !heads.is_empty() {
+                    output::note(format_args!(
+                        "Line {} has the names of the columns. The lines above it are left out.",
+                        head.line
+                    ));
+                }
+                return Ok(head);
+            }
+            heads.push(head);
+            if rows.lines.number > TITLE_LINES_MAX {
+                break;
+            }
+        }
+        heads
+            .into_iter()
+            .next()
+            .ok_or_else(|| Failure::new(format!("{} has no line with the names of columns", input.name)))
+    }
+
+    /// Returns whether `ottla consume` has written it.
+    pub(super) fn is_export(&self) -> bool {
+        let columns = ottla_search::sheet::csv::RECORD_COLUMNS;
+        let is_other = |name: &String| matches!(name.as_str(), "" | "value" | "headers") || name.starts_with("value.");
+        self.names
+            .split_at_checked(columns.len())
+            .is_some_and(|(first, others)| first == columns && others.iter().all(is_other))
+    }
+}
+
+impl<'i> Rows<'i> {
+    /// Begins behind a line.
+    pub(super) fn behind(input: &'i Input, line: u64, delimiter: Option<char>) -> Result<Rows<'i>, Failure> {
+        let mut lines = input.lines()?;
+        while lines.number < line && lines.advance()? {}
+        Ok(Rows { lines, delimiter })
+    }
+
+    /// Returns the next row that is not empty. A wrong quote ends the pass, because the rows behind it are unknown.
+    pub(super) fn next(&mut self) -> Result<Option<Cells>, Failure> {
+        while self.lines.advance()? {
+            let line = self.lines.number;
+            let text = self.text()?;
+            if let Some(named) = text.trim_matches('"').strip_prefix("sep=").filter(|_| line == 1) {
+                self.delimiter = self.delimiter.or(named.chars().next());
+                continue;
+            }
+            let delimiter = self.delimiter.unwrap_or_else(|| delimiter_of(text));
+            let cells = self.split(delimiter)?;
+            if cells.iter().any(|cell| !matches!(cell.trim(), "" | "\u{1a}")) {
+                return Ok(Some(Cells { line, cells, delimiter }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn split(&mut self, delimiter: char) -> Result<Vec<String>, Failure> {
+        let first = self.lines.number;
+        let mut row = Row::default();
+        let mut bytes = 0;
+        let why = loop {
+            bytes += self.lines.line.len() + 1;
+            match row.add(self.text()?, delimiter) {
+                Ok(true) => return Ok(row.cells),
+                Ok(false) if bytes <= LINE_BYTES_MAX && self.lines.advance()? => {}
+                Ok(false) => break format!("The quote of cell {} is not closed.", row.cells.len() + 1),
+                Err(stray) => break stray.to_string(),
+            }
+        };
+        self.lines.number = first;
+        Err(self.lines.failure(&why))
+    }
+
+    fn text(&self) -> Result<&str, Failure> {
+        let text = str::from_utf8(&self.lines.line).map_err(|_| self.lines.failure(NAME_THE_ENCODING))?;
+        Ok(text.trim_start_matches('\u{feff}'))
+    }
+}

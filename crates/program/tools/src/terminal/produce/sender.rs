@@ -1,0 +1,114 @@
+//! Sends records, and keeps account of which lines were written.
+//!
+//! The producer is idempotent and waits for all replicas by default, so its retries neither double nor reorder a record.
+
+use super::destination::Destination;
+use super::draft::Draft;
+use crate::clients::{Producer, Settings, Written};
+use crate::connection::{Properties, Trouble, set_option};
+use crate::failure::Failure;
+use ottla_client::NewRecord;
+use ottla_health::words::exact;
+
+const BATCH_BYTES: usize = 256 << 10;
+const BUFFER_BYTES: usize = 8 << 20;
+
+/// A producer for one topic.
+pub(super) struct Sender<'a> {
+    topic: &'a str,
+    producer: Producer<u64>,
+    account: Account,
+}
+
+/// How the records have ended, in the order of their lines.
+#[derive(Default)]
+pub(super) struct Account {
+    pub(super) written: i64,
+    /// The line of the last record before which all were written.
+    last_line: u64,
+    /// Why the first record was not acknowledged.
+    pub(super) refusal: Option<String>,
+    written_after_refusal: i64,
+}
+
+impl<'a> Sender<'a> {
+    pub(super) fn start(
+        topic: &'a str,
+        mut settings: Properties,
+        destination: &Destination<'_>,
+    ) -> Result<Sender<'a>, Failure> {
+        for (name, bytes) in [
+            ("batch.size", BATCH_BYTES.min(destination.batch_bytes_max)),
+            ("buffer.memory", BUFFER_BYTES.max(destination.record_bytes_max)),
+            ("max.request.size", destination.record_bytes_max),
+        ] {
+            set_option(&mut settings, name, None::<usize>, &bytes.to_string());
+        }
+        settings.entry("client.id".to_owned()).or_insert_with(|| "ottla-produce".to_owned());
+        Ok(Sender {
+            topic,
+            producer: Producer::start(Settings::read(topic.to_owned(), settings)?)?,
+            account: Account::default(),
+        })
+    }
+
+    /// Puts a record into its batch. Fails as soon as any record was refused; the account has the reason.
+    pub(super) fn send(&mut self, line: u64, draft: &Draft<'_>) -> Result<(), Failure> {
+        let mut record = NewRecord::to(self.topic).key(draft.key.as_deref()).value(draft.value.as_deref());
+        for header in &draft.headers {
+            record = record.raw_header(&header.name, header.value.as_deref());
+        }
+        if let Some(partition) = draft.partition {
+            record = record.partition(partition);
+        }
+        if let Some(timestamp) = draft.timestamp {
+            record = record.timestamp(timestamp);
+        }
+        let listener = &mut |line, end: Result<Written, &Trouble>| self.account.enter(line, end);
+        match self.producer.enqueue(record, line) {
+            Ok(()) => self.producer.poll(listener),
+            Err(trouble) => {
+                self.producer.flush(listener);
+                listener(line, Err(&trouble));
+            }
+        }
+        if self.account.refusal.is_some() { Err(Failure::silent()) } else { Ok(()) }
+    }
+
+    /// Waits for the end of every record.
+    pub(super) fn finish(mut self) -> Account {
+        self.producer.flush(&mut |line, end| self.account.enter(line, end));
+        self.account
+    }
+}
+
+impl Account {
+    fn enter(&mut self, line: u64, end: Result<Written, &Trouble>) {
+        match end {
+            Ok(_) if self.refusal.is_some() => self.written_after_refusal += 1,
+            Ok(_) => {
+                self.written += 1;
+                self.last_line = line;
+            }
+            Err(trouble) => {
+                self.refusal.get_or_insert_with(|| format!("Line {line} was not acknowledged: {}", trouble.text()));
+            }
+        }
+    }
+
+    /// Returns what a run that has ended early leaves in the topic, and how to continue it.
+    pub(super) fn remains(&self) -> String {
+        let before = match self.last_line {
+            0 => "No record before that was written.".to_owned(),
+            line => {
+                format!("The records up to line {line} are written; --from-line {} continues behind them.", line + 1)
+            }
+        };
+        match self.written_after_refusal {
+            0 => before,
+            count => {
+                format!("{before} Of the later ones, {} are written too, and would be written twice.", exact(count))
+            }
+        }
+    }
+}
