@@ -14,7 +14,7 @@ import traceback
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, packages, processes, promises, quick,
                registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
-               streams_random, tier, tools, transactions, typed)
+               streams_random, terminal, tier, tools, transactions, typed)
 from .certificates import run as run_certificates
 from .console import figures as console_figures
 from .console import releases as console_releases
@@ -188,6 +188,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "console-team": run_team,
     "book": book.run,
     "tutorial": tutorial.run,
+    "terminal": terminal.run,
+    "terminal-figures": terminal.run_figures,
     "examples": examples.run,
     "readme-picture": picture.run,
     "golden": _golden_lane,
@@ -252,7 +254,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
-GATE = ["answers", "backups-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
+GATE = ["answers", "backups-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "terminal", "java-plugins-short", "tier-short", "mirrors-short",
         "lake-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
         "promises", "kill9", "stored", "monitoring-short", "book"]
 

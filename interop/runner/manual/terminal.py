@@ -58,6 +58,7 @@ def terminal(folder: pathlib.Path, *paths: pathlib.Path) -> Iterator[Terminal]:
     (folder / "bin" / "ottla").symlink_to(pathlib.Path(ottla_binary()).absolute())
     path = os.pathsep.join([str(folder / "bin"), *map(str, paths), os.environ["PATH"]])
     environment = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")} | {"PATH": path}
+    environment |= {"XDG_CONFIG_HOME": str(folder), "OTTLA_PROFILE": ""}
     with (contextlib.closing(Network([])) as network,
           Process([*network.entered(), *AS_NOBODY, "bash"], cwd=folder, env=environment, stdin=PIPE, stdout=PIPE) as shell):
         yield Terminal(folder, network, shell)
@@ -65,11 +66,11 @@ def terminal(folder: pathlib.Path, *paths: pathlib.Path) -> Iterator[Terminal]:
 
 
 def missing_lines(expected: str, printed: str) -> list[str]:
-    """Returns the expected lines that were not printed, in whichever order. `…` stands for any text."""
-    lines = [line.strip() for line in printed.splitlines()]
+    """Returns the expected lines that were not printed, in whichever order. `…` stands for any text, and columns may have any width."""
+    lines = [re.sub("  +", "  ", line.strip()) for line in printed.splitlines()]
     missing = []
     for wanted in expected.strip().splitlines():
-        pattern = ".*".join(re.escape(piece) for piece in wanted.strip().split("…"))
+        pattern = ".*".join(re.escape(piece) for piece in re.sub("  +", "  ", wanted.strip()).replace("  …  ", "  …").split("…"))
         found = next((line for line in lines if re.fullmatch(pattern, line)), None)
         if found is None:
             missing.append(wanted)

@@ -1,0 +1,69 @@
+"""Which records `ottla consume` prints, and how."""
+import base64
+import csv
+from subprocess import PIPE
+
+from ..expect import contains, equal
+from ..processes import Process
+from .user import User, json_lines
+
+START_MS = 1_700_000_000_000
+
+
+def options_select_records_in_the_order_of_time(user: User) -> None:
+    user.create("timed", options="--partitions 3")
+    records = [{"key": str(n % 7), "timestamp": START_MS + n, "value": {"n": n}} for n in range(100)]
+    user.run("ottla produce timed --format records", json_lines(records))
+    for options, wanted in [("", range(100)), ("--last 10", range(90, 100)), ("--last 3 --filter 'value.n < 50'", range(47, 50)),
+                            (f"--since {START_MS + 5} --until {START_MS + 9}", range(5, 9)), ("--key 3 --limit 2", range(3, 11, 7)),
+                            ("--since -1h", range(0))]:
+        equal(user.values(f"timed {options}"), [{"n": n} for n in wanted])
+    contains(user.refused("ottla consume timed --filter 'value.n >'"), "The filter is wrong")
+    equal(user.run("ottla consumer-groups --list"), b"")
+
+
+def copy_has_the_same_bytes(user: User) -> None:
+    user.create("odd", "odd-copy", options="--partitions 2")
+    odd = [b"", b"null", b"{\n}", b'{"a": "\\u00f6"}', b"\0\0\0\7", b"\x08\x01", b"\xff\xfe\x1b[2J", b"\x81\xa1a\xcd\0\1", b"\0\0\0\1\1x"]
+    texts = [base64.b64encode(value).decode() for value in odd]
+    records = [{"key_base64": text, "value_base64": text, "value": None,
+                "headers": [{"name": "a", "base64": text}, {"name": "a"}, {"name": "", "name_base64": "/w=="}]} for text in texts]
+    user.run("ottla produce odd --format records --partition 1", json_lines([*records, {"value": None}]))
+    user.run("ottla consume odd | ottla produce odd-copy")
+    shown = " ".join(f"--property print.{part}=true" for part in ("key", "headers", "timestamp", "partition"))
+    read = f"ottla console-consumer --from-beginning --max-messages {len(odd) + 1} {shown} --property null.literal=NIL --topic"
+    equal(user.run(f"{read} odd-copy"), user.run(f"{read} odd"))
+    equal(user.run("ottla consume odd-copy --format raw"), b"\n".join([*odd, b"", b""]))
+
+
+def csv_has_every_field_and_no_formula(user: User) -> None:
+    user.create("sheet", "sheet-copy")
+    user.run("ottla produce sheet", json_lines([{"a": "=1+1"}, {"a": "007", "b": {"c": "\x1b[2J"}}]))
+    rows = csv.DictReader(user.run("ottla consume sheet --format csv").decode("utf-8-sig").splitlines())
+    equal([(row["value.a"], row["value.b.c"]) for row in rows], [("'=1+1", ""), ("'007", "\x1b[2J")])
+    assert b"\x1b" not in user.run("ottla consume sheet --format table; ottla consume sheet --format text")
+    user.run("ottla consume sheet --format csv | ottla produce sheet-copy --format csv")
+    equal([value["a"] for value in user.values("sheet-copy")], ["=1+1", "007"])
+
+
+def follower_reads_a_new_partition(user: User) -> None:
+    user.create("live")
+    user.run("ottla produce live", b"a\nb\n")
+    with Process(user.command("exec timeout 120 ottla consume live --last 1 --follow --limit 2 --format raw"), stdout=PIPE) as follower:
+        assert follower.stdout
+        equal(follower.stdout.readline(), "b\n")
+        user.run("ottla topics --alter --topic live --partitions 2; until ottla get-offsets --topic-partitions live:1; do sleep 0.1; done")
+        user.run("ottla produce live --partition 1", b"c\n")
+        equal(follower.stdout.read(), "c\n")
+
+
+def records_that_vanish_meanwhile_fail_the_export(user: User) -> None:
+    user.create("cut")
+    user.run("ottla produce cut", (b"x" * 100_000 + b"\n") * 60)
+    user.run("cat >cut.json", json_lines([{"version": 1, "partitions": [{"topic": "cut", "partition": 0, "offset": 59}]}]))
+    errors = user.refused("ottla consume cut --format raw | { head -c 1; ottla delete-records --offset-json-file cut.json; cat; }")
+    contains(errors, "to 58 of cut-0 were deleted before they were read")
+
+
+CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, csv_has_every_field_and_no_formula,
+          follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export]

@@ -1,0 +1,50 @@
+"""Records with schemas, between our commands and those with the names of Confluent's scripts."""
+from ..expect import contains, equal
+from .user import User
+
+AVRO = '{"type": "record", "name": "Order", "fields": [{"name": "zip", "type": "string"}, {"name": "n", "type": "int"}]}'
+PROTOBUF = 'syntax = "proto3"; message Order { string zip = 1; int32 n = 2; }'
+JSON = '{"type": "object", "properties": {"zip": {"type": "string"}, "n": {"type": "integer"}}}'
+ORDER = b'{"zip":"12","n":3}'
+# The name in the script, the language, the schema, and the payload of ORDER by the language's specification.
+LANGUAGES = [("avro", "AVRO", AVRO, b"\x0412\x06"), ("protobuf", "PROTOBUF", PROTOBUF, b"\0\x0a\x0212\x10\x03"), ("json-schema", "JSON", JSON, ORDER)]
+
+
+def all_commands_agree_in_each_language(user: User) -> None:
+    for name, language, schema, payload in LANGUAGES:
+        user.create(name, f"{name}-copy")
+        cluster = f"--bootstrap-server {user.brokers} --property schema.registry.url={user.registry} --topic {name}"
+        user.run(f"kafka-{name}-console-producer {cluster} --property value.schema='{schema}'", ORDER)
+        user.run(f"ottla produce {name} --format csv", b"zip,n\n12,3\n")
+        contains(user.refused(f"ottla produce {name} --format csv", b"zip,n\n1,2\n1,many\n"), "line 3: value")
+        user.run(f"ottla consume {name} | ottla produce {name}-copy")
+        number = user.register(f"{name}-value", language, schema)
+        equal(user.run(f"ottla consume {name}-copy --format raw"), (number.to_bytes(5, "big") + payload + b"\n") * 2)
+        equal(user.values(f"{name} --filter 'value.n == 3'"), [{"zip": "12", "n": 3}] * 2)
+        printed = user.run(f"kafka-{name}-console-consumer {cluster} --from-beginning --max-messages 2 --property print.schema.ids=true")
+        equal(printed, b"%s\t%d\n" % (ORDER, number) * 2)
+
+
+def scripts_take_ids_references_and_keys(user: User) -> None:
+    user.create("keyed")
+    number = user.register("order", "AVRO", AVRO)
+    user.run(f"kafka-avro-console-producer --profile lane --topic keyed --property parse.key=true --property key.schema.id={number} "
+             """--property value.schema='["null", "Order"]' --property value.refs='[{"name": "Order", "subject": "order", "version": 1}]'""",
+             b'%s\t{"Order":%s}\n' % (ORDER, ORDER))
+    printed = user.run("kafka-avro-console-consumer --profile lane --topic keyed --from-beginning --max-messages 1 --property print.key=true")
+    # The outermost union does not name its branch.
+    equal(printed, b"%s\t%s\n" % (ORDER, ORDER))
+
+
+def missing_registry_is_never_silent(user: User) -> None:
+    user.create("typed")
+    user.register("typed-value", "AVRO", AVRO)
+    user.run("ottla produce typed", ORDER)
+    alone = f"typed --bootstrap-server {user.brokers}"
+    contains(user.refused(f"ottla produce {alone}", ORDER), "have a schema, which was not found")
+    contains(user.refused(f"ottla consume {alone} --filter 'value.n == 3'"), "The filter may miss records")
+    wrong = f"--property schema.registry.url={user.registry}/wrong --property max.retries=0"
+    contains(user.refused(f"kafka-avro-console-consumer --topic {alone} --from-beginning --skip-message-on-error {wrong}"), "not available")
+
+
+CHECKS = [all_commands_agree_in_each_language, scripts_take_ids_references_and_keys, missing_registry_is_never_silent]
