@@ -5,7 +5,8 @@ from .user import User
 CLEAN = 'id,name,total,paid\n1,"Zoë, ""Z""\nB",1234.5,true\n2,Bo,7,false\n'
 GERMAN = 'id;name;total;paid\r\n1;"Zoë, ""Z""\nB";1.234,5;WAHR\r\n2;Bo;7;FALSCH\r\n;;;\r\n'
 SAVED = [CLEAN.encode(), CLEAN.encode("utf-8-sig"), CLEAN.replace("\n", "\r").encode(), GERMAN.encode("cp1252"),
-         GERMAN.replace(";", "\t").encode("utf-16"), f"sep=;\n{GERMAN}".encode(), f"Orders of May\n\n{CLEAN}".encode()]
+         GERMAN.replace(";", "\t").encode("utf-16"), f"sep=;\n{GERMAN}".encode(), f"Orders of May\n\n{CLEAN}".encode(),
+         GERMAN.replace(";", "; ").encode()]
 
 
 def spreadsheets_give_the_records_of_a_clean_file(user: User) -> None:
@@ -14,6 +15,13 @@ def spreadsheets_give_the_records_of_a_clean_file(user: User) -> None:
         user.run("ottla produce saved --format csv --key id", saved)
     wanted = [("1", {"id": 1, "name": 'Zoë, "Z"\nB', "total": 1234.5, "paid": True}), ("2", {"id": 2, "name": "Bo", "total": 7, "paid": False})]
     equal([(record["key"], record["value"]) for record in user.records("saved")], wanted * len(SAVED))
+
+
+def column_of_mixed_kinds_is_named(user: User) -> None:
+    user.create("mixed")
+    said = user.run("ottla produce mixed --format csv --skip-columns b 2>&1", b"a,b\n1,x\nn/a,y\n")
+    contains(said.decode(), 'a is text: line 3 has "n/a"')
+    equal(user.values("mixed"), [{"a": "1"}, {"a": "n/a"}])
 
 
 def wrong_file_sends_nothing(user: User) -> None:
@@ -33,10 +41,18 @@ def broken_pipe_is_continued_without_a_gap_or_a_double(user: User) -> None:
     equal(user.run("ottla consume piped --format raw"), b"1\n2\n3\n4\n")
 
 
+def doubtful_input_is_named(user: User) -> None:
+    user.create("doubtful", options="--config retention.ms=60000")
+    contains(user.refused("ottla produce doubtful", b'{\n"a": 1\n}'), "jq -c")
+    contains(user.refused("ottla produce doubtful", b'{"key": 1, "value": 2}'), "--format records")
+    contains(user.refused("ottla produce doubtful --format csv", b"partition,offset,timestamp,key,value\n0,0,,a,"), "empty or null")
+    contains(user.run("ottla produce doubtful --format records 2>&1", b'{"timestamp": 1, "value": 1}').decode(), "retention.ms")
+
+
 def refusal_of_the_broker_names_its_line(user: User) -> None:
     user.create("strict", options="--config message.timestamp.before.max.ms=1000")
     contains(user.refused("ottla produce strict --format records", b'{"timestamp": 1, "value": 1}'), "Line 1 was not acknowledged")
 
 
 CHECKS = [spreadsheets_give_the_records_of_a_clean_file, wrong_file_sends_nothing, broken_pipe_is_continued_without_a_gap_or_a_double,
-          refusal_of_the_broker_names_its_line]
+          refusal_of_the_broker_names_its_line, column_of_mixed_kinds_is_named, doubtful_input_is_named]

@@ -50,7 +50,7 @@ impl fmt::Display for Chosen {
 /// Returns the option for the help. The parser meets it only if it is abbreviated or repeated.
 pub fn profile_option() -> Arg {
     let refuse = |_: &str| Err::<String, _>("write --profile once and in full");
-    let help = "Run a command against the cluster of this profile; without it, that of OTTLA_PROFILE or of `ottla profile use`";
+    let help = "The cluster for a command; without it, that of OTTLA_PROFILE or of `ottla profile use`";
     Arg::new("profile").long("profile").value_name("NAME").value_parser(refuse).help(help)
 }
 

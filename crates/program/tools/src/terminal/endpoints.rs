@@ -9,6 +9,7 @@ const QUICK_START: [&str; 2] = ["localhost:9092", "127.0.0.1:9092"];
 
 /// The options that name a cluster.
 #[derive(clap::Args, Debug)]
+#[command(mut_arg("bootstrap_server", |option| option.short('b')))]
 pub(super) struct Endpoints {
     #[command(flatten)]
     pub(super) bootstrap: Bootstrap,

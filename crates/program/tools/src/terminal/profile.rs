@@ -94,9 +94,14 @@ fn list(profiles: &Profiles) -> Result<(), Failure> {
         let brokers = named_brokers(&settings).unwrap_or_default();
         let registry = settings.get(URL).map(|urls| urls.split(',').map(without_login).collect::<Vec<_>>().join(","));
         let is_default = default.as_ref() == Some(&name);
-        json::item(
-            || json!({ "profile": name.to_string(), "bootstrap_servers": brokers, "registry": registry, "default": is_default }),
-        );
+        json::item(|| {
+            json!({
+                "profile": name.to_string(),
+                "bootstrap_servers": brokers,
+                "registry": registry,
+                "default": is_default,
+            })
+        });
         let mark = if is_default { "yes" } else { "" };
         rows.push([name.to_string(), brokers.to_owned(), registry.unwrap_or_default(), mark.to_owned()]);
     }

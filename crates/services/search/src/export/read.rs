@@ -11,7 +11,9 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 const MEMBERS: &str = "partition partitions offset timestamp headers key key_format key_base64 key_hash \
-    value value_format value_base64 value_hash";
+    value value_format value_base64 value_hash precision";
+/// The first integer that a 64-bit float lacks. A line with long numbers has it, to show a program that has rounded them.
+pub(super) const PRECISION: &str = "9007199254740993";
 
 /// A record as its line has it. Only the value is required.
 #[derive(Debug)]
@@ -83,6 +85,10 @@ pub enum LineError {
     Unwritable(Part),
     #[error("The {0} has a part that the console has masked. Export the record with ottla consume.")]
     Masked(Part),
+    #[error(
+        "A program has rounded its long numbers, as jq does before 1.7. Delete the member precision to accept that."
+    )]
+    Rounded,
 }
 
 /// The names of an object, each with the text of its value.
@@ -102,6 +108,9 @@ impl<'a> Line<'a> {
         let members = Members::of(text)?;
         if let Some((name, _)) = members.0.iter().find(|(name, _)| !MEMBERS.split(' ').any(|known| known == name)) {
             return Err(LineError::UnknownMember(name.clone()));
+        }
+        if members.text("precision").is_some_and(|digits| digits != PRECISION) {
+            return Err(LineError::Rounded);
         }
         Ok(Line {
             partition: members.get("partition")?,

@@ -66,6 +66,13 @@ fn masked_or_misspelled_line_is_refused() {
     }
 }
 
+#[test]
+fn line_whose_numbers_were_rounded_is_refused() {
+    let long = line(Some(b"[1234567890123456789]"));
+    assert!(Line::read(&long).is_ok() && Line::read(&long.replace("740993", "740992")).is_err());
+    assert!(!line(Some(br#"[0.30000000000000004, 1.10, "1234567890123456789"]"#)).contains("precision"));
+}
+
 proptest! {
     #[test]
     fn any_bytes_come_back(value in prop_oneof![

@@ -1,8 +1,8 @@
 //! One record for a caller that reads a topic itself: its filter, its decoding and its line of JSON.
 
 use super::encoding::Encoding;
-use super::read::{Exported, hash};
-use crate::display::{Body, Format, Hit, RawRecord};
+use super::read::{Exported, PRECISION, hash};
+use crate::display::{Body, Format, Hit, RawRecord, json_tokens, may_have_secrets};
 use crate::matcher::{Matcher, Pass};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_client::Record;
@@ -46,8 +46,13 @@ impl<'a> Inspection<'a> {
         append(out, &["{\"partition\":"], &self.record.partition);
         append(out, &[",\"offset\":"], &self.record.offset);
         append(out, &[",\"timestamp\":"], &self.record.timestamp);
+        let key_start = out.len();
         let of_key = self.write_part(Part::Key, "key", out);
+        let value_start = out.len();
         let of_value = self.write_part(Part::Value, "value", out);
+        if has_long_number(&out[key_start..value_start]) || has_long_number(&out[value_start..]) {
+            extend(out, &[",\"precision\":", PRECISION]);
+        }
         extend(out, &[",\"headers\":["]);
         for (at, header) in self.record.headers().enumerate() {
             let (name, body) = self.pass.decoder.shown_header(header);
@@ -70,7 +75,7 @@ impl<'a> Inspection<'a> {
         }
         let stored = self.record.part(part).unwrap_or_default();
         let mut shown = self.pass.decoder.shown(&self.record, part);
-        if shown.format == Format::Json.label() && !crate::display::may_have_secrets(stored) {
+        if shown.format == Format::Json.label() && !may_have_secrets(stored) {
             // The escapes stay as they are stored, so that the text alone gives the bytes back.
             shown.body = Body::Json(String::from_utf8_lossy(stored.trim_ascii()).into_owned());
         }
@@ -112,6 +117,21 @@ impl<'a> Inspection<'a> {
         };
         exported.bytes(&encoding).ok()?
     }
+}
+
+/// Returns whether the members of a key or value have a number that a 64-bit float would change.
+fn has_long_number(members: &[u8]) -> bool {
+    let is_string = memchr::memchr(b':', members).is_some_and(|at| members.get(at + 1) == Some(&b'"'));
+    if is_string || members.split(|byte| !matches!(byte, b'0'..=b'9' | b'.')).all(|run| run.len() < PRECISION.len()) {
+        return false;
+    }
+    let digits = |number: &str| {
+        number.split(['e', 'E']).next().map(|it| it.replace(['-', '.'], "").trim_matches('0').to_owned())
+    };
+    let text = String::from_utf8_lossy(members);
+    json_tokens(&text)
+        .map(|at| &text[at])
+        .any(|token| token.parse().is_ok_and(|float: f64| digits(&float.to_string()) != digits(token)))
 }
 
 #[inline]

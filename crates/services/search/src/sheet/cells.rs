@@ -8,7 +8,8 @@ use jiff::fmt::strtime;
 use jiff::tz::TimeZone;
 
 /// The spellings of a date that have one meaning, and those of a time that may follow any date.
-const DATES: [&str; 4] = ["%Y-%m-%d", "%d.%m.%Y", "%Y/%m/%d", "%d-%b-%Y"];
+const DATES: [&str; 8] =
+    ["%Y-%m-%d", "%d.%m.%Y", "%Y/%m/%d", "%d-%b-%Y", "%d %b %Y", "%d %B %Y", "%b %d, %Y", "%B %d, %Y"];
 const TIMES: [&str; 7] = ["", "T%H:%M:%S%.f", "T%H:%M", " %H:%M:%S%.f", " %H:%M", " %I:%M:%S %p", " %I:%M %p"];
 /// An earlier year was written with two digits, so its century is unknown.
 const YEAR_MIN: i16 = 100;
@@ -46,7 +47,10 @@ pub(super) enum Kind {
 
 /// The kind that all cells of a column have had so far, for a column to which no schema gives one.
 #[derive(Clone, Copy, Default)]
-pub struct Guess(pub(super) Option<Kind>);
+pub struct Guess {
+    pub(super) kind: Option<Kind>,
+    is_final: bool,
+}
 
 /// Why a cell cannot be read. Each text continues a sentence that ends with the cell.
 #[derive(Debug, thiserror::Error)]
@@ -65,19 +69,23 @@ pub(super) enum Unclear {
 
 impl Guess {
     /// The guess for a column that stays text, whatever it has.
-    pub const TEXT: Guess = Guess(Some(Kind::Text));
+    pub const TEXT: Guess = Guess { kind: Some(Kind::Text), is_final: true };
 
-    /// Takes a cell into account.
-    pub fn see(&mut self, cell: &str, locale: &Locale) {
+    /// Takes a cell into account. Returns true if it is the first that differs in kind, which makes the column text.
+    pub fn see(&mut self, cell: &str, locale: &Locale) -> bool {
         let word = cell.trim();
         let kind = match word {
-            _ if word.is_empty() || self.0 == Some(Kind::Text) => return,
+            _ if word.is_empty() || self.is_final => return false,
             _ if truth(word).is_some() => Kind::Bool,
+            _ if word.starts_with(char::is_alphabetic) => Kind::Text,
             _ if locale.is_quantity(word) => Kind::Number,
             _ if word.starts_with(['[', '{']) && json::read(word).is_ok() => Kind::Any,
             _ => Kind::Text,
         };
-        self.0 = Some(if self.0.is_none_or(|earlier| earlier == kind) { kind } else { Kind::Text });
+        if *self.kind.get_or_insert(kind) != kind {
+            *self = Guess::TEXT;
+        }
+        self.is_final
     }
 }
 

@@ -63,10 +63,13 @@ impl Layout {
         Ok(self.object(&self.root, cells)?.to_string())
     }
 
-    /// Returns a cell as its field has it, so that `1,001` and `1001` give one key. None if the cell is empty.
+    /// Returns a cell as its field has it, so that `1001.0` and `1001` give one key. None if the cell is empty.
     pub fn text(&self, column: usize, cells: &[String]) -> Option<String> {
         let text = cells.get(column).filter(|text| !text.trim().is_empty())?;
         let value = self.locale.read(self.root.kind(column).unwrap_or(Kind::Text), text).ok()?;
+        if let Some(whole) = value.as_number().and_then(|number| number.whole::<i64>()) {
+            return Some(whole.to_string());
+        }
         Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
     }
 
@@ -94,7 +97,7 @@ impl Layout {
 impl Node {
     fn insert(&mut self, of: &Type<'_>, steps: &[String], source: &Source<'_>) -> Result<(), InputError> {
         let Some((step, rest)) = steps.split_first() else {
-            let kind = of.kind().or(source.guess.0).unwrap_or(Kind::Text);
+            let kind = of.kind().or(source.guess.kind).unwrap_or(Kind::Text);
             let earlier = self.cell.replace(Cell { column: source.column, heading: source.name.to_owned(), kind });
             let twice = |cell: Cell| Err(InputError::Misfit { field: cell.heading, why: "has two columns".to_owned() });
             return earlier.map_or(Ok(()), twice);

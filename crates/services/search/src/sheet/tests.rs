@@ -19,7 +19,9 @@ fn first(schema: Option<(Format, &str)>, locale: Locale, csv: &str) -> String {
     let mut sources = Vec::new();
     for (column, name) in rows[0].iter().enumerate() {
         let mut guess = Guess::default();
-        rows[1..].iter().for_each(|row| guess.see(&row[column], &locale));
+        for row in &rows[1..] {
+            guess.see(&row[column], &locale);
+        }
         sources.push(Source { column, name, guess });
     }
     let codec = schema.map(|(format, text)| Codec::new(Schema::parse(format, text, &[]).unwrap()).unwrap());

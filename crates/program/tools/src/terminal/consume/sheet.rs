@@ -54,7 +54,7 @@ impl Sheet {
         let mut cells = vec![hit.partition.to_string(), hit.offset.to_string(), hit.time_text(), text(&hit.key.body)];
         cells.resize(csv::RECORD_COLUMNS.len() + self.fields.names().len(), String::new());
         let fields = hit.value.body.fields();
-        // A row without any cell of its value stands for null.
+        // An object with only empty fields must not look like a missing value.
         let mut is_held = fields.iter().any(|field| field.body.placeholder().is_none());
         for field in fields {
             match self.fields.position(&field.name) {

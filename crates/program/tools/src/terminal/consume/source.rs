@@ -7,14 +7,15 @@ use crate::failure::{Failure, While};
 use crate::output::progress::{Amount, Progress};
 use crate::survey::printable;
 use crate::terminal::endpoints::registry_settings;
-use ottla_client::admin::TopicDescription;
-use ottla_client::{Record, Topic, Wait};
+use ottla_client::admin::{TopicDescription, Topics};
+use ottla_client::{Client, Record, Topic, Wait};
 use ottla_health::words::count;
 use ottla_host::real::Runtime;
 use ottla_schema::client::{KnownSchemas, RegistryClient, SchemaCache};
 use ottla_search::display::Masks;
 use ottla_search::export::Inspection;
 use ottla_search::{Audience, Cursor, Limits, Matcher, Query, Searches, Spans, Start, spans};
+use ottla_wire::ErrorCode;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -73,7 +74,7 @@ impl<'a> Source<'a> {
             arguments,
             progress: Progress::beside_output(describe),
             matcher: searches.matcher(&query).map_err(Failure::of)?,
-            topic: client.admin().describe(Topic::named(&query.topic)).wait().map_err(Failure::of)?,
+            topic: describe_topic(&client, &query.topic)?,
             fetcher: Fetcher { client, searches, runtime, is_committed: query.is_committed },
             query,
             ends: BTreeMap::new(),
@@ -113,7 +114,7 @@ impl<'a> Source<'a> {
     /// Returns the offsets that were written since the last call, also those of new partitions.
     pub(super) fn new_offsets(&mut self) -> Result<Cursor, Failure> {
         let name = &self.arguments.topic;
-        let topic = self.fetcher.client.admin().describe(Topic::named(name)).wait().map_err(Failure::of)?;
+        let topic = describe_topic(&self.fetcher.client, name)?;
         if std::mem::replace(&mut self.topic, topic).id != self.topic.id {
             return Err(Failure::new(format!("the topic {name} was deleted and created again")));
         }
@@ -234,5 +235,19 @@ impl<'a> Source<'a> {
     /// Fails if records were left out.
     pub(super) fn finish(self) -> Result<(), Failure> {
         if self.has_gaps.get() { Err(Failure::new("The output is incomplete, for the reasons above.")) } else { Ok(()) }
+    }
+}
+
+fn describe_topic(client: &Client, name: &str) -> Result<TopicDescription, Failure> {
+    match client.admin().describe(Topic::named(name)).wait() {
+        Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+            let others = client.admin().list(Topics::all()).wait()?.into_iter().map(|topic| topic.name);
+            let similar =
+                others.filter(|other| other.to_lowercase().contains(&name.to_lowercase())).min_by_key(String::len);
+            let advice =
+                similar.map_or("ottla topics --list names all".to_owned(), |other| format!("a similar one is {other}"));
+            Err(Failure::new(format!("the topic {name} does not exist; {advice}")))
+        }
+        described => described.map_err(Failure::of),
     }
 }

@@ -5,6 +5,7 @@ use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
 use ottla_search::display::Format;
 use ottla_search::export::OwnedHeader;
+use ottla_search::sheet::Locale;
 use std::path::PathBuf;
 
 /// Write a file or standard input to a topic, encoded with the topic's schema. A file is checked before any of it is sent.
@@ -63,6 +64,9 @@ pub struct Arguments {
     /// CSV: columns that stay text without a schema, even if they have only numbers.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub(super) text_columns: Vec<String>,
+    /// CSV: columns to leave out.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub(super) skip_columns: Vec<String>,
     #[command(flatten)]
     pub(super) endpoints: Endpoints,
 }
@@ -78,6 +82,14 @@ pub(super) enum Shape {
     Csv,
     /// A record in each line, such as {"key": "a", "value": 1}.
     Records,
+}
+
+impl Arguments {
+    /// Returns how a file with this delimiter spells its cells.
+    pub(super) fn locale(&self, delimiter: char) -> Locale {
+        let decimal = self.decimal.as_ref().and_then(|mark| mark.parse().ok());
+        Locale { delimiter, decimal, date_format: self.date_format.clone(), zone: self.time_zone.clone() }
+    }
 }
 
 fn header(text: &str) -> Result<OwnedHeader, crate::properties::NoPair> {

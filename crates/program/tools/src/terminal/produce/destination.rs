@@ -5,12 +5,13 @@ use super::draft::{Draft, Fault};
 use crate::clients::wait_for_topic;
 use crate::connection::Properties;
 use crate::failure::Failure;
-use crate::output;
+use crate::{output, when};
 use ottla_client::admin::{Configs, LogOffsets};
 use ottla_client::consume::ReadRange;
 use ottla_client::{At, Client, RequestError, Topic, TopicPartition, Wait};
 use ottla_schema::client::SchemaId;
 use ottla_wire::ErrorCode;
+use std::cell::Cell;
 
 /// Kafka's default of `max.message.bytes`.
 const USUAL_BYTES_MAX: usize = 1_048_588;
@@ -30,6 +31,8 @@ pub(super) struct Destination<'a> {
     /// The largest record that is sent.
     pub(super) record_bytes_max: usize,
     is_compacted: bool,
+    /// The time before which retention deletes records, until the user has been warned of that.
+    kept_from_ms: Cell<Option<i64>>,
     /// Whether values without a schema are refused, because the readers of the topic expect one.
     needs_schema: bool,
 }
@@ -52,12 +55,17 @@ impl<'a> Destination<'a> {
         // The limit of the topic applies after compression.
         let is_compressed = settings.get("compression.type").is_some_and(|codec| codec != "none");
         let limits = of_request.into_iter().chain(of_batch.filter(|_| !is_compressed || of_request.is_none()));
+        let expires =
+            setting("cleanup.policy") != Some("compact") && setting("message.timestamp.type") == Some("CreateTime");
+        let retention_ms =
+            setting("retention.ms").and_then(|ms| ms.parse::<i64>().ok()).filter(|ms| expires && *ms >= 0);
         Ok(Destination {
             arguments,
             partitions,
             batch_bytes_max: of_batch.unwrap_or(USUAL_BYTES_MAX),
             record_bytes_max: limits.min().unwrap_or(USUAL_BYTES_MAX),
             is_compacted: setting("cleanup.policy").is_some_and(|policy| policy.contains("compact")),
+            kept_from_ms: Cell::new(retention_ms.map(|ms| when::now_ms() - ms)),
             needs_schema: false,
         })
     }
@@ -82,7 +90,7 @@ impl<'a> Destination<'a> {
     }
 
     /// Has the brokers create the topic if it is missing, as any producer does.
-    pub(super) fn create(&mut self, client: &Client) -> Result<(), Failure> {
+    pub(super) fn create(&mut self, client: &Client, settings: &Properties) -> Result<(), Failure> {
         let topic = &self.arguments.topic;
         if self.partitions.is_none() {
             output::note(format_args!("The topic {topic} does not exist, so the brokers are asked to create it."));
@@ -90,7 +98,7 @@ impl<'a> Destination<'a> {
             let advice =
                 |why| Failure::new(format!("{why}\nCreate it with: ottla topics{cluster} --create --topic {topic}"));
             wait_for_topic(client, topic, None).map_err(advice)?;
-            self.partitions = Some(partition_count(client, topic).map_err(Failure::of)?);
+            *self = Destination::describe(client, self.arguments, settings)?;
         }
         Ok(())
     }
@@ -101,13 +109,19 @@ impl<'a> Destination<'a> {
         if self.needs_schema && draft.partitions.is_none() && draft.value.as_deref().is_some_and(|it| !names_schema(it))
         {
             return Err(Fault::Run(Failure::new(format!(
-                "the values of {topic} have a schema, which was not found; name it with --registry or --subject, or write without it by --value-format text"
+                "the values of {topic} have a schema, which was not found; name it with --registry or --subject, \
+                 or write without it by --value-format text"
             ))));
         }
         if self.is_compacted && draft.key.is_none() {
             return Err(Fault::Line(format!(
                 "The record has no key, which the compacted topic {topic} needs. Use --key."
             )));
+        }
+        if draft.timestamp.zip(self.kept_from_ms.get()).is_some_and(|(time, kept_from)| (0..kept_from).contains(&time))
+        {
+            self.kept_from_ms.set(None);
+            output::note(format_args!("WARN Some records are older than retention.ms of {topic}, and may go at once."));
         }
         draft.headers.extend_from_slice(&self.arguments.header);
         let size = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
@@ -126,7 +140,7 @@ impl<'a> Destination<'a> {
     /// An exported record keeps its partition in a topic with as many. In any other, its key must choose, as it does
     /// for later producers. Records without a key that shared a partition still do, and so keep their order.
     fn partition(&self, draft: &Draft<'_>) -> Result<Option<i32>, Fault> {
-        let Some(count) = self.partitions else { return Ok(None) };
+        let Some(count) = self.partitions else { return Ok(self.arguments.partition) };
         match self.arguments.partition {
             Some(named) if (0..count).contains(&named) => Ok(Some(named)),
             Some(named) => Err(Fault::Run(Failure::new(format!("{} has no partition {named}", self.arguments.topic)))),

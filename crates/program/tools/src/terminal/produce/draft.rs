@@ -27,6 +27,12 @@ pub(super) enum Fault {
 /// Gets the number of each line on which a record begins, with that record. An error ends the pass.
 pub(super) type Taker<'t> = &'t mut dyn FnMut(u64, Result<Draft<'_>, Fault>) -> Result<(), Failure>;
 
+impl<'a> Draft<'a> {
+    pub(super) fn of_value(value: impl Into<Cow<'a, [u8]>>) -> Draft<'a> {
+        Draft { value: Some(value.into()), ..Draft::default() }
+    }
+}
+
 impl<E: std::error::Error> From<E> for Fault {
     fn from(error: E) -> Fault {
         Fault::Line(error.to_string())

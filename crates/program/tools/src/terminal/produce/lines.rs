@@ -22,18 +22,16 @@ pub(super) fn read(
     let is_plain = encodings.value.is_open() && arguments.key.is_none();
     while lines.advance()? {
         let content = lines.line.trim_ascii();
-        if !is_decided && !content.is_empty() {
+        if !is_decided && !lines.line.is_empty() {
             is_decided = true;
-            if str::from_utf8(content).is_ok_and(Line::is_one) {
-                shape = Shape::Records;
-            } else if shape == Shape::Json
-                && (content == b"{" || arguments.format.is_none() && content.starts_with(b"["))
-            {
-                return Err(lines.failure(NO_JSON_LINES));
+            shape = settle(shape, &String::from_utf8_lossy(content), arguments).map_err(|why| lines.failure(why))?;
+            if shape == Shape::Lines && is_plain {
+                // The empty lines above are records too, which is known only now.
+                (1..lines.number).try_for_each(|number| take(number, Ok(Draft::of_value(b""))))?;
             }
         }
         if shape == Shape::Lines && is_plain && is_decided {
-            take(lines.number, Ok(Draft { value: Some(lines.line.as_slice().into()), ..Draft::default() }))?;
+            take(lines.number, Ok(Draft::of_value(lines.line.as_slice())))?;
         } else if !content.is_empty() {
             take(lines.number, draft(&lines.line, shape, arguments.key.as_deref(), encodings))?;
         }
@@ -41,8 +39,22 @@ pub(super) fn read(
     Ok(())
 }
 
-const NO_JSON_LINES: &str = "Each record needs one line. jq -c . puts an object on one line, and jq -c '.[]' splits a list. \
-    If each line is a list, add --format json.";
+/// Returns the shape that the first line shows, or why the user has to name one.
+fn settle(shape: Shape, first: &str, arguments: &Arguments) -> Result<Shape, &'static str> {
+    match arguments.format {
+        _ if Line::is_one(first) => Ok(Shape::Records),
+        _ if matches!(first, "{" | "[") => {
+            Err("JSON needs one line for each record, as jq -c writes it. For plain text, add --format lines.")
+        }
+        None if shape == Shape::Json && first.starts_with('[') => {
+            Err("It is a list, which jq -c '.[]' splits into lines. If each line is a list, add --format json.")
+        }
+        None if arguments.key.is_none() && Line::read(first).is_ok() && field_text(first, "key").is_some() => {
+            Err("It may be a record with its key (--format records), or a value as a whole (--format json).")
+        }
+        _ => Ok(shape),
+    }
+}
 
 fn draft(line: &[u8], shape: Shape, key: Option<&str>, encodings: &Encodings) -> Result<Draft<'static>, Fault> {
     let text =
@@ -56,7 +68,7 @@ fn draft(line: &[u8], shape: Shape, key: Option<&str>, encodings: &Encodings) ->
             let wrong = |why: String| Fault::Line(format!("It is not JSON: {}.{advice}", why.replace("line 1 ", "")));
             checked_json(text.as_bytes()).map_err(wrong)?;
         }
-        Draft { value: Some(encodings.value.encoding.encode(Part::Value, text)?.into()), ..Draft::default() }
+        Draft::of_value(encodings.value.encoding.encode(Part::Value, text)?)
     };
     if let Some(field) = key {
         let inner = field.strip_prefix("value.").unwrap_or(field);

@@ -1,6 +1,6 @@
 //! `ottla produce`: writes lines, JSON or CSV to a topic, encoded with its schemas.
 //!
-//! A file is read twice by the same code: once to check every record, and once to send them. Neither pass keeps records.
+//! A file is read twice by the same code, to check the records and then to send them. Neither pass keeps records.
 
 mod arguments;
 mod destination;
@@ -62,7 +62,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             return Ok(());
         }
     }
-    job.destination.create(&client)?;
+    job.destination.create(&client, &settings)?;
     job.report("Wrote", job.send(settings)?);
     Ok(())
 }

@@ -18,6 +18,8 @@ const NAME_THE_ENCODING: &str = "It is not UTF-8. Name the encoding of the file,
 pub(super) struct Head {
     pub(super) names: Vec<String>,
     pub(super) delimiter: char,
+    /// Whether a space follows each delimiter, as in a file that was typed.
+    pub(super) is_spaced: bool,
     /// The line on which it ends.
     pub(super) line: u64,
 }
@@ -67,20 +69,22 @@ pub(super) fn settle_encoding(input: &mut Input) -> Result<(), Failure> {
 }
 
 impl Head {
-    /// Takes the first row that has an `expected` name, or else the first one that is no title.
+    /// Takes the first row that has an `expected` name, or else the first one that is no title. It must be wider than the
+    /// rows above it, so that no row of data is taken for it.
     pub(super) fn find(input: &Input, arguments: &Arguments, expected: &[String]) -> Result<Head, Failure> {
         let mut rows = Rows::behind(input, arguments.names_line.unwrap_or(1).saturating_sub(1), arguments.delimiter)?;
-        let mut heads = Vec::new();
+        let mut heads: Vec<Head> = Vec::new();
         let is_expected = |name: &String| {
             expected.iter().any(|known| is_same_name(name, known) || name.starts_with(&format!("{known}.")))
         };
         while let Some(Cells { cells, delimiter, .. }) = rows.next()? {
             let names: Vec<String> = cells.iter().map(|name| name.trim().to_owned()).collect();
-            let is_title = names.len() > 1 && names.iter().filter(|name| !name.is_empty()).count() == 1;
+            let is_title = names.len() > 1 && names[1..].iter().all(String::is_empty);
             let is_head =
                 arguments.names_line.is_some() || names.iter().any(is_expected) || expected.is_empty() && !is_title;
-            let head = Head { names, delimiter, line: rows.lines.number };
-            if is_head || head.is_export() {
+            let is_spaced = cells.iter().skip(1).all(|name| name.starts_with(' '));
+            let head = Head { names, delimiter, is_spaced, line: rows.lines.number };
+            if (is_head || head.is_export()) && heads.iter().all(|above| above.width() < head.width()) {
                 if !heads.is_empty() {
                     output::note(format_args!(
                         "Line {} has the names of the columns. The lines above it are left out.",
@@ -98,6 +102,10 @@ impl Head {
             .into_iter()
             .next()
             .ok_or_else(|| Failure::new(format!("{} has no line with the names of columns", input.name)))
+    }
+
+    fn width(&self) -> usize {
+        self.names.iter().filter(|name| !name.is_empty()).count()
     }
 
     /// Returns whether `ottla consume` has written it.

@@ -1,6 +1,6 @@
 //! Sends records, and keeps account of which lines were written.
 //!
-//! The producer is idempotent and waits for all replicas by default, so its retries neither double nor reorder a record.
+//! The producer is idempotent and waits for all replicas by default, so retries neither double nor reorder records.
 
 use super::destination::Destination;
 use super::draft::Draft;
@@ -8,7 +8,7 @@ use crate::clients::{Producer, Settings, Written};
 use crate::connection::{Properties, Trouble, set_option};
 use crate::failure::Failure;
 use ottla_client::NewRecord;
-use ottla_health::words::exact;
+use std::ops::RangeInclusive;
 
 const BATCH_BYTES: usize = 256 << 10;
 const BUFFER_BYTES: usize = 8 << 20;
@@ -28,7 +28,9 @@ pub(super) struct Account {
     last_line: u64,
     /// Why the first record was not acknowledged.
     pub(super) refusal: Option<String>,
-    written_after_refusal: i64,
+    /// The lines behind that record which were on their way already, and were written. The buffer bounds their number.
+    later: Vec<RangeInclusive<u64>>,
+    is_after_refused: bool,
 }
 
 impl<'a> Sender<'a> {
@@ -85,12 +87,17 @@ impl<'a> Sender<'a> {
 impl Account {
     fn enter(&mut self, line: u64, end: Result<Written, &Trouble>) {
         match end {
-            Ok(_) if self.refusal.is_some() => self.written_after_refusal += 1,
+            Ok(_) if self.refusal.is_some() => {
+                let first = self.later.pop_if(|_| !self.is_after_refused).map_or(line, |lines| *lines.start());
+                self.later.push(first..=line);
+                self.is_after_refused = false;
+            }
             Ok(_) => {
                 self.written += 1;
                 self.last_line = line;
             }
             Err(trouble) => {
+                self.is_after_refused = true;
                 self.refusal.get_or_insert_with(|| format!("Line {line} was not acknowledged: {}", trouble.text()));
             }
         }
@@ -104,11 +111,24 @@ impl Account {
                 format!("The records up to line {line} are written; --from-line {} continues behind them.", line + 1)
             }
         };
-        match self.written_after_refusal {
-            0 => before,
-            count => {
-                format!("{before} Of the later ones, {} are written too, and would be written twice.", exact(count))
-            }
+        let later: Vec<String> = self.later.iter().map(|lines| format!("{}-{}", lines.start(), lines.end())).collect();
+        if later.is_empty() {
+            return before;
         }
+        format!("{before} These later lines are written too, so take them out first: {}", later.join(", "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Account, Failure, Trouble, Written};
+
+    #[test]
+    fn lines_that_were_written_behind_a_refusal_are_named() {
+        let written = Written { partition: 0, offset: 0, latency: std::time::Duration::ZERO };
+        let trouble = Trouble::Broken(Failure::silent());
+        let mut account = Account::default();
+        (1..=7).for_each(|line| account.enter(line, if line % 3 == 0 { Err(&trouble) } else { Ok(written) }));
+        assert!(account.remains().contains("--from-line 3 ") && account.remains().ends_with(": 4-5, 7-7"));
     }
 }

@@ -13,6 +13,8 @@ use ottla_schema::value::Codec;
 use ottla_search::export;
 use ottla_search::sheet::{Guess, Layout, Locale, Source, csv, field_names, is_same_name};
 
+const NO_VALUE: &str = "Its value may be empty or null, which deletes a key. Remove the row, or copy with JSON lines.";
+
 /// What the columns of a file mean.
 pub(super) struct Sheet {
     head: Head,
@@ -20,6 +22,7 @@ pub(super) struct Sheet {
     layout: Layout,
     /// The column of --key.
     key: Option<usize>,
+    skipped: Vec<usize>,
 }
 
 impl Sheet {
@@ -33,13 +36,10 @@ impl Sheet {
         let fields = codec.map(field_names).unwrap_or_default();
         let head = Head::find(input, arguments, &[&fields, arguments.key.as_slice()].concat())?;
         let key = arguments.key.as_deref().map(|name| column(&head, name)).transpose()?;
-        let locale = Locale {
-            delimiter: head.delimiter,
-            decimal: arguments.decimal.as_ref().and_then(|mark| mark.parse().ok()),
-            date_format: arguments.date_format.clone(),
-            zone: arguments.time_zone.clone(),
-        };
+        let locale = arguments.locale(head.delimiter);
         let mut sources = sources(&head);
+        let skipped = arguments.skip_columns.iter().map(|name| column(&head, name)).collect::<Result<Vec<_>, _>>()?;
+        sources.retain(|source| !skipped.contains(&source.column));
         for name in &arguments.text_columns {
             let column = column(&head, name)?;
             sources.iter_mut().filter(|source| source.column == column).for_each(|source| source.guess = Guess::TEXT);
@@ -53,7 +53,7 @@ impl Sheet {
         }
         let layout = Layout::new(&sources, codec, locale);
         let layout = layout.map_err(|why| Failure::new(format!("{}, line {}: {why}", input.name, head.line)))?;
-        Ok(Sheet { is_export: head.is_export(), head, layout, key })
+        Ok(Sheet { is_export: head.is_export(), head, layout, key, skipped })
     }
 
     /// Makes one pass.
@@ -67,7 +67,7 @@ impl Sheet {
             true => self.exported(cells, encodings)?,
             false => {
                 let value = encodings.value.encoding.encode(Part::Value, &self.layout.value(cells)?)?;
-                Draft { value: Some(value.into()), ..Draft::default() }
+                Draft::of_value(value)
             }
         };
         if let Some(column) = self.key {
@@ -80,9 +80,9 @@ impl Sheet {
     fn check(&self, cells: &[String]) -> Result<(), Fault> {
         let Head { names, line, .. } = &self.head;
         let is_unnamed = |at: &usize| !cells[*at].trim().is_empty() && names.get(*at).is_none_or(String::is_empty);
-        if let Some(at) = (0..cells.len()).find(is_unnamed) {
+        if let Some(at) = (0..cells.len()).filter(|at| !self.skipped.contains(at)).find(is_unnamed) {
             return Err(Fault::Line(format!(
-                "Cell {} has no name in line {line}. Quote cells that hold the delimiter, or use --names-line or --delimiter.",
+                "Cell {} has no name in line {line}. Quote cells with the delimiter, or use --names-line or --delimiter.",
                 at + 1
             )));
         }
@@ -100,8 +100,9 @@ impl Sheet {
         let filled = || self.head.names.iter().zip(cells).filter(|(_, cell)| !cell.is_empty());
         let cell = |name: &str| filled().find(|(own, _)| *own == name).map(|(_, cell)| cell.as_str());
         let value = match cell("value") {
-            None if filled().any(|(name, _)| name.starts_with("value.")) => Some(self.layout.value(cells)?),
-            whole => whole.map(str::to_owned),
+            None if filled().any(|(name, _)| name.starts_with("value.")) => self.layout.value(cells)?,
+            None => return Err(Fault::Line(NO_VALUE.to_owned())),
+            Some(whole) => whole.to_owned(),
         };
         let time = |text| {
             ottla_search::time(text)
@@ -109,7 +110,7 @@ impl Sheet {
         };
         Ok(Draft {
             key: cell("key").map(|text| encodings.key(text)).transpose()?,
-            value: value.map(|text| encodings.value.encoding.encode(Part::Value, &text)).transpose()?.map(Into::into),
+            value: Some(encodings.value.encoding.encode(Part::Value, &value)?.into()),
             headers: export::headers(cell("headers").unwrap_or("[]"))?,
             timestamp: cell("timestamp").map(time).transpose()?,
             ..Draft::default()
@@ -148,7 +149,11 @@ fn guess(
 ) -> Result<(), Failure> {
     for_each_row(input, head, &mut |row| {
         for source in sources.iter_mut() {
-            source.guess.see(row.cells.get(source.column).map_or("", String::as_str), locale);
+            let cell = row.cells.get(source.column).map_or("", String::as_str);
+            if source.guess.see(cell, locale) {
+                let why = format!("line {} has \"{cell:.60}\", unlike the lines above", row.line);
+                progress.line(printable(&format!("Without a type from a schema, {} is text: {why}.", source.name)));
+            }
         }
         input.show(progress, row.line);
         Ok(())
@@ -163,6 +168,9 @@ fn for_each_row(
     let is_export = head.is_export();
     let mut rows = Rows::behind(input, head.line, Some(head.delimiter))?;
     while let Some(mut row) = rows.next()? {
+        for cell in row.cells.iter_mut().skip(1).filter(|cell| head.is_spaced && cell.starts_with(' ')) {
+            cell.remove(0);
+        }
         if is_export {
             row.cells.iter_mut().for_each(csv::unmark);
         }
