@@ -1,12 +1,14 @@
 //! CSV as RFC 4180 has it, with cells that a spreadsheet neither runs nor converts.
 
 /// The byte order mark, without which Excel does not read UTF-8.
-pub(crate) const START: &str = "\u{feff}";
+pub const START: &str = "\u{feff}";
+/// The first columns of records whose fields have columns too.
+pub const RECORD_COLUMNS: [&str; 4] = ["partition", "offset", "timestamp", "key"];
 /// A spreadsheet rounds an integer with more digits.
-const DIGITS_MAX: usize = 15;
+pub(super) const DIGITS_MAX: usize = 15;
 
 /// Returns a line with its end.
-pub(crate) fn line<T: AsRef<str>>(cells: impl IntoIterator<Item = T>) -> String {
+pub fn line<T: AsRef<str>>(cells: impl IntoIterator<Item = T>) -> String {
     cells.into_iter().map(|text| cell(text.as_ref())).collect::<Vec<_>>().join(",") + "\r\n"
 }
 
@@ -17,6 +19,13 @@ fn cell(text: &str) -> String {
     }
     let is_marked = text.starts_with(['\'', '\t', '\r', '\n']) || is_formula(text) || is_converted(text);
     format!("\"{}{}\"", if is_marked { "'" } else { "" }, text.replace('"', "\"\""))
+}
+
+/// Removes the apostrophe with which [`line`] has marked a cell as text.
+pub fn unmark(cell: &mut String) {
+    if cell.starts_with('\'') {
+        cell.remove(0);
+    }
 }
 
 fn is_plain_integer(text: &str) -> bool {
