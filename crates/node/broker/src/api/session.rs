@@ -5,6 +5,7 @@ mod pipeline;
 mod writes;
 
 use crate::api::context::RequestContext;
+use crate::clients::Presence;
 use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
 use ottla_metadata::acl::Principal;
@@ -51,6 +52,8 @@ pub(crate) struct ClientSession {
     pub(crate) pause: Pause,
     /// Partitions with unwritten batches from the connection's requests.
     pub(crate) writes: PendingWrites,
+    /// The client's name and traffic.
+    pub(crate) presence: Arc<Presence>,
     /// The monotonic time in nanoseconds before which produce requests do not wait for the end of a switch.
     pub(crate) unheld_until: AtomicU64,
     /// The broker that sends its heartbeats by this connection.
@@ -78,6 +81,7 @@ impl Caller for ClientSession {
 impl Drop for ClientSession {
     fn drop(&mut self) {
         self.cx.shares.disconnect(self.connection);
+        self.cx.clients.disconnect(self.connection);
         // The broker of this node has no connection that could end.
         if let Some(broker) = self.reporter.get().filter(|broker| **broker != self.cx.config.node_id) {
             self.cx.cluster.control.has_disconnected(*broker);
@@ -107,6 +111,7 @@ impl ClientSession {
             pipeline: Pipeline::default(),
             pause: Pause::default(),
             writes: PendingWrites::default(),
+            presence: Arc::default(),
             unheld_until: AtomicU64::new(0),
             reporter: OnceLock::new(),
             is_follower: AtomicBool::new(false),
@@ -129,7 +134,9 @@ impl ClientSession {
 
     /// Records that the other end is a broker that replicates from this one.
     pub(crate) fn set_follower(&self) {
-        self.is_follower.store(true, Ordering::Relaxed);
+        if !self.is_follower.swap(true, Ordering::Relaxed) {
+            self.presence.set_node();
+        }
     }
 
     /// Returns whether the connection counts as a link between nodes.

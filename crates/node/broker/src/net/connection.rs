@@ -75,6 +75,8 @@ pub(crate) struct Connection {
     is_unwritable: bool,
     /// Whether the listener may close the connection at any moment.
     is_guest: bool,
+    /// Whether a request has named the client.
+    is_introduced: bool,
     /// Timer for the end of the client's throttle time.
     pause: Option<BoxFuture<'static, ()>>,
     /// The connection has yielded since it queued batches that are still unwritten.
@@ -118,6 +120,7 @@ impl Connection {
             awaits_rest: false,
             is_unwritable: false,
             is_guest: false,
+            is_introduced: false,
             pause: None,
             has_gathered: false,
             ending: None,
@@ -327,6 +330,9 @@ impl Connection {
     /// Creates the request's future and polls it once, which queues the batches of a produce request. A no-op waker is
     /// enough, because each future is polled again after the partitions are written.
     fn begin(&mut self, frame: Bytes) {
+        if !self.is_introduced {
+            self.introduce(&frame);
+        }
         let slot = self.next_slot;
         self.next_slot = (slot + 1) % REQUESTS_MAX;
         self.peer.pipeline.set_stage(slot, Stage::Working);
@@ -347,6 +353,19 @@ impl Connection {
             Flight { state, slot, bytes, traffic: self.accounts.traffic, row, arrived: self.last_read, stopwatch };
         flight.poll(&mut Context::from_waker(Waker::noop()), &*self.server.host.clock);
         self.flights.push_back(flight);
+    }
+
+    /// Adds the connection to the broker's clients, under the client id of its first request.
+    #[cold]
+    fn introduce(&mut self, frame: &Bytes) {
+        self.is_introduced = true;
+        let peer = &self.peer;
+        if peer.is_node() {
+            return;
+        }
+        let client_id = watches::client_id(frame);
+        peer.presence.introduce(peer.identity.principal.clone(), client_id, peer.address.ip(), self.last_read);
+        peer.cx.clients.connect(peer.connection, peer.presence.clone());
     }
 
     /// Returns why a request is not served: its client has to log in again first.

@@ -166,10 +166,12 @@ impl Arrival {
         };
         let login = Arc::new(Login::new(sasl.clone()));
         let session = Arc::new(self.session(Identity::ANONYMOUS).by_login(login.clone()));
+        let before_login = session.presence.clone();
         let entry = Entry { server: &self.server, stream: &mut *stream, session, received: BytesMut::new() };
         let received = entry.log_in(&login).await?;
         let identity = login.identity().ok_or(End::Closed)?;
         let peer = Arc::new(self.session(identity).by_login(login));
+        peer.presence.set_software(before_login.software());
         Ok(Connection::new(self.server, stream, peer, received))
     }
 

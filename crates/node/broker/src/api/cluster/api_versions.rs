@@ -4,6 +4,7 @@ use crate::api::call::{Answer, Call, Opened, Outcome, Work, answer};
 use crate::api::context::RequestContext;
 use crate::api::row::Table;
 use crate::api::session::ListenerKind;
+use crate::clients::Software;
 use ottla_messages::api::{ApiKey, VersionRange};
 use ottla_messages::api_versions::{
     self, ApiVersion as Served, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
@@ -29,6 +30,9 @@ pub(crate) async fn handle<'a>(
         || (is_client_name(&request.client_software_name) && is_client_name(&request.client_software_version));
     if !named {
         return ApiVersionsResponse { error_code: ErrorCode::INVALID_REQUEST.code(), ..ApiVersionsResponse::default() };
+    }
+    if call.version.0 >= FIRST_WITH_NAMES {
+        call.peer.presence.set_software(Software::new(&request.client_software_name, &request.client_software_version));
     }
     if is_meant_for_another(cx, request) {
         return ApiVersionsResponse {

@@ -14,6 +14,7 @@ use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::topic;
 use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
+use crate::clients::Volume;
 use crate::partitions::region::Region;
 use crate::partitions::{TopicReplicas, count, read_ahead};
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
@@ -301,6 +302,7 @@ fn count_fetched(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, one: &L
         cx.partitions.meters.replicated_bytes.add(one.look.size() as u64);
     } else if one.look.size() > 0 {
         count(&meters.bytes_out, one.look.size() as u64);
+        call.peer.presence.add(&place.hosted.name, Volume { bytes_read: one.look.size() as u64, ..Volume::default() });
         call.note(|timeline| timeline.topic = timeline.topic.take().or_else(|| Some(place.hosted.name.clone())));
     }
     if let (Tiered::Read(bytes), Some(remote)) = (&one.look.tiered, cx.partitions.remote.as_ref()) {

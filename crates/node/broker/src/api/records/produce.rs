@@ -18,6 +18,7 @@ use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::open_transaction::{self, Opening};
 use crate::api::records::outcome::{self, Rejected};
 use crate::api::session::Stage;
+use crate::clients::Volume;
 use crate::partitions::{TopicReplicas, count};
 use crate::tier::Tier;
 use bytes::Bytes;
@@ -39,6 +40,7 @@ struct Batch {
     progress: Progress,
     /// Whether a leader recognizes the batch if it is sent again.
     is_idempotent: bool,
+    volume: Volume,
     /// Indexes into the response.
     topic: usize,
     at: usize,
@@ -86,6 +88,9 @@ pub(crate) async fn handle<'a>(
         Box::pin(open_transactions(cx, &call, &mut response, &mut batches, &openings)).await;
     }
     call.set_stage(Stage::Settled);
+    for batch in batches.iter().filter(|batch| matches!(batch.progress, Progress::Written(_))) {
+        call.peer.presence.add(batch.partition.topic(), batch.volume);
+    }
     if detached::is_worthwhile(cx, &call, &batches) {
         return Err(detached::detach(&call, response.into_owned(), batches));
     }
@@ -157,7 +162,7 @@ async fn submit_topic<'a>(
             Err(code) => Err(Rejected::Code(*code)),
         };
         let rejected = match admitted {
-            Ok(Admitted { partition, batch, acks }) => {
+            Ok(Admitted { partition, batch, acks, volume }) => {
                 if batch.get().is_transactional() {
                     let (partition, batch, at) = (partition.clone(), batch.clone(), request.batches.len());
                     request.openings.push(Opening { partition, batch, acks, at });
@@ -166,7 +171,14 @@ async fn submit_topic<'a>(
                 let ticket = partition.submit(batch, Origin::Client, acks).await;
                 call.peer.writes.add(partition);
                 let (partition, progress) = (partition.clone(), Progress::Submitted(ticket));
-                request.batches.push(Batch { partition, progress, is_idempotent, topic: place, at: answers.len() });
+                request.batches.push(Batch {
+                    partition,
+                    progress,
+                    is_idempotent,
+                    volume,
+                    topic: place,
+                    at: answers.len(),
+                });
                 None
             }
             Err(rejected) => Some(rejected),
@@ -215,6 +227,7 @@ struct Admitted<'t> {
     partition: &'t Arc<Partition>,
     batch: SharedBatch,
     acks: RequiredAcks,
+    volume: Volume,
 }
 
 /// Validates the batch for one partition, and counts it if it is rejected.
@@ -258,9 +271,11 @@ fn check<'t>(
         None => SharedBatch::new(call.frame, &batch),
         Some(compression) => recompressed(&batch, compression, &rules).map_err(Rejected::Batch)?,
     };
-    count(&topic.meters.records_in, u64::from(batch.record_count().unsigned_abs()));
-    count(&topic.meters.bytes_in, batch.size() as u64);
-    Ok(Admitted { partition, batch: shared, acks })
+    let records_written = u64::from(batch.record_count().unsigned_abs());
+    let volume = Volume { records_written, bytes_written: batch.size() as u64, bytes_read: 0 };
+    count(&topic.meters.records_in, volume.records_written);
+    count(&topic.meters.bytes_in, volume.bytes_written);
+    Ok(Admitted { partition, batch: shared, acks, volume })
 }
 
 /// Checks that a transactional write has a transactional id that the caller is authorized for.

@@ -7,6 +7,7 @@ use crate::api::context::{Partition, RequestContext};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::outcome;
 use crate::api::session::Stage;
+use crate::clients::Volume;
 use crate::partitions::count;
 use crate::partitions::region::{Piece, Region};
 use crate::shares::{Fetched, Member, Readable, Wait};
@@ -190,6 +191,9 @@ fn account(cx: &RequestContext, call: &FetchCall<'_>, topics: &BTreeMap<Uuid, (u
             count(&hosted.meters.share_fetch_requests, 1);
             count(&hosted.meters.share_fetch_failures, u64::from(*has_failed));
             count(&hosted.meters.bytes_out, *bytes as u64);
+            if *bytes > 0 {
+                call.peer.presence.add(&hosted.name, Volume { bytes_read: *bytes as u64, ..Volume::default() });
+            }
         }
     }
 }

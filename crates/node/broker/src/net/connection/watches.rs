@@ -7,8 +7,8 @@ use ottla_messages::api::ApiKey;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Bytes of a client id that a trace keeps.
-const CLIENT_ID_BYTES_MAX: usize = 128;
+/// Bytes of a client id that traces and the list of clients keep.
+const CLIENT_ID_BYTES_MAX: usize = 256;
 
 /// State of a connection's timing.
 pub(super) struct Watches {
@@ -59,7 +59,7 @@ impl Watches {
 }
 
 /// Returns the client id, which follows key, version and correlation id in every header.
-fn client_id(frame: &[u8]) -> String {
+pub(super) fn client_id(frame: &[u8]) -> String {
     let Some((length, rest)) = frame.get(8..).and_then(<[u8]>::split_first_chunk::<2>) else { return String::new() };
     let length = usize::try_from(i16::from_be_bytes(*length)).unwrap_or(0).min(CLIENT_ID_BYTES_MAX);
     String::from_utf8_lossy(rest.get(..length).unwrap_or_default()).into_owned()

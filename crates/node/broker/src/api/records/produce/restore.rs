@@ -6,6 +6,7 @@
 use crate::api::call::Call;
 use crate::api::context::{Partition, RequestContext};
 use crate::api::records::{self, outcome};
+use crate::clients::Volume;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_log::log::FollowError;
@@ -76,6 +77,11 @@ async fn append_one(
         let time = Duration::from_millis(call.request.timeout_ms.clamp(0, WAIT_MAX_MS).unsigned_abs().into());
         let appended =
             cx.host.within(time, Box::pin(append(&partition, restored, call.frame.slice_ref(batches)))).await;
+        if matches!(appended, Some(Ok(_))) {
+            call.peer
+                .presence
+                .add(partition.topic(), Volume { bytes_written: batches.len() as u64, ..Volume::default() });
+        }
         appended
             .ok_or_else(|| Refusal::new(ErrorCode::REQUEST_TIMED_OUT, "Too few replicas have its records yet."))?
             .map_err(|error| refusal(&error))

@@ -54,7 +54,7 @@ pub(super) async fn await_commits(
     let mut deadline: Option<Monotonic> = None;
     let mut longest = Longest::default();
     let mut inherited = Vec::new();
-    for Batch { partition, progress, is_idempotent, topic, at } in batches {
+    for Batch { partition, progress, is_idempotent, topic, at, .. } in batches {
         let Progress::Written(written) = progress else { continue };
         let committed = committed(cx, partition, written, &mut deadline, timeout).await;
         call.note(|timeline| {

@@ -1,0 +1,102 @@
+//! Who is connected, and what each client writes and reads.
+//!
+//! A request adds only to the [`Presence`] of its own connection, so it shares no memory with other threads. Those counts
+//! move to the broker's [`Roster`] at intervals, when somebody reads it, and when the connection ends.
+
+mod presence;
+mod roster;
+mod usage;
+
+use ottla_host::{Host, Monotonic};
+use parking_lot::{Mutex, MutexGuard};
+pub(crate) use presence::{ClientName, Presence, Software, Volume};
+pub(crate) use roster::Roster;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+pub(crate) use usage::Usage;
+
+/// Rates are averages over one to two of these.
+const PERIOD: Duration = Duration::from_secs(15);
+
+/// The clients of one broker.
+pub(crate) struct Clients {
+    host: Host,
+    /// Lock order: this lock, then that of a presence.
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// By the number of the connection.
+    open: BTreeMap<u64, Arc<Presence>>,
+    counted: Counted,
+}
+
+#[derive(Default)]
+struct Counted {
+    roster: Roster,
+    /// None until somebody asks for it.
+    usage: Option<Usage>,
+}
+
+impl Clients {
+    pub(crate) fn new(host: Host) -> Clients {
+        Clients { host, state: Mutex::default() }
+    }
+
+    /// Begins to count a connection.
+    pub(crate) fn connect(&self, connection: u64, presence: Arc<Presence>) {
+        self.state.lock().open.insert(connection, presence);
+    }
+
+    /// Takes the last counts of a connection.
+    pub(crate) fn disconnect(&self, connection: u64) {
+        let mut state = self.state.lock();
+        if let Some(presence) = state.open.remove(&connection) {
+            state.counted.take_from(&presence, self.host.clock.monotonic());
+        }
+    }
+
+    /// Returns what `read` finds in the current roster. New connections wait meanwhile.
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&Roster) -> T) -> T {
+        read(&self.gather().counted.roster)
+    }
+
+    /// Returns what was written and read since the previous call. The first call begins the count.
+    pub(crate) fn take_usage(&self) -> Usage {
+        self.gather().counted.usage.replace(Usage::default()).unwrap_or_default()
+    }
+
+    /// Moves the window of the rates, for as long as the task runs.
+    pub(crate) async fn keep_rates(self: Arc<Clients>) {
+        loop {
+            self.host.sleep(PERIOD).await;
+            self.gather().counted.roster.end_period(self.host.clock.monotonic());
+        }
+    }
+
+    fn gather(&self) -> MutexGuard<'_, State> {
+        let mut state = self.state.lock();
+        let now = self.host.clock.monotonic();
+        let State { open, counted } = &mut *state;
+        counted.roster.clear_connections();
+        for presence in open.values() {
+            if let Some(client) = counted.take_from(presence, now) {
+                client.connections += 1;
+            }
+        }
+        state
+    }
+}
+
+impl Counted {
+    /// Returns the entry that got the counts of `presence`, unless that is a link between nodes.
+    fn take_from(&mut self, presence: &Presence, now: Monotonic) -> Option<&mut roster::Client> {
+        let report = presence.report()?;
+        if let Some(usage) = &mut self.usage {
+            usage.add(&report);
+        }
+        Some(self.roster.add(&report, now))
+    }
+}

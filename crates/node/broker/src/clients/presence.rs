@@ -1,0 +1,129 @@
+//! The name of one connection's client, and what it has written and read since its last report.
+
+use ottla_host::Monotonic;
+use ottla_metadata::acl::Principal;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::ops::AddAssign;
+use std::sync::Arc;
+
+/// Characters that are kept of the name and the version of a library.
+const NAME_CHARS_MAX: usize = 64;
+/// Kafka's name and version of a client that sends none.
+const UNKNOWN: &str = "unknown";
+
+/// What the connections of one client have in common.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct ClientName {
+    pub(crate) principal: Principal,
+    /// The `client.id` of the connection's first request.
+    pub(crate) id: String,
+    pub(crate) software: Software,
+}
+
+/// A client's library (KIP-511).
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Software {
+    pub(crate) name: String,
+    pub(crate) version: String,
+}
+
+/// Batches that were appended or fetched. Fetched batches are not parsed, so their records have no count.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct Volume {
+    pub(crate) records_written: u64,
+    pub(crate) bytes_written: u64,
+    pub(crate) bytes_read: u64,
+}
+
+/// What a connection has done since its previous report.
+pub(super) struct Report {
+    pub(super) name: Arc<ClientName>,
+    pub(super) address: IpAddr,
+    /// The time of the connection's first request.
+    pub(super) since: Monotonic,
+    pub(super) topics: BTreeMap<Arc<str>, Volume>,
+}
+
+/// The counts of one connection. Only a report competes with the connection for this leaf lock.
+#[derive(Default)]
+pub(crate) struct Presence(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    software: Option<Software>,
+    /// None before the first request after the login.
+    unreported: Option<Report>,
+    is_node: bool,
+}
+
+impl Software {
+    pub(crate) fn new(name: &str, version: &str) -> Software {
+        Software { name: shortened(name), version: shortened(version) }
+    }
+}
+
+impl Default for Software {
+    fn default() -> Software {
+        Software::new(UNKNOWN, UNKNOWN)
+    }
+}
+
+impl AddAssign for Volume {
+    fn add_assign(&mut self, other: Volume) {
+        self.records_written += other.records_written;
+        self.bytes_written += other.bytes_written;
+        self.bytes_read += other.bytes_read;
+    }
+}
+
+impl Presence {
+    /// Names the client at its first request.
+    pub(crate) fn introduce(&self, principal: Principal, id: String, address: IpAddr, now: Monotonic) {
+        let mut state = self.0.lock();
+        let software = state.software.clone().unwrap_or_default();
+        let name = Arc::new(ClientName { principal, id, software });
+        state.unreported = Some(Report { name, address, since: now, topics: BTreeMap::new() });
+    }
+
+    /// Notes the library, which a client names before or after its login.
+    pub(crate) fn set_software(&self, software: Software) {
+        let mut state = self.0.lock();
+        if let Some(report) = &mut state.unreported {
+            Arc::make_mut(&mut report.name).software = software.clone();
+        }
+        state.software = Some(software);
+    }
+
+    pub(crate) fn software(&self) -> Software {
+        self.0.lock().software.clone().unwrap_or_default()
+    }
+
+    /// Leaves the connection out of the reports, unless it also writes or reads as a client.
+    pub(crate) fn set_node(&self) {
+        self.0.lock().is_node = true;
+    }
+
+    /// Counts batches of `topic`.
+    pub(crate) fn add(&self, topic: &Arc<str>, volume: Volume) {
+        let mut state = self.0.lock();
+        let Some(report) = &mut state.unreported else { return };
+        // All threads share the reference count of the name, so it is cloned only once for a report.
+        match report.topics.get_mut(&**topic) {
+            Some(sum) => *sum += volume,
+            None => *report.topics.entry(topic.clone()).or_default() += volume,
+        }
+    }
+
+    pub(super) fn report(&self) -> Option<Report> {
+        let mut state = self.0.lock();
+        let is_node = state.is_node;
+        let report = state.unreported.as_mut().filter(|report| !is_node || !report.topics.is_empty())?;
+        Some(Report { name: report.name.clone(), topics: std::mem::take(&mut report.topics), ..*report })
+    }
+}
+
+fn shortened(name: &str) -> String {
+    name.chars().take(NAME_CHARS_MAX).collect()
+}
