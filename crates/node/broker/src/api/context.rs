@@ -18,7 +18,6 @@ pub(crate) mod transactions {
 pub(crate) use ottla_coordinator::share as share_states;
 
 use crate::api::serving::Partitions;
-use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::coordinators::Coordinators;
 use crate::security::access::Access;
@@ -37,7 +36,6 @@ pub(crate) struct RequestContext {
     pub(crate) config: Arc<BrokerConfig>,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) partitions: Partitions,
-    pub(crate) clients: Arc<Clients>,
     pub(crate) coordinators: Arc<Coordinators>,
     pub(crate) shares: Shares,
     pub(crate) access: Access,
@@ -58,8 +56,7 @@ impl RequestContext {
         RequestContext {
             shares: Shares::new(&cluster, &storage, &coordinators, remote.clone()),
             access: Access::new(&cluster),
-            partitions: Partitions::new(storage, remote, &config),
-            clients: Arc::new(Clients::new(host.clone())),
+            partitions: Partitions::new(&host, storage, remote, &config),
             timings: Arc::new(Timings::new(host.clock.wall())),
             host,
             config,

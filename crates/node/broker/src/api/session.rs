@@ -81,7 +81,7 @@ impl Caller for ClientSession {
 impl Drop for ClientSession {
     fn drop(&mut self) {
         self.cx.shares.disconnect(self.connection);
-        self.cx.clients.disconnect(self.connection);
+        self.cx.partitions.clients.disconnect(self.connection);
         // The broker of this node has no connection that could end.
         if let Some(broker) = self.reporter.get().filter(|broker| **broker != self.cx.config.node_id) {
             self.cx.cluster.control.has_disconnected(*broker);

@@ -177,7 +177,8 @@ impl Broker {
         }
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
         tasks.extend(storage.dirs().iter().chain(&metadata_dir).map(tasks::keep_reserves));
-        tasks.push(server.host.tasks.spawn("client rates", Box::pin(server.cx.clients.clone().keep_rates())));
+        tasks
+            .push(server.host.tasks.spawn("client rates", Box::pin(server.cx.partitions.clients.clone().keep_rates())));
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));
         let mut broker = Broker {

@@ -365,7 +365,7 @@ impl Connection {
         }
         let client_id = watches::client_id(frame);
         peer.presence.introduce(peer.identity.principal.clone(), client_id, peer.address.ip(), self.last_read);
-        peer.cx.clients.connect(peer.connection, peer.presence.clone());
+        peer.cx.partitions.clients.connect(peer.connection, peer.presence.clone());
     }
 
     /// Returns why a request is not served: its client has to log in again first.

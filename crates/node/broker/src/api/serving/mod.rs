@@ -3,10 +3,12 @@
 mod meters;
 pub(crate) mod sessions;
 
+use crate::clients::Clients;
 use crate::partitions::TopicReplicas;
 use crate::storage::Storage;
 use crate::tier::fetch::RemoteReader;
 use meters::Meters;
+use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_wire::Uuid;
 use sessions::Sessions;
@@ -19,11 +21,19 @@ pub(crate) struct Partitions {
     pub(crate) remote: Option<Arc<RemoteReader>>,
     pub(crate) sessions: Sessions,
     pub(crate) meters: Meters,
+    /// Who writes and reads the partitions.
+    pub(crate) clients: Arc<Clients>,
 }
 
 impl Partitions {
-    pub(crate) fn new(storage: Arc<Storage>, remote: Option<Arc<RemoteReader>>, config: &BrokerConfig) -> Partitions {
+    pub(crate) fn new(
+        host: &Host,
+        storage: Arc<Storage>,
+        remote: Option<Arc<RemoteReader>>,
+        config: &BrokerConfig,
+    ) -> Partitions {
         Partitions {
+            clients: Arc::new(Clients::new(host.clone())),
             storage,
             remote,
             sessions: Sessions::new(config.network.fetch_sessions_max),
