@@ -51,7 +51,10 @@ const IMPORTS: &[(&str, &str)] = &[
     ("guard", "host wire messages client objects"),
     ("tier", "java host wire messages log metadata objects"),
     ("mirror", "java host net wire messages client metadata"),
-    ("broker", "java host net auth wire messages client log metadata raft replica coordinator share guard tier mirror"),
+    (
+        "broker",
+        "java host net auth wire messages client log metadata raft replica coordinator share guard tier mirror schema",
+    ),
 ];
 
 /// Crates at the top, which may import everything.

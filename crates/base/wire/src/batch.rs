@@ -39,6 +39,7 @@ pub use split::Batches;
 pub use stamp::Stamp;
 pub use stored::{StoredBatches, StoredHeader};
 pub use valid::{DoorRules, INFLATED_BYTES_MAX, ValidBatch};
+pub use walk::RecordContent;
 
 /// The CRC-32C of `bytes`; of a batch, that of everything from the attributes on.
 #[must_use]

@@ -10,8 +10,8 @@ mod features;
 mod mirrors;
 mod names;
 mod partitions;
+mod policy;
 mod producer_ids;
-mod protection;
 mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +43,7 @@ pub use partitions::reassignments::TopicReassignment;
 use access::{acls, quotas, scram, tokens};
 use brokers::{directories, registration};
 use partitions::{elections, isr, reassignments};
+use policy::Policy;
 
 use crate::features::MetadataVersion;
 use crate::image::{ConfigResource, Image, Topic};
@@ -157,9 +158,9 @@ impl Controller {
                 return Ok(bounded(decision)?.unless(*validate_only));
             }
             Command::DeleteTopics(_) if !self.topics.delete_enabled => Err(ErrorCode::TOPIC_DELETION_DISABLED.into()),
-            Command::DeleteTopics(choices) => topics::delete(image, choices, moment),
+            Command::DeleteTopics(choices) => topics::delete(image, &self.policy(image), choices, moment),
             Command::CreatePartitions { topics, validate_only } => {
-                let decision = partitions::create(image, topics, moment);
+                let decision = partitions::create(image, &self.policy(image), topics, moment);
                 return Ok(bounded(decision)?.unless(*validate_only));
             }
             Command::AlterConfigs { changes, validate_only } => {
@@ -181,6 +182,10 @@ impl Controller {
     pub fn allows_unclean(&self, image: &Image, topic: &Topic) -> bool {
         let own = image.topic_configs(&topic.name).map(|configs| &**configs);
         ElectionConfig::effective(&Layers { topic: own, ..self.layers(image) }).allows_unclean
+    }
+
+    fn policy<'a>(&'a self, image: &'a Image) -> Policy<'a> {
+        Policy::new(&self.layers(image))
     }
 
     /// The layers that give a topic's settings, its overrides aside.

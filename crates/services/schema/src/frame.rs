@@ -22,6 +22,7 @@ pub struct FrameError;
 
 impl SchemaId {
     /// Takes the id from the front of a payload, or of the header `__key_schema_id` or `__value_schema_id`.
+    #[inline]
     pub fn read(bytes: &mut &[u8]) -> Result<SchemaId, FrameError> {
         let read = match bytes.split_first() {
             Some((0, rest)) => {

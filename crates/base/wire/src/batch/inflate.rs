@@ -25,7 +25,7 @@ pub(super) fn walk(
         let mut rest = piece;
         while index < rules.count
             && let Some((record, after)) = split_record(rest, record_max)
-            && let Ok((timestamp_delta, key_length)) = record_parts(record, index)
+            && let Ok((timestamp_delta, key_length)) = record_parts(record, index, |_| ())
         {
             tally.record(index, timestamp_delta, key_length);
             rest = after;

@@ -2,7 +2,7 @@
 
 use super::error::BatchError;
 use super::header::{BatchHeader, TimestampType, sequence_after};
-use super::walk::{What, headers, varint, varlong};
+use super::walk::{RecordContent, What, headers, varint, varlong};
 use crate::ids::Offset;
 
 /// One header of a record. Keys may repeat; their order is kept.
@@ -44,6 +44,16 @@ impl<'a> Headers<'a> {
             let value = nullable(&mut rest).ok()?;
             Some(Header { key, value })
         })
+    }
+}
+
+impl<'a> RecordContent<'a> {
+    /// Returns its headers.
+    #[inline]
+    #[must_use]
+    pub fn headers(&self) -> Headers<'a> {
+        let mut bytes = self.headers;
+        varint(&mut bytes).map_or(Headers::NONE, |count| Headers { count, bytes })
     }
 }
 

@@ -503,7 +503,7 @@ proptest! {
         key_required in any::<bool>(),
     ) {
         let rules = walk::RecordRules { count, base_timestamp: 0, timestamps: None, key_required };
-        let flat = walk::walk(&body, rules);
+        let flat = walk::walk(&body, rules, |_| ());
         let streamed = inflate::walk(Codec::None, &body, rules, LIMIT, usize::MAX);
         prop_assert_eq!(flat.is_ok(), streamed.is_ok());
         if let Ok(max) = flat {

@@ -7,7 +7,7 @@ use super::header::{
 use super::records::RecordIter;
 use super::stamp::Stamp;
 use super::timestamps::TimestampRange;
-use super::walk::{Parts, RecordRules};
+use super::walk::{Parts, RecordContent, RecordRules};
 use super::{inflate, walk};
 use crate::codec::{Codec, decompress};
 use crate::ids::{LeaderEpoch, Offset};
@@ -35,7 +35,7 @@ pub struct DoorRules {
     pub zstd_allowed: bool,
     /// Decompressed bytes that one record may have, Kafka's `max.decompressed.message.bytes`.
     pub record_bytes_max: usize,
-    /// Decompressed bytes that a batch may hold if it is compressed anew, or compacted (`key_required`).
+    /// Decompressed bytes that a batch may hold if it is compressed anew, inspected, or compacted (`key_required`).
     pub inflated_bytes_max: usize,
     /// Whether compressed records are walked. Without it a client's word is taken for count, offsets, keys and timestamps.
     pub walk_compressed: bool,
@@ -89,6 +89,52 @@ impl<'a> ValidBatch<'a> {
     /// Checks what a client sent for one partition: exactly one batch, its CRC, its header, and every record in it.
     /// `now_ms` is the wall clock that timestamps are held against, in ms since 1970.
     pub fn check(records: &'a [u8], rules: &DoorRules, now_ms: i64) -> Result<ValidBatch<'a>, BatchError> {
+        let batch_max = if rules.key_required { rules.inflated_bytes_max } else { usize::MAX };
+        ValidBatch::check_by(records, rules, now_ms, |codec, body, of_records| match codec {
+            Codec::None => walk::walk(body, of_records, |_| ()).map(Some),
+            _ if rules.walk_compressed => {
+                inflate::walk(codec, body, of_records, rules.record_bytes_max, batch_max).map(Some)
+            }
+            _ => Ok(None),
+        })
+    }
+
+    /// Like [`ValidBatch::check`], and passes each record to `visit` in the same walk. A compressed batch is decompressed as a
+    /// whole, within `inflated_bytes_max`.
+    pub fn inspect(
+        records: &'a [u8],
+        rules: &DoorRules,
+        now_ms: i64,
+        mut visit: impl FnMut(RecordContent<'_>),
+    ) -> Result<ValidBatch<'a>, BatchError> {
+        ValidBatch::check_by(records, rules, now_ms, |codec, body, of_records| {
+            let mut inflated = Vec::new();
+            let plain = if codec == Codec::None {
+                body
+            } else {
+                decompress(codec, body, rules.inflated_bytes_max, &mut inflated)?;
+                &inflated
+            };
+            let mut size = 0;
+            let walked = walk::walk(plain, of_records, |record| {
+                size = record.size.max(size);
+                visit(record);
+            })?;
+            if codec != Codec::None && size > rules.record_bytes_max {
+                return Err(BatchError::RecordTooLarge { size, limit: rules.record_bytes_max });
+            }
+            Ok(Some(walked))
+        })
+    }
+
+    /// `walk` returns the largest timestamp of the records, or None if it has not read them.
+    #[inline]
+    fn check_by(
+        records: &'a [u8],
+        rules: &DoorRules,
+        now_ms: i64,
+        walk: impl FnOnce(Codec, &[u8], RecordRules) -> Result<Option<i64>, BatchError>,
+    ) -> Result<ValidBatch<'a>, BatchError> {
         let (header, codec) = sole_batch(records, rules)?;
         check_crc(header, records)?;
         check_header(header)?;
@@ -102,13 +148,7 @@ impl<'a> ValidBatch<'a> {
             timestamps: range.filter(|_| by_producer),
             key_required: rules.key_required,
         };
-        let body = &records[HEADER_SIZE..];
-        let batch_max = if rules.key_required { rules.inflated_bytes_max } else { usize::MAX };
-        let walked = match codec {
-            Codec::None => walk::walk(body, record_rules)?,
-            _ if rules.walk_compressed => inflate::walk(codec, body, record_rules, rules.record_bytes_max, batch_max)?,
-            _ => header.max_timestamp(),
-        };
+        let walked = walk(codec, &records[HEADER_SIZE..], record_rules)?.unwrap_or(header.max_timestamp());
         let max_timestamp = if by_producer { walked } else { one_timestamp(header, range)? };
         let proof = Proof { codec, max_timestamp, timestamp_type: TimestampType::CreateTime };
         Ok(ValidBatch { header, bytes: records, proof })

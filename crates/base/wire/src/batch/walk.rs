@@ -16,6 +16,21 @@ pub(super) struct Parts {
     pub(super) key_length: i32,
 }
 
+/// A record as the check of its batch passes it.
+#[derive(Clone, Copy, Debug)]
+pub struct RecordContent<'a> {
+    /// Index in the batch, from 0.
+    pub index: i32,
+    /// Its key, or null.
+    pub key: Option<&'a [u8]>,
+    /// Its value, or null.
+    pub value: Option<&'a [u8]>,
+    /// The checked headers, behind their count.
+    pub(super) headers: &'a [u8],
+    /// Bytes of the record, without its length.
+    pub(super) size: usize,
+}
+
 /// What the records of a batch have to comply with.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordRules {
@@ -70,7 +85,11 @@ impl Tally {
 pub(super) type What = &'static str;
 
 /// Walks all records and returns their largest timestamp.
-pub(super) fn walk(records: &[u8], rules: RecordRules) -> Result<i64, BatchError> {
+pub(super) fn walk(
+    records: &[u8],
+    rules: RecordRules,
+    mut visit: impl FnMut(RecordContent<'_>),
+) -> Result<i64, BatchError> {
     let mut tally = Tally::new(rules);
     let mut rest = records;
     for index in 0..rules.count {
@@ -81,7 +100,7 @@ pub(super) fn walk(records: &[u8], rules: RecordRules) -> Result<i64, BatchError
             .and_then(|length| rest.split_at_checked(length))
             .ok_or(malformed("its length does not fit the batch"))?;
         rest = after;
-        let (timestamp_delta, key_length) = record_parts(record, index).map_err(malformed)?;
+        let (timestamp_delta, key_length) = record_parts(record, index, &mut visit).map_err(malformed)?;
         tally.record(index, timestamp_delta, key_length);
     }
     if !rest.is_empty() {
@@ -92,21 +111,34 @@ pub(super) fn walk(records: &[u8], rules: RecordRules) -> Result<i64, BatchError
 
 /// Checks one record, without its length, and returns timestamp delta and key length.
 #[inline]
-pub(super) fn record_parts(record: &[u8], index: i32) -> Result<(i64, i32), What> {
+pub(super) fn record_parts(
+    record: &[u8],
+    index: i32,
+    visit: impl FnOnce(RecordContent<'_>),
+) -> Result<(i64, i32), What> {
     let (_attributes, mut rest) = record.split_first().ok_or("it is empty")?;
     let timestamp_delta = varlong(&mut rest)?;
     if varint(&mut rest)? != index {
         return Err("its offset is not its place in the batch");
     }
     let key_length = varint(&mut rest)?;
+    let key = front(rest, key_length);
     skip(&mut rest, key_length)?;
     let value_length = varint(&mut rest)?;
+    let value = front(rest, value_length);
     skip(&mut rest, value_length)?;
     // Most records end with a single zero: no headers.
     if rest != [0] {
         headers(rest)?;
     }
+    visit(RecordContent { index, key, value, headers: rest, size: record.len() });
     Ok((timestamp_delta, key_length))
+}
+
+/// Returns the first `length` bytes; a negative length is a null.
+#[inline]
+fn front(bytes: &[u8], length: i32) -> Option<&[u8]> {
+    bytes.get(..usize::try_from(length).ok()?)
 }
 
 /// Steps over the headers, which must end with the record.

@@ -19,6 +19,7 @@ mod share_groups;
 mod share_state;
 mod streams;
 pub(crate) mod table;
+mod telemetry;
 pub(crate) mod throttle;
 mod topics;
 mod transactions;

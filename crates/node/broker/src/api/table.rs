@@ -95,6 +95,8 @@ pub(crate) static TABLE: Table = rows! {
     Broker     Read            groups::consumer_group_heartbeat(ConsumerGroupHeartbeatRequest);
     Broker     Describe        groups::consumer_group_describe(ConsumerGroupDescribeRequest);
     Controller ClusterAction   quorum::controller_registration(ControllerRegistrationRequest);
+    Broker     Describe        telemetry::get_telemetry_subscriptions(GetTelemetrySubscriptionsRequest);
+    Broker     Describe        telemetry::push_telemetry(PushTelemetryRequest);
     Controller ClusterAction   quorum::assign_replicas_to_dirs(AssignReplicasToDirsRequest);
     Broker     DescribeConfigs cluster::list_config_resources(ListConfigResourcesRequest);
     Broker     Describe        topics::describe_topic_partitions(DescribeTopicPartitionsRequest);

@@ -2,6 +2,7 @@
 
 mod accept;
 mod bounds;
+mod clients;
 mod dirs;
 mod observed;
 
@@ -28,7 +29,7 @@ use crate::storage::Storage;
 use crate::storage::holds::Holds;
 use crate::storage::tasks;
 use crate::tier::open::open_tier;
-use crate::timings::traces::Collector;
+use crate::timings::collector::{Collector, TRACES};
 use crate::{mirror, tier};
 use arc_swap::ArcSwap;
 use dirs::Opened;
@@ -79,9 +80,12 @@ pub enum StartError {
     /// This node could not log in to others.
     #[error(transparent)]
     Outgoing(#[from] OutgoingError),
-    /// A setting of traces cannot be used.
+    /// A setting of a collector for traces or metrics cannot be used.
     #[error("{0}")]
     Traces(String),
+    /// A setting of the schema registry cannot be used.
+    #[error("the registry in confluent.schema.registry.url cannot be used: {0}")]
+    Registry(Fault),
     /// A setting of the object store cannot be used.
     #[error("{0}")]
     Tier(Fault),
@@ -152,13 +156,14 @@ impl Broker {
         let Opened { dirs, has_failed, metadata: metadata_dir } = dirs::open(&host, &config)?;
         let home = Home::of(&host, &config, &dirs, &metadata_dir)?;
         outgoing::check(&host, &config)?;
-        let collector = Collector::of(&config).map_err(StartError::Traces)?;
+        let collector = Collector::of(&config, TRACES).map_err(StartError::Traces)?;
         let demands = Demand::of_all(&host, &config).await?;
         let sockets = bind_all(&host, &config, demands).await?;
         let addresses: Vec<_> = sockets.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
         let bounds = bounds::at_start(&host, &config).await?;
         let storage = Arc::new(Storage::new(host.clone(), config.clone(), (dirs, has_failed))?);
         let cx = connect_parts(&host, &config, &storage, store).map_err(StartError::Tier)?;
+        clients::configure(&cx)?;
         let holds = storage.holds.get_or_init(|| Holds::new(&host, &config, &cx.cluster.image_cell).into()).clone();
         let controllers = told(&config, &addresses, ListenerKind::Controller);
         let opened = cluster::open(&host, (&config, &cx.cluster.control), (&home, &metadata_dir), controllers).await?;
@@ -177,8 +182,7 @@ impl Broker {
         }
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
         tasks.extend(storage.dirs().iter().chain(&metadata_dir).map(tasks::keep_reserves));
-        tasks
-            .push(server.host.tasks.spawn("client rates", Box::pin(server.cx.partitions.clients.clone().keep_rates())));
+        tasks.extend(clients::start_tasks(&server.cx));
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));
         let mut broker = Broker {

@@ -11,7 +11,8 @@ use crate::net::bind::{BindError, bind};
 use crate::net::http;
 use crate::shares::metrics::ShareLags;
 use crate::timings::Origin;
-use crate::timings::traces::{Collector, Traces};
+use crate::timings::collector::Collector;
+use crate::timings::traces::Traces;
 use ottla_host::BoxFuture;
 use ottla_host::metric::{Collect, Scrape};
 use ottla_metadata::BrokerConfig;
@@ -100,6 +101,6 @@ impl Broker {
         let traces = Arc::new(Traces::new(&cx.config));
         cx.timings.trace_to(traces.clone());
         let origin = Origin { node: cx.config.node_id, cluster_id: self.cluster_id().to_owned() };
-        self.tasks.push(host.tasks.spawn("traces", Box::pin(collector.run(host.clone(), traces, origin))));
+        self.tasks.push(host.tasks.spawn("traces", Box::pin(traces.forward(host.clone(), collector, origin))));
     }
 }

@@ -3,17 +3,22 @@
 //! A request adds only to the [`Presence`] of its own connection, so it shares no memory with other threads. Those counts
 //! move to the broker's [`Roster`] at intervals, when somebody reads it, and when the connection ends.
 
+pub(crate) mod listing;
 mod presence;
 mod roster;
+pub(crate) mod telemetry;
+#[cfg(test)]
+mod tests;
 mod usage;
 
 use ottla_host::{Host, Monotonic};
 use parking_lot::{Mutex, MutexGuard};
-pub(crate) use presence::{ClientName, Presence, Software, Volume};
-pub(crate) use roster::Roster;
+pub(crate) use presence::{Presence, Software, Volume};
+use roster::Roster;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use telemetry::Telemetry;
 pub(crate) use usage::Usage;
 
 /// Rates are averages over one to two of these.
@@ -24,6 +29,7 @@ pub(crate) struct Clients {
     host: Host,
     /// Lock order: this lock, then that of a presence.
     state: Mutex<State>,
+    pub(crate) telemetry: Arc<Telemetry>,
 }
 
 #[derive(Default)]
@@ -42,7 +48,7 @@ struct Counted {
 
 impl Clients {
     pub(crate) fn new(host: Host) -> Clients {
-        Clients { host, state: Mutex::default() }
+        Clients { host, state: Mutex::default(), telemetry: Arc::default() }
     }
 
     /// Begins to count a connection.

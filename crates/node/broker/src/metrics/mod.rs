@@ -12,6 +12,7 @@ mod times;
 mod topics;
 
 use crate::api::context::RequestContext;
+use crate::clients::listing;
 use crate::coordinators::share_states;
 use crate::partitions::Meters;
 use crate::{mirror, tier};
@@ -177,6 +178,8 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     cluster::collect(cx, scrape);
     requests::collect(cx, scrape);
     topics::collect(cx, scrape);
+    cx.partitions.clients.read(|roster| listing::collect(roster, scrape));
+    cx.partitions.clients.telemetry.collect(scrape);
     let storage = &cx.partitions.storage;
     share_states::metrics::collect(&cx.coordinators.share_states, storage.registry(), scrape);
     if let Some(remote) = &cx.partitions.remote {

@@ -13,6 +13,7 @@ use ottla_log::compact::inflated_bytes_max;
 use ottla_log::{LogConfig, Slice, Tiering};
 use ottla_messages::produce;
 use ottla_metadata::mirror::MirrorTopic;
+use ottla_metadata::settings::topic_config::SchemaValidation;
 use ottla_metadata::settings::{ReplicaSet, TimestampType as Stamping};
 use ottla_metadata::{BrokerConfig, TopicConfig};
 use ottla_replica::Partition;
@@ -35,6 +36,7 @@ const WARM_BYTES: u64 = 32 << 20;
 pub(crate) struct Rules {
     door: DoorRules,
     compression: Option<Compression>,
+    pub(crate) schema_validation: Option<SchemaValidation>,
 }
 
 impl Rules {
@@ -52,10 +54,10 @@ impl Rules {
             record_bytes_max: size(config.max_decompressed_message_bytes),
             ..DoorRules::default()
         };
-        if config.compact {
+        if config.compact || config.schema_validation.is_some() {
             door.inflated_bytes_max = inflated_bytes_max(reserves);
         }
-        Rules { door, compression: config.compression }
+        Rules { door, compression: config.compression, schema_validation: config.schema_validation }
     }
 
     /// Returns the compression to convert a batch with this codec to, or None if the batch is stored unchanged.

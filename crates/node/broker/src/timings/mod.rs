@@ -1,7 +1,9 @@
 //! Where the time of requests goes. A sample of requests is timed stage by stage, for metrics, traces, `ottla why-slow`
 //! and the console.
 
+pub(crate) mod collector;
 mod otlp;
+pub(crate) mod protobuf;
 mod sampler;
 mod timeline;
 pub(crate) mod traces;

@@ -1,6 +1,7 @@
 //! Encodes timelines as an `ExportTraceServiceRequest` of OpenTelemetry's protocol: a span for each request, and a child
 //! span for each of its stages. The numbers are those of the Protobuf fields.
 
+use super::protobuf::Message;
 use super::timeline::Timeline;
 use ottla_host::{Host, Monotonic};
 use ottla_wire::ids::BrokerId;
@@ -16,10 +17,6 @@ pub(crate) struct Origin {
     pub(crate) node: BrokerId,
     pub(crate) cluster_id: String,
 }
-
-/// A Protobuf message that is being written.
-#[derive(Default)]
-struct Message(Vec<u8>);
 
 /// The spans of one request.
 struct Trace {
@@ -97,43 +94,5 @@ fn describe(timeline: &Timeline, span: &mut Message) {
     if let Some(error) = timeline.error {
         span.text_attribute(9, "error.type", error);
         span.bytes(15, &Message::default().number(3, STATUS_ERROR).0);
-    }
-}
-
-impl Message {
-    fn varint(&mut self, mut value: u64) -> &mut Message {
-        while value >= 0x80 {
-            self.0.push(value.to_le_bytes()[0] | 0x80);
-            value >>= 7;
-        }
-        self.0.push(value.to_le_bytes()[0]);
-        self
-    }
-
-    fn number(&mut self, field: u64, value: u64) -> &mut Message {
-        self.varint(field << 3).varint(value)
-    }
-
-    /// Writes a field of four or eight bytes.
-    fn fixed(&mut self, field: u64, bytes: &[u8]) -> &mut Message {
-        self.varint(field << 3 | if bytes.len() == 8 { 1 } else { 5 }).0.extend_from_slice(bytes);
-        self
-    }
-
-    fn bytes(&mut self, field: u64, bytes: &[u8]) -> &mut Message {
-        self.varint(field << 3 | 2).varint(bytes.len() as u64).0.extend_from_slice(bytes);
-        self
-    }
-
-    fn text_attribute(&mut self, field: u64, key: &str, value: &str) {
-        self.attribute(field, key, Message::default().bytes(1, value.as_bytes()));
-    }
-
-    fn number_attribute(&mut self, field: u64, key: &str, value: u64) {
-        self.attribute(field, key, Message::default().number(3, value));
-    }
-
-    fn attribute(&mut self, field: u64, key: &str, value: &Message) {
-        self.bytes(field, &Message::default().bytes(1, key.as_bytes()).bytes(2, &value.0).0);
     }
 }

@@ -1,13 +1,12 @@
 //! Sends traces of timed requests to an OpenTelemetry collector. Requests only add to a bounded queue, so a collector
 //! that is slow or down costs traces and nothing else.
 
+use super::collector::Collector;
 use super::otlp::{self, Origin};
 use super::timeline::{FETCH_FOLLOWER, Timeline};
 use ottla_host::metric::{Counter, Metric, Scrape, Unit};
 use ottla_host::{Host, Monotonic};
 use ottla_metadata::BrokerConfig;
-use ottla_net::http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
-use ottla_net::http::{HeaderMap, HttpEndpoint, Method, request};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +15,6 @@ use std::time::Duration;
 const QUEUE_MAX: usize = 2_048;
 /// Pause between two exports.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Time that the collector has for one export. A failed export is not repeated.
-const EXPORT_MAX: Duration = Duration::from_secs(10);
-/// The path of OTLP for traces.
-const PATH: &str = "/v1/traces";
 
 const TRACES: Metric = Metric::counter(
     "ottla_traces_total",
@@ -44,13 +39,6 @@ pub(crate) struct Traces {
 struct Queue {
     timelines: Vec<Timeline>,
     next_at: Monotonic,
-}
-
-/// The collector that the settings name.
-pub(crate) struct Collector {
-    url: String,
-    endpoint: HttpEndpoint,
-    headers: HeaderMap,
 }
 
 impl Traces {
@@ -93,76 +81,23 @@ impl Traces {
             scrape.put(&TRACES, &[outcome], counter.get() as f64);
         }
     }
-}
 
-impl Collector {
-    /// Returns the collector of `ottla.traces.endpoint`, or None if there is none.
-    ///
-    /// # Errors
-    /// Which setting cannot be used, and why.
-    pub(crate) fn of(config: &BrokerConfig) -> Result<Option<Collector>, String> {
-        let text = |name: &str| config.given.get(name).map(|text| text.trim()).filter(|text| !text.is_empty());
-        let Some(url) = text("ottla.traces.endpoint") else { return Ok(None) };
-        let authorities = text("ottla.traces.ssl.truststore.location");
-        let find = |name: &str| match name {
-            "ssl.truststore.location" => authorities.map(str::to_owned),
-            "ssl.truststore.type" => authorities.map(|_| "PEM".to_owned()),
-            _ => None,
-        };
-        let base = url.trim_end_matches('/').trim_end_matches(PATH);
-        let endpoint =
-            HttpEndpoint::new(base, &find).map_err(|error| format!("ottla.traces.endpoint cannot be used: {error}"))?;
-        let headers = headers(text("ottla.traces.headers").unwrap_or_default())
-            .ok_or("ottla.traces.headers cannot be used: write name=value, with commas between several headers")?;
-        Ok(Some(Collector { url: format!("{base}{PATH}"), endpoint, headers }))
-    }
-
-    /// Sends the queued traces for as long as the task runs. It warns once for each series of failures.
-    pub(crate) async fn run(self, host: Host, traces: Arc<Traces>, origin: Origin) {
-        let mut is_failing = false;
+    /// Sends the queued traces for as long as the task runs.
+    pub(crate) async fn forward(self: Arc<Traces>, host: Host, collector: Collector, origin: Origin) {
         loop {
             host.sleep(INTERVAL).await;
-            let timelines = std::mem::take(&mut traces.queue.lock().timelines);
-            if timelines.is_empty() {
-                continue;
-            }
-            let result = self.export(&host, otlp::encode(&host, &origin, &timelines)).await;
-            if result.is_ok() { &traces.sent } else { &traces.failed }.add(timelines.len() as u64);
-            match (std::mem::replace(&mut is_failing, result.is_err()), result) {
-                (false, Err(reason)) => tracing::warn!(
-                    collector = self.url,
-                    reason,
-                    "traces are lost until the collector takes them: start it, or correct ottla.traces.endpoint"
-                ),
-                (true, Ok(())) => tracing::info!(collector = self.url, "the collector takes traces again"),
-                (true, Err(_)) | (false, Ok(())) => {}
+            let timelines = std::mem::take(&mut self.queue.lock().timelines);
+            if !timelines.is_empty() {
+                let is_sent = collector.export(&host, otlp::encode(&host, &origin, &timelines)).await;
+                if is_sent { &self.sent } else { &self.failed }.add(timelines.len() as u64);
             }
         }
     }
-
-    async fn export(&self, host: &Host, body: Vec<u8>) -> Result<(), String> {
-        let mut request = request(Method::POST, PATH, body).expect("the path needs no escapes");
-        request.headers_mut().clone_from(&self.headers);
-        let response = self.endpoint.call(host, request, EXPORT_MAX).await.map_err(|error| error.to_string())?;
-        let status = response.status();
-        if status.is_success() { Ok(()) } else { Err(format!("it responds with status {status}")) }
-    }
-}
-
-/// Returns the headers of an export, or None if `text` is no list of `name=value`.
-fn headers(text: &str) -> Option<HeaderMap> {
-    let mut headers = HeaderMap::new();
-    for pair in text.split(',').filter(|pair| !pair.trim().is_empty()) {
-        let (name, value) = pair.split_once('=')?;
-        headers.try_append(HeaderName::try_from(name.trim()).ok()?, HeaderValue::try_from(value.trim()).ok()?).ok()?;
-    }
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
-    Some(headers)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{QUEUE_MAX, Timeline, Traces, headers};
+    use super::{QUEUE_MAX, Timeline, Traces};
     use ottla_host::Monotonic;
 
     /// Offers a request in each millisecond, and returns how many wait and how many were dropped.
@@ -183,11 +118,5 @@ mod tests {
     #[test]
     fn queue_is_bounded_while_the_collector_takes_nothing() {
         assert_eq!(offer(&Traces::with(1_000, 0), QUEUE_MAX as u64 + 7, 1), (QUEUE_MAX, 7));
-    }
-
-    #[test]
-    fn headers_are_pairs_whose_values_may_have_equals_signs() {
-        assert_eq!(headers("a=1, Authorization=Basic eA==").unwrap()["authorization"], "Basic eA==");
-        assert!(headers("token").is_none() && headers("a b=1").is_none() && headers("a=1\n2").is_none());
     }
 }

@@ -9,11 +9,13 @@ use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 use super::names::check_topic_name;
+use super::policy::{Policy, protection};
 use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats, epochs, mirrors};
 use crate::features::{ELR_VERSION, METADATA_VERSION};
 use crate::image::{ConfigResource, Image, NO_LEADER};
+use crate::mirror::MirrorTopic;
 use crate::settings::config::cordon::CORDONED_LOG_DIRS;
-use crate::settings::describe::Configs;
+use crate::settings::describe::{Configs, Layers};
 use crate::settings::{broker, client_metrics, dynamic, group_config, topic_config};
 use crate::tier_notes;
 
@@ -131,6 +133,7 @@ fn alter_one(
     check_name(resource)?;
     check(controller, image, resource, (&before, &after))?;
     check_exists(controller, image, resource)?;
+    check_rules(controller, image, resource, &before, &after)?;
     let mut records: Vec<_> = changed.iter().map(|name| record(resource, name, after.get(*name))).collect();
     // Whole partitions come before the changes to their eligible replicas.
     records.extend(of_mirrors);
@@ -333,7 +336,7 @@ fn check(
             topic_config::check_overrides(&layers, configs).map_err(|fault| wrong(fault.0))
         })
         .and_then(|()| topic_config::check_disabling(before, after).map_err(|fault| wrong(fault.0)))
-        .and_then(|()| super::protection::check_change(&layers, &resource.name, before, after)),
+        .and_then(|()| protection::check_change(&layers, &resource.name, before, after)),
         ConfigResource::GROUP => check_change((before, after), |configs| {
             group_config::check_overrides(&layers, configs).map_err(|fault| wrong(fault.0))
         }),
@@ -346,6 +349,32 @@ fn check(
             }
             dynamic::check(&dynamic::changed(before, after), resource.name.is_empty()).map_err(|fault| invalid(fault.0))
         }
+    }
+}
+
+fn check_rules(
+    controller: &Controller,
+    image: &Image,
+    resource: &ConfigResource,
+    before: &Configs,
+    after: &Configs,
+) -> Result<(), Refusal> {
+    let layers = Layers { broker: None, ..controller.layers(image) };
+    match resource.kind {
+        // A topic that becomes a copy gets the settings of its source in the same change.
+        ConfigResource::TOPIC if MirrorTopic::of(after).is_none_or(|own| !own.state.is_copy()) => {
+            let policy = Policy::new(&layers);
+            policy.check_change(image, &resource.name, &policy.shape(before), &policy.shape(after))
+        }
+        ConfigResource::BROKER if resource.name.is_empty() => {
+            check_change((before, after), |configs| broker::rules::check(configs).map_err(|fault| wrong(fault.0)))?;
+            Policy::check_defaults(&layers, &Layers { cluster: Some(after), ..layers.clone() })
+        }
+        ConfigResource::BROKER => {
+            let with = |own| Layers { broker: Some(own), ..layers.clone() };
+            Policy::check_defaults(&with(before), &with(after))
+        }
+        _ => Ok(()),
     }
 }
 

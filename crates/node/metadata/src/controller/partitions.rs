@@ -12,6 +12,7 @@ use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
 
 use super::names::check_dispensable;
+use super::policy::{Policy, Shape};
 use super::{Answer, Decision, Moment, MorePartitions, Refusal, Repeated, Repeats, mirrors};
 use crate::image::partition::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED};
 use crate::image::{Image, Topic};
@@ -90,7 +91,7 @@ pub(super) fn check_manual(image: &Image, brokers: &[i32], expected: Option<usiz
 }
 
 /// Decides about more partitions, each topic by itself.
-pub(super) fn create(image: &Image, topics: &[MorePartitions], moment: Moment<'_>) -> Decision {
+pub(super) fn create(image: &Image, policy: &Policy<'_>, topics: &[MorePartitions], moment: Moment<'_>) -> Decision {
     let mut records = Vec::new();
     let mut outcomes = Vec::new();
     let mut repeats = Repeats::of(topics.iter().map(|topic| &topic.name));
@@ -98,7 +99,7 @@ pub(super) fn create(image: &Image, topics: &[MorePartitions], moment: Moment<'_
         let outcome = match repeats.first(&&topic.name) {
             None => continue,
             Some(Repeated::Yes) => Err(Refusal::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.")),
-            Some(Repeated::No) => more_partitions(image, topic, moment),
+            Some(Repeated::No) => more_partitions(image, policy, topic, moment),
         };
         outcomes.push((topic.name.clone(), outcome.map(|made| records.extend(made))));
     }
@@ -107,12 +108,15 @@ pub(super) fn create(image: &Image, topics: &[MorePartitions], moment: Moment<'_
 
 fn more_partitions(
     image: &Image,
+    policy: &Policy<'_>,
     wanted: &MorePartitions,
     moment: Moment<'_>,
 ) -> Result<Vec<MetadataRecord<'static>>, Refusal> {
     let topic = image.topic(&wanted.name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let (first, additional) = check_count(topic, wanted)?;
     check_dispensable(image, &wanted.name)?;
+    let grown = Shape { partitions: wanted.count.try_into().ok(), ..Shape::default() };
+    policy.check_change(image, &wanted.name, &Shape::default(), &grown)?;
     let epoch = mirrors::grow(image, &wanted.name, wanted.count)?;
     moment.charge(usize::try_from(additional).unwrap_or(usize::MAX))?;
     let replicas = topic.partitions.values().next().map_or(1, |partition| partition.replicas.as_slice().len());

@@ -10,6 +10,7 @@ use ottla_wire::ids::BrokerId;
 
 use super::names::{Collisions, METADATA_TOPIC, check_dispensable};
 use super::partitions::placement::Placer;
+use super::policy::{Policy, Shape};
 use super::{
     Answer, Controller, CreatedTopic, Decision, DeletedTopic, Moment, NewTopic, RECORDS_PER_COMMAND_MAX, Refusal,
     Repeated, Repeats, TopicChoice, mirrors, partitions,
@@ -27,12 +28,20 @@ pub(super) struct Creation<'a> {
     image: &'a Image,
     moment: Moment<'a>,
     placer: Placer<'a>,
+    policy: Policy<'a>,
     records: Vec<MetadataRecord<'static>>,
 }
 
 impl<'a> Creation<'a> {
     pub(super) fn new(controller: &'a Controller, image: &'a Image, moment: Moment<'a>) -> Creation<'a> {
-        Creation { controller, image, moment, placer: Placer::new(image, moment.chance), records: Vec::new() }
+        Creation {
+            controller,
+            image,
+            moment,
+            placer: Placer::new(image, moment.chance),
+            policy: controller.policy(image),
+            records: Vec::new(),
+        }
     }
 
     /// Decides about every topic; one that is refused keeps none of the others back.
@@ -78,6 +87,9 @@ impl<'a> Creation<'a> {
         let mut configs = self.check_configs(topic)?;
         let epoch = mirrors::create(self.image, &topic.name, &mut configs)?;
         let assignments = if topic.assignments.is_empty() { self.place(topic)? } else { self.manual(topic)? };
+        let replicas = assignments.first().map(Vec::len);
+        let shape = Shape { partitions: Some(assignments.len()), replicas, ..self.policy.shape(&configs) };
+        self.policy.check_creation(&topic.name, &configs, &shape)?;
         let id = self.draw_id();
         let mut records = vec![MetadataRecord::Topic(TopicRecord { name: topic.name.clone().into(), topic_id: id })];
         records.extend(config_records(&topic.name, &configs));
@@ -215,7 +227,12 @@ fn config_records<'a>(topic: &'a str, configs: &'a Configs) -> impl Iterator<Ite
 }
 
 /// Decides which topics are deleted. Refused choices keep none of the others back.
-pub(super) fn delete(image: &Image, choices: &[TopicChoice], moment: Moment<'_>) -> Result<Decision, Refusal> {
+pub(super) fn delete(
+    image: &Image,
+    policy: &Policy<'_>,
+    choices: &[TopicChoice],
+    moment: Moment<'_>,
+) -> Result<Decision, Refusal> {
     let mut outcomes = Vec::new();
     let mut chosen: BTreeSet<Uuid> = BTreeSet::new();
     let mut repeats = Repeats::of(choices.iter());
@@ -226,7 +243,7 @@ pub(super) fn delete(image: &Image, choices: &[TopicChoice], moment: Moment<'_>)
                 let what = if choice.name.is_some() { "name" } else { "id" };
                 Err(Refusal::new(ErrorCode::INVALID_REQUEST, format!("Duplicate topic {what}.")))
             }
-            Some(Repeated::No) => find(image, choice),
+            Some(Repeated::No) => find(image, policy, choice),
         };
         let (name, id, outcome) = match outcome {
             Ok((name, id)) if chosen.contains(&id) => (Some(name), id, Err(already_supplied())),
@@ -250,7 +267,7 @@ fn already_supplied() -> Refusal {
     Refusal::new(ErrorCode::INVALID_REQUEST, text)
 }
 
-fn find(image: &Image, choice: &TopicChoice) -> Result<(String, Uuid), Refusal> {
+fn find(image: &Image, policy: &Policy<'_>, choice: &TopicChoice) -> Result<(String, Uuid), Refusal> {
     let refused = |text: &str| Err(Refusal::new(ErrorCode::INVALID_REQUEST, text));
     let topic = match &choice.name {
         None if choice.id.is_zero() => return refused("Neither topic name nor id were specified."),
@@ -259,6 +276,6 @@ fn find(image: &Image, choice: &TopicChoice) -> Result<(String, Uuid), Refusal> 
         None => image.topic_by_id(&choice.id).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?,
     };
     check_dispensable(image, &topic.name)?;
-    super::protection::check_deletion(image, &topic.name)?;
+    policy.check_deletion(image, &topic.name)?;
     Ok((topic.name.to_string(), topic.id))
 }

@@ -6,6 +6,7 @@ pub mod lake;
 mod logs;
 mod network;
 mod observation;
+pub mod rules;
 mod security;
 mod shares;
 mod tiered;
@@ -22,6 +23,7 @@ const TABLES: &[&[Setting]] = &[
     cluster::ROWS,
     network::ROWS,
     topics::ROWS,
+    rules::ROWS,
     logs::ROWS,
     groups::ROWS,
     shares::ROWS,

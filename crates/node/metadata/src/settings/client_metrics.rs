@@ -1,7 +1,9 @@
-//! Settings of subscriptions to the metrics of clients (KIP-714). They are stored and checked; clients are not asked yet.
+//! Settings of subscriptions to the metrics of clients (KIP-714).
 
 use ottla_host::setting::{Kind, Setting, Value};
+use ottla_java::pattern::Pattern;
 use ottla_wire::error::ErrorCode;
+use std::collections::BTreeMap;
 
 use super::describe::{Configs, Described, Source, Synonym};
 
@@ -22,6 +24,24 @@ const SELECTORS: [&str; 6] = [
     "client_source_address",
     "client_source_port",
 ];
+
+/// The default of `interval.ms`. As in Kafka, no client gets a longer one.
+pub const INTERVAL_MS: i32 = 300_000;
+
+/// The metrics that some clients are asked for.
+pub struct Subscription {
+    /// Prefixes of their names, or `*`.
+    pub metrics: Vec<String>,
+    /// `interval.ms`.
+    pub interval_ms: i32,
+    conditions: Vec<Condition>,
+}
+
+/// One item of `match`.
+struct Condition {
+    selector: &'static str,
+    pattern: Pattern,
+}
 
 /// The setting of this name.
 #[must_use]
@@ -52,7 +72,7 @@ pub fn check(name: &str, configs: &Configs) -> Result<(), (ErrorCode, String)> {
                 ));
             }
             Value::List(patterns) if name == "match" => {
-                if let Some(wrong) = patterns.iter().find(|pattern| !is_pattern(pattern)) {
+                if let Some(wrong) = patterns.iter().find(|pattern| Condition::parse(pattern).is_none()) {
                     return Err((ErrorCode::INVALID_CONFIG, format!("Illegal client matching pattern: {wrong}")));
                 }
             }
@@ -62,21 +82,41 @@ pub fn check(name: &str, configs: &Configs) -> Result<(), (ErrorCode, String)> {
     Ok(())
 }
 
-/// Whether it names a selector and a pattern whose brackets are closed.
-fn is_pattern(text: &str) -> bool {
-    let Some((selector, pattern)) = text.split_once('=') else { return false };
-    let mut open = Vec::new();
-    let mut letters = pattern.trim().chars();
-    while let Some(letter) = letters.next() {
-        match letter {
-            '\\' if letters.next().is_none() => return false,
-            '[' | '(' if open.last() != Some(&'[') => open.push(letter),
-            ']' if open.last() == Some(&'[') => drop(open.pop()),
-            ')' if open.last() != Some(&'[') && open.pop().is_none() => return false,
-            _ => {}
-        }
+impl Condition {
+    fn parse(text: &str) -> Option<Condition> {
+        let (selector, pattern) =
+            text.split_once('=').filter(|(_, pattern)| !pattern.is_empty() && !pattern.contains('='))?;
+        let selector = SELECTORS.into_iter().find(|known| *known == selector.trim())?;
+        Some(Condition { selector, pattern: Pattern::new(pattern.trim()).ok()? })
     }
-    SELECTORS.contains(&selector.trim()) && open.is_empty() && !pattern.is_empty() && !pattern.contains('=')
+}
+
+impl Subscription {
+    /// Reads stored settings. Returns None if they cannot be used.
+    #[must_use]
+    pub fn read(configs: &Configs) -> Option<Subscription> {
+        let list = |name: &str| {
+            configs
+                .get(name)
+                .into_iter()
+                .flat_map(|text| text.split(','))
+                .map(str::trim)
+                .filter(|item| !item.is_empty())
+        };
+        Some(Subscription {
+            metrics: list("metrics").map(str::to_owned).collect(),
+            interval_ms: configs.get("interval.ms").map_or(Ok(INTERVAL_MS), |text| text.trim().parse()).ok()?,
+            conditions: list("match").map(Condition::parse).collect::<Option<_>>()?,
+        })
+    }
+
+    /// Returns whether it selects a client with these values of the selectors.
+    #[must_use]
+    pub fn selects(&self, client: &BTreeMap<&str, String>) -> bool {
+        self.conditions.iter().all(|Condition { selector, pattern }| {
+            client.get(selector).is_some_and(|text| pattern.matches(text) == Ok(true))
+        })
+    }
 }
 
 /// The settings of a subscription as DescribeConfigs shows them.

@@ -242,6 +242,10 @@ impl BrokerConfig {
         let conceal = |text: &String| provided::conceal(text, texts, provided);
         let built = build::build(&given, &plugins, warnings).and_then(|mut config| {
             config.check_cordoned()?;
+            broker::rules::check(texts)?;
+            let unread =
+                given.keys().filter(|name| !config.roles.controller && name.starts_with(broker::rules::PREFIX));
+            config.warnings.extend(unread.map(|name| format!("{name} has an effect only in the file of a controller")));
             config.warnings.extend(protections::check_prefixes(&config)?);
             Ok(config)
         });

@@ -115,7 +115,7 @@ impl Layers<'_> {
     }
 
     /// The text that holds for a broker setting, None when nobody gives one.
-    pub(super) fn broker_value(&self, name: &str) -> Option<String> {
+    pub(crate) fn broker_value(&self, name: &str) -> Option<String> {
         self.broker_text(name).map(str::to_owned).or_else(|| own_default(broker::find(name)?))
     }
 

@@ -101,6 +101,9 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
             behind_listener(name).is_some_and(|base| OF_LISTENERS.contains(&base)) && name.contains(char::is_uppercase)
         },
     )?;
+    refuse("Rules hold for the whole cluster, so set these without a broker id", &|name| {
+        !is_cluster && name.starts_with(broker::rules::PREFIX)
+    })?;
     for (name, text) in changed {
         let base = behind_listener(name).unwrap_or(name);
         protections::check(base, name, text).map_err(|fault| Fault(fault.to_string()))?;

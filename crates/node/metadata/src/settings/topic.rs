@@ -33,6 +33,11 @@ pub struct TopicSetting {
 /// The setting that keeps a topic and its records from being deleted.
 pub const DELETE_PROTECTION: &str = "ottla.delete.protection";
 
+const BY_TOPIC: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
+pub(super) const BY_RECORD: &str = "io.confluent.kafka.serializers.subject.RecordNameStrategy";
+pub(super) const BY_BOTH: &str = "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy";
+const STRATEGIES: Valid = Valid::OneOf(&[BY_TOPIC, BY_RECORD, BY_BOTH]);
+
 /// Returns whether a topic with these overrides has [`DELETE_PROTECTION`].
 #[must_use]
 pub fn is_protected(overrides: &BTreeMap<String, String>) -> bool {
@@ -41,8 +46,9 @@ pub fn is_protected(overrides: &BTreeMap<String, String>) -> bool {
 
 /// Returns the rows that DescribeConfigs shows. A topic without a setting of ours looks as it does in Kafka.
 pub fn described(overrides: Option<&BTreeMap<String, String>>) -> impl Iterator<Item = &'static TopicSetting> {
-    let is_given = overrides.is_some_and(|own| own.contains_key(DELETE_PROTECTION));
-    ROWS.iter().filter(move |row| !row.setting.internal && (is_given || row.setting.name != DELETE_PROTECTION))
+    let is_added = |name: &str| name == DELETE_PROTECTION || name.starts_with("confluent.");
+    let is_shown = move |name: &str| !is_added(name) || overrides.is_some_and(|own| own.contains_key(name));
+    ROWS.iter().filter(move |row| !row.setting.internal && is_shown(row.setting.name))
 }
 
 const fn row(travel: Travel, setting: Setting, synonyms: &'static [(&'static str, Conversion)]) -> TopicSetting {
@@ -90,5 +96,9 @@ pub const ROWS: &[TopicSetting] = &[
     row(Never, Setting::new("remote.log.delete.on.disable", Kind::Boolean, "false").doc("Allows `remote.storage.enable=false` on a tiered topic, which deletes its remote records."), &[]),
     row(IfSet, Setting::new("errors.deadletterqueue.group.enable", Kind::Boolean, "false").doc("Whether share groups may write their dead letters to this topic."), &[]),
     row(Travel::Additive, Setting::new(DELETE_PROTECTION, Kind::Boolean, "false").doc("Whether it is refused to delete the topic or its records, to shorten its retention, and to turn its compaction on."), &[]),
+    row(Travel::Additive, Setting::new("confluent.key.schema.validation", Kind::Boolean, "false").doc("Whether each key that is not null must name a schema that is registered under its subject."), &[]),
+    row(Travel::Additive, Setting::new("confluent.key.subject.name.strategy", Kind::String, BY_TOPIC).valid(STRATEGIES).doc("Class that names the subject for confluent.key.schema.validation."), &[]),
+    row(Travel::Additive, Setting::new("confluent.value.schema.validation", Kind::Boolean, "false").doc("Whether each value that is not null must name a schema that is registered under its subject."), &[]),
+    row(Travel::Additive, Setting::new("confluent.value.subject.name.strategy", Kind::String, BY_TOPIC).valid(STRATEGIES).doc("Class that names the subject for confluent.value.schema.validation."), &[]),
     row(Never, Setting::new("internal.segment.bytes", Kind::Int, "").null().internal().without_effect("it serves Kafka's own tests"), &[]),
 ];

@@ -26,6 +26,26 @@ pub enum TimestampType {
     LogAppendTime,
 }
 
+/// How the subject of a key or a value is named.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum SubjectStrategy {
+    /// `TopicNameStrategy`.
+    Topic,
+    /// `RecordNameStrategy`.
+    Record,
+    /// `TopicRecordNameStrategy`.
+    TopicAndRecord,
+}
+
+/// The parts of a record that must name a schema of their subject.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SchemaValidation {
+    /// None without `confluent.key.schema.validation`.
+    pub key: Option<SubjectStrategy>,
+    /// None without `confluent.value.schema.validation`.
+    pub value: Option<SubjectStrategy>,
+}
+
 /// What a topic's log is run by. Names and units are Kafka's topic settings.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TopicConfig {
@@ -83,6 +103,8 @@ pub struct TopicConfig {
     pub timestamp_after_max_ms: i64,
     /// None without `remote.storage.enable`.
     pub tiering: Option<TopicTiering>,
+    /// None if neither keys nor values are checked.
+    pub schema_validation: Option<SchemaValidation>,
 }
 
 impl Default for TopicConfig {
@@ -136,7 +158,13 @@ impl TopicConfig {
             timestamp_before_max_ms: read.long("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: read.long("message.timestamp.after.max.ms"),
             tiering,
+            schema_validation: read.schema_validation(),
         }
+    }
+
+    /// Returns `retention`, in milliseconds or bytes, or `i64::MAX` if it deletes nothing.
+    pub(crate) fn limit(&self, retention: i64) -> i64 {
+        if self.delete && retention >= 0 { retention } else { i64::MAX }
     }
 }
 
@@ -205,6 +233,18 @@ impl Reader<'_> {
             "snappy" => Some(Compression::of(Codec::Snappy)),
             _ => None,
         }
+    }
+
+    fn schema_validation(&self) -> Option<SchemaValidation> {
+        let strategy = |name| match self.value(name).to_string().as_str() {
+            topic::BY_RECORD => SubjectStrategy::Record,
+            topic::BY_BOTH => SubjectStrategy::TopicAndRecord,
+            _ => SubjectStrategy::Topic,
+        };
+        let key = self.flag("confluent.key.schema.validation").then(|| strategy("confluent.key.subject.name.strategy"));
+        let value =
+            self.flag("confluent.value.schema.validation").then(|| strategy("confluent.value.subject.name.strategy"));
+        key.or(value).map(|_| SchemaValidation { key, value })
     }
 
     fn list(&self, name: &'static str) -> Vec<String> {

@@ -17,6 +17,10 @@ pub struct Condition {
     pub refused_renewal: Option<String>,
     /// The number of requests that wait for memory.
     pub memory_waits: usize,
+    /// Why it cannot check new schemas, although one of its topics demands that.
+    pub schema_check: Option<String>,
+    /// Why the subscribed metrics of its clients reach no collector.
+    pub telemetry: Option<String>,
     /// The logs that it has set aside.
     pub strays: Option<Strays>,
     /// The partition, the target and the error of a move between its log directories.
@@ -56,6 +60,8 @@ impl Condition {
             removal: after("removed ").and_then(removal),
             refused_renewal: after("refused-renewal ").map(str::to_owned),
             memory_waits: after("memory-waits ").and_then(|count| count.parse().ok()).unwrap_or(0),
+            schema_check: after("schema-check ").map(str::to_owned),
+            telemetry: after("telemetry ").map(str::to_owned),
             strays: after("strays ").and_then(strays),
             failed_move: after("failed-move ").map(str::to_owned),
             tier: text.lines().filter_map(|line| line.strip_prefix("tier ")).map(str::to_owned).collect(),

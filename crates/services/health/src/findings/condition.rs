@@ -67,6 +67,34 @@ pub(super) fn renewals(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
+pub(super) fn schema_checks(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(reason) = &broker.condition.schema_check else { continue };
+        let sentence = format!("Broker {} cannot check schemas", broker.id);
+        let evidence =
+            format!("Topics with schema validation take only the schemas that it has seen before, because {reason}.");
+        let command = "ottla topics --describe --topics-with-overrides";
+        let finding = Finding::new(Kind::SchemaCheckStopped, Severity::Critical, &sentence, &evidence, command);
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}
+
+pub(super) fn telemetry(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(reason) = &broker.condition.telemetry else { continue };
+        let sentence = format!("Broker {} does not pass on the metrics of clients", broker.id);
+        let evidence = format!("A subscription asks for them, but {reason}. Correct that, or delete the subscription.");
+        let finding = Finding::new(
+            Kind::TelemetryLost,
+            Severity::Warning,
+            &sentence,
+            &evidence,
+            "ottla client-metrics --describe",
+        );
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}
+
 pub(super) fn memory(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in facts.brokers.iter().filter(|broker| broker.condition.memory_waits > 0) {
         let sentence =

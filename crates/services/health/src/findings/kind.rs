@@ -95,6 +95,10 @@ kinds! {
     ConnectUnknown = "connect-unknown",
     /// The schema registry does not respond.
     RegistrySilent = "registry-silent",
+    /// A broker cannot check the schemas of records.
+    SchemaCheckStopped = "schema-check-stopped",
+    /// The subscribed metrics of clients reach no collector.
+    TelemetryLost = "telemetry-lost",
     /// Connect bypasses the ACLs.
     ConnectWithoutLogin = "connect-without-login",
     /// The schema registry bypasses the ACLs.

@@ -9,6 +9,7 @@ mod schemas;
 mod settings;
 #[doc(hidden)]
 pub mod stored;
+mod subjects;
 
 pub use crate::frame::{FrameError, SchemaId, read_message_path, write_id, write_message_path};
 #[doc(hidden)]

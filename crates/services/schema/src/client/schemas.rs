@@ -24,8 +24,8 @@ const PART_BYTES: usize = 256;
 
 /// A client of Ottla's or Confluent's schema registry.
 pub struct RegistryClient {
-    connection: Connection,
-    settings: ClientSettings,
+    pub(super) connection: Connection,
+    pub(super) settings: ClientSettings,
 }
 
 /// The schema of the data that a program writes.

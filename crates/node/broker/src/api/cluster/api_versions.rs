@@ -91,7 +91,12 @@ fn is_client_name(name: &str) -> bool {
 }
 
 fn served(cx: &RequestContext, table: Table, kind: ListenerKind) -> ApiVersionsResponse<'static> {
-    let rows = table.iter().filter(|row| row.is_on(kind));
+    // As in Kafka, clients learn of telemetry only if their metrics can go somewhere.
+    let is_offered = |key| {
+        !matches!(key, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry)
+            || cx.partitions.clients.telemetry.has_collector()
+    };
+    let rows = table.iter().filter(|row| row.is_on(kind) && is_offered(row.key));
     let api_keys = rows.filter_map(|row| {
         let info = row.key.info();
         let own = VersionRange { min: info.advertised_min, max: info.versions.max };

@@ -5,6 +5,7 @@ use super::broker_loggers;
 use super::config_changes::Refused;
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
+use crate::clients::listing;
 use crate::tier::noted;
 use ottla_client::admin::Timings;
 use ottla_host::loggers::LogLevel;
@@ -90,6 +91,10 @@ fn describe(
                     configs.extend((is_named(Timings::KEY) && !name.is_empty()).then(|| timings(cx)));
                     configs
                         .extend(is_named(TOKENS).then(|| unlisted(TOKENS, noted::tokens(&cx.cluster.image()).text())));
+                    // The list can have megabytes, so a request gets it only once.
+                    if is_named(listing::KEY) && call.request.resources.len() == 1 {
+                        configs.extend(clients(cx, call));
+                    }
                     let tiered = cx.partitions.remote.as_ref().filter(|_| is_named(OUTLOOK));
                     configs.extend(tiered.map(|reader| unlisted(OUTLOOK, reader.tier.outlook())));
                     // Like Kafka's rates, it is listed only if it is set. Tools name it to learn that there are mirrors.
@@ -146,6 +151,12 @@ fn timings(cx: &RequestContext) -> Described {
     unlisted(Timings::KEY, description.to_string() + &condition)
 }
 
+fn clients(cx: &RequestContext, call: &Call<'_, DescribeConfigsRequest<'_>>) -> impl Iterator<Item = Described> {
+    let sees = |topic: &str| cx.access.shows(call.peer, Operation::Describe, Resource::Topic(topic));
+    let pieces = cx.partitions.clients.read(|roster| listing::describe(roster, cx.host.clock.monotonic(), sees));
+    pieces.into_iter().map(|piece| unlisted(listing::KEY, piece))
+}
+
 fn unlisted(name: &'static str, value: String) -> Described {
     Described {
         name: name.into(),
@@ -175,6 +186,8 @@ fn condition(cx: &RequestContext) -> String {
         );
     }
     lines.extend(cx.partitions.storage.moves().failure().map(|text| line("failed-move", &text)));
+    lines.extend(cx.partitions.schema_trouble().map(|text| line("schema-check", &text)));
+    lines.extend(cx.partitions.clients.telemetry.trouble(&cx.cluster.image()).map(|text| line("telemetry", &text)));
     let renewal = cx.access.tls_listeners().iter().find_map(|tls| tls.refused_renewal(&cx.host));
     let renewal = renewal.or_else(|| cx.cluster.control.outgoing().refused_renewal(&cx.host));
     lines.extend(renewal.map(|error| line("refused-renewal", &error.to_string())));
@@ -231,7 +244,10 @@ fn describe_broker(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Re
         Ok(id) if id == own => {
             // As in Kafka, the authorizer's default is listed if the file has it. A mirror compares it with its own.
             let is_given = |name: &str| name == "allow.everyone.if.no.acl.found" && cx.config.given.contains_key(name);
-            let settings = broker::all().filter(|setting| !setting.internal || is_given(setting.name));
+            // Kafka lacks Confluent's settings, so they are listed only if they are given.
+            let is_unused = |name: &str| name.starts_with("confluent.") && !cx.config.given.contains_key(name);
+            let settings = broker::all()
+                .filter(|setting| (!setting.internal || is_given(setting.name)) && !is_unused(setting.name));
             let changed = [layers.broker, layers.cluster].into_iter().flatten().flat_map(|configs| configs.keys());
             let foreign: BTreeSet<&String> =
                 changed.filter(|name| broker::find(name).is_none() && !name.starts_with(tier_notes::PREFIX)).collect();

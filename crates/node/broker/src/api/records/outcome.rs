@@ -10,6 +10,11 @@ pub(super) enum Rejected {
     Code(ErrorCode),
     Text(ErrorCode, Cow<'static, str>),
     Batch(BatchError),
+    /// These records of the batch are invalid for one reason.
+    Records {
+        indexes: Vec<i32>,
+        reason: String,
+    },
     Refused(AppendError),
 }
 

@@ -6,6 +6,7 @@
 
 mod detached;
 mod restore;
+mod schemas;
 mod waits;
 
 use crate::api::call::{Call, Outcome};
@@ -17,11 +18,13 @@ use crate::api::records;
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::open_transaction::{self, Opening};
 use crate::api::records::outcome::{self, Rejected};
+use crate::api::serving::schemas::{Claim, Claims};
 use crate::api::session::Stage;
 use crate::clients::Volume;
 use crate::partitions::{TopicReplicas, count};
 use crate::tier::Tier;
 use bytes::Bytes;
+use ottla_host::Monotonic;
 use ottla_messages::produce::{
     self, BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData, PartitionProduceResponse,
     ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse,
@@ -31,6 +34,7 @@ use ottla_metadata::quota::Limited;
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::{BatchError, BatchHeader, DoorRules, SharedBatch, ValidBatch};
 use ottla_wire::codec::Compression;
+use std::fmt::Display;
 use std::sync::Arc;
 use waits::{await_commits, await_flushes};
 
@@ -63,6 +67,8 @@ struct Request<'a> {
     response: ProduceResponse<'a>,
     batches: Vec<Batch>,
     openings: Vec<Opening>,
+    /// When the request first needed the schema registry.
+    asking_since: Option<Monotonic>,
 }
 
 /// Appends the batches, waits according to `acks`, and responds. There is no response for `acks=0`.
@@ -75,11 +81,12 @@ pub(crate) async fn handle<'a>(
     }
     let topics = call.request.topic_data.len();
     let response = ProduceResponse { responses: Vec::with_capacity(topics), ..ProduceResponse::default() };
-    let mut request = Request { response, batches: Vec::with_capacity(topics), openings: Vec::new() };
+    let mut request =
+        Request { response, batches: Vec::with_capacity(topics), openings: Vec::new(), asking_since: None };
     for topic in &call.request.topic_data {
         submit_topic(cx, &call, topic, &mut request).await;
     }
-    let Request { mut response, mut batches, openings } = request;
+    let Request { mut response, mut batches, openings, .. } = request;
     if openings.is_empty() {
         call.set_stage(Stage::Submitted);
     }
@@ -158,11 +165,20 @@ async fn submit_topic<'a>(
     let mut answers = Vec::with_capacity(topic.partition_data.len());
     for data in &topic.partition_data {
         let admitted = match &found {
-            Ok(found) => admit(cx, call, found, data),
+            Ok(found) => {
+                let mut checked = check(cx, call, found, data);
+                if let Some(unconfirmed) = checked.as_ref().ok().filter(|batch| !schemas::passes(cx, found, batch)) {
+                    let since = *request.asking_since.get_or_insert_with(|| cx.host.clock.monotonic());
+                    let confirmed = Box::pin(schemas::confirm(cx, found, unconfirmed, since)).await;
+                    checked = confirmed.and(checked);
+                }
+                count_batch(found, data, checked.as_ref().ok());
+                checked
+            }
             Err(code) => Err(Rejected::Code(*code)),
         };
         let rejected = match admitted {
-            Ok(Admitted { partition, batch, acks, volume }) => {
+            Ok(Admitted { partition, batch, acks, volume, .. }) => {
                 if batch.get().is_transactional() {
                     let (partition, batch, at) = (partition.clone(), batch.clone(), request.batches.len());
                     request.openings.push(Opening { partition, batch, acks, at });
@@ -183,21 +199,30 @@ async fn submit_topic<'a>(
             }
             Err(rejected) => Some(rejected),
         };
-        let mut answer = PartitionProduceResponse { index: data.index, ..PartitionProduceResponse::default() };
-        answer.base_offset = -1;
-        if let Some(rejected) = rejected {
-            reject(&mut answer, rejected);
-            if let Some(batch) = data.records.and_then(|records| BatchHeader::read(records.bytes()).ok()) {
-                cx.partitions.storage.note_refused(batch.producer_id());
-            }
-        }
-        answers.push(answer);
+        answers.push(first_answer(cx, data, rejected));
     }
     request.response.responses.push(TopicProduceResponse {
         name: topic.name.clone(),
         topic_id: topic.topic_id,
         partition_responses: answers,
     });
+}
+
+/// Returns the response for a partition as it stands before the append.
+fn first_answer(
+    cx: &RequestContext,
+    data: &PartitionProduceData<'_>,
+    rejected: Option<Rejected>,
+) -> PartitionProduceResponse<'static> {
+    let mut answer = PartitionProduceResponse { index: data.index, ..PartitionProduceResponse::default() };
+    answer.base_offset = -1;
+    if let Some(rejected) = rejected {
+        reject(&mut answer, rejected);
+        if let Some(batch) = data.records.and_then(|records| BatchHeader::read(records.bytes()).ok()) {
+            cx.partitions.storage.note_refused(batch.producer_id());
+        }
+    }
+    answer
 }
 
 /// Returns the tier if the topic is tiered.
@@ -228,23 +253,22 @@ struct Admitted<'t> {
     batch: SharedBatch,
     acks: RequiredAcks,
     volume: Volume,
+    /// The schemas that it names, if its topic checks them.
+    claims: Vec<Claim>,
 }
 
-/// Validates the batch for one partition, and counts it if it is rejected.
-fn admit<'t>(
-    cx: &RequestContext,
-    call: &Call<'_, ProduceRequest<'_>>,
-    topic: &'t TopicReplicas,
-    data: &PartitionProduceData<'_>,
-) -> Result<Admitted<'t>, Rejected> {
-    let checked = check(cx, call, topic, data);
-    if checked.is_err() {
+/// Counts a batch as taken or rejected.
+fn count_batch(topic: &TopicReplicas, data: &PartitionProduceData<'_>, admitted: Option<&Admitted<'_>>) {
+    if let Some(admitted) = admitted {
+        count(&topic.meters.records_in, admitted.volume.records_written);
+        count(&topic.meters.bytes_in, admitted.volume.bytes_written);
+    } else {
         count(&topic.meters.produce_failures, 1);
         count(&topic.meters.bytes_rejected, data.records.map_or(0, |records| records.len()) as u64);
     }
-    checked
 }
 
+/// Validates the batch for one partition.
 fn check<'t>(
     cx: &RequestContext,
     call: &Call<'_, ProduceRequest<'_>>,
@@ -258,7 +282,13 @@ fn check<'t>(
         return Err(Rejected::Text(ErrorCode::KAFKA_STORAGE_ERROR, why.into()));
     }
     let rules = topic.rules.for_version(call.version);
-    let batch = ValidBatch::check(records, &rules, cx.host.clock.wall().0).map_err(Rejected::Batch)?;
+    let now_ms = cx.host.clock.wall().0;
+    let mut claims = topic.rules.schema_validation.map(|validation| Claims::new(topic.id, validation));
+    let checked = match &mut claims {
+        None => ValidBatch::check(records, &rules, now_ms),
+        Some(claims) => ValidBatch::inspect(records, &rules, now_ms, |record| claims.add(&record)),
+    };
+    let batch = checked.map_err(Rejected::Batch)?;
     if batch.is_transactional() {
         check_transactional_id(cx, call).map_err(Rejected::Code)?;
     }
@@ -273,9 +303,13 @@ fn check<'t>(
     };
     let records_written = u64::from(batch.record_count().unsigned_abs());
     let volume = Volume { records_written, bytes_written: batch.size() as u64, bytes_read: 0 };
-    count(&topic.meters.records_in, volume.records_written);
-    count(&topic.meters.bytes_in, volume.bytes_written);
-    Ok(Admitted { partition, batch: shared, acks, volume })
+    Ok(Admitted {
+        partition,
+        batch: shared,
+        acks,
+        volume,
+        claims: claims.map(|claims| claims.found).unwrap_or_default(),
+    })
 }
 
 /// Checks that a transactional write has a transactional id that the caller is authorized for.
@@ -305,19 +339,23 @@ fn reject(answer: &mut PartitionProduceResponse<'_>, rejected: Rejected) {
             answer.error_code = outcome::append(error).code();
             answer.error_message = Some(error.to_string().into());
         }
+        Rejected::Records { indexes, reason } => {
+            answer.error_code = ErrorCode::INVALID_RECORD.code();
+            answer.record_errors = indexes.iter().map(|index| record_error(*index, &reason)).collect();
+            answer.error_message =
+                indexes.first().map(|first| format!("Record {first} of the batch is invalid: {reason}.").into());
+        }
         Rejected::Batch(error) => {
             answer.error_code = error.code().code();
-            answer.record_errors = error.faults().iter().map(record_error).collect();
+            answer.record_errors =
+                error.faults().iter().map(|fault| record_error(fault.index, &fault.reason)).collect();
             answer.error_message = Some(error.to_string().into());
         }
     }
 }
 
-fn record_error(fault: &ottla_wire::batch::RecordFault) -> BatchIndexAndErrorMessage<'static> {
-    BatchIndexAndErrorMessage {
-        batch_index: fault.index,
-        batch_index_error_message: Some(fault.reason.to_string().into()),
-    }
+fn record_error(index: i32, reason: &dyn Display) -> BatchIndexAndErrorMessage<'static> {
+    BatchIndexAndErrorMessage { batch_index: index, batch_index_error_message: Some(reason.to_string().into()) }
 }
 
 async fn await_appends(response: &mut ProduceResponse<'_>, batches: &mut [Batch]) {

@@ -1,6 +1,7 @@
 //! The partitions of this broker as requests use them, with the state that fetch and produce requests keep.
 
 mod meters;
+pub(crate) mod schemas;
 pub(crate) mod sessions;
 
 use crate::clients::Clients;
@@ -11,6 +12,7 @@ use meters::Meters;
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_wire::Uuid;
+use schemas::SchemaCheck;
 use sessions::Sessions;
 use std::sync::Arc;
 
@@ -23,6 +25,7 @@ pub(crate) struct Partitions {
     pub(crate) meters: Meters,
     /// Who writes and reads the partitions.
     pub(crate) clients: Arc<Clients>,
+    pub(crate) schemas: Arc<SchemaCheck>,
 }
 
 impl Partitions {
@@ -34,6 +37,7 @@ impl Partitions {
     ) -> Partitions {
         Partitions {
             clients: Arc::new(Clients::new(host.clone())),
+            schemas: Arc::new(SchemaCheck::new(host.clone())),
             storage,
             remote,
             sessions: Sessions::new(config.network.fetch_sessions_max),
@@ -49,6 +53,13 @@ impl Partitions {
     /// Returns a topic of which this broker has partitions.
     pub(crate) fn topic_by_id(&self, id: Uuid) -> Option<Arc<TopicReplicas>> {
         self.storage.registry().by_id(id)
+    }
+
+    /// Returns why new schemas cannot be checked, if a topic on this broker demands the check.
+    pub(crate) fn schema_trouble(&self) -> Option<String> {
+        let mut is_demanded = false;
+        self.storage.registry().each_topic(|topic| is_demanded |= topic.rules.schema_validation.is_some());
+        self.schemas.trouble().filter(|_| is_demanded)
     }
 
     /// Returns whether the broker is stopping, so that waiting requests must complete with the available data.

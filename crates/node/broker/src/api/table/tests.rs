@@ -46,6 +46,7 @@ fn expected(row: &Row, version: ApiVersion) -> Option<ErrorCode> {
     }
     Some(match row.key {
         ApiKey::ApiVersions | ApiKey::DescribeCluster | ApiKey::ListGroups | ApiKey::ListTransactions => return None,
+        ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry => return None,
         // These requests precede authorization.
         ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => return None,
         // Older versions have no place for a code: the list of directories is empty.

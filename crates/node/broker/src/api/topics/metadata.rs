@@ -173,7 +173,17 @@ async fn create(cx: &RequestContext, call: &Asking<'_>, missing: &[&str]) -> BTr
             Err(refusal) if refusal.code == ErrorCode::THROTTLING_QUOTA_EXCEEDED => {
                 refused.insert(name, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
             }
-            Err(refusal) => drop(refused.insert(name, refusal.code)),
+            Err(refusal) => {
+                // The response has no place for the name of the rule.
+                if refusal.code == ErrorCode::POLICY_VIOLATION && call.peer.is_first_warning() {
+                    tracing::warn!(
+                        topic = name,
+                        reason = refusal.message,
+                        "a topic that a client asks for is not created"
+                    );
+                }
+                refused.insert(name, refusal.code);
+            }
         }
     }
     refused

@@ -6,6 +6,7 @@ use ottla_wire::ids::{BrokerId, PartitionIndex};
 
 use super::change::{Rules, TopicRules, Wish};
 use super::check_manual;
+use crate::controller::policy::{Policy, Shape};
 use crate::controller::{Answer, Controller, Decision, Refusal, TopicOutcomes};
 use crate::image::{Image, Partition, Topic};
 
@@ -20,6 +21,7 @@ pub(in crate::controller) fn reassign(
     factor_may_change: bool,
 ) -> Decision {
     let rules = Rules::new(controller, image);
+    let policy = controller.policy(image);
     let mut records = Vec::new();
     let mut outcomes = Vec::<TopicOutcomes>::new();
     for (name, partitions) in topics {
@@ -33,7 +35,7 @@ pub(in crate::controller) fn reassign(
                     Some(partition) => {
                         let place = (&***topic, PartitionIndex(*index), partition);
                         match target {
-                            Some(target) => begin(image, rules, place, (target, factor_may_change)),
+                            Some(target) => begin(image, &policy, rules, place, (target, factor_may_change)),
                             None => cancel(rules, place),
                         }
                     }
@@ -55,20 +57,21 @@ type Place<'a> = (&'a Topic, PartitionIndex, &'a Partition);
 
 fn begin(
     image: &Image,
+    policy: &Policy<'_>,
     rules: &TopicRules<'_>,
-    (_, index, partition): Place<'_>,
+    (topic, index, partition): Place<'_>,
     (target, factor_may_change): (&[i32], bool),
 ) -> Result<Option<PartitionChangeRecord>, Refusal> {
     check_manual(image, target, None)?;
     let current = partition.replicas.numbers();
-    if !factor_may_change {
-        // Replicas on their way out do not count.
-        let count = current.iter().filter(|id| !partition.removing().contains(id)).count();
-        if count != target.len() {
-            let text = format!("The replication factor is changed from {count} to {}", target.len());
-            return Err(Refusal::new(ErrorCode::INVALID_REPLICATION_FACTOR, text));
-        }
+    // Replicas on their way out do not count.
+    let count = current.iter().filter(|id| !partition.removing().contains(id)).count();
+    if !factor_may_change && count != target.len() {
+        let text = format!("The replication factor is changed from {count} to {}", target.len());
+        return Err(Refusal::new(ErrorCode::INVALID_REPLICATION_FACTOR, text));
     }
+    let shape = |replicas| Shape { replicas: Some(replicas), ..Shape::default() };
+    policy.check_change(image, &topic.name, &shape(count), &shape(target.len()))?;
     let sorted_without = |all: &[i32], others: &[i32]| {
         let mut left: Vec<i32> = all.iter().copied().filter(|id| !others.contains(id)).collect();
         left.sort_unstable();

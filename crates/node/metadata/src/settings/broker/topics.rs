@@ -3,7 +3,7 @@
 use ottla_host::setting::{Kind, Setting, Valid};
 
 const NO_PURGATORY: &str = "waiting requests are dropped as they end";
-const NO_POLICIES: &str = "Java policies cannot be loaded; remove it";
+const NO_POLICIES: &str = "Java policies cannot be loaded; remove it, and limit names, replicas, partitions, retention and deletion by the settings ottla.rules.*";
 
 /// The rows, one a line.
 #[rustfmt::skip]

@@ -28,6 +28,8 @@ impl Step {
             | Kind::CompactionStopped
             | Kind::CertificateRefused
             | Kind::MemoryFull
+            | Kind::SchemaCheckStopped
+            | Kind::TelemetryLost
             | Kind::StrayLogs
             | Kind::DiskMoveFailed => own("See the broker"),
             Kind::QuorumIncomplete | Kind::ControllerWithoutVote => to("See the quorum", "/brokers"),

@@ -274,6 +274,10 @@ pub(super) fn about(key: ApiKey, version: ApiVersion, name: &'static str, id: Uu
             let deletions = vec![aus::ScramCredentialDeletion { name: name(), mechanism: 1 }];
             ask!(aus::AlterUserScramCredentialsRequest { deletions, ..Default::default() })
         }
+        ApiKey::GetTelemetrySubscriptions => {
+            ask!(ottla_messages::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest::default())
+        }
+        ApiKey::PushTelemetry => ask!(ottla_messages::push_telemetry::PushTelemetryRequest::default()),
         ApiKey::SaslHandshake => ask!(sh::SaslHandshakeRequest::default()),
         ApiKey::SaslAuthenticate => ask!(sa::SaslAuthenticateRequest::default()),
         ApiKey::DescribeQuorum => ask!(dq::DescribeQuorumRequest::default()),

@@ -2,7 +2,7 @@
 
 use ottla_wire::error::ErrorCode;
 
-use super::Refusal;
+use crate::controller::Refusal;
 use crate::image::Image;
 use crate::mirror::MirrorTopic;
 use crate::settings::describe::Configs;
@@ -18,15 +18,19 @@ pub(super) fn check_deletion(image: &Image, topic: &str) -> Result<(), Refusal> 
 }
 
 /// A mirror topic follows its source, where the change was checked.
-pub(super) fn check_change(layers: &Layers<'_>, topic: &str, before: &Configs, after: &Configs) -> Result<(), Refusal> {
+pub(in crate::controller) fn check_change(
+    layers: &Layers<'_>,
+    topic: &str,
+    before: &Configs,
+    after: &Configs,
+) -> Result<(), Refusal> {
     if !is_protected(before) || !is_protected(after) || MirrorTopic::of(before).is_some_and(|own| own.state.is_copy()) {
         return Ok(());
     }
     let [before, after] =
         [before, after].map(|own| TopicConfig::effective(&Layers { topic: Some(own), ..layers.clone() }));
-    let limit = |config: &TopicConfig, value: i64| if config.delete && value >= 0 { value } else { i64::MAX };
-    let keeps_less = limit(&after, after.retention_ms) < limit(&before, before.retention_ms)
-        || limit(&after, after.retention_bytes) < limit(&before, before.retention_bytes)
+    let keeps_less = after.limit(after.retention_ms) < before.limit(before.retention_ms)
+        || after.limit(after.retention_bytes) < before.limit(before.retention_bytes)
         || (after.compact && !before.compact);
     if keeps_less { Err(refusal(topic, "keep fewer of its records")) } else { Ok(()) }
 }

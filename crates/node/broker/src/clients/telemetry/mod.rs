@@ -1,0 +1,184 @@
+//! The metrics that clients send about themselves (KIP-714). Requests only add to a bounded queue, so a collector that is slow
+//! or down costs metrics and nothing else.
+
+mod instances;
+mod payload;
+#[cfg(test)]
+mod tests;
+
+use crate::timings::collector::Collector;
+use instances::{Demand, Instances};
+use ottla_host::metric::{Counter, Metric, Scrape, Unit};
+use ottla_host::{Host, Monotonic};
+use ottla_messages::push_telemetry::PushTelemetryRequest;
+use ottla_metadata::settings::client_metrics::Subscription;
+use ottla_metadata::settings::describe::Configs;
+use ottla_metadata::{ConfigResource, Image};
+use ottla_wire::codec::{CodecError, decompress};
+use ottla_wire::{ErrorCode, Uuid};
+use parking_lot::Mutex;
+use payload::Labels;
+use std::collections::VecDeque;
+use std::sync::{Arc, OnceLock, Weak};
+use tokio::sync::Notify;
+
+/// Bytes that may wait for the collector. The oldest metrics make room for newer ones.
+const QUEUE_BYTES_MAX: usize = 16 << 20;
+
+const REPORTS: Metric = Metric::counter(
+    "ottla_client_telemetry_total",
+    Unit::Count,
+    "Reports of clients that were sent, that failed at the collector, or that were dropped because too many waited",
+)
+.with_labels(&["outcome"]);
+
+/// Lock order: each lock is a leaf.
+#[derive(Default)]
+pub(crate) struct Telemetry {
+    collector: OnceLock<Collector>,
+    subscriptions: Mutex<Subscriptions>,
+    instances: Mutex<Instances>,
+    queue: Mutex<Queue>,
+    queued: Notify,
+    sent: Counter,
+    failed: Counter,
+    dropped: Counter,
+}
+
+#[derive(Default)]
+struct Subscriptions {
+    /// The image from which they were read.
+    image: Weak<Image>,
+    all: Arc<[Subscription]>,
+}
+
+#[derive(Default)]
+struct Queue {
+    exports: VecDeque<Vec<u8>>,
+    bytes: usize,
+}
+
+/// The instance of a client that sends a request.
+pub(crate) struct Reporter {
+    pub(crate) id: Uuid,
+    pub(crate) labels: Labels,
+}
+
+impl Telemetry {
+    pub(crate) fn send_to(&self, collector: Collector) {
+        self.collector.get_or_init(|| collector);
+    }
+
+    pub(crate) fn has_collector(&self) -> bool {
+        self.collector.get().is_some()
+    }
+
+    /// Returns what the client is asked for.
+    pub(crate) fn subscribe(&self, image: &Arc<Image>, client: &Reporter, now: Monotonic) -> Result<Demand, ErrorCode> {
+        let demand = Demand::of(&self.subscriptions(image), &client.labels);
+        self.instances.lock().get(client.id, &demand).ask(now)?;
+        Ok(demand)
+    }
+
+    /// Queues the metrics of a client, if it was asked for any. They may have `bytes_max`, also when they are decompressed.
+    pub(crate) fn push(
+        &self,
+        image: &Arc<Image>,
+        client: &Reporter,
+        request: &PushTelemetryRequest<'_>,
+        bytes_max: usize,
+        now: Monotonic,
+    ) -> Result<(), ErrorCode> {
+        if client.id.is_zero() {
+            return Err(ErrorCode::INVALID_REQUEST);
+        }
+        let demand = Demand::of(&self.subscriptions(image), &client.labels);
+        let codec = self.instances.lock().get(client.id, &demand).send(request, now)?;
+        if request.metrics.len() > bytes_max {
+            return Err(ErrorCode::TELEMETRY_TOO_LARGE);
+        }
+        if request.metrics.is_empty() || demand.metrics.is_empty() || !self.has_collector() {
+            return Ok(());
+        }
+        let mut metrics = Vec::new();
+        decompress(codec, &request.metrics, bytes_max, &mut metrics).map_err(|error| match error {
+            CodecError::TooLarge { .. } => ErrorCode::TELEMETRY_TOO_LARGE,
+            CodecError::Damaged(_) | CodecError::Level { .. } => ErrorCode::INVALID_RECORD,
+        })?;
+        let export = payload::labelled(&metrics, &client.labels)?;
+        if !export.is_empty() {
+            self.dropped.add(self.queue.lock().push(export));
+            self.queued.notify_one();
+        }
+        Ok(())
+    }
+
+    /// Exports for as long as the task runs. Each report goes by itself, so that a malformed one spoils no other.
+    pub(crate) async fn forward(self: Arc<Telemetry>, host: Host) {
+        let Some(collector) = self.collector.get() else { return };
+        loop {
+            let next = self.queue.lock().pop();
+            match next {
+                Some(export) => {
+                    let is_sent = collector.export(&host, export).await;
+                    if is_sent { &self.sent } else { &self.failed }.add(1);
+                }
+                None => self.queued.notified().await,
+            }
+        }
+    }
+
+    /// Returns why subscribed metrics do not reach a collector.
+    pub(crate) fn trouble(&self, image: &Arc<Image>) -> Option<String> {
+        let count = stored(image).count();
+        match self.collector.get() {
+            _ if count == 0 => None,
+            None => Some("it has no ottla.telemetry.endpoint".to_owned()),
+            Some(_) if self.subscriptions(image).len() < count => {
+                Some("the pattern of a subscription cannot be read".to_owned())
+            }
+            Some(collector) => collector.failure().map(|reason| format!("its collector fails: {reason}")),
+        }
+    }
+
+    pub(crate) fn collect(&self, scrape: &mut Scrape<'_>) {
+        if self.has_collector() {
+            for (outcome, counter) in [("sent", &self.sent), ("failed", &self.failed), ("dropped", &self.dropped)] {
+                scrape.put(&REPORTS, &[outcome], counter.get() as f64);
+            }
+        }
+    }
+
+    fn subscriptions(&self, image: &Arc<Image>) -> Arc<[Subscription]> {
+        let mut known = self.subscriptions.lock();
+        if known.image.as_ptr() != Arc::as_ptr(image) {
+            *known = Subscriptions {
+                image: Arc::downgrade(image),
+                all: stored(image).filter_map(Subscription::read).collect(),
+            };
+        }
+        known.all.clone()
+    }
+}
+
+impl Queue {
+    /// Returns how many exports have made room.
+    fn push(&mut self, export: Vec<u8>) -> u64 {
+        self.bytes += export.capacity();
+        self.exports.push_back(export);
+        let mut dropped = 0;
+        while self.bytes > QUEUE_BYTES_MAX && self.pop().is_some() {
+            dropped += 1;
+        }
+        dropped
+    }
+
+    fn pop(&mut self) -> Option<Vec<u8>> {
+        self.exports.pop_front().inspect(|export| self.bytes -= export.capacity())
+    }
+}
+
+fn stored(image: &Image) -> impl Iterator<Item = &Configs> {
+    let all = image.all_configs().filter(|(resource, _)| resource.kind == ConfigResource::CLIENT_METRICS);
+    all.map(|(_, configs)| configs)
+}
