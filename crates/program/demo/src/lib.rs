@@ -21,6 +21,7 @@ use ottla_registry::serde::use_registry;
 use std::pin::pin;
 use std::time::Duration;
 use stop::Stop;
+pub use topics::ORDERS;
 
 /// The pause before a part that has failed starts again.
 const RESTART_PAUSE: Duration = Duration::from_secs(5);
@@ -31,10 +32,16 @@ const STOP_MAX: Duration = Duration::from_secs(5);
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Runs the shop until `until` ends. It needs a tokio runtime, and blocks its thread while a schema is looked up.
+/// `beside` begins when the topics exist, and is dropped at the end.
 ///
 /// # Errors
 /// The shop's topics cannot be created, or a topic with one of their names is not the shop's.
-pub async fn run(brokers: &str, registry: &str, until: impl Future<Output = ()>) -> Result<(), Failure> {
+pub async fn run(
+    brokers: &str,
+    registry: &str,
+    beside: impl Future<Output = ()>,
+    until: impl Future<Output = ()>,
+) -> Result<(), Failure> {
     use_registry(registry, &[])?;
     let mut until = pin!(until);
     let client = tokio::select! {
@@ -55,6 +62,7 @@ pub async fn run(brokers: &str, registry: &str, until: impl Future<Output = ()>)
     let ended = tokio::select! {
         biased;
         () = until => Ok(()),
+        never = async { beside.await; std::future::pending().await } => never,
         _ = &mut parts => return Ok(()),
         failure = Box::pin(topics::until_replaced(&client)) => Err(failure),
     };

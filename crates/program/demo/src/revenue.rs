@@ -41,6 +41,7 @@ pub(crate) async fn run(brokers: &str, stop: &Stop) -> Result<(), Failure> {
     let directory = tempfile::Builder::new().prefix("ottla-demo-").tempdir()?;
     let streams = Streams::new(APPLICATION, topology()?)
         .bootstrap(brokers)
+        .set("client.id", APPLICATION)
         .set("state.dir", directory.path().display())
         .set("allow.auto.create.topics", false)
         .set("commit.interval.ms", 2000)

@@ -5,7 +5,8 @@ use ottla_client::admin::{Configs, Topics};
 use ottla_client::{Client, RequestError, Topic};
 use std::time::Duration;
 
-pub(crate) const ORDERS: &str = "shop.orders";
+/// The topic of the orders, whose values are Avro.
+pub const ORDERS: &str = "shop.orders";
 pub(crate) const REVENUE: &str = "shop.revenue";
 pub(crate) const EMAILS: &str = "shop.emails";
 pub(crate) const DEAD_LETTERS: &str = "dlq.shop.emails";

@@ -117,7 +117,11 @@ pub(super) fn topic(registry: &Embedded) -> &str {
 
 /// Returns where this process reaches the first listener that the settings name.
 pub(super) fn named_origin(registry: &Embedded) -> Option<Origin> {
-    let first = Origin::parse(registry.settings.get("listeners")?.split(',').next()?)?;
+    first_origin(registry.settings.get("listeners")?)
+}
+
+fn first_origin(listeners: &str) -> Option<Origin> {
+    let first = Origin::parse(listeners.split(',').next()?)?;
     (first.port != 0).then(|| reachable(first))
 }
 
@@ -141,6 +145,24 @@ pub(super) fn introduce(registry: Option<&Embedded>, prefix: &str, settings: &mu
     }
     for (name, value) in found {
         settings.entry(format!("{prefix}{name}")).or_insert(value);
+    }
+}
+
+/// Lets the broker check schemas against the registry of its process, which has `url`.
+pub(super) fn introduce_to_broker(registry: &Embedded, url: Option<String>, broker: &Broker) {
+    let mut settings = Settings::new();
+    introduce(Some(registry), "schema.registry.", &mut settings);
+    settings.extend(url.map(|url| ("schema.registry.url".to_owned(), url)));
+    if let Err(fault) = broker.set_own_registry(settings) {
+        tracing::warn!("topics with schema validation need confluent.schema.registry.url: {fault}");
+    }
+}
+
+/// Lets a further node of `--nodes` check schemas. `settings` are still those that all nodes have in common.
+pub(super) fn use_that_of_first_node(settings: &mut Settings) {
+    let listeners = settings.get(LISTENERS).map_or("http://127.0.0.1:8081", String::as_str);
+    if let Some(origin) = first_origin(listeners) {
+        settings.entry("confluent.schema.registry.url".to_owned()).or_insert_with(|| origin.to_string());
     }
 }
 

@@ -87,7 +87,7 @@ async fn serve_beside(
     // With `--nodes`, the demo runs in the process that has started the nodes.
     if start.beside.quick == Quick::Demo && start.data.is_some() {
         let brokers = registry::plain_address(config, broker).map(|address| address.to_string()).unwrap_or_default();
-        demo = Some(Demo::start(brokers, services.registry_url())?);
+        demo = Some(Demo::start(brokers, services.registry_url(), services.worker_url())?);
     }
     match &start.data {
         Some(data) => show_banner(node, start, data, formatted, &services.lines),

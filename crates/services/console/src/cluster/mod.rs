@@ -1,5 +1,6 @@
 //! A cluster as the console knows it: its clients, the survey, and each user's view of the facts.
 
+pub(crate) mod clients;
 pub(crate) mod history;
 #[cfg(test)]
 pub(crate) mod sample;
@@ -111,7 +112,7 @@ impl Cluster {
 
     /// Returns the facts that the login of `user` may see. None stands for the console's own login.
     pub(crate) async fn view(&self, user: Option<&Client>, seen: &Seen) -> Result<View, ViewError> {
-        let Latest { facts, begun, .. } = self.latest().await;
+        let Latest { facts, clients, begun, .. } = self.latest().await;
         let (facts, seen): (Arc<Facts>, _) = (facts.map_err(ViewError::Survey)?, user.map_or(&self.whole, |_| seen));
         if let Some(view) = seen.get(begun) {
             return Ok(view);
@@ -122,7 +123,7 @@ impl Cluster {
             }
             None => None,
         };
-        let view = View::new(&facts, names.as_ref(), &self.survey.past);
+        let view = View::new(&facts, clients, names.as_ref(), &self.survey.past);
         self.survey.views.keep(begun, &view, seen);
         Ok(view)
     }
@@ -135,18 +136,7 @@ impl Cluster {
             demand.looked = now;
             demand.changed
         };
-        self.task.get_or_init(|| {
-            let (host, config, options) = (self.host.clone(), self.config.clone(), &self.config.options);
-            let connect = Box::new(move || survey_config(&host, &config));
-            let run = self.survey.clone().run(
-                self.host.clone(),
-                connect,
-                self.config.clone(),
-                options.keeps_history && !options.is_read_only,
-            );
-            self.host.tasks.spawn("console survey", Box::pin(run))
-        });
-        self.survey.wake.notify_one();
+        self.wake_survey();
         let mut rounds = self.survey.latest.subscribe();
         let Latest { begun, due, .. } = rounds.borrow().clone();
         let (after, wait) = match begun {
@@ -161,6 +151,27 @@ impl Cluster {
             })
             .await;
         self.survey.latest.borrow().clone()
+    }
+
+    /// Surveys the cluster from now on, as if a person were looking all the time.
+    pub(crate) fn watch(&self) {
+        self.survey.demand.lock().is_constant = true;
+        self.wake_survey();
+    }
+
+    fn wake_survey(&self) {
+        self.task.get_or_init(|| {
+            let (host, config, options) = (self.host.clone(), self.config.clone(), &self.config.options);
+            let connect = Box::new(move || survey_config(&host, &config));
+            let run = self.survey.clone().run(
+                self.host.clone(),
+                connect,
+                self.config.clone(),
+                options.keeps_history && !options.is_read_only,
+            );
+            self.host.tasks.spawn("console survey", Box::pin(run))
+        });
+        self.survey.wake.notify_one();
     }
 
     /// Ends the survey and closes the connections.

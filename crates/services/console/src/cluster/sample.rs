@@ -1,6 +1,7 @@
 //! Views of facts from text, for tests and for the gallery.
 
 use super::View;
+use super::clients::{ClientFacts, ClientName, Clients, Rates, summed};
 use super::facts::{Change, Facts, Subject};
 use super::history::{self, History};
 pub(crate) use super::sample_facts::facts;
@@ -8,7 +9,7 @@ use ottla_host::WallClock;
 
 /// Returns the view of facts without a history.
 pub(crate) fn view_of(facts: Facts) -> View {
-    View::sample(facts, History::default())
+    View::sample(facts, None, History::default())
 }
 
 /// Returns the view of a shop in trouble, with an hour of history.
@@ -37,5 +38,28 @@ pub(crate) fn view() -> View {
         }
         past.record(WallClock(facts.at.0 - i64::from(back) * 10_000), values);
     }
-    View::sample(facts, past)
+    View::sample(facts, Some(clients()), past)
+}
+
+fn clients() -> Clients {
+    let writer = |id: &str, topic: &str, records: f64| {
+        let rates = Rates { records_written: Some(records), bytes_written: Some(records * 400.0), bytes_read: None };
+        let name = ClientName {
+            id: id.into(),
+            principal: "User:shop".into(),
+            software: "apache-kafka-java".into(),
+            version: "4.1.0".into(),
+        };
+        ClientFacts { name, connections: 3, address: "10.0.4.17".into(), rates, topics: [(topic.into(), rates)].into() }
+    };
+    let all = vec![
+        writer("checkout", "orders", 1000.0),
+        writer("checkout", "orders", 236.0),
+        writer("checkout", "payments", 366.0),
+        writer("checkout", "mail.outbox", 42.0),
+        writer("gateway", "clicks", 41_040.0),
+        writer("gateway", "audit", 105.0),
+        writer("inventory", "stock.levels", 1440.0),
+    ];
+    Clients { all: summed(all), unlisted: Vec::new() }
 }

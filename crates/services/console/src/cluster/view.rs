@@ -1,5 +1,6 @@
 //! The facts that one user may see. They are a reduced copy, so that no page or finding can reach another name.
 
+use super::clients::Clients;
 use super::facts::{Change, Condition, Facts, Gap, GroupFacts, Progress, Subject};
 use super::history::{PRODUCE, Window};
 use super::survey::Past;
@@ -39,6 +40,7 @@ pub(super) struct Views(Mutex<(Option<Monotonic>, Vec<View>)>);
 
 struct Shared {
     facts: Arc<Facts>,
+    clients: Option<Arc<Clients>>,
     describes_cluster: bool,
     past: Arc<Mutex<Past>>,
     findings: OnceLock<Vec<Finding>>,
@@ -70,9 +72,20 @@ impl Views {
 
 impl View {
     /// Returns the view of a user with these names. None stands for the login that has made the survey.
-    pub(super) fn new(facts: &Arc<Facts>, names: Option<&Names>, past: &Arc<Mutex<Past>>) -> View {
+    pub(super) fn new(
+        facts: &Arc<Facts>,
+        clients: Option<Arc<Clients>>,
+        names: Option<&Names>,
+        past: &Arc<Mutex<Past>>,
+    ) -> View {
         View(Arc::new(Shared {
             facts: names.map_or_else(|| facts.clone(), |names| Arc::new(reduce(facts, names))),
+            clients: match names {
+                None => clients,
+                Some(names) => clients
+                    .filter(|_| names.describes_configs)
+                    .map(|all| Arc::new(all.reduced(|topic| has(&names.topics, topic)))),
+            },
             describes_cluster: names.is_none_or(|names| names.describes_cluster),
             past: past.clone(),
             findings: OnceLock::new(),
@@ -81,8 +94,18 @@ impl View {
     }
 
     #[cfg(test)]
-    pub(super) fn sample(facts: Facts, own: super::history::History) -> View {
-        View::new(&Arc::new(facts), None, &Arc::new(Mutex::new(Past { own, is_kept: true, ..Past::default() })))
+    pub(super) fn sample(facts: Facts, clients: Option<Clients>, own: super::history::History) -> View {
+        View::new(
+            &Arc::new(facts),
+            clients.map(Arc::new),
+            None,
+            &Arc::new(Mutex::new(Past { own, is_kept: true, ..Past::default() })),
+        )
+    }
+
+    /// Returns None if no broker lists its clients, or if the user lacks the right DescribeConfigs on the cluster.
+    pub(crate) fn clients(&self) -> Option<&Clients> {
+        self.0.clients.as_deref()
     }
 
     /// Returns what needs a person, the worst first.
@@ -267,7 +290,14 @@ mod tests {
             sees_connectors: false,
             describes_configs: false,
         };
-        let view = View::new(&whole.0.facts, Some(&names), &whole.0.past);
+        let view = View::new(&whole.0.facts, whole.0.clients.clone(), Some(&names), &whole.0.past);
+        assert!(view.clients().is_none());
+        let operator = Names { describes_configs: true, ..names };
+        let clients = format!(
+            "{:?}",
+            View::new(&whole.0.facts, whole.0.clients.clone(), Some(&operator), &whole.0.past).clients()
+        );
+        assert!(clients.contains("audit") && !clients.contains("orders"));
         let all = format!("{:?} {:?}", *view, view.findings());
         assert!(all.contains("audit") && all.contains("billing"));
         let unchecked = "you may not describe; disks; the quorum; request times and certificates; connectors.";

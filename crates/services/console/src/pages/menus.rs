@@ -26,8 +26,10 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { label: "Now", path: "/", key: 'n' },
     Section { label: "Topics", path: "/topics", key: 't' },
     Section { label: "Groups", path: "/groups", key: 'g' },
+    Section { label: "Clients", path: "/clients", key: 'l' },
     Section { label: "Streams", path: "/streams", key: 's' },
     Section { label: "Connectors", path: "/connectors", key: 'c' },
+    Section { label: "Tables", path: "/tables", key: 'i' },
     Section { label: "Schemas", path: "/schemas", key: 'm' },
     Section { label: "Brokers", path: "/brokers", key: 'b' },
     Section { label: "Access", path: "/access", key: 'a' },
@@ -39,6 +41,7 @@ pub(crate) const SECTIONS: &[Section] = &[
 pub(crate) const TOPIC_TABS: &[Item] = &[
     Item { label: "Records", path: "/records", needs: Some(Operation::Read) },
     Item { label: "Partitions", path: "/partitions", needs: None },
+    Item { label: "Flow", path: "/flow", needs: None },
     Item { label: "Groups", path: "/groups", needs: None },
     Item { label: "Settings", path: "/settings", needs: Some(Operation::DescribeConfigs) },
     Item { label: "Schemas", path: "/schemas", needs: None },

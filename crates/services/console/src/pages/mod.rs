@@ -3,6 +3,7 @@
 mod backups;
 mod brokers;
 mod connectors;
+mod flows;
 #[cfg(test)]
 pub(crate) mod gallery;
 mod groups;
@@ -26,6 +27,7 @@ const ROUTES: &[&[Route]] = &[
     topics::ROUTES,
     records::ROUTES,
     groups::ROUTES,
+    flows::ROUTES,
     brokers::ROUTES,
     transactions::ROUTES,
     streams::ROUTES,
@@ -42,6 +44,7 @@ const SAMPLES: &[&[gallery::Sample]] = &[
     topics::SAMPLES,
     records::SAMPLES,
     groups::SAMPLES,
+    flows::SAMPLES,
     brokers::SAMPLES,
     transactions::SAMPLES,
     streams::SAMPLES,

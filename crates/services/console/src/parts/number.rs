@@ -128,6 +128,11 @@ pub(crate) fn second(at: WallClock) -> Time {
     Time { at, format: "%-d %b %H:%M:%S" }
 }
 
+/// Returns `02:57:17`.
+pub(crate) fn clock(at: WallClock) -> Time {
+    Time { at, format: "%H:%M:%S" }
+}
+
 /// Returns `02:57`.
 pub(crate) fn minute(at: WallClock) -> Time {
     Time { at, format: "%H:%M" }

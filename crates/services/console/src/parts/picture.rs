@@ -1,6 +1,6 @@
 //! SVG: the strip of a partition, small lines in tables, and plots with their axes. Each element has braces, without which `maud` leaves it open.
 
-use super::number::{Figure, bytes, count, latency_ms, minute, rate, span_ms};
+use super::number::{Figure, bytes, clock, count, latency_ms, minute, rate, span_ms};
 use maud::{Markup, html};
 use ottla_host::WallClock;
 use std::fmt::Write;
@@ -10,6 +10,8 @@ const EXACT_MAX: f32 = 512.0;
 /// The steps of an axis of ages up to a day, in seconds.
 const AGE_STEPS: [u32; 17] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200];
 const DAY_MS: f64 = 86_400_000.0;
+/// The axis of a shorter plot shows seconds.
+const SHORT_SPAN_MS: i64 = 300_000;
 
 /// What the values of a plot are.
 #[derive(Clone, Copy)]
@@ -109,9 +111,14 @@ pub(crate) fn spark(points: &[f32], tone: Tone) -> Markup {
 /// Renders a plot with its figure now and its axes. The script shows the text of the point under the pointer.
 pub(crate) fn plot(plot: &Plot<'_>) -> Markup {
     let Plot { title, value, points, step_ms, now, scale } = plot;
+    // A young plot spans the time that it has.
+    let first = points.iter().position(|point| !point.is_nan()).unwrap_or(0);
+    let drawn = if let [only] = points[first..] { &[only, only] } else { &points[first..] };
+    let points = &points[points.len().saturating_sub(drawn.len())..];
     let step = scale.step(top(points).into());
-    let (line, area) = paths(points, 2.0 * step as f32, (400.0, 100.0), 100.0);
+    let (line, area) = paths(drawn, 2.0 * step as f32, (400.0, 100.0), 100.0);
     let span = step_ms * points.len() as i64;
+    let time = if span < SHORT_SPAN_MS { clock } else { minute };
     let label = format!("{title}, last {}", span_ms(span));
     let texts: Vec<String> = points.iter().map(|point| text(*point, *scale)).collect();
     html! {
@@ -127,7 +134,7 @@ pub(crate) fn plot(plot: &Plot<'_>) -> Markup {
                     div.readout { div.cursor hidden {} output {} }
                     @if line.is_empty() { small { "No values in this time" } }
                 }
-                div.x-axis aria-hidden="true" { @for halves in [2, 1, 0] { (minute(WallClock(now.0 - (span - step_ms) * halves / 2))) } }
+                div.x-axis aria-hidden="true" { @for halves in [2, 1, 0] { (time(WallClock(now.0 - (span - step_ms) * halves / 2))) } }
             }
         }
     }
@@ -167,7 +174,7 @@ fn paths(points: &[f32], top: f32, corner: (f32, f32), height: f32) -> (String, 
 
 #[cfg(test)]
 mod tests {
-    use super::{Scale, text};
+    use super::{Figure, Plot, Scale, WallClock, text};
 
     #[test]
     fn axis_ends_at_a_round_value_above_all_points() {
@@ -181,6 +188,20 @@ mod tests {
         ] {
             assert_eq!(scale.figure(2.0 * scale.step(highest)).to_string(), top);
         }
+    }
+
+    #[test]
+    fn young_plot_begins_at_its_first_value() {
+        let points = &[f32::NAN, f32::NAN, 1.0, f32::NAN, 2.0];
+        let plot = Plot {
+            title: "Lag",
+            value: Figure::unknown(),
+            points,
+            step_ms: 10_000,
+            now: WallClock(0),
+            scale: Scale::Records,
+        };
+        assert!(super::plot(&plot).0.contains(r#"data-values="1||2""#));
     }
 
     #[test]

@@ -110,7 +110,7 @@ fn draw(node: &Node, (x, y): (usize, usize)) -> Markup {
 }
 
 /// Leaves out the middle, because generated names differ at their ends.
-fn shortened(label: &str) -> String {
+pub(crate) fn shortened(label: &str) -> String {
     let count = label.chars().count();
     if count <= LABEL_CHARS {
         return label.to_owned();

@@ -72,6 +72,11 @@ impl Console {
         Ok(Console { site, ports, open_origin })
     }
 
+    /// Begins to survey its clusters without a visit, so that the first page has plots.
+    pub fn watch(&self) {
+        self.site.clusters.iter().for_each(|cluster| cluster.watch());
+    }
+
     /// Returns the URL of the first listener with the port that it has got, or an empty text without a listener.
     #[must_use]
     pub fn url(&self) -> &str {

@@ -68,8 +68,8 @@ fn remedy(code: ErrorCode) -> &'static str {
         ErrorCode::INVALID_CONFIG
         | ErrorCode::INVALID_PARTITIONS
         | ErrorCode::INVALID_REPLICA_ASSIGNMENT
-        | ErrorCode::INVALID_REQUEST
-        | ErrorCode::POLICY_VIOLATION => "Correct the values, and try again.",
+        | ErrorCode::INVALID_REQUEST => "Correct the values, and try again.",
+        ErrorCode::POLICY_VIOLATION => "Keep within this rule, or ask an administrator to change it.",
         code if code.retriable() => "Try again in a moment.",
         _ => "The broker's log may have details.",
     }

@@ -54,6 +54,17 @@ async fn operator_reads_which_group_loses_records() {
 }
 
 #[tokio::test]
+async fn topic_has_its_writer_and_its_groups_as_neighbours() {
+    let site = Site::start().await;
+    shop(&site).await;
+    let flow = site.until("/topics/orders/flow", "User:ANONYMOUS").await;
+    for link in ["/clients?", "/groups/billing", "/groups/fast"] {
+        assert!(flow.text.contains(&format!("href=\"{link}")), "{link}: {}", flow.text);
+    }
+    assert!(site.get("/clients").await.words().contains("ottla-console User:ANONYMOUS"));
+}
+
+#[tokio::test]
 async fn requests_of_kafka_3_0_give_the_same_pages() {
     shows_the_shop(&Site::before(Broker::speaking("3.0").await, &[]).await).await;
 }

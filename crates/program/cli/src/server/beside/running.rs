@@ -77,6 +77,7 @@ impl<'a> Services<'a> {
         };
         if let Some(embedded) = &beside.registry {
             services.open_registry(embedded)?;
+            registry::introduce_to_broker(embedded, services.registry_url(), node.broker);
         }
         if let Some(embedded) = &beside.rest {
             services.open_proxy(embedded).await?;
@@ -102,6 +103,10 @@ impl<'a> Services<'a> {
             Some((part, _)) => Some(part.origin.to_string()),
             None => self.beside.registry.as_ref().and_then(registry::named_origin).map(|origin| origin.to_string()),
         }
+    }
+
+    pub(in crate::server) fn worker_url(&self) -> Option<String> {
+        self.worker.as_ref().map(|(part, _)| registry::reachable(part.origin.clone()).to_string())
     }
 
     pub(in crate::server) fn login_links(&self) -> Vec<String> {
@@ -248,6 +253,7 @@ impl<'a> Services<'a> {
             Err(failure) => Line::left_out("console", &failure),
         };
         self.lines.insert(0, line);
+        self.console.iter().filter(|_| self.beside.quick == Quick::Demo).for_each(Console::watch);
         Ok(())
     }
 

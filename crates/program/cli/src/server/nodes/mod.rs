@@ -128,9 +128,11 @@ impl Running<'_> {
     fn start_demo(&mut self, beside: &[String]) -> Result<(), Failure> {
         if self.arguments.demo {
             logging::start(self.arguments.log_format, "warn");
-            let rest = beside.iter().find_map(|line| line.trim().strip_prefix(banner::REGISTRY));
-            let registry = rest.map(str::trim).filter(|url| url.starts_with("http"));
-            self.demo = Some(Demo::start(brokers(&self.nodes), registry.map(str::to_owned))?);
+            let url = |server: &str| {
+                let rest = beside.iter().find_map(|line| line.trim().strip_prefix(server));
+                rest.map(str::trim).filter(|url| url.starts_with("http")).map(str::to_owned)
+            };
+            self.demo = Some(Demo::start(brokers(&self.nodes), url(banner::REGISTRY), url("Connect"))?);
         }
         Ok(())
     }

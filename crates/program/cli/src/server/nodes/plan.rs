@@ -165,6 +165,7 @@ impl Node {
         quick::add_kind(&mut settings, arguments);
         if self.id != 1 {
             crate::server::lake::leave_ports_to_first_node(&mut settings);
+            crate::server::registry::use_that_of_first_node(&mut settings);
         }
         // Only one process can have a port, so the servers beside the brokers run in the first node.
         settings.retain(|name, _| self.id == 1 || !configuration::BESIDE.iter().any(|prefix| name.starts_with(prefix)));

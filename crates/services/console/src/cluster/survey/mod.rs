@@ -4,6 +4,7 @@ mod connectors;
 mod kept;
 mod logins;
 
+use super::clients::Clients;
 use super::facts::{Facts, Gap, Subject};
 use super::history::{self, BEHIND, History, LAG, Series, Window};
 use super::view::Views;
@@ -38,6 +39,8 @@ pub(super) struct Survey {
 pub(super) struct Latest {
     /// An error only if no round has succeeded.
     pub(super) facts: Result<Arc<Facts>, String>,
+    /// None if no broker has listed its clients.
+    pub(super) clients: Option<Arc<Clients>>,
     /// When the round began. None before the first one has ended.
     pub(super) begun: Option<Monotonic>,
     /// When the next round begins if a person looks.
@@ -49,6 +52,8 @@ pub(super) struct Latest {
 pub(super) struct Demand {
     pub(super) looked: Monotonic,
     pub(super) changed: Monotonic,
+    /// Whether the rounds keep their pace while nobody looks.
+    pub(super) is_constant: bool,
 }
 
 /// The history of a cluster.
@@ -74,7 +79,7 @@ pub(super) type Connect = Box<dyn Fn() -> ottla_client::Config + Send + Sync>;
 impl Default for Latest {
     fn default() -> Latest {
         let facts = Err("The console still waits for the first responses of the brokers.".to_owned());
-        Latest { facts, begun: None, due: Monotonic::default() }
+        Latest { facts, clients: None, begun: None, due: Monotonic::default() }
     }
 }
 
@@ -107,7 +112,9 @@ impl Survey {
         loop {
             let begun = host.clock.monotonic();
             let mut result = Box::pin(connected_round(&host, &connect, &mut client, &mut memory)).await;
+            let mut clients = None;
             if let (Ok(facts), Some(client)) = (&mut result, &client) {
+                clients = Box::pin(Clients::read(&host, client, &facts.brokers)).await.map(Arc::new);
                 if config.services.connect.is_some() {
                     let connect =
                         Box::pin(connectors::read(&host, &client.admin(), &config, &memory.facts.connect)).await;
@@ -124,7 +131,7 @@ impl Survey {
             let facts = self.remember(&mut memory, result);
             let due = ended + pause(ended - begun, &memory.facts);
             self.views.begin(begun);
-            self.latest.send_replace(Latest { facts, begun: Some(begun), due });
+            self.latest.send_replace(Latest { facts, clients, begun: Some(begun), due });
             if let Some(client) = client.as_ref().filter(|_| keeps && is_good) {
                 Box::pin(kept.step(&host, client, &memory.facts, &self.past)).await;
             }
@@ -152,7 +159,7 @@ impl Survey {
     async fn wait(&self, host: &Host, begun: Monotonic, due: Monotonic, idle_due: Monotonic) {
         loop {
             let (demand, now) = (*self.demand.lock(), host.clock.monotonic());
-            let until = if now - demand.looked < LOOKING { due } else { idle_due };
+            let until = if demand.is_constant || now - demand.looked < LOOKING { due } else { idle_due };
             if demand.changed > begun || now >= until {
                 return;
             }

@@ -1,12 +1,12 @@
-//! *Now*: what needs a person, the traffic, the groups furthest behind, and recent changes.
+//! *Now*: what needs a person, the traffic and its flows, the groups furthest behind, and recent changes.
 
 use super::mirrors;
 use crate::cluster::facts::{Change, Gap, GroupFacts, Subject};
 use crate::cluster::history::{LAG, PRODUCE, READ, Traffic, WRITTEN};
 use crate::cluster::{Total, View};
-use crate::pages::groups;
 use crate::pages::sections::{cells, past};
 use crate::pages::topics::welcome;
+use crate::pages::{flows, groups};
 use crate::parts::number::{counted, exact, second};
 use crate::parts::picture::{Plot, Scale, plot};
 use crate::parts::text::visible;
@@ -47,6 +47,7 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
         @if shown == FINDINGS_SHOWN && findings.len() > shown { p.empty { a.link href=(place.with(&[("all", "true")])) { "Show more" } } }
         @for finding in &unchecked { p.quiet { (finding.evidence) } }
         section { (past::heading(place, "Cluster")) (plots(place, view)) }
+        (flows::section(place, view))
         (mirrors::section(place, &view.mirrors))
         section { (furthest_behind(place, view)) }
         section { (changes(place, view)) }

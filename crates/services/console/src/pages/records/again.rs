@@ -3,7 +3,7 @@
 //! The form names the records by their offsets, so exactly those are sent that the page has counted. The server copies
 //! their stored bytes. It prepares and checks all of them before it sends the first.
 
-use super::formats::Usual;
+use super::layout::{FieldColumns, Usual};
 use super::source::{self, READING, passing};
 use super::{content, letters, one};
 use crate::pages::heads::TopicHead;
@@ -65,7 +65,7 @@ pub(super) fn render(place: &PageAddress, head: &TopicHead, Chosen { hits, rest,
             }
             _ => {
                 h2 { "Send " (counted(hits.len(), "record")) " again " small { "oldest first" } }
-                @for hit in hits.iter().take(PREVIEWED) { div.record-line { (content::cells(hit, &marks, &usual)) } }
+                @for hit in hits.iter().take(PREVIEWED) { div.record-line { (content::cells(hit, &marks, &usual, &FieldColumns::default())) } }
                 @if hits.len() > PREVIEWED { p.quiet { "and " (exact((hits.len() - PREVIEWED) as i64)) " more" } }
                 (form(place, &head.name, hits, rest))
             }

@@ -1,6 +1,6 @@
 //! Renders keys, values and headers, in a line or in full.
 
-use super::formats::Usual;
+use super::layout::{FieldColumns, Usual};
 use super::source::{READING, passing};
 use crate::parts::number::{bytes, exact, time};
 use crate::parts::text::{lines, visible};
@@ -15,14 +15,14 @@ const BYTES_PER_ROW: usize = 16;
 const PAYLOAD: &str = "payload of a JsonConverter envelope";
 
 /// Renders the cells of a row: time, partition, offset, key, format and value.
-pub(super) fn cells(hit: &Hit, marks: &Marks, usual: &Usual<'_>) -> Markup {
+pub(super) fn cells(hit: &Hit, marks: &Marks, usual: &Usual<'_>, columns: &FieldColumns<'_>) -> Markup {
     html! {
         span.when { (when(hit)) }
         span.n { (hit.partition) }
         span.n { (exact(hit.offset)) }
         span.key { (line(&hit.key.body, marks)) }
         (usual.cell(hit))
-        span.mono { (line(&hit.value.body, marks)) }
+        (columns.cells(&hit.value.body, |body| line(body, marks)))
     }
 }
 

@@ -5,11 +5,11 @@
 
 use super::code::{self, Connection};
 use super::content;
-use super::formats::Usual;
+use super::layout::{COLUMNS, FieldColumns, Usual, WIDTHS, chooser};
 use super::source::{self, CHOOSING, READING, passing};
 use crate::pages::heads::TopicHead;
 use crate::parts::PageAddress;
-use crate::parts::form::{Field, choices};
+use crate::parts::form::{Field, choices, hidden};
 use crate::parts::number::{count, counted, exact};
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
@@ -25,6 +25,9 @@ const SLICE: Duration = Duration::from_secs(1);
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
 /// Bytes of a key or value in a row that is unfolded.
 const UNFOLDED_BYTES: usize = 2048;
+/// Up to these, keys and offsets leave a part of their columns to the values.
+const SHORT_KEY_BYTES: usize = 12;
+const SHORT_OFFSET_MAX: i64 = 900_000;
 const STARTS: [(&str, &str); 4] =
     [("newest", "newest first"), ("oldest", "oldest first"), ("time", "from a time"), ("offset", "from an offset")];
 const KEY_SCOPES: [(&str, &str); 3] =
@@ -122,6 +125,7 @@ pub(super) fn render(
             Ok(progress) => {
                 @if let Some(hit) = progress.found.hits.iter().find(is_written) { (code::same_step(connection, &head.name, hit)) }
                 @for hint in progress.query.hints() { p.warn role="note" { (visible(&hint)) } }
+                (chooser(place, &progress.found.hits))
                 (results(place, progress))
             }
             Err(problem) => p.problem.bad role="alert" { (visible(&problem.text)) },
@@ -142,6 +146,7 @@ fn form(place: &PageAddress) -> Markup {
                 input name="key" value=(given("key")) placeholder="Whole key" aria-label="Key" spellcheck="false";
                 input type="search" name="filter" value=(given("filter")) placeholder="Any text, or value.amount > 900" aria-label="Filter" spellcheck="false";
                 @if given("remote") == "true" { label { input type="checkbox" name="remote" value="true" checked; " With tiered storage" } }
+                @if !given(COLUMNS).is_empty() { (hidden(COLUMNS, given(COLUMNS))) }
                 button.go { "Find" }
                 button.scripted name="follow" value="true" { "Follow" }
             }
@@ -162,21 +167,36 @@ fn form(place: &PageAddress) -> Markup {
 fn results(place: &PageAddress, progress: &Progress) -> Markup {
     let marks = Marks::of(&progress.query.filter);
     let usual = Usual::of(&progress.query.topic, &progress.found.hits, place.parameter("usual"));
+    let hits = &progress.found.hits;
+    let columns = FieldColumns::of(place, hits);
+    let are_all = |is_short: fn(&Hit) -> bool| !hits.is_empty() && hits.iter().all(is_short);
     html! {
         div #progress .bar data-status { @if is_following(place) { (following(place, progress)) } @else { (status(place, progress)) } }
         div #remarks data-status[!progress.found.remarks.is_empty()] { @for remark in &progress.found.remarks { p.warn { (visible(remark)) } } }
-        div.record-heads aria-hidden="true" { span.when { "Time" } span.n { "Partition" } span.n { "Offset" } span { "Key" } span { "Format" } span.value { "Value" } }
-        div #hits data-more=[more(place, progress, usual.value)] data-at=[is_following(place).then_some("start")] {
-            @for hit in &progress.found.hits { (row(place, &progress.query.topic, hit, &marks, &usual)) }
+        div.short-keys[are_all(|hit| hit.key.body.line().len() <= SHORT_KEY_BYTES)].short-offsets[are_all(|hit| hit.offset < SHORT_OFFSET_MAX)] {
+            div.record-heads aria-hidden="true" { span.when { "Time" } span.n { "Partition" } span.n { "Offset" } span { "Key" } span { "Format" } (columns.heads()) }
+            div #hits data-more=[more(place, progress, usual.value, &columns.widths())] data-at=[is_following(place).then_some("start")] {
+                @for hit in hits { (row(place, &progress.query.topic, hit, &marks, &content::cells(hit, &marks, &usual, &columns))) }
+            }
         }
         div #further .bar data-status { @if !is_following(place) { (further(place, progress)) } }
     }
 }
 
 /// Returns the URL that the script fetches next.
-fn more(place: &PageAddress, Progress { found, searched, hits, spent, .. }: &Progress, usual: &str) -> Option<String> {
+fn more(
+    place: &PageAddress,
+    Progress { found, searched, hits, spent, .. }: &Progress,
+    usual: &str,
+    widths: &str,
+) -> Option<String> {
     if is_following(place) {
-        return Some(place.with(&[("since", &found.ends.to_string()), ("found", &hits.to_string()), ("usual", usual)]));
+        return Some(place.with(&[
+            ("since", &found.ends.to_string()),
+            ("found", &hits.to_string()),
+            ("usual", usual),
+            (WIDTHS, widths),
+        ]));
     }
     let goes_on = !found.rest.is_empty() && *hits < Limits::PAGE.hits && *spent < Limits::PAGE.time;
     let [rest, searched, hits, spent] =
@@ -187,6 +207,7 @@ fn more(place: &PageAddress, Progress { found, searched, hits, spent, .. }: &Pro
         ("found", &hits),
         ("spent", &spent),
         ("usual", usual),
+        (WIDTHS, widths),
         ("wait", ""),
         ("skipped", if skips_remote(place, found) { "true" } else { "" }),
     ];
@@ -261,13 +282,13 @@ fn further(place: &PageAddress, Progress { found, searched, .. }: &Progress) -> 
     }
 }
 
-fn row(place: &PageAddress, name: &str, hit: &Hit, marks: &Marks, usual: &Usual<'_>) -> Markup {
+fn row(place: &PageAddress, name: &str, hit: &Hit, marks: &Marks, cells: &Markup) -> Markup {
     let Hit { partition, offset, .. } = hit;
     let topic = place.topic(name);
     let link = |path: String| passing(place, path, &READING);
     html! {
         details.record {
-            summary { (content::cells(hit, marks, usual)) }
+            summary { (cells) }
             (content::parts(place, name, &content::without_envelopes(hit), marks, UNFOLDED_BYTES))
             div.bar {
                 @if place.may_change { a.button href=(link(format!("{topic}/send-again?partition={partition}&offset={offset}"))) { "Send again…" } }

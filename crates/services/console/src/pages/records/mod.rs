@@ -4,7 +4,7 @@ mod again;
 mod code;
 mod content;
 mod download;
-mod formats;
+mod layout;
 mod letters;
 mod list;
 mod one;

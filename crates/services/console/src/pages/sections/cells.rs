@@ -22,9 +22,8 @@ pub(crate) fn findings(place: &PageAddress, facts: &Facts, findings: &[&Finding]
             @for finding in findings {
                 @let step = Step::of(facts, finding);
                 @let path = &step.path;
-                @let is_bad = finding.severity == Severity::Critical || finding.kind == Kind::ClusterUnreachable;
                 @let cause = finding.subject().as_ref().map_or_else(|| place.link(path), |subject| link(place, subject));
-                li class=((if is_bad { Tone::Bad } else { Tone::Warn }).class()) {
+                li class=(tone_of(finding).class()) {
                     div {
                         p { @if place.is_within(&cause) { (visible(&finding.sentence)) } @else { a href=(cause) { (visible(&finding.sentence)) } } }
                         p { (visible(&finding.evidence)) }
@@ -33,6 +32,14 @@ pub(crate) fn findings(place: &PageAddress, facts: &Facts, findings: &[&Finding]
                 }
             }
         }
+    }
+}
+
+pub(crate) fn tone_of(finding: &Finding) -> Tone {
+    if finding.severity == Severity::Critical || finding.kind == Kind::ClusterUnreachable {
+        Tone::Bad
+    } else {
+        Tone::Warn
     }
 }
 

@@ -3,7 +3,13 @@
 use crate::cluster::facts::{Facts, GroupFacts, GroupKind, TopicFacts};
 use crate::parts::number::counted;
 use maud::{Markup, html};
+use ottla_client::admin::Setting;
+use ottla_metadata::internal::may_tier;
+use ottla_metadata::mirror::{MirrorTopic, State};
+use ottla_metadata::settings::describe::Configs;
+use ottla_metadata::settings::topic::{DELETE_PROTECTION, is_protected};
 
+const KEEPS_RECORDS: &str = "Brokers delete records only from a topic whose cleanup.policy includes delete.";
 /// Brokers refuse the records of clients in these topics.
 const BROKERS_OWN: [&str; 3] = ["__consumer_offsets", "__share_group_state", "__transaction_state"];
 
@@ -30,12 +36,29 @@ pub(crate) fn of_topic(facts: &Facts, topic: &TopicFacts, path: &str) -> Option<
     match path {
         "/write" if BROKERS_OWN.contains(&&*topic.name) => Some("Only brokers write to this topic.".to_owned()),
         "/write" => (offline == topic.partitions.len()).then(leaderless),
-        "/empty" if topic.settings.is_some_and(|settings| !settings.deletes) => {
-            Some("Brokers delete records only from a topic whose cleanup.policy includes delete.".to_owned())
-        }
+        "/empty" if topic.settings.is_some_and(|settings| !settings.deletes) => Some(KEEPS_RECORDS.to_owned()),
         "/empty" => (offline > 0).then(leaderless),
         "/replication" => of_metadata(facts).or_else(|| (offline > 0).then(leaderless)),
         _ => of_metadata(facts),
+    }
+}
+
+/// Returns why brokers have refused to delete the records of a topic with these settings.
+pub(crate) fn of_emptying(topic: &str, settings: &[Setting]) -> String {
+    let values: Configs =
+        settings.iter().filter_map(|setting| Some((setting.name.clone(), setting.value.clone()?))).collect();
+    if !may_tier(topic) {
+        "The brokers keep their own state in this topic.".to_owned()
+    } else if is_protected(&values) {
+        format!("The topic has {DELETE_PROTECTION}=true. Remove that setting first.")
+    } else if let Some(own) = MirrorTopic::of(&values).filter(|own| own.state != State::Stopped) {
+        format!("The topic is a copy of mirror {}, and follows its source.", own.mirror)
+    } else if values.get("cleanup.policy").is_some_and(|policy| !policy.contains("delete")) {
+        format!("The topic is compacted. {KEEPS_RECORDS} Add that for a moment, or write a tombstone for each key.")
+    } else {
+        format!(
+            "Brokers refuse this for a compacted topic, for the copy of a mirror, and with {DELETE_PROTECTION}=true."
+        )
     }
 }
 

@@ -9,8 +9,9 @@ use crate::parts::number::counted;
 use crate::parts::text::visible;
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::html;
-use ottla_client::admin::{Operation, Records};
-use ottla_client::{Topic, TopicPartition};
+use ottla_client::admin::{Configs, Operation, Records};
+use ottla_client::{RequestError, Topic, TopicPartition};
+use ottla_wire::ErrorCode;
 use serde_json::{Value, json};
 
 /// Groups that a warning names.
@@ -169,7 +170,23 @@ pub(super) async fn empty(cx: &PageContext) -> Outcome {
     let count = partitions(cx, name).await?;
     let places = (0..).take(count).map(|partition| TopicPartition::new(name, partition));
     let records = places.fold(Records::default(), |records, place| records.and_before(place, -1));
-    all_done(cx.admin().await?.delete(records).await?)?;
+    let admin = cx.admin().await?;
+    let results = admin.delete(records).await?;
+    let is_forbidden = |result: &Result<_, _>| {
+        matches!(
+            result,
+            Err(RequestError::Refused { code: ErrorCode::POLICY_VIOLATION | ErrorCode::INVALID_TOPIC_EXCEPTION, .. })
+        )
+    };
+    if results.values().all(is_forbidden) {
+        // The response has only a code. A user who may not read the settings gets all possible causes.
+        let settings = admin.describe(Configs::topic(name)).await.unwrap_or_default();
+        return Err(Problem::bad(format!(
+            "No record of {name} was deleted. {}",
+            obstacles::of_emptying(name, &settings)
+        )));
+    }
+    all_done(results)?;
     Ok(Answer::done(
         cx.place.topic(name),
         format!("The records of {name} are deleted."),

@@ -38,6 +38,23 @@ async fn emptied_topic_begins_at_its_end() {
 }
 
 #[tokio::test]
+async fn refusal_names_the_setting_or_the_rule_behind_it() {
+    let site = Site::with(&[("ottla.rules.delete.enable", "false")], &[]).await;
+    for (name, value, cause) in [
+        ("cleanup.policy", "compact", "The topic is compacted."),
+        ("ottla.delete.protection", "true", "Remove that setting"),
+    ] {
+        site.client.admin().create(Topic::named(value).set(name, value)).await.unwrap();
+        shows(&site.post(&format!("/topics/{value}/empty"), &[("confirm", value)]).await, 400, cause);
+    }
+    shows(
+        &site.post("/topics/compact/delete", &[("confirm", "compact")]).await,
+        400,
+        "ottla.rules.delete.enable=false",
+    );
+}
+
+#[tokio::test]
 async fn settings_of_topics_groups_and_brokers_are_changed_and_reset() {
     let site = Site::start().await;
     filled(&site, "orders", 0).await;

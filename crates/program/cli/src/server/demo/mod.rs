@@ -1,7 +1,11 @@
 //! `ottla --demo`: the thread of the small shop.
 
+mod shipping;
+
 use crate::failure::{Failure, While};
+use ottla_host::Host;
 use ottla_host::real::Runtime;
+use shipping::Shipping;
 use std::thread::JoinHandle;
 use tokio::sync::oneshot;
 
@@ -13,14 +17,14 @@ pub(super) struct Demo {
 
 impl Demo {
     /// Starts the shop and returns at once. The cluster goes on if the shop cannot.
-    pub(super) fn start(brokers: String, registry: Option<String>) -> Result<Demo, Failure> {
+    pub(super) fn start(brokers: String, registry: Option<String>, worker: Option<String>) -> Result<Demo, Failure> {
         let registry = registry.ok_or_else(|| Failure::new("--demo needs a schema registry with a fixed port"))?;
         let doing = || "start the demo".to_owned();
         let (stop, stopped) = oneshot::channel();
         let work = move || {
             let until = async { stopped.await.unwrap_or_default() };
             let ended = Runtime::start(1).map_err(ottla_demo::Failure::from).and_then(|runtime| {
-                let ended = runtime.block_on(Box::pin(ottla_demo::run(&brokers, &registry, until)));
+                let ended = runtime.block_on(Box::pin(run(runtime.host(), &brokers, &registry, worker, until)));
                 runtime.abandon();
                 ended
             });
@@ -37,4 +41,27 @@ impl Demo {
         // A panic ends the process.
         drop(self.thread.join());
     }
+}
+
+/// Runs the shop, and its connector if there is a worker.
+async fn run(
+    host: Host,
+    brokers: &str,
+    registry: &str,
+    worker: Option<String>,
+    until: impl Future<Output = ()>,
+) -> Result<(), ottla_demo::Failure> {
+    let mut shipping = worker.map(|worker| Shipping::new(host, &worker)).transpose()?;
+    let connector = async {
+        if let Some(shipping) = &mut shipping
+            && let Err(error) = Box::pin(shipping.start(registry)).await
+        {
+            tracing::warn!("the demo has no connector: {error}");
+        }
+    };
+    let ended = Box::pin(ottla_demo::run(brokers, registry, connector, until)).await;
+    if let Some(shipping) = shipping {
+        Box::pin(shipping.stop()).await;
+    }
+    ended
 }

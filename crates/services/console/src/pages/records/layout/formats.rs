@@ -9,15 +9,15 @@ const EARLIER_WEIGHT: usize = 2;
 
 /// What most records of a list have.
 #[derive(Default)]
-pub(super) struct Usual<'a> {
+pub(crate) struct Usual<'a> {
     /// Empty if no format is more frequent than all others.
-    pub(super) value: &'a str,
+    pub(crate) value: &'a str,
     keys_have_schema: Option<bool>,
 }
 
 impl<'a> Usual<'a> {
     /// `earlier` is the usual format of values in the rows that the page already has, or empty.
-    pub(super) fn of(topic: &str, hits: &'a [Hit], earlier: &'a str) -> Usual<'a> {
+    pub(crate) fn of(topic: &str, hits: &'a [Hit], earlier: &'a str) -> Usual<'a> {
         // The internal topics mix several types of records.
         if topic.starts_with("__") {
             return Usual::default();
@@ -30,7 +30,7 @@ impl<'a> Usual<'a> {
     }
 
     /// Renders the format of a record's value. A sign marks a record that differs.
-    pub(super) fn cell(&self, hit: &Hit) -> Markup {
+    pub(crate) fn cell(&self, hit: &Hit) -> Markup {
         let name = if hit.value.body == Body::Null { "" } else { family(&hit.value) };
         let odd_key = self.keys_have_schema.filter(|usual| hit.key.body != Body::Null && hit.key.has_schema != *usual);
         html! {

@@ -1,0 +1,7 @@
+//! What the rows of a list of records have in common.
+
+mod columns;
+mod formats;
+
+pub(super) use columns::{COLUMNS, FieldColumns, WIDTHS, chooser};
+pub(super) use formats::Usual;
