@@ -13,7 +13,7 @@ import traceback
 
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, packages, processes, promises, quick,
-               registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
+               registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
                streams_random, tier, tools, transactions, typed)
 from .certificates import run as run_certificates
 from .console import figures as console_figures
@@ -225,6 +225,9 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "backups": backups.run,
     "backups-short": backups.run_short,
     "backup-figures": backups.run_figures,
+    "rules": rules.run,
+    "rules-short": _part(rules.run, "schemas"),
+    "rules-figures": rules.run_figures,
     "monitoring": monitoring.run,
     "monitoring-short": _part(monitoring.run, "rules"),
     "image": image.run,
@@ -254,7 +257,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["answers", "backups-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
         "lake-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
-        "promises", "kill9", "stored", "monitoring-short", "book"]
+        "promises", "kill9", "stored", "rules-short", "monitoring-short", "book"]
 
 
 def _parse(arguments):

@@ -137,7 +137,7 @@ def _shop(machine: Machine, *flags: str) -> None:
             _until_new_email(machine)
             until("the letter and the revenue", lambda: machine.records("dlq.shop.emails") and machine.records("shop.revenue"), output)
             assert machine.call(REGISTRY, "/subjects") == (200, '["shop.orders-value"]')
-            assert machine.call(CONNECT, "/connectors") == (200, "[]")
+            until("the connector's task", lambda: machine.call(CONNECT, "/connectors/shop-shipping/status")[1].count("RUNNING") == 2, output)
             assert machine.records("shop.orders") < 2 * PAST_ORDERS, "the past is written once"
         _check_quiet(output())
 

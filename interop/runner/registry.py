@@ -93,6 +93,7 @@ def _clients(folder: pathlib.Path, tally: Tally) -> bool:
     own = {"listeners": f"http://127.0.0.1:{port}", "authentication.method": "BASIC", "authentication.realm": "Registry",
            "authentication.roles": "admin", "authentication.skip.paths": "/"}
     broker: Any = Node(folder, BROKER | {f"schema.registry.{name}": value for name, value in own.items()})
+    broker.add_settings({"confluent.schema.registry.url": own["listeners"], "confluent.basic.auth.user.info": "ann:secret"})
     (folder / "passwords").write_text("\ufeffann: secret,admin\r\nbob: secret,guest\r\n", encoding="utf-8")
     (folder / "jaas").write_text(JAAS.format(folder / "passwords"))
     broker.prefix = ("env", f"SCHEMA_REGISTRY_OPTS=-Djava.security.auth.login.config={folder / 'jaas'}")
@@ -112,7 +113,7 @@ def _clients(folder: pathlib.Path, tally: Tally) -> bool:
     programs = [cache.python_program("registry", LANE / "lane.py"), cache.node_program(LANE, "lane.js")]
     with running(broker, "ottla"):
         return bool(tally.check("a registry inside a broker checks passwords and roles", logins)
-                    and all(tally.run_program([*program, own["listeners"], "ann", "secret"]) for program in programs)
+                    and all(tally.run_program([*program, own["listeners"], "ann", "secret", broker.address]) for program in programs)
                     and tally.check("it has the same schemas after a restart", restart))
 
 

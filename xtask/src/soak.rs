@@ -70,7 +70,10 @@ const SUITES: &[(&str, &str)] = &[
     ("Figures of the MQTT source", "interop/run mqtt-figures"),
     ("MongoDB's sink and source beside the original: 100 kills", "interop/run mongodb --rounds 100"),
     ("Figures of MongoDB's sink and source", "interop/run mongodb-figures"),
-    ("Figures of Connect and the schema registry", "interop/run connect-figures databases-figures registry-figures"),
+    (
+        "Figures of Connect and the schema registry",
+        "interop/run connect-figures databases-figures registry-figures rules-figures",
+    ),
     ("Figures of the container image and the console", "interop/run image-figures console-figures console-scale"),
     (
         "A build in another folder gives the same packages",

@@ -1,9 +1,11 @@
-"""The serializers of confluent-kafka register, read and evolve schemas of all three kinds. Arguments: URL USER PASSWORD."""
+"""The serializers of confluent-kafka register, read and evolve schemas of all three kinds. Arguments: URL USER PASSWORD BROKER."""
 import json
 import sys
 from collections.abc import Callable
 from typing import Any
 
+from confluent_kafka import KafkaError, Producer, schema_registry
+from confluent_kafka.admin import AdminClient, NewTopic
 from confluent_kafka.schema_registry import SchemaRegistryClient, SchemaRegistryError, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
@@ -11,12 +13,14 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
-URL, USER, PASSWORD = sys.argv[1:]
+URL, USER, PASSWORD, BROKER = sys.argv[1:]
 Order = dict[str, Any]
 Options = dict[str, Any]
 # A serializer, a deserializer, and the order as they take it.
 Codec = tuple[Any, Any, Any]
 CLIENT = SchemaRegistryClient({"url": URL, "basic.auth.user.info": f"{USER}:{PASSWORD}"})
+ADMIN = AdminClient({"bootstrap.servers": BROKER})
+PRODUCER = Producer({"bootstrap.servers": BROKER})
 
 
 def avro(order: Order, options: Options) -> Codec:
@@ -65,6 +69,34 @@ def evolve(kind: Callable[[Order, Options], Codec]) -> None:
     assert CLIENT.get_versions(f"{kind.__name__}-value") == [1, 2]
 
 
+def pass_check(kind: Callable[[Order, Options], Codec], strategy: str) -> None:
+    """The broker takes what the serializer writes, with the id in front or in a header, and refuses a schema of another subject."""
+    topic = f"checked-{kind.__name__}-{strategy}"
+    java = f"io.confluent.kafka.serializers.subject.{strategy.title().replace('_', '')}NameStrategy"
+    settings = {"confluent.value.schema.validation": "true", "confluent.value.subject.name.strategy": java}
+    ADMIN.create_topics([NewTopic(topic, 1, config=settings)])[topic].result()
+    named = {"subject.name.strategy": getattr(schema_registry, f"{strategy}_subject_name_strategy")}
+    assert write(topic, kind({"checked": 1}, named)) is None
+    assert write(topic, kind({"checked": 1}, named | {"schema.id.serializer": header_schema_id_serializer})) is None
+    elsewhere = {"subject.name.strategy": lambda *_: f"other-{kind.__name__}"}
+    assert write(topic, kind({"other": 1}, elsewhere)) == KafkaError.INVALID_RECORD
+
+
+def write(topic: str, codec: Codec) -> int | None:
+    serialize, _, value = codec
+    headers: dict[str, Any] = {}
+    payload = serialize(value, SerializationContext(topic, MessageField.VALUE, headers))
+    errors: list[Any] = []
+    PRODUCER.produce(topic, payload, headers=headers, on_delivery=lambda error, _: errors.append(error))
+    assert PRODUCER.flush(180) == 0
+    return int(errors[0].code()) if errors[0] else None
+
+
+# With subjects by record name, the three formats share this one.
+CLIENT.set_compatibility("Order", "NONE")
 for each in (avro, json_schema, protobuf):
     evolve(each)
     print(f"ok   confluent-kafka registers, reads by id and by GUID, and evolves {each.__name__}")
+    for naming in ("topic", "record", "topic_record"):
+        pass_check(each, naming)
+    print(f"ok   its {each.__name__} passes the broker's schema check with each strategy for subjects")

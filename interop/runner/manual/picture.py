@@ -12,10 +12,10 @@ from ..tally import Tally
 from .terminal import terminal
 
 PICTURE = REPOSITORY / "docs" / "console.png"
-VIEWPORT = {"width": 1440, "height": 530}
-# The plots begin at the first visit, and show ten minutes.
+VIEWPORT = {"width": 1440, "height": 800}
+# The plots show up to ten minutes.
 TRAFFIC_S = 600
-BYTES_MAX = 60_000
+BYTES_MAX = 80_000
 # On a file system of its own, the demo gets no finding about the disk of this machine.
 START = "mkdir ottla-data; unshare --map-root-user --mount sh -c 'mount -t tmpfs -o size=100G data ottla-data && exec ottla --demo'"
 
@@ -28,8 +28,6 @@ def run(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> boo
 def _take(folder: pathlib.Path) -> bytes:
     with terminal(folder) as user:
         user.start_ottla(START)
-        # A console that nobody looks at samples only once a minute.
-        user.start("while sleep 5; do curl -s localhost:8080; done", "visits")
         time.sleep(TRAFFIC_S)
         user.network.addresses["console"] = "127.0.0.1"
         with chromium(folder / "browser") as browser:
