@@ -56,7 +56,7 @@ impl RequestContext {
         RequestContext {
             shares: Shares::new(&cluster, &storage, &coordinators, remote.clone()),
             access: Access::new(&cluster),
-            partitions: Partitions::new(storage, remote, &config),
+            partitions: Partitions::new(&host, storage, remote, &config),
             timings: Arc::new(Timings::new(host.clock.wall())),
             host,
             config,
