@@ -15,6 +15,8 @@ from . import (answers, backups, cache, client, clients, cluster, compaction, co
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, packages, processes, promises, quick,
                registry, registry_figures, rest, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
                streams_random, tier, tools, transactions, typed)
+from .audit import run as run_audit
+from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
 from .console import figures as console_figures
 from .console import releases as console_releases
@@ -201,6 +203,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "oracle": exchange.run,
     "compaction": compaction.run,
     "security": security.run,
+    "audit": run_audit,
+    "audit-kafka": run_audit_with_kafka,
     "certificates": run_certificates,
     "kerberos": kerberos.run,
     "kerberos-short": kerberos.run_short,
@@ -254,7 +258,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["answers", "backups-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "java-plugins-short", "tier-short", "mirrors-short",
         "lake-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
-        "promises", "kill9", "stored", "monitoring-short", "book"]
+        "promises", "audit", "kill9", "stored", "monitoring-short", "book"]
 
 
 def _parse(arguments):

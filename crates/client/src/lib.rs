@@ -27,6 +27,8 @@ pub use client::{Client, Config, ConnectError};
 pub use cluster::{
     AddressError, Metadata, Node, Partition, RequestError, Route, Topic as TopicMetadata, check_bootstrap,
 };
+#[doc(hidden)]
+pub use connection::audit;
 pub use connection::{
     Broken, Call, CallError, Connection, Identity, Lookup, OpenError, Reply, Security, SecurityError,
 };

@@ -1,5 +1,6 @@
 //! Checks the tokens of an identity provider. Brokers do so for OAUTHBEARER, and the console for OpenID Connect.
 
+pub mod groups;
 mod keys;
 mod provider;
 mod token;

@@ -2,6 +2,7 @@
 //!
 //! A connection has no task of its own. Whoever waits for an answer reads the socket, and hands the answers of others on.
 
+pub mod audit;
 mod bell;
 mod encrypt;
 mod era;

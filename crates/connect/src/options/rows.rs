@@ -38,6 +38,7 @@ settings! {
             .doc("Headers of every response: `set NAME: VALUE` or `add NAME: VALUE`, separated by commas."),
         pub(crate) extensions: Vec<String> = Setting::new("rest.extension.classes", Kind::List, "")
             .valid(Valid::Several(&[BASIC_AUTH])).doc("REST extensions. Only Kafka's `BasicAuthSecurityRestExtension` is accepted."),
+        pub(crate) has_audit_topic: bool = ottla_web::audit::AUDIT_TOPIC,
         pub(crate) has_kafka_logins: bool = KAFKA_LOGINS,
         pub(crate) node_secret: String = NODE_SECRET,
         pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,

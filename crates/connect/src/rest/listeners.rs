@@ -4,8 +4,9 @@ use super::routes::{Audience, ROUTES};
 use super::{Service, access};
 use crate::herd::{Failing, Herd, Outcome};
 use crate::options::Options;
-use ottla_host::Host;
+use ottla_host::{CollectTree, Host};
 use ottla_net::http::{HeaderMap, Origin};
+use ottla_web::audit::Audit;
 use ottla_web::{Access, Limits, Port, Ports, Routes};
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ pub(crate) struct Listeners {
     /// Those of `listeners`, then those of `admin.listeners`.
     ports: Vec<Port>,
     pub(crate) advertised: Origin,
+    pub(crate) audit: Audit,
     access: Arc<Access>,
     headers: HeaderMap,
 }
@@ -40,7 +42,9 @@ impl Listeners {
         let advertised = advertised(host, options, &ports).await?;
         let names = ports.iter().map(|port| &port.origin).chain([&advertised]).map(|origin| origin.host.clone());
         let access = Arc::new(access::access(host, options, names)?);
-        Ok(Listeners { ports, advertised, access, headers: access::headers(options)? })
+        let client = options.connection().map(|(name, value)| (name.clone(), value.clone())).collect_tree();
+        let audit = Audit::new(host, "connect", options.worker.has_audit_topic.then_some(&client));
+        Ok(Listeners { ports, audit, advertised, access, headers: access::headers(options)? })
     }
 
     pub(crate) fn origins(&self) -> Vec<Origin> {
@@ -63,7 +67,7 @@ impl Listeners {
                 scheme: port.origin.scheme(),
                 routes: Routes::new(served),
             };
-            ports.serve(&*herd.host.tasks, port, Arc::new(service));
+            ports.serve(&*herd.host.tasks, port, self.audit.around(Arc::new(service)));
         }
         ports
     }

@@ -18,6 +18,7 @@ use call::{Call, error};
 use ottla_client::admin::Operation;
 use ottla_net::http::header::{ALLOW, HOST, HeaderValue, LOCATION};
 use ottla_net::http::{self, Handler, Head, HeaderMap, Method, Query, Request, Response, StatusCode, empty};
+use ottla_web::audit::{Intent, Intents, Object};
 use ottla_web::{Access, Matched, NoRoute, Rights, Routes, challenge, forwarded, is_preflight};
 use routes::{Audience, ROUTES, Route};
 use std::sync::Arc;
@@ -82,6 +83,33 @@ impl Handler for Service {
             response.headers_mut().insert(LOCATION, location);
         }
         response
+    }
+}
+
+impl Intents for Service {
+    /// No setting of a connector is recorded, because only its plugin knows which of them are secret.
+    fn intent(&self, request: &Request) -> Option<Intent> {
+        #[derive(serde::Deserialize, Default)]
+        struct Body {
+            name: Option<String>,
+            level: Option<String>,
+        }
+        let found = self.routes.find(request.method(), request.uri().path()).ok()?;
+        let Route { audience, method, path, .. } = *found.route;
+        let kind = match audience {
+            Audience::Admins => "logger",
+            Audience::Users if path.starts_with("/connector-plugins") => "plugin",
+            Audience::Anyone | Audience::Users | Audience::Workers => "connector",
+        };
+        let mut intent = Intent::of(&found, |name| Some(if name == "name" { kind } else { name }));
+        intent.is_recorded = method != "GET" && kind != "plugin";
+        let body = || serde_json::from_slice::<Body>(request.body()).unwrap_or_default();
+        if path == "/connectors" {
+            intent.objects.extend(body().name.map(|name| Object::new(kind, name.trim())));
+        } else if audience == Audience::Admins {
+            intent.detail = body().level.unwrap_or_default();
+        }
+        Some(intent)
     }
 }
 

@@ -105,12 +105,14 @@ impl Worker {
         let advertised = listeners.advertised.clone();
         let herd = Arc::new(Box::pin(Herd::open(host, options, runner, &advertised)).await?);
         herd.serve_offsets();
+        let audit = listeners.audit.clone();
         let ports = listeners.serve(&herd).await;
         tracing::info!("the REST interface is at {advertised}");
         let ((stop, stopped), (sender, outcome), running) = (oneshot::channel(), watch::channel(None), herd.clone());
         let work = async move {
             let outcome = running.run(async { stopped.await.unwrap_or_default() }).await;
             ports.close();
+            audit.close().await;
             sender.send_replace(Some(outcome));
         };
         herd.host.tasks.spawn("connect worker", Box::pin(work));

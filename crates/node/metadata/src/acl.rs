@@ -2,6 +2,7 @@
 
 mod authorizer;
 mod filter;
+mod groups;
 mod host;
 mod ordered;
 mod principal;
@@ -15,6 +16,7 @@ use ottla_wire::Uuid;
 
 pub use authorizer::{Authorizer, SuperUsersFault, Verdict};
 pub use filter::{Filter, FilterFault};
+pub use groups::{Members, MembersFault, Membership};
 pub use host::HostPattern;
 pub use principal::Principal;
 pub use rules::{Asker, Finding, Rules};

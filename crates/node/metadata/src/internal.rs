@@ -56,8 +56,28 @@ pub static SHARES: InternalTopic = InternalTopic {
     configs: &[("cleanup.policy", "delete"), ("compression.type", "producer"), ("retention.ms", "-1")],
 };
 
+/// The events of the audit. It has a value of its own for each setting by which a default could remove or refuse them.
+pub static AUDIT: InternalTopic = InternalTopic {
+    name: "__ottla_audit",
+    partitions: "ottla.audit.topic.num.partitions",
+    replication_factor: "offsets.topic.replication.factor",
+    min_isr: None,
+    segment_bytes: "offsets.topic.segment.bytes",
+    configs: &[
+        ("cleanup.policy", "delete"),
+        ("compression.type", "producer"),
+        ("max.message.bytes", "1048588"),
+        ("message.timestamp.type", "LogAppendTime"),
+        ("retention.bytes", "-1"),
+        ("unclean.leader.election.enable", "false"),
+    ],
+};
+
+/// The setting with the least `retention.ms` of [`AUDIT`].
+pub const AUDIT_RETENTION: &str = "ottla.audit.retention.ms";
+
 /// Every internal topic.
-pub static TABLE: [&InternalTopic; 3] = [&OFFSETS, &TRANSACTIONS, &SHARES];
+pub static TABLE: [&InternalTopic; 4] = [&OFFSETS, &TRANSACTIONS, &SHARES, &AUDIT];
 
 /// Returns the internal topic with this name.
 #[must_use]
@@ -134,7 +154,8 @@ impl InternalTopic {
         let min_isr = self.min_isr.map(|name| ("min.insync.replicas", replicas(name).to_string()));
         let segment_bytes = ("segment.bytes", config.number(self.segment_bytes).to_string());
         let fixed = self.configs.iter().map(|(name, value)| (*name, (*value).to_owned()));
-        let configs = fixed.chain([segment_bytes]).chain(min_isr);
+        let retention = (*self == AUDIT).then(|| ("retention.ms", config.number(AUDIT_RETENTION).to_string()));
+        let configs = fixed.chain([segment_bytes]).chain(min_isr).chain(retention);
         let topic = NewTopic {
             name: self.name.to_owned(),
             partitions: i32::try_from(config.number(self.partitions)).unwrap_or(i32::MAX),

@@ -14,6 +14,7 @@ ottla_host::settings! { #[derive(Clone)] pub(super) struct AccessSettings {
     roles: Vec<String> = Setting::new("authentication.roles", Kind::List, "*").doc("Roles that are admitted; `*` admits every user."),
     open_paths: Vec<String> = Setting::new("authentication.skip.paths", Kind::List, "").doc("Paths without authentication, such as `/` or `/schemas/*`."),
     has_kafka_logins: bool = KAFKA_LOGINS,
+    pub(super) has_audit_topic: bool = ottla_web::audit::AUDIT_TOPIC,
     _secret: String = NODE_SECRET,
     hosts: Vec<String> = ALLOWED_HOSTS,
     origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "").doc("Origins that may make cross-origin requests, or `*`."),

@@ -20,6 +20,7 @@ use ottla_client::Client;
 use ottla_client::admin::ClusterId;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{CollectTree, Host};
+use ottla_web::audit::Audit;
 use ottla_web::{Parsers, Port, Ports};
 use service::Service;
 use std::sync::Arc;
@@ -68,7 +69,8 @@ impl Registry {
         // One thread bounds the memory of parsed schemas.
         let parsers = Parsers::new(&host, 1);
         let meters = Default::default();
-        let service = Service { host, config: config.clone(), site, access, log, election, parsers, meters };
+        let audit = Audit::new(&host, "registry", config.access.has_audit_topic.then_some(&settings));
+        let service = Service { host, audit, config: config.clone(), site, access, log, election, parsers, meters };
         Ok(Registry::serve(Arc::new(service), client, ports))
     }
 
@@ -97,7 +99,9 @@ impl Registry {
         let run = async move { drop(report.send(Some(running.run().await))) };
         let election = service.host.tasks.spawn("registry election", Box::pin(run));
         let mut ports = Ports::default();
-        opened.into_iter().for_each(|(_, port)| ports.serve(&*service.host.tasks, port, service.clone()));
+        opened
+            .into_iter()
+            .for_each(|(_, port)| ports.serve(&*service.host.tasks, port, service.audit.around(service.clone())));
         Registry { service, client, ports, election, failure }
     }
 
@@ -121,6 +125,7 @@ impl Registry {
             self.service.election.leave().await;
             self.election.abort();
             self.ports.close();
+            self.service.audit.close().await;
             self.client.close().await;
         };
         self.service.host.within(STOP_MAX, leave).await;

@@ -11,6 +11,7 @@ use ottla_net::http::header::{ACCEPT, HeaderValue};
 use ottla_net::http::{
     Handler, Head, HeaderMap, HttpError, Method, Request, Response, StatusCode, disconnected, response,
 };
+use ottla_web::audit::{Audit, Intent, Intents, Unchanged};
 use ottla_web::{Access, ParseError, Parsers, Rights, challenge, forwarded};
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +33,7 @@ pub(super) struct Service {
     pub(super) config: RegistryConfig,
     pub(super) site: Arc<Site>,
     pub(super) access: Access,
+    pub(super) audit: Audit,
     pub(super) log: Log,
     pub(super) election: Election,
     pub(super) parsers: Parsers,
@@ -71,6 +73,12 @@ impl Handler for Service {
     }
 }
 
+impl Intents for Service {
+    fn intent(&self, request: &Request) -> Option<Intent> {
+        crate::rest::intent(request)
+    }
+}
+
 impl Service {
     /// Follows the elections until the group or the topic refuses this node, and returns the reason.
     pub(super) async fn run(&self) -> String {
@@ -102,7 +110,9 @@ impl Service {
             Work::Metrics => return Ok(self.metrics()),
         };
         if let Some(outcome) = outcome {
-            return Ok(success(request.headers(), outcome));
+            let mut response = success(request.headers(), outcome);
+            response.extensions_mut().insert(Unchanged);
+            return Ok(response);
         }
         // The leader checks the rights again, with the same login.
         self.at_once(&routed, Routed::permit).await?;

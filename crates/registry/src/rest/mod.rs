@@ -13,4 +13,4 @@ mod view;
 pub(crate) use call::Outcome;
 pub(crate) use error::RestError;
 pub(crate) use options::{Options, Site};
-pub(crate) use routes::{ROUTES, Routed, Work};
+pub(crate) use routes::{ROUTES, Routed, Work, intent};

@@ -8,6 +8,7 @@ use crate::store::Store;
 use Need::{Listed, Login, Registry, Scope, Subject};
 use Work::{Metrics, Read, Register, Search, Write};
 use ottla_net::http::{Query, Request};
+use ottla_web::audit::Intent;
 use ottla_web::{Matched, Right, Rights, Routes};
 use std::sync::LazyLock;
 
@@ -99,6 +100,23 @@ impl ottla_web::Route for Route {
     fn path(&self) -> String {
         self.1.to_owned()
     }
+}
+
+/// Returns what the audit records of a request.
+pub(crate) fn intent(request: &Request) -> Option<Intent> {
+    /// A larger body has a schema or rules, which the audit leaves to the registry's topic.
+    const SETTINGS_BYTES_MAX: usize = 4 << 10;
+    let found = ROUTES.find(request.method(), request.uri().path()).ok()?;
+    let intent = Intent::of(&found, |name| Some(if name == "name" { "context" } else { name }));
+    let &Route(_, _, Register | Write, ..) = found.route else { return Some(intent) };
+    let query = Query::parse(request.uri().query());
+    let flags = ["permanent", "force"].into_iter().filter_map(|name| Some(format!("{name}={}", query.get(name)?)));
+    let body = Some(request.body()).filter(|body| body.len() <= SETTINGS_BYTES_MAX);
+    let body: serde_json::Value = body.and_then(|body| serde_json::from_slice(body).ok()).unwrap_or_default();
+    let values = ["compatibility", "mode", "alias"]
+        .into_iter()
+        .filter_map(|name| Some(format!("{name}={}", body[name].as_str()?)));
+    Some(Intent { is_recorded: true, detail: Vec::from_iter(flags.chain(values)).join(", "), ..intent })
 }
 
 /// A request with its route.

@@ -29,8 +29,9 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) keeps_history: bool = Setting::new("ottla.console.history.enable", Kind::Boolean, "true")
         .doc("Whether the console keeps the lag of groups in the topic `__ottla_console`, which it creates. A read-only console does not."),
     pub(crate) is_read_only: bool = Setting::new("ottla.console.read.only", Kind::Boolean, "false").doc("Whether the console refuses every change."),
+    pub(crate) has_audit_topic: bool = Setting { name: "ottla.console.audit.enable", ..ottla_web::audit::AUDIT_TOPIC },
     pub(crate) audit_topic: String = Setting::new("ottla.console.audit.topic", Kind::String, "")
-        .doc("Topic to which the audit log is also written, as JSON. It always goes to the logger `audit`."),
+        .doc("An ordinary topic that gets a copy of the console's events as flat JSON, also on Apache Kafka."),
     pub(crate) masks: Vec<String> = Setting::new("ottla.console.mask", Kind::List, "")
         .doc("Fields of records that the console hides, each as TOPICS:FIELD, such as payments.*:value.card.number."),
     pub(crate) connect_topic: String = Setting::new("ottla.console.connect.topic", Kind::String, "connect-configs")

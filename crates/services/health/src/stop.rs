@@ -64,7 +64,7 @@ fn of_restart(facts: &Facts, node: BrokerId) -> Option<Objection> {
     }
     let text = format!(
         "a restart would load files that the broker has refused: {}",
-        broker.condition.refused_renewal.as_ref()?
+        broker.condition.refused_renewal.as_ref().or(broker.condition.refused_groups.as_ref())?
     );
     Some(Objection { text, may_pass: false, harm: Harm::Restart })
 }

@@ -10,6 +10,7 @@ use ottla_net::http::header::{self, HeaderValue};
 use ottla_net::http::{
     Handler, Head, HeaderMap, Method, Origin, Peer, Query, Request, Response, StatusCode, empty, response,
 };
+use ottla_web::audit::{Intent, Intents, Object};
 use ottla_web::login::{LoginRequirement, User};
 use ottla_web::{Matched, NoRoute, Origins, Route as _, Routes, Sites};
 use std::sync::Arc;
@@ -62,6 +63,28 @@ impl Handler for Endpoint {
     }
 }
 
+impl Intents for Endpoint {
+    /// Changes of the cluster and searches of records are recorded. Producing and consuming are left to the brokers.
+    fn intent(&self, request: &Request) -> Option<Intent> {
+        /// A larger body is parsed only within the proxy's budget of memory.
+        const BODY_BYTES_MAX: usize = 16 << 10;
+        let found = self.routes.find(request.method(), request.uri().path()).ok()?;
+        let mut intent = Intent::of(&found, |name| match name {
+            "cluster_id" => None,
+            "name" => Some("setting"),
+            "consumer_group_id" => Some("group"),
+            other => Some(other.trim_end_matches("_name").trim_end_matches("_id")),
+        });
+        let last = found.route.segments().last().unwrap_or_default();
+        intent.is_recorded = found.route.is_v3() && (found.route.method() == "GET") == last.starts_with("records");
+        if last == "topics" && request.body().len() <= BODY_BYTES_MAX {
+            let body: serde_json::Value = serde_json::from_slice(request.body()).unwrap_or_default();
+            intent.objects.extend(body["topic_name"].as_str().map(|name| Object::new("topic", name)));
+        }
+        Some(intent)
+    }
+}
+
 impl Endpoint {
     pub(super) fn new(service: Arc<Service>, requirement: LoginRequirement) -> Endpoint {
         let options = &service.config.options;
@@ -91,6 +114,7 @@ impl Endpoint {
         }
         let peer = head.extensions.get::<Peer>().expect("the server adds the peer").address.ip();
         let user = self.service.user(self.requirement, head.headers.get(header::AUTHORIZATION), peer).await?;
+        head.extensions.insert(user.actor());
         head.extensions.insert(user);
         Ok(None)
     }
@@ -104,7 +128,6 @@ impl Endpoint {
         let mut call =
             Call { service: self.service.clone(), user, request, parameters, query, body: Arc::default(), base };
         let outcome = run(route, &self.service, &mut call).await;
-        audit(route, &call, &peer, outcome.as_ref().err());
         let status = StatusCode::from_u16(route.status).expect("routes have valid statuses");
         Ok(match outcome? {
             Answer::Empty => empty(status),
@@ -169,13 +192,4 @@ async fn run(route: &Route, service: &Service, call: &mut Call) -> Result<Answer
 /// Returns whether a GET moves a consumer. With HEAD, its records would count as returned.
 fn takes_records(route: &Route) -> bool {
     !route.is_v3() && route.segments().last() == Some("records")
-}
-
-/// Logs who has changed the cluster or has searched its records. Producing and consuming are left to the brokers.
-fn audit(route: &Route, call: &Call, peer: &Peer, error: Option<&RestError>) {
-    let is_of_records = route.segments().last().is_some_and(|last| last.starts_with("records"));
-    if route.is_v3() && (route.method() == "GET") == is_of_records {
-        let (who, path, error_code) = (&call.user.principal, call.request.uri().path(), error.map(|error| error.code));
-        tracing::info!(who, from = %peer.address.ip(), method = route.method(), path, error_code, "REST request");
-    }
 }

@@ -5,6 +5,7 @@ use super::request::BODY_BYTES_MAX;
 use super::settings::RestConfig;
 use super::state::Service;
 use ottla_host::{Host, Tasks};
+use ottla_web::audit::Audit;
 use ottla_web::confluent::{Listener, tls_setting};
 use ottla_web::login::StoredUsers;
 use ottla_web::{Limits, Port, Ports};
@@ -18,6 +19,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(5);
 pub struct RestProxy {
     service: Arc<Service>,
     ports: Ports,
+    audit: Audit,
 }
 
 impl RestProxy {
@@ -42,14 +44,15 @@ impl RestProxy {
     ) -> Result<RestProxy, String> {
         let service = Arc::new(Service::new(host, config, stored)?);
         let limits = Limits { connections: config.options.connections_max, body_bytes: BODY_BYTES_MAX };
+        let audit = Audit::new(host, "proxy", config.options.has_audit_topic.then_some(&config.client));
         let mut ports = Ports::default();
         for Listener { name, origin } in &config.listeners {
             let unusable = |error| format!("the REST proxy cannot serve {origin}: {error}");
             let endpoint = Endpoint::new(service.clone(), service.logins.requirement(origin).map_err(unusable)?);
             let port = Port::open(host, origin, limits, |setting| tls_setting(&config.given, name, setting)).await;
-            ports.serve(waiting, port.map_err(|error| unusable(error.to_string()))?, Arc::new(endpoint));
+            ports.serve(waiting, port.map_err(|error| unusable(error.to_string()))?, audit.around(Arc::new(endpoint)));
         }
-        Ok(RestProxy { service, ports })
+        Ok(RestProxy { service, ports, audit })
     }
 
     /// Returns the method and the path of each route.
@@ -67,6 +70,7 @@ impl RestProxy {
     /// Closes the ports, and ends the consumer instances.
     pub async fn stop(self) {
         self.ports.close();
+        self.audit.close().await;
         self.service.host.within(STOP_TIME_MAX, self.service.instances.close()).await;
     }
 }

@@ -44,6 +44,7 @@ ottla_host::settings! { #[derive(Clone)] pub(crate) struct Options {
     pub(crate) idle_max: Duration = Setting::new("consumer.instance.timeout.ms", Kind::Int, "300000").valid(Valid::AtLeast(1)).doc("A consumer instance is closed if it gets no request for this time."),
     pub(crate) instances_max: usize = Setting::new("ottla.consumer.instances.max", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Maximum number of consumer instances."),
     pub(crate) connections_max: usize = Setting::new("ottla.connections.max", Kind::Int, "1000").valid(Valid::AtLeast(1)).doc("Maximum number of connections of a listener."),
+    pub(crate) has_audit_topic: bool = ottla_web::audit::AUDIT_TOPIC,
     pub(crate) hosts: Vec<String> = ALLOWED_HOSTS,
     pub(crate) origins: Vec<String> = Setting::new("access.control.allow.origin", Kind::List, "").doc("Origins that may make cross-origin requests, or `*`."),
     pub(crate) methods: String = Setting::new("access.control.allow.methods", Kind::String, "").doc("HTTP methods that are allowed in cross-origin requests. If empty: `GET,POST,HEAD`."),

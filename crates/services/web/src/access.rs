@@ -4,6 +4,7 @@ use crate::login::{ISSUER, LoginError, LoginRequirement, Logins, basic_login, is
 use crate::passwords::Passwords;
 use crate::rights::{Caller, has_authorizer};
 use crate::sites::{Foreign, Sites, is_preflight};
+use ottla_auth::audit::Actor;
 use ottla_client::Admin;
 use ottla_host::Host;
 use ottla_host::setting::{Kind, Setting};
@@ -137,6 +138,16 @@ impl Access {
                 Caller::User(Box::pin(logins.of_header(head.headers.get(AUTHORIZATION), peer)).await?)
             }
         };
+        let actor = match &caller {
+            Caller::User(user) => user.actor(),
+            Caller::Trusted if matches!(self.credentials, Credentials::None) => {
+                Actor { principal: "User:ANONYMOUS".to_owned(), ..Actor::default() }
+            }
+            Caller::Trusted => {
+                Actor { user: basic_login(&head.headers).map(|(name, _)| name).unwrap_or_default(), ..Actor::default() }
+            }
+        };
+        head.extensions.insert(actor);
         head.extensions.insert(caller);
         Ok(())
     }

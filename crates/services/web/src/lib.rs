@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 mod access;
+pub mod audit;
 pub mod confluent;
 pub mod json;
 pub mod login;

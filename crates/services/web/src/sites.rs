@@ -3,6 +3,7 @@
 //! Without this, any page that a person opens could use the person's browser to reach a server on `localhost`: by a request
 //! that needs no preflight, or by pointing its own domain at 127.0.0.1.
 
+use crate::audit::{FORWARDED_FOR, address_of};
 use crate::login::LoginRequirement;
 use ottla_java::pattern::Pattern;
 use ottla_net::http::header::{self, HeaderName};
@@ -128,6 +129,9 @@ pub fn forwarded(request: &Request) -> Request {
     let mut request = request.clone();
     request.headers_mut().remove(header::ORIGIN);
     request.headers_mut().remove(FETCH_SITE);
+    if let Some(client) = address_of(request.extensions()).and_then(|address| address.to_string().parse().ok()) {
+        request.headers_mut().entry(FORWARDED_FOR).or_insert(client);
+    }
     request
 }
 

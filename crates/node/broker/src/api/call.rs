@@ -4,7 +4,7 @@ use crate::api::context::RequestContext;
 use crate::partitions::region::Region;
 use ottla_metadata::acl::{Operation, Resource};
 
-use crate::api::session::{ClientSession, Stage};
+use crate::api::session::{ClientSession, Sender, Stage};
 pub(crate) use crate::api::throttle::{self, Throttle};
 use crate::timings::{Stopwatch, Timeline};
 use bytes::Bytes;
@@ -64,7 +64,7 @@ pub(crate) struct Call<'a, R> {
     pub(crate) version: ApiVersion,
     /// The `client.id`; empty if the client sent none.
     pub(crate) client_id: &'a str,
-    pub(crate) peer: &'a Arc<ClientSession>,
+    pub(crate) peer: &'a Sender<'a>,
     pub(crate) slot: usize,
     /// The frame that the request borrows from.
     pub(crate) frame: &'a Bytes,
@@ -199,11 +199,13 @@ macro_rules! handled_by {
                 };
                 let regions = parking_lot::Mutex::new(Vec::new());
                 let throttle = $crate::api::call::Throttle::default();
+                let client_id = opened.header.client_id.as_deref().unwrap_or_default();
+                let sender = $crate::api::session::Sender { session: &work.peer, request: row.requested(client_id) };
                 let $call = Call {
                     request,
                     version,
-                    client_id: opened.header.client_id.as_deref().unwrap_or_default(),
-                    peer: &work.peer,
+                    client_id,
+                    peer: &sender,
                     slot: work.slot,
                     frame: &work.frame,
                     regions: &regions,
@@ -212,7 +214,7 @@ macro_rules! handled_by {
                     stopwatch: work.stopwatch.as_ref(),
                 };
                 let handled = $handled;
-                let client = (opened.header.client_id.as_deref().unwrap_or_default(), row.operation);
+                let client = (client_id, row.operation);
                 let wait_ms = $crate::api::call::throttle::settle($cx, &work.peer, client, &throttle);
                 let mut response = match handled {
                     Ok(response) => response,

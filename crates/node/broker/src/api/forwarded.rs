@@ -9,7 +9,6 @@ use crate::api::context::RequestContext;
 use crate::api::row::Row;
 use crate::api::session::ClientSession;
 use crate::cluster::{Forwarded, Unforwarded};
-use crate::security::authentication::Identity;
 use bytes::Bytes;
 use ottla_host::BoxFuture;
 use ottla_messages::api::{Api, ApiKey};
@@ -17,7 +16,6 @@ use ottla_messages::create_partitions::CreatePartitionsRequest;
 use ottla_messages::create_topics::CreateTopicsApi;
 use ottla_messages::delete_topics::DeleteTopicsApi;
 use ottla_messages::frame::{Head, read_response};
-use ottla_messages::records::security::DefaultPrincipalData;
 use ottla_wire::frame::PREFIX;
 use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ApiVersion, ErrorCode, Uuid};
@@ -84,7 +82,7 @@ async fn forward(
     (key, version): (ApiKey, ApiVersion),
 ) -> Result<Bytes, Unforwarded> {
     let cx = &peer.cx;
-    let forwarded = Forwarded { frame, principal: principal(&peer.identity), address: peer.address.ip() };
+    let forwarded = Forwarded { frame, principal: peer.forwardee(), address: peer.address.ip() };
     let timeout = if key == ApiKey::ListPartitionReassignments { FORWARD_LIST_MAX } else { FORWARD_MAX };
     let response = cx.cluster.forwarding.forward(&forwarded, cx.host.clock.monotonic() + timeout).await?;
     if let Some(wait) = throttle_time(key, version, &response) {
@@ -96,16 +94,6 @@ async fn forward(
         cx.host.within(SHOWN_MAX, cx.cluster.control.membership.until_shown(is_shown)).await;
     }
     Ok(response)
-}
-
-/// Returns the principal to put into an envelope.
-pub(crate) fn principal(identity: &Identity) -> DefaultPrincipalData<'_> {
-    let Identity { principal, is_by_token } = identity;
-    DefaultPrincipalData {
-        type_: principal.kind().into(),
-        name: principal.name().into(),
-        token_authenticated: *is_by_token,
-    }
 }
 
 /// Returns the throttle time that the controller computed from the partition mutation quota (KIP-599).

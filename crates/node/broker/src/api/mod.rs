@@ -1,5 +1,6 @@
 //! One table of APIs and one file per API.
 
+mod audit;
 pub(crate) mod call;
 mod cluster;
 pub(crate) mod context;

@@ -1,5 +1,6 @@
 //! Requests without a connection of their own: from this node to its own controller, or inside an envelope.
 
+use crate::api::audit;
 use crate::api::call::{Outcome, Work};
 use crate::api::context::RequestContext;
 use crate::api::row::{Table, route};
@@ -65,7 +66,7 @@ pub(crate) async fn serve(table: Table, peer: Arc<ClientSession>, frame: Bytes) 
     if !row.key.info().versions.contains(version) {
         return Err(format!("{} is not served in version {}", row.key, version.0));
     }
-    match row.serve(work, version).await {
+    match audit::around(work, row, version, |work| row.serve(work, version)).await {
         Outcome::Answer(answer) if answer.cuts.is_empty() => {
             let is_misplaced = answer.is_misplaced;
             Ok(Served { response: Bytes::from(answer.bytes).slice(PREFIX..), is_misplaced })

@@ -1,7 +1,9 @@
 //! A row of the table of APIs, and how a request finds its row.
 
+use crate::api::audit::change::Audited;
 use crate::api::call::{Outcome, Work};
 use crate::api::session::ListenerKind;
+use crate::security::access::Requested;
 use ottla_host::BoxFuture;
 use ottla_messages::api::ApiKey;
 use ottla_metadata::acl::Operation;
@@ -18,6 +20,8 @@ pub(crate) struct Row {
     pub(crate) on: On,
     /// The ACL operation required on each resource in a request.
     pub(crate) operation: Operation,
+    /// None if no request of the API is a change for the audit.
+    pub(crate) audited: Option<Audited>,
     /// Decodes, handles, encodes.
     pub(super) serve: fn(Work, &'static Row, ApiVersion) -> BoxFuture<'static, Outcome>,
 }
@@ -39,6 +43,11 @@ impl Row {
     /// Returns whether brokers forward it to the active controller.
     pub(crate) fn is_forwarded(&self) -> bool {
         self.on == On::Decided
+    }
+
+    /// Returns a request of this API as the checks of rights know it.
+    pub(crate) fn requested<'a>(&self, client_id: &'a str) -> Requested<'a> {
+        Requested { api: self.key, client_id, is_audited_whole: self.audited.is_some_and(|audited| audited.is_whole) }
     }
 
     /// Serves a request here.

@@ -2,16 +2,20 @@
 
 mod pause;
 mod pipeline;
+mod sender;
 mod writes;
 
 use crate::api::context::RequestContext;
 use crate::clients::Presence;
+use crate::cluster::Forwardee;
 use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
-use ottla_metadata::acl::Principal;
+use ottla_metadata::acl::{Membership, Principal};
 use ottla_wire::ids::BrokerId;
+use ottla_wire::sasl::Mechanism;
 use pause::Pause;
 pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
+pub(crate) use sender::Sender;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -36,6 +40,12 @@ pub(crate) struct ClientSession {
     pub(crate) is_this_node: bool,
     /// The login of a connection whose listener demands one by SASL.
     pub(crate) login: Option<Arc<Login>>,
+    /// The envelope that has brought the request.
+    pub(crate) envelope: Option<Enveloped>,
+    /// Whether the session stands in for a client whose whole request is refused.
+    pub(crate) is_barred: bool,
+    /// Commits of offsets that the connection has sent as no member of their group.
+    pub(crate) outside_commits: AtomicU64,
     /// Number of the connection; later ones have higher numbers.
     pub(crate) connection: u64,
     /// Address of the other end.
@@ -64,6 +74,12 @@ pub(crate) struct ClientSession {
     was_warned_of: AtomicBool,
 }
 
+/// What a broker has sent with a forwarded request.
+pub(crate) struct Enveloped {
+    /// The client's groups. A broker that sends them also audits the request; Apache Kafka does neither.
+    pub(crate) groups: Option<Arc<Vec<Membership>>>,
+}
+
 impl Caller for ClientSession {
     fn principal(&self) -> &Principal {
         &self.identity.principal
@@ -75,6 +91,17 @@ impl Caller for ClientSession {
 
     fn is_this_node(&self) -> bool {
         self.is_this_node
+    }
+
+    fn stated_groups(&self) -> Option<Arc<Vec<Membership>>> {
+        match &self.login {
+            Some(login) => login.groups(),
+            None => self.envelope.as_ref()?.groups.clone(),
+        }
+    }
+
+    fn is_barred(&self) -> bool {
+        self.is_barred
     }
 }
 
@@ -104,6 +131,9 @@ impl ClientSession {
             identity,
             is_this_node: false,
             login: None,
+            envelope: None,
+            is_barred: false,
+            outside_commits: AtomicU64::new(0),
             address,
             local,
             kind,
@@ -123,6 +153,32 @@ impl ClientSession {
     pub(crate) fn by_login(mut self, login: Arc<Login>) -> ClientSession {
         self.login = Some(login);
         self
+    }
+
+    /// Returns the client as an envelope names it.
+    pub(crate) fn forwardee(&self) -> Forwardee {
+        let Identity { principal, is_by_token } = self.identity.clone();
+        Forwardee { principal, is_by_token, groups: Some(self.cx.access.groups_of(self)) }
+    }
+
+    /// Returns a session of the same client that has no right.
+    pub(crate) fn barred(&self) -> ClientSession {
+        let ends = (self.address, self.local);
+        let mut barred =
+            ClientSession::new(self.cx.clone(), self.identity.clone(), ends, self.kind, self.listener.clone());
+        barred.is_barred = true;
+        barred
+    }
+
+    /// Records in the audit topic that the client has proven who it is.
+    pub(crate) fn audit_login(&self) {
+        let access = &self.cx.access;
+        if access.audit.trail.has_topic() && self.identity != Identity::ANONYMOUS {
+            let mechanism =
+                self.login.as_ref().and_then(|login| login.mechanism()).map_or("certificate", Mechanism::name);
+            let proof = if self.identity.is_by_token { "delegation token" } else { mechanism };
+            access.audit.record_login(access.actor(self, ""), format!("{proof} at listener {}", self.listener));
+        }
     }
 
     /// Records that a broker sends heartbeats on this connection. If the connection closes, the broker's process has

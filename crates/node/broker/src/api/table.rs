@@ -1,5 +1,6 @@
 //! The only list of APIs. An API that is not listed is neither served nor advertised.
 
+use crate::api::audit;
 use crate::api::call::{Call, Outcome, Work, handled_by};
 use crate::api::cluster::api_versions;
 use crate::api::context::RequestContext;
@@ -20,6 +21,7 @@ macro_rules! rows {
             key: <<ottla_messages::$api::$request as Request>::Api as Api>::KEY,
             on: On::$on,
             operation: Operation::$operation,
+            audited: audit::apis::of(<<ottla_messages::$api::$request as Request>::Api as Api>::KEY),
             serve: handled_by!(ottla_messages::$api::$request, crate::api::$folder::$api::handle $(, $option)?),
         }),*]
     };
@@ -176,7 +178,9 @@ pub(crate) fn serve(work: Work, meters: &Meters) -> Result<Begun, String> {
     }
     meters.begun(at, version);
     let is_forwarded = row.is_forwarded() && work.peer.kind == ListenerKind::Broker;
-    let future = if is_forwarded { forwarded::serve(work, row, version) } else { row.serve(work, version) };
+    let future = audit::around(work, row, version, |work| {
+        if is_forwarded { forwarded::serve(work, row, version) } else { row.serve(work, version) }
+    });
     Ok(Begun { future, row: at })
 }
 

@@ -1,6 +1,7 @@
 //! The broker as a whole: start and stop.
 
 mod accept;
+mod audited;
 mod bounds;
 mod dirs;
 mod observed;
@@ -159,6 +160,7 @@ impl Broker {
         let bounds = bounds::at_start(&host, &config).await?;
         let storage = Arc::new(Storage::new(host.clone(), config.clone(), (dirs, has_failed))?);
         let cx = connect_parts(&host, &config, &storage, store).map_err(StartError::Tier)?;
+        cx.access.groups_file.iter().try_for_each(|file| file.load()).map_err(SecurityError::Groups)?;
         let holds = storage.holds.get_or_init(|| Holds::new(&host, &config, &cx.cluster.image_cell).into()).clone();
         let controllers = told(&config, &addresses, ListenerKind::Controller);
         let opened = cluster::open(&host, (&config, &cx.cluster.control), (&home, &metadata_dir), controllers).await?;
@@ -193,6 +195,9 @@ impl Broker {
             metadata_dir,
         };
         let (controllers, clients) = sockets.into_iter().partition(|bound| bound.kind == ListenerKind::Controller);
+        if let Some(file) = broker.server.cx.access.groups_file.clone() {
+            broker.tasks.push(broker.server.host.tasks.spawn("groups file", Box::pin(file.follow())));
+        }
         broker.accept(controllers)?;
         broker.open_http(&config).await?;
         let joined = tokio::select! {
@@ -205,6 +210,7 @@ impl Broker {
             return Err(error);
         }
         broker.own_client_settings().into_iter().for_each(|settings| holds.connect_with(settings));
+        broker.start_audit();
         broker.trace_to(collector);
         if config.roles.broker {
             let own_client = broker.own_client_settings();
@@ -475,6 +481,7 @@ impl Broker {
 
     /// Hands over leaderships, stops accepting requests, completes those in flight, and returns within a bounded time.
     pub async fn stop(self) {
+        self.flush_audit().await;
         self.leave().await;
         let server = self.server;
         self.shown.accepting.store(false, Ordering::SeqCst);
@@ -492,6 +499,7 @@ impl Broker {
         for task in &self.tasks {
             task.abort();
         }
+        audited::close(&server.cx).await;
         let control = &server.cx.cluster.control;
         if let Some(quorum) = control.quorum() {
             quorum.stop().await;

@@ -110,7 +110,7 @@ pub(crate) struct Control {
     duties: Notify,
     /// Signals that the image of the active controller has changed.
     drafted: Notify,
-    inquiry: Inquiry,
+    pub(crate) inquiry: Inquiry,
     pub(crate) membership: Membership,
     pub(crate) meters: Meters,
 }

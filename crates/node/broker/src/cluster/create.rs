@@ -1,12 +1,11 @@
 //! Creates topics that this broker's clients need, by sending CreateTopics to the active controller.
 
 use super::Cluster;
-use super::forward::Forwarded;
+use super::forward::{Forwarded, Forwardee};
 use ottla_host::Monotonic;
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse};
 use ottla_messages::frame::{Head, read_response};
-use ottla_messages::records::security::DefaultPrincipalData;
 use ottla_metadata::controller::{NewTopic, Refusal};
 use ottla_wire::frame::PREFIX;
 use ottla_wire::{ApiVersion, Encoder, ErrorCode, Uuid};
@@ -23,7 +22,7 @@ pub(crate) type Created = (String, Result<(), Refusal>);
 /// A client that needs a topic.
 pub(crate) struct Asking<'a> {
     /// Principal of the client.
-    pub(crate) principal: DefaultPrincipalData<'a>,
+    pub(crate) principal: Forwardee,
     /// Address of the client.
     pub(crate) address: IpAddr,
     /// The client's `client.id`.

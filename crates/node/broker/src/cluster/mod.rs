@@ -32,8 +32,8 @@ use tokio::sync::watch;
 
 pub(crate) use channel::{ActiveController, Handlers};
 pub(crate) use control::Control;
-pub(crate) use create::Asking;
-pub(crate) use forward::{Forwarded, Unforwarded};
+pub(crate) use create::{Asking, Created};
+pub(crate) use forward::{Forwarded, Forwardee, Unforwarded};
 pub(crate) use introduction::introduce;
 pub(crate) use metadata::{Followers, HostOrder};
 pub use open::HomeError;

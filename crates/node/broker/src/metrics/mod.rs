@@ -182,6 +182,7 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     if let Some(remote) = &cx.partitions.remote {
         tier::metrics::collect(&remote.tier, storage.registry(), scrape);
     }
+    cx.access.audit.collect(scrape);
     mirror::metrics::collect(&storage.copies, cx.host.clock.monotonic(), scrape);
     let settings = cx.partitions.storage.settings();
     scrape.put(

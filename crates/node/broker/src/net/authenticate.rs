@@ -80,7 +80,7 @@ impl Entry<'_> {
                 self.serve(login, frame).await?;
             }
             if let Some(reason) = login.failure() {
-                return Err(End::Unauthenticated(reason.to_owned()));
+                return Err(End::of_login(Some(login), reason.to_owned()));
             }
         }
         Ok(())

@@ -392,7 +392,7 @@ impl Connection {
                     meters.bytes_out.add(answer.total() as u64);
                     self.outbox.push(answer);
                     if let Some(reason) = self.peer.login.as_ref().and_then(|login| login.failure()) {
-                        self.ending = Some(End::Unauthenticated(reason.to_owned()));
+                        self.ending = Some(End::of_login(self.peer.login.as_deref(), reason.to_owned()));
                         self.flights.clear();
                         break;
                     }

@@ -25,8 +25,12 @@ pub(crate) enum End {
     Socket(#[from] io::Error),
     #[error("{0}")]
     Request(String),
-    #[error("failed authentication: {0}")]
-    Unauthenticated(String),
+    #[error("failed authentication: {reason}")]
+    Unauthenticated {
+        /// The user whom the client has claimed to be, or an empty text.
+        user: String,
+        reason: String,
+    },
     #[error("TLS handshake failed: {0}")]
     Handshake(io::Error),
     #[error("the client has not proven who it is within {0:?}")]
@@ -43,16 +47,21 @@ impl End {
         }
     }
 
+    /// Returns the end of a connection whose login has failed.
+    pub(super) fn of_login(login: Option<&Login>, reason: String) -> End {
+        End::Unauthenticated { user: login.map(Login::claimed_user).unwrap_or_default(), reason }
+    }
+
     /// Returns the refusal of an OAuth token instead of this end, if the client has left because of one.
     pub(super) fn or_refused_token(self, login: Option<&Login>) -> End {
-        login.and_then(Login::refused_token).map_or(self, |error| End::Unauthenticated(error.to_string()))
+        login.and_then(Login::refused_token).map_or(self, |error| End::of_login(login, error.to_string()))
     }
 
     /// Returns whether the client was rejected. Any client that reaches the port can cause this at will.
     pub(crate) fn is_refusal(&self) -> bool {
         match self {
             End::Closed | End::Idle | End::Stalled | End::Crowded | End::Stopping | End::Socket(_) => false,
-            End::Frame(_) | End::Request(_) | End::Unauthenticated(_) | End::Handshake(_) | End::Slow(_) => true,
+            End::Frame(_) | End::Request(_) | End::Unauthenticated { .. } | End::Handshake(_) | End::Slow(_) => true,
         }
     }
 
@@ -61,7 +70,9 @@ impl End {
         match self {
             End::Closed | End::Crowded | End::Stopping => tracing::debug!(%peer, reason = %self, "connection ends"),
             End::Idle | End::Stalled | End::Socket(_) => tracing::info!(%peer, reason = %self, "connection ends"),
-            End::Unauthenticated(_) | End::Slow(_) => tracing::info!(%peer, reason = %self, "connection closed by us"),
+            // The audit has its line.
+            End::Unauthenticated { .. } => {}
+            End::Slow(_) => tracing::info!(%peer, reason = %self, "connection closed by us"),
             End::Frame(_) | End::Request(_) | End::Handshake(_) => {
                 tracing::warn!(%peer, reason = %self, "connection closed by us")
             }

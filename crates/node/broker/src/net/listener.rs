@@ -162,6 +162,7 @@ impl Arrival {
         let (mut stream, certified) = self.encrypt(stream).await?;
         let Some(sasl) = &self.endpoint.demand.sasl else {
             let peer = Arc::new(self.session(certified));
+            peer.audit_login();
             return Ok(Connection::new(self.server, stream, peer, BytesMut::new()));
         };
         let login = Arc::new(Login::new(sasl.clone()));
@@ -171,6 +172,7 @@ impl Arrival {
         let received = entry.log_in(&login).await?;
         let identity = login.identity().ok_or(End::Closed)?;
         let peer = Arc::new(self.session(identity).by_login(login));
+        peer.audit_login();
         peer.presence.set_software(before_login.software());
         Ok(Connection::new(self.server, stream, peer, received))
     }
@@ -185,7 +187,7 @@ impl Arrival {
         // With SASL, the principal comes from the login and not from the certificate.
         let is_named = sasl.is_none();
         let identity = if is_named { tls.identity(&stream) } else { Ok(Identity::ANONYMOUS) };
-        Ok((Box::new(stream), identity.map_err(End::Unauthenticated)?))
+        Ok((Box::new(stream), identity.map_err(|reason| End::of_login(None, reason))?))
     }
 
     fn session(&self, identity: Identity) -> ClientSession {

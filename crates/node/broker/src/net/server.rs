@@ -7,6 +7,7 @@ use crate::net::end::End;
 use crate::net::inbox::Pool;
 use crate::net::limits::Limits;
 use crate::net::refusals::Refusals;
+use ottla_auth::audit::Actor;
 use ottla_host::Host;
 use ottla_host::striped::Striped;
 use ottla_host::tasks::TaskHandle;
@@ -88,6 +89,14 @@ impl Server {
     pub(crate) fn log_end(&self, end: &End, peer: SocketAddr) {
         if end.is_refusal() {
             self.meters.refused.add(1);
+            let actor = Actor { from: Some(peer.ip().to_canonical()), ..Actor::default() };
+            let audit = &self.cx.access.audit;
+            if let End::Unauthenticated { user, .. } = end {
+                return audit.record_failed_login(Actor { user: user.clone(), ..actor }, end.to_string());
+            }
+            if let End::Handshake(_) = end {
+                audit.record_failed_login(actor, end.to_string());
+            }
             let noted = self.refusals.lock().note(self.host.clock.monotonic());
             match noted {
                 None => return,

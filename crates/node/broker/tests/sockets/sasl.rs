@@ -1,5 +1,6 @@
 //! Clients prove who they are before anything else is served.
 
+mod groups;
 mod provider;
 
 use crate::raw::{Client, Fixture, frame};

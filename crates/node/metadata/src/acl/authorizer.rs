@@ -62,6 +62,7 @@ impl Authorizer {
     #[must_use]
     pub fn is_super(&self, asker: &Asker<'_>) -> bool {
         self.super_users.contains(asker.principal.as_str())
+            || asker.memberships().any(|one| one.is_proven && self.super_users.contains(one.group.as_str()))
     }
 
     /// Decides whether the caller may do `operation` with `resource`.

@@ -7,7 +7,9 @@ use ottla_messages::records::metadata::AccessControlEntryRecord;
 use ottla_wire::Uuid;
 
 use super::ordered::Ordered;
-use super::{Acl, HostPattern, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD};
+use super::{
+    Acl, HostPattern, Membership, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD,
+};
 
 /// The principal of ACLs about everybody.
 const EVERYBODY: &str = "User:*";
@@ -19,6 +21,15 @@ pub struct Asker<'a> {
     pub principal: &'a Principal,
     /// Address of the client.
     pub host: IpAddr,
+    /// Its groups, in one list for each source.
+    pub groups: &'a [&'a [Membership]],
+}
+
+impl<'a> Asker<'a> {
+    /// Returns its groups from all sources.
+    pub fn memberships(&self) -> impl Iterator<Item = &'a Membership> + use<'a> {
+        self.groups.iter().copied().flatten()
+    }
 }
 
 /// What the ACLs say about a request.
@@ -165,15 +176,21 @@ impl Rules {
                 finding = Finding::Unmentioned;
             }
             // What is denied to everybody is denied to a caller who has an allowance, too.
-            for rules in of_caller(names, asker) {
-                match decide(rules, asker, operation) {
-                    Some(Finding::Denied(acl)) => return Finding::Denied(acl),
-                    Some(allowed) => finding = allowed,
-                    None => {}
-                }
+            match decide(names, asker, operation) {
+                Some(Finding::Denied(acl)) => return Finding::Denied(acl),
+                Some(allowed) => finding = allowed,
+                None => {}
             }
         }
         finding
+    }
+
+    /// Whether the ACLs with the very name of `resource` allow `operation`. Wildcards and prefixes do not count.
+    #[must_use]
+    pub fn allow_by_name(&self, asker: &Asker<'_>, operation: Operation, resource: Resource<'_>) -> bool {
+        let (kind, name) = resource.parts();
+        let names = find(&self.of_type(kind).literal, name);
+        matches!(names.and_then(|names| decide(names, asker, operation)), Some(Finding::Allowed(_)))
     }
 
     /// Whether there may be a resource of this kind on which `operation` is allowed (Authorizer.authorizeByResourceType).
@@ -184,7 +201,7 @@ impl Rules {
             let applies = |rule: &Rule| {
                 rule.permission == permission && rule.host.contains(asker.host) && is_same(rule.operation, operation)
             };
-            of_caller(names, asker).any(|rules| rules.iter().any(applies))
+            of_caller(names, asker).any(applies)
         };
         let every = find(&of_type.literal, WILDCARD);
         if every.is_some_and(|names| says(names, Permission::Deny)) {
@@ -254,16 +271,20 @@ fn find<'a, V>(map: &'a Ordered<Arc<str>, V>, key: &str) -> Option<&'a V> {
     map.last_of(|other| **other <= *key).filter(|(found, _)| ***found == *key).map(|(_, value)| value)
 }
 
-/// Returns the rules about the caller and those about everybody.
-fn of_caller<'a>(names: &'a OfName, asker: &Asker<'_>) -> impl Iterator<Item = &'a Vec<Rule>> {
+/// Returns the rules about the caller, about everybody, and about the caller's groups.
+fn of_caller<'a>(names: &'a OfName, asker: &Asker<'_>) -> impl Iterator<Item = &'a Rule> {
     let own = find(names, asker.principal.as_str()).filter(|_| asker.principal.as_str() != EVERYBODY);
-    own.into_iter().chain(find(names, EVERYBODY))
+    let of_groups = asker.memberships().flat_map(|membership| {
+        let rules = find(names, membership.group.as_str()).into_iter().flatten();
+        rules.filter(|rule| membership.is_proven || rule.permission == Permission::Deny)
+    });
+    own.into_iter().chain(find(names, EVERYBODY)).flatten().chain(of_groups)
 }
 
 /// Returns a denial if one applies, else the last allowance that applies.
-fn decide<'a>(rules: &'a [Rule], asker: &Asker<'_>, operation: Operation) -> Option<Finding<'a>> {
+fn decide<'a>(names: &'a OfName, asker: &Asker<'_>, operation: Operation) -> Option<Finding<'a>> {
     let mut allowed = None;
-    for rule in rules.iter().filter(|rule| rule.host.contains(asker.host)) {
+    for rule in of_caller(names, asker).filter(|rule| rule.host.contains(asker.host)) {
         match rule.permission {
             Permission::Deny if is_same(rule.operation, operation) => return Some(Finding::Denied(&rule.acl)),
             Permission::Allow if implies(rule.operation, operation) => allowed = Some(Finding::Allowed(&rule.acl)),

@@ -8,8 +8,8 @@ use ottla_wire::Uuid;
 use proptest::prelude::*;
 
 use super::{
-    Acl, Asker, Authorizer, Filter, FilterFault, HostPattern, Operation, PatternType, Permission, Principal, Resource,
-    ResourceType, Rules,
+    Acl, Asker, Authorizer, Filter, FilterFault, HostPattern, Membership, Operation, PatternType, Permission,
+    Principal, Resource, ResourceType, Rules,
 };
 
 /// Reads `topic foo* User:bob allow READ from 10.0.0.1`; a trailing `*` behind a name makes it a prefix.
@@ -41,7 +41,7 @@ fn rules(acls: &[Acl]) -> Rules {
 }
 
 fn may(rules: &Rules, (user, host): (&str, &str), operation: Operation, resource: Resource<'_>) -> bool {
-    let asker = Asker { principal: &Principal::user(user), host: host.parse().unwrap() };
+    let asker = Asker { principal: &Principal::user(user), host: host.parse().unwrap(), groups: &[] };
     Authorizer::default().decide(rules, &asker, operation, resource).allows()
 }
 
@@ -62,7 +62,7 @@ fn a_super_user_is_not_stopped_by_a_denial() {
     let rules = rules(&[acl("topic * User:* deny ALL")]);
     let authorizer = Authorizer::new("User:admin", false).unwrap();
     let decide = |user| {
-        let asker = Asker { principal: &Principal::user(user), host: HERE.parse().unwrap() };
+        let asker = Asker { principal: &Principal::user(user), host: HERE.parse().unwrap(), groups: &[] };
         authorizer.decide(&rules, &asker, Operation::Write, Resource::Topic("a")).allows()
     };
     assert_eq!((decide("admin"), decide("bob")), (true, false));
@@ -72,7 +72,7 @@ fn a_super_user_is_not_stopped_by_a_denial() {
 fn everyone_is_allowed_only_where_the_resource_has_no_acl() {
     let rules = rules(&[acl("topic foo User:bob allow READ")]);
     let authorizer = Authorizer::new("", true).unwrap();
-    let asker = Asker { principal: &Principal::user("alice"), host: HERE.parse().unwrap() };
+    let asker = Asker { principal: &Principal::user("alice"), host: HERE.parse().unwrap(), groups: &[] };
     let decide = |topic| authorizer.decide(&rules, &asker, Operation::Read, Resource::Topic(topic)).allows();
     assert_eq!((decide("foo"), decide("foobar")), (false, true));
 }
@@ -171,7 +171,7 @@ fn networks_are_checked_as_kafka_does() {
 fn some_topic_may_be_written_unless_denials_cover_every_allowance() {
     let some = |texts: &[&str]| {
         let rules = rules(&texts.iter().map(|text| acl(text)).collect::<Vec<_>>());
-        let asker = Asker { principal: &Principal::user("bob"), host: HERE.parse().unwrap() };
+        let asker = Asker { principal: &Principal::user("bob"), host: HERE.parse().unwrap(), groups: &[] };
         Authorizer::default().allows_some(&rules, &asker, Operation::Write, ResourceType::Topic)
     };
     assert!(!some(&[]));
@@ -292,7 +292,7 @@ proptest! {
         for name in &names {
             for default in [false, true] {
                 let authorizer = Authorizer::new("", default).unwrap();
-                let asker = Asker { principal: &Principal::user("a"), host };
+                let asker = Asker { principal: &Principal::user("a"), host, groups: &[] };
                 let decided = authorizer.decide(&index, &asker, operation, Resource::Topic(name)).allows();
                 prop_assert_eq!(decided, model(&left, ("a", host), operation, name).unwrap_or(default), "{}", name);
             }
@@ -323,7 +323,7 @@ fn a_hundred_thousand_acls_load_in_a_second_and_are_checked_in_two_microseconds(
     let loaded = begin.elapsed();
     let authorizer = Authorizer::new("User:admin", false).unwrap();
     let principal = Principal::user("u77");
-    let asker = Asker { principal: &principal, host: "10.1.2.3".parse().unwrap() };
+    let asker = Asker { principal: &principal, host: "10.1.2.3".parse().unwrap(), groups: &[] };
     let names: Vec<String> = (0..100).map(|name| format!("team-77.stream-{name}")).collect();
     let mut allowed = 0;
     // Others use the processor as well: the fastest round counts.
@@ -339,4 +339,21 @@ fn a_hundred_thousand_acls_load_in_a_second_and_are_checked_in_two_microseconds(
     assert!(allowed > 50, "{allowed}");
     assert!(loaded <= Duration::from_secs(1), "{loaded:?}");
     assert!(checked <= Duration::from_micros(2), "{checked:?}");
+}
+
+#[test]
+fn group_grants_only_if_proven_and_denies_in_any_case() {
+    let rules = rules(
+        &["topic a Group:ops allow WRITE", "topic b Group:ops deny WRITE", "topic b User:bob allow WRITE"].map(acl),
+    );
+    let rights = |groups: &[Membership]| {
+        let asker = Asker { principal: &Principal::user("bob"), host: HERE.parse().unwrap(), groups: &[&[], groups] };
+        let writes =
+            |topic| Authorizer::default().decide(&rules, &asker, Operation::Write, Resource::Topic(topic)).allows();
+        let writes_some = rules.allow_some(&asker, Operation::Write, ResourceType::Topic);
+        [writes("a"), writes("b"), writes_some, Authorizer::new("Group:ops", false).unwrap().is_super(&asker)]
+    };
+    assert_eq!(rights(&[Membership::of("dev")]), [false, true, true, false]);
+    assert_eq!(rights(&[Membership::of("ops")]), [true, false, true, true]);
+    assert_eq!(rights(&[Membership { is_proven: false, ..Membership::of("ops") }]), [false; 4]);
 }

@@ -95,6 +95,10 @@ pub struct BrokerConfig {
     pub quorum: QuorumConfig,
     /// Who decides about rights; None if all may do everything (`authorizer.class.name`).
     pub authorizer: Option<Authorizer>,
+    /// `ottla.groups.file`.
+    pub groups_file: Option<String>,
+    /// `ottla.audit.enable`.
+    pub has_audit_topic: bool,
     /// Delegation tokens.
     pub tokens: TokensConfig,
     /// The time over which the rates of client quotas are taken.

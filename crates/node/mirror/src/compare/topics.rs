@@ -10,7 +10,7 @@ use ottla_metadata::mirror::{PREFIX, State};
 use ottla_metadata::settings::topic::Travel;
 
 /// Beginnings of the topics that only describe their own cluster.
-const OF_THE_CLUSTER: [&str; 2] = ["_ottla", "__remote_log_metadata"];
+const OF_THE_CLUSTER: [&str; 3] = ["_ottla", "__ottla_audit", "__remote_log_metadata"];
 
 pub(super) fn compare(comparison: &mut Comparison<'_>) {
     let Comparison { source, here, rules, .. } = *comparison;

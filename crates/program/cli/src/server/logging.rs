@@ -7,8 +7,17 @@ use std::sync::Arc;
 pub(super) use ottla_logging::LEVELS;
 
 /// The loggers whose levels can be changed, besides the root: one for each part of the program that logs.
-const PARTS: [&str; 7] =
-    ["ottla_broker", "ottla_coordinator", "ottla_host", "ottla_log", "ottla_metadata", "ottla_raft", "ottla_replica"];
+const PARTS: [&str; 9] = [
+    "audit",
+    "kafka.authorizer.logger",
+    "ottla_broker",
+    "ottla_coordinator",
+    "ottla_host",
+    "ottla_log",
+    "ottla_metadata",
+    "ottla_raft",
+    "ottla_replica",
+];
 
 /// How log lines look.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, clap::ValueEnum)]

@@ -64,6 +64,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
         };
         broker.add_metrics(Box::new(ProcessMetrics));
         health::add_metric(&own, &broker);
+        ottla_web::audit::share_trail(broker.audit_trail());
         let node = Node { config: &own, broker: &broker, host: &host };
         let ended = Box::pin(serve_beside(node, start, formatted, signal)).await;
         systemd::notify(systemd::STOPPING);

@@ -24,7 +24,8 @@ use std::time::Duration;
 const TRANSACTIONS_WAIT: Duration = Duration::from_secs(15);
 const TRANSACTIONS_PAUSE: Duration = Duration::from_millis(100);
 /// Beginnings of the topics that describe one cluster's own state.
-const OF_THE_CLUSTER: [&str; 4] = ["_ottla", "__remote_log_metadata", "__share_group_state", "__cluster_metadata"];
+const OF_THE_CLUSTER: [&str; 5] =
+    ["_ottla", "__ottla_audit", "__remote_log_metadata", "__share_group_state", "__cluster_metadata"];
 
 /// A cluster at the beginning of a point.
 pub(super) struct Survey {

@@ -1,158 +1,145 @@
-//! The audit: who did what, as whom, from where, and with which result. The log has every entry, and a topic may have a copy.
+//! The console's events for the audit, and their copy in `ottla.console.audit.topic`.
 
 use super::gate::User;
 use crate::cluster::Cluster;
 use ottla_client::{NewRecord, Producer, Topic};
-use ottla_host::{Host, Monotonic};
-use ottla_net::http::{Method, Request, StatusCode};
+use ottla_host::{BoxFuture, Host};
+use ottla_net::http::{Method, Request};
+use ottla_web::audit::{
+    Activity, Actor, Audit, Destination, Event, Object, Outcome, Outlet, Record, address_of, with_origin,
+};
 use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
-use std::collections::VecDeque;
-use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
 
-/// Entries that may wait for the topic.
-const QUEUE_MAX: usize = 1024;
-/// Longest text that a request can put into an entry.
-const TEXT_CHARS_MAX: usize = 1000;
-/// A page that follows a topic polls it all the time. That makes one entry in this time.
-const POLLS_EVERY: Duration = Duration::from_secs(60);
-const READS_MAX: usize = 256;
-
-/// A line of the audit.
+/// A request that the audit records.
 pub(crate) struct Entry<'a> {
     pub(crate) user: &'a User,
     pub(crate) request: &'a Request,
-    pub(crate) cluster: &'a Arc<Cluster>,
     /// What the row of the route calls it, such as `delete topic`.
     pub(crate) action: &'static str,
     /// The names in the path.
-    pub(crate) names: &'a [String],
+    pub(crate) objects: Vec<Object>,
     /// What the handler has added.
     pub(crate) detail: String,
-    /// The status and the text of a failure.
-    pub(crate) failure: Option<(StatusCode, &'a str)>,
+    pub(crate) outcome: Outcome,
 }
 
-enum Queued {
-    /// The key and the value of a record.
-    Record(String, String),
-    /// Is dropped when the records before it are written.
-    Mark(#[expect(dead_code, reason = "it is kept for its drop")] oneshot::Sender<()>),
-}
-
-pub(super) struct Audit {
+/// The audit of one cluster.
+pub(super) struct ClusterAudit {
+    pub(super) name: String,
     host: Host,
-    /// Who has lately read which path, with which result, and when. A leaf lock, as the next one.
-    reads: Mutex<VecDeque<(String, Monotonic)>>,
-    /// By the name of the cluster.
-    queues: Mutex<Vec<(String, mpsc::Sender<Queued>)>>,
+    audit: Audit,
+    copy: Option<Outlet>,
 }
 
-impl Audit {
-    pub(super) fn new(host: &Host) -> Audit {
-        Audit { host: host.clone(), reads: Mutex::default(), queues: Mutex::default() }
-    }
-
-    pub(super) fn record(&self, entry: &Entry<'_>, from: IpAddr) {
-        if self.is_repeated_poll(entry, from) {
-            return;
-        }
-        let (action, cluster, principal) = (entry.action, &entry.cluster.config.name, &entry.user.principal);
-        let (user, names) = (entry.user.name.as_deref().unwrap_or_default(), cut(&entry.names.join(" ")));
-        let (detail, result) = (cut(&entry.detail), cut(entry.failure.map_or("done", |(_, text)| text)));
-        tracing::info!(target: "audit", ?user, ?principal, %from, ?cluster, ?names, ?detail, ?result, "console: {action}");
-        // Strangers must not be able to fill the topic with failed logins.
-        if entry.cluster.config.options.audit_topic.is_empty() || principal.is_empty() {
-            return;
-        }
-        let value = serde_json::json!({
-            "time": self.host.clock.wall().0, "user": entry.user.name, "principal": principal, "from": from.to_string(),
-            "cluster": cluster, "action": action, "names": names, "detail": detail, "result": result,
-        });
-        if self.queue(entry.cluster).try_send(Queued::Record(user.to_owned(), value.to_string())).is_err() {
-            tracing::warn!(
-                "the audit topic is too slow and lacks an entry, which only this log has: check its brokers"
-            );
-        }
-    }
-
-    /// Returns whether the script repeats a read that has an entry. Its header alone cannot hide a read, since anybody can send it.
-    fn is_repeated_poll(&self, entry: &Entry<'_>, from: IpAddr) -> bool {
-        if entry.request.method() == Method::POST {
-            return false;
-        }
-        let (path, status) = (entry.request.uri().path(), entry.failure.map(|(status, _)| status));
-        let (read, now) = (format!("{:?} {from} {status:?} {path}", entry.user.name), self.host.clock.monotonic());
-        let mut reads = self.reads.lock();
-        let is_known = reads.iter().any(|(known, at)| *known == read && now.since(*at) < POLLS_EVERY);
-        if is_known && entry.request.headers().contains_key("x-refresh") {
-            return true;
-        }
-        reads.truncate(READS_MAX - 1);
-        reads.push_front((read, now));
-        false
-    }
-
-    /// Returns the queue of a cluster's topic. Its task begins with the first entry and ends with the console.
-    fn queue(&self, cluster: &Arc<Cluster>) -> mpsc::Sender<Queued> {
-        let mut queues = self.queues.lock();
-        if let Some((_, queue)) = queues.iter().find(|(name, _)| *name == cluster.config.name) {
-            return queue.clone();
-        }
-        let (queue, queued) = mpsc::channel(QUEUE_MAX);
-        self.host.tasks.spawn("console audit", Box::pin(copy(cluster.clone(), queued)));
-        queues.push((cluster.config.name.clone(), queue.clone()));
-        queue
-    }
-
-    /// Waits until all entries so far are written or given up.
-    pub(super) async fn flush(&self) {
-        let queues = std::mem::take(&mut *self.queues.lock());
-        for (_, queue) in queues {
-            let (mark, passed) = oneshot::channel();
-            drop(queue.send(Queued::Mark(mark)).await);
-            drop(passed.await);
-        }
-    }
+/// Writes the copy with the console's own login, so that users need no right to write the topic.
+struct CopyWriter {
+    cluster: Arc<Cluster>,
+    /// The producer of the latest write, if that has succeeded. A leaf lock.
+    producer: Mutex<Option<Producer>>,
 }
 
-fn cut(text: &str) -> String {
-    text.chars().take(TEXT_CHARS_MAX).collect()
-}
+impl ClusterAudit {
+    pub(super) fn new(host: &Host, cluster: &Arc<Cluster>) -> ClusterAudit {
+        let config = &cluster.config;
+        let audit = Audit::new(host, "console", config.options.has_audit_topic.then_some(&config.client_settings()));
+        let writer = CopyWriter { cluster: cluster.clone(), producer: Mutex::default() };
+        ClusterAudit {
+            name: config.name.clone(),
+            host: host.clone(),
+            audit: if config.name.is_empty() { audit } else { audit.of_other_cluster() },
+            copy: (!config.options.audit_topic.is_empty()).then(|| Outlet::new(host, Box::new(writer))),
+        }
+    }
 
-/// Writes entries with the console's own login, so that users need no right to write the topic.
-async fn copy(cluster: Arc<Cluster>, mut queued: mpsc::Receiver<Queued>) {
-    let (topic, mut producer) = (&cluster.config.options.audit_topic, None);
-    while let Some(item) = queued.recv().await {
-        let Queued::Record(key, value) = item else { continue };
-        let written = async {
-            let open = match producer.take() {
-                Some(open) => open,
-                None => Box::pin(open(&cluster, topic)).await?,
-            };
-            open.send(NewRecord::to(topic).key(key).value(value)).await.map_err(|error| error.to_string())?;
-            Ok::<_, String>(open)
+    pub(super) fn record(&self, entry: Entry<'_>) {
+        let Entry { user, request, action, objects, detail, outcome } = entry;
+        // A page that follows a topic polls it all the time. The header hides no read, because repeats are counted.
+        let is_poll = request.method() != Method::POST && request.headers().contains_key("x-refresh");
+        let from = address_of(request.extensions());
+        let event = Event {
+            service: "console",
+            action: action.to_owned(),
+            activity: activity(action, request.method()),
+            actor: Actor {
+                user: user.name.clone().unwrap_or_default(),
+                principal: user.principal.clone(),
+                from,
+                client: String::new(),
+            },
+            cluster: self.name.clone(),
+            objects,
+            detail: with_origin(if is_poll { String::new() } else { detail }, request.headers()),
+            figures: Vec::new(),
+            outcome,
         };
-        match Box::pin(written).await {
-            Ok(open) => producer = Some(open),
-            Err(error) => tracing::warn!(
-                topic,
-                error,
-                "the audit topic lacks an entry, which only this log has: the console's own user needs Write on it"
-            ),
+        let trail = self.audit.trail();
+        let is_new = if is_poll { trail.record_routine(event.clone()) } else { trail.record(event.clone()) };
+        // Strangers must not be able to fill the copy with failed logins.
+        if let Some(copy) = self.copy.as_ref().filter(|_| (is_new || !is_poll) && !user.principal.is_empty()) {
+            copy.push(self.flat(event.shortened()));
+        }
+    }
+
+    fn flat(&self, event: Event) -> Record {
+        let Actor { user, principal, from, .. } = &event.actor;
+        let value = serde_json::json!({
+            "time": self.host.clock.wall().0, "user": (!user.is_empty()).then_some(user), "principal": principal,
+            "from": from, "cluster": event.cluster, "action": event.action, "names": event.names(),
+            "detail": event.detail, "result": event.outcome.reason().unwrap_or("done"),
+        });
+        Record { key: event.actor.user, value: value.to_string() }
+    }
+
+    /// Waits briefly until the topics have all events.
+    pub(super) async fn close(&self) {
+        self.audit.close().await;
+        if let Some(copy) = &self.copy {
+            copy.close().await;
         }
     }
 }
 
-async fn open(cluster: &Cluster, topic: &str) -> Result<Producer, String> {
-    let client = cluster.client().await.map_err(|error| error.to_string())?;
-    if let Err(error) = client.admin().create(Topic::named(topic).partitions(1)).await
-        && ![Some(ErrorCode::TOPIC_ALREADY_EXISTS), Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)].contains(&error.code())
-    {
-        return Err(error.to_string());
+fn activity(action: &str, method: &Method) -> Activity {
+    match action.split_once(' ').unwrap_or_default() {
+        ("log", "in") => Activity::Login,
+        ("log", "out") => Activity::Logout,
+        _ if method != Method::POST => Activity::Read,
+        ("create" | "register" | "write", _) => Activity::Create,
+        ("delete" | "remove" | "empty", _) => Activity::Delete,
+        _ => Activity::Update,
     }
-    client.producer().set("linger.ms", 0).start().await.map_err(|error| error.to_string())
+}
+
+impl Destination for CopyWriter {
+    fn write<'a>(&'a self, records: &'a [Record]) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let topic = &self.cluster.config.options.audit_topic;
+            let kept = self.producer.lock().take();
+            let producer = match kept {
+                Some(producer) => producer,
+                None => Box::pin(self.open(topic)).await?,
+            };
+            for Record { key, value } in records {
+                let sent = producer.send(NewRecord::to(topic).key(key.clone()).value(value.clone())).await;
+                sent.map_err(|error| format!("{error}. The console's own user needs Write on {topic}"))?;
+            }
+            *self.producer.lock() = Some(producer);
+            Ok(())
+        })
+    }
+}
+
+impl CopyWriter {
+    async fn open(&self, topic: &str) -> Result<Producer, String> {
+        let client = self.cluster.client().await.map_err(|error| error.to_string())?;
+        if let Err(error) = client.admin().create(Topic::named(topic).partitions(1)).await
+            && ![Some(ErrorCode::TOPIC_ALREADY_EXISTS), Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)]
+                .contains(&error.code())
+        {
+            return Err(error.to_string());
+        }
+        client.producer().set("linger.ms", 0).start().await.map_err(|error| error.to_string())
+    }
 }

@@ -11,7 +11,7 @@ pub(crate) use gate::{Gate, User};
 
 use crate::cluster::Cluster;
 use crate::settings::{ALLOWED_HOSTS, ConsoleConfig};
-use audit::Audit;
+use audit::ClusterAudit;
 use ottla_host::Host;
 use ottla_host::net::is_loopback;
 use ottla_net::http::{Extensions, Head, Peer, Request};
@@ -25,7 +25,8 @@ pub(crate) struct Access {
     /// One for each cluster.
     gates: Vec<Arc<Gate>>,
     sites: Sites,
-    audit: Audit,
+    /// One for each cluster.
+    audits: Vec<ClusterAudit>,
 }
 
 /// The place in `ottla.console.listeners` of the listener that a request has come in by. It is an extension of the request.
@@ -42,7 +43,7 @@ pub(crate) enum Denial {
 
 impl Access {
     /// Checks that each listener may be opened for each cluster.
-    pub(crate) fn open(host: &Host, config: &ConsoleConfig) -> Result<Access, String> {
+    pub(crate) fn open(host: &Host, config: &ConsoleConfig, clusters: &[Arc<Cluster>]) -> Result<Access, String> {
         let mut gates = Vec::new();
         for cluster in &config.clusters {
             let named =
@@ -59,7 +60,7 @@ impl Access {
             );
         }
         let sites = Sites { hosts: config.hosts.clone(), hosts_setting: ALLOWED_HOSTS, ..Sites::default() };
-        Ok(Access { gates, sites, audit: Audit::new(host) })
+        Ok(Access { gates, sites, audits: clusters.iter().map(|cluster| ClusterAudit::new(host, cluster)).collect() })
     }
 
     /// Returns the logins and sessions of a cluster.
@@ -93,19 +94,25 @@ impl Access {
         }
     }
 
-    /// Records a change, a login or a read of records.
-    pub(crate) fn audit(&self, entry: &Entry<'_>) {
-        self.audit.record(entry, peer_of(entry.request));
+    /// Records a change, a refusal, a login or a read of records.
+    pub(crate) fn audit(&self, cluster: &Cluster, entry: Entry<'_>) {
+        self.audits
+            .iter()
+            .find(|audit| audit.name == cluster.config.name)
+            .expect("each cluster has an audit")
+            .record(entry);
     }
 
     /// Ends all sessions, and waits until the audit topic has all entries.
     pub(crate) async fn close(&self) {
         self.gates.iter().for_each(|gate| gate.end_all());
-        self.audit.flush().await;
+        for audit in &self.audits {
+            audit.close().await;
+        }
     }
 }
 
 /// Returns the address that a request has come from.
 pub(crate) fn peer_of(request: &Request) -> IpAddr {
-    request.extensions().get::<Peer>().map_or(Ipv4Addr::UNSPECIFIED.into(), |peer| peer.address.ip().to_canonical())
+    ottla_web::audit::address_of(request.extensions()).unwrap_or(Ipv4Addr::UNSPECIFIED.into())
 }

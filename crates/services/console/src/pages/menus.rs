@@ -42,6 +42,7 @@ pub(crate) const TOPIC_TABS: &[Item] = &[
     Item { label: "Groups", path: "/groups", needs: None },
     Item { label: "Settings", path: "/settings", needs: Some(Operation::DescribeConfigs) },
     Item { label: "Schemas", path: "/schemas", needs: None },
+    Item { label: "History", path: "/history", needs: None },
 ];
 
 pub(crate) const GROUP_TABS: &[Item] = &[
@@ -49,6 +50,7 @@ pub(crate) const GROUP_TABS: &[Item] = &[
     Item { label: "Lag and members", path: "", needs: None },
     Item { label: "Dead letters", path: "/dead-letters", needs: Some(Operation::DescribeConfigs) },
     Item { label: "Settings", path: "/settings", needs: Some(Operation::DescribeConfigs) },
+    Item { label: "History", path: "/history", needs: None },
 ];
 
 pub(crate) const BROKER_TABS: &[Item] = &[

@@ -10,6 +10,7 @@ use crate::visit::{Answer, Outcome, Page, PageContext, Problem, Route};
 use ottla_host::Host;
 use ottla_net::http::header::{self, HeaderName, HeaderValue};
 use ottla_net::http::{Handler, Head, HeaderMap, Method, Query, Request, Response, StatusCode, escape, response};
+use ottla_web::audit::{self, Object};
 use ottla_web::{NoRoute, Routes};
 use std::sync::Arc;
 
@@ -49,7 +50,9 @@ impl Handler for Endpoint {
         self.site.remove_base(head);
         let cluster = self.site.named_cluster(head.uri.path()).unwrap_or(&self.site.clusters[0]);
         let denial = self.site.access.check(head, cluster).err()?;
-        Some(deny(&self.site.context(Request::from_parts(head.clone(), "".into())), denial))
+        let mut cx = self.site.context(Request::from_parts(head.clone(), "".into()));
+        let route = self.site.find(&mut cx).ok();
+        Some(deny(&cx, route, denial))
     }
 
     fn headers(&self, _: &Head) -> HeaderMap {
@@ -88,7 +91,7 @@ impl Site {
         match self.access.user(&cx.request, &cx.cluster).await {
             Ok(user) => cx.user = user,
             Err(_) if route.as_ref().is_ok_and(|route| route.is_open) => {}
-            Err(denial) => return deny(&cx, denial),
+            Err(denial) => return deny(&cx, route.ok(), denial),
         }
         cx.place.may_change = cx.user.may_change && !cx.options().is_read_only;
         let outcome = match route {
@@ -156,18 +159,19 @@ impl Site {
             // A failed action may have been done in part.
             cx.cluster.changed();
         }
-        if let Some(action) = route.audit {
-            let failure = match &outcome {
-                Err(problem) => Some((problem.status, problem.text.as_str())),
-                Ok(Answer::Page(page)) if !page.status.is_success() => Some((page.status, "refused")),
-                Ok(_) => None,
-            };
-            let (PageContext { request, cluster, .. }, detail) = (cx, cx.details.lock().join(", "));
-            let names: &Vec<_> = &cx.parameters.values().map(|value| name_of_segment(value).to_owned()).collect();
+        let result = match &outcome {
+            Err(problem) => audit::outcome_of(problem.status, problem.text.clone()),
+            // A login that could not be checked has certainly not happened.
+            Ok(Answer::Page(page)) if route.is_open && !page.status.is_success() => {
+                audit::Outcome::Denied("refused".to_owned())
+            }
+            Ok(Answer::Page(page)) => audit::outcome_of(page.status, "refused".to_owned()),
+            Ok(_) => audit::Outcome::Done,
+        };
+        if route.audit.is_some() || matches!(result, audit::Outcome::Denied(_)) {
             // The response to a login carries the new user.
             let new_user = if let Ok(Answer::Raw(response)) = &outcome { response.extensions().get() } else { None };
-            let user = new_user.unwrap_or(&cx.user);
-            self.access.audit(&Entry { user, request, cluster, action, names, detail, failure });
+            record(cx, Some(route), new_user.unwrap_or(&cx.user), result);
         }
         outcome
     }
@@ -215,14 +219,35 @@ impl Site {
     }
 }
 
+/// Gives a request to the audit.
+fn record(cx: &PageContext, route: Option<&Route>, user: &User, outcome: audit::Outcome) {
+    let noun = match route.and_then(|route| route.path.split('/').nth(1)).unwrap_or_default() {
+        "schemas" => "subject",
+        "streams" => "group",
+        plural => plural.trim_end_matches('s'),
+    };
+    let object = |(name, value)| Object::new(if name == "name" { noun } else { name }, name_of_segment(value));
+    let objects = cx.parameters.named().map(object).collect();
+    let action = route.and_then(|route| route.audit).unwrap_or("open page");
+    let page = route.filter(|route| route.audit.is_none());
+    let detail = page.map_or_else(|| cx.details.lock().join(", "), |page| page.path.to_owned());
+    cx.access.audit(&cx.cluster, Entry { user, request: &cx.request, action, objects, detail, outcome });
+}
+
 /// Returns the response to a request that has no user. It names no cluster.
-fn deny(cx: &PageContext, denial: Denial) -> Response {
+fn deny(cx: &PageContext, route: Option<&Route>, denial: Denial) -> Response {
     match denial {
         Denial::NoSession if cx.request.method() != Method::POST && !cx.is_refresh() => {
             redirect(&format!("{}?next={}", cx.place.link("/login"), escape(&cx.place.with(&[]))))
         }
-        Denial::NoSession => html(&cx.place, &Around::default(), &layout::session_ended(&cx.place)),
+        Denial::NoSession => {
+            if cx.request.method() == Method::POST {
+                record(cx, route, &cx.user, audit::Outcome::Denied("The request has no session.".to_owned()));
+            }
+            html(&cx.place, &Around::default(), &layout::session_ended(&cx.place))
+        }
         Denial::Refused(text) => {
+            record(cx, route, &cx.user, audit::Outcome::Denied(text.clone()));
             html(&cx.place, &Around::default(), &layout::problem(&cx.place, &Problem::forbidden(text), false).bare())
         }
     }

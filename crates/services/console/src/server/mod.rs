@@ -56,8 +56,9 @@ impl Console {
         let demand = "ottla.console.ssl.client.auth";
         ottla_web::check_client_auth(demand, config.given.get(demand), &config.listeners)
             .map_err(|fault| ConsoleError(fault.0))?;
-        let access = Arc::new(Access::open(&host, config).map_err(ConsoleError)?);
-        let clusters = config.clusters.iter().map(|config| Arc::new(Cluster::new(&host, config.clone()))).collect();
+        let clusters: Vec<_> =
+            config.clusters.iter().map(|config| Arc::new(Cluster::new(&host, config.clone()))).collect();
+        let access = Arc::new(Access::open(&host, config, &clusters).map_err(ConsoleError)?);
         let routes = Routes::new(pages::routes());
         let base = BasePath(config.base_path.as_str().into());
         let site = Arc::new(Site { host: host.clone(), access, clusters, notices: Default::default(), routes, base });

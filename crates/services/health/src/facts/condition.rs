@@ -25,6 +25,14 @@ pub struct Condition {
     pub journal_bytes: i64,
     /// What keeps its tiered storage from working. The first word of each line is the kind.
     pub tier: Vec<String>,
+    /// Why it cannot write the audit topic.
+    pub audit_stuck: Option<String>,
+    /// The number of events that it has dropped, if it has dropped one within a day.
+    pub audit_dropped: Option<usize>,
+    /// How its settings and the audit topic disagree.
+    pub audit_mismatch: Option<String>,
+    /// Why it does not use its changed file of groups.
+    pub refused_groups: Option<String>,
 }
 
 /// Logs that the cluster does not assign to their broker.
@@ -59,6 +67,10 @@ impl Condition {
             strays: after("strays ").and_then(strays),
             failed_move: after("failed-move ").map(str::to_owned),
             tier: text.lines().filter_map(|line| line.strip_prefix("tier ")).map(str::to_owned).collect(),
+            audit_stuck: after("audit-stuck ").map(str::to_owned),
+            audit_dropped: after("audit-dropped ").and_then(|count| count.parse().ok()),
+            audit_mismatch: after("audit-mismatch ").map(str::to_owned),
+            refused_groups: after("refused-groups ").map(str::to_owned),
             journal_bytes: after("journal ").and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
         }
     }

@@ -67,6 +67,45 @@ pub(super) fn renewals(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
+pub(super) fn groups_files(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(reason) = &broker.condition.refused_groups else { continue };
+        let sentence = format!("Broker {} has refused its changed file of groups", broker.id);
+        let evidence = format!("The former members keep their rights, and the broker would not start again. {reason}.");
+        let command = "grep ottla.groups.file BROKER-LOG";
+        let finding = Finding::new(Kind::GroupsFileRefused, Severity::Critical, &sentence, &evidence, command);
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}
+
+pub(super) fn audits(facts: &Facts, findings: &mut Vec<Finding>) {
+    const DESCRIBE: &str = "ottla topics --describe --topic __ottla_audit";
+    for broker in &facts.brokers {
+        let mut add = |finding: Finding| findings.push(finding.about(Subject::Broker(broker.id)));
+        if let Some(count) = broker.condition.audit_dropped {
+            let sentence = format!("Broker {} has dropped {}", broker.id, counted(count, "audit event"));
+            let evidence = "The audit topic lacks them. Save the broker's log, which has the changes and refusals.";
+            add(Finding::new(
+                Kind::AuditDropped,
+                Severity::Critical,
+                &sentence,
+                evidence,
+                "grep 'audit of' BROKER-LOG",
+            ));
+        }
+        if let Some(reason) = &broker.condition.audit_stuck {
+            let sentence = format!("Broker {} cannot write the audit topic", broker.id);
+            let evidence =
+                format!("Requests are served, and events wait in memory until that is full. Cause: {reason}");
+            add(Finding::new(Kind::AuditStuck, Severity::Warning, &sentence, &evidence, DESCRIBE));
+        }
+        if let Some(evidence) = &broker.condition.audit_mismatch {
+            let sentence = format!("The settings of broker {} do not fit the audit topic", broker.id);
+            add(Finding::new(Kind::AuditMismatch, Severity::Warning, &sentence, evidence, DESCRIBE));
+        }
+    }
+}
+
 pub(super) fn memory(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in facts.brokers.iter().filter(|broker| broker.condition.memory_waits > 0) {
         let sentence =

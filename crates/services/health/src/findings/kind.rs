@@ -75,6 +75,14 @@ kinds! {
     CertificateRefused = "certificate-refused",
     /// A listener's certificate ends soon, or has ended.
     CertificateExpiring = "certificate-expiring",
+    /// A broker does not use its changed file of groups.
+    GroupsFileRefused = "groups-file-refused",
+    /// A broker cannot write the audit topic.
+    AuditStuck = "audit-stuck",
+    /// The audit topic lacks events of a broker.
+    AuditDropped = "audit-dropped",
+    /// A broker's settings and the audit topic disagree.
+    AuditMismatch = "audit-mismatch",
     /// An open transaction holds up consumers.
     TransactionBlocking = "transaction-blocking",
     /// Unread records were deleted.

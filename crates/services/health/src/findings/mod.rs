@@ -30,6 +30,8 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     condition::removals,
     condition::compactions,
     condition::renewals,
+    condition::groups_files,
+    condition::audits,
     condition::memory,
     condition::moves,
     quorum::incomplete,

@@ -1,7 +1,9 @@
 //! Connects to the brokers as a user.
 
+use super::secrets::random_text;
 use super::settings::CLIENT_PREFIX;
 use super::user::{LoginError, OwnedToken};
+use ottla_auth::identity::groups::as_renewer;
 use ottla_client::admin::{NewToken, Token};
 use ottla_client::{Client, Config, ConnectError, RequestError};
 use ottla_host::Host;
@@ -107,13 +109,21 @@ impl Brokers {
         Ok(None)
     }
 
-    /// Creates a delegation token that `user` owns (KIP-373), and logs in with it.
-    pub(super) async fn with_token(&self, user: &str, life_ms: i64) -> Result<(Client, OwnedToken), LoginError> {
+    /// Creates a delegation token that `user` owns (KIP-373) and that carries `groups`, and logs in with it.
+    pub(super) async fn with_token(
+        &self,
+        user: &str,
+        groups: &[String],
+        life_ms: i64,
+    ) -> Result<(Client, OwnedToken), LoginError> {
         let owner = format!("User:{user}");
         // Only its owner and its renewers may end a token. A token of our own is the only way to learn our principal.
         let learn = || async { Ok(self.create(NewToken::living(life_ms), &owner).await?.0.owner) };
         let renewer = self.own_principal.get_or_try_init(learn).await?;
-        let (token, owned) = self.create(NewToken::living(life_ms).owner(&owner).renewer(renewer), &owner).await?;
+        let nonce = random_text(&self.host);
+        let wanted = NewToken::living(life_ms).owner(&owner).renewer(renewer);
+        let wanted = groups.iter().fold(wanted, |wanted, group| wanted.renewer(as_renewer(group, &nonce)));
+        let (token, owned) = self.create(wanted, &owner).await?;
         if token.owner != owner {
             // Such a token would give the user the rights of the server.
             return Err(LoginError::Unavailable(

@@ -122,7 +122,7 @@ impl Logins {
             return Err(LoginError::Refused(text.to_owned()));
         }
         let user = User::new(&self.host, LINK_USER, self.brokers.anonymous().await?, Proof::None);
-        Ok(Arc::new(User { may_change: self.options.editors.is_empty() || self.is_editor(LINK_USER), ..user }))
+        Ok(Arc::new(User { may_change: self.options.editors.is_empty() || self.is_editor(&user), ..user }))
     }
 
     /// Returns whether the brokers check the logins, and so know each user.
@@ -196,14 +196,18 @@ impl Logins {
             self.attempts.lock().take_back(peer, name);
         }
         let mut user = checked?;
-        user.may_change = self.is_editor(&user.name);
+        user.may_change = self.is_editor(&user);
         Ok(Arc::new(user))
     }
 
-    fn is_editor(&self, name: &str) -> bool {
+    fn is_editor(&self, user: &User) -> bool {
         let editors = &self.options.editors;
         let is_left_to_acls = editors.is_empty() && self.brokers.entry == Entry::Sasl;
-        is_left_to_acls || editors.iter().any(|editor| editor == "*" || editor == name)
+        let names_user = |editor: &String| match editor.strip_prefix("Group:") {
+            Some(group) => user.groups.iter().any(|own| own == group),
+            None => editor == "*" || *editor == user.name,
+        };
+        is_left_to_acls || editors.iter().any(names_user)
     }
 
     async fn check_password(&self, name: &str, password: Secret) -> Result<User, LoginError> {
@@ -236,15 +240,21 @@ impl Logins {
         ends: Option<ottla_host::WallClock>,
     ) -> BoxFuture<'a, Result<User, LoginError>> {
         Box::pin(async move {
+            let user = |client, proof| User {
+                groups: person.groups.clone(),
+                ..User::new(&self.host, &person.name, client, proof)
+            };
             if self.brokers.entry != Entry::Sasl {
-                return Ok(User::new(&self.host, &person.name, self.brokers.anonymous().await?, Proof::None));
+                return Ok(user(self.brokers.anonymous().await?, Proof::None));
             }
             let life_max_ms = i64::try_from(self.options.session_max.as_millis()).unwrap_or(i64::MAX);
             let left_ms = ends.map_or(life_max_ms, |ends| ends.0.saturating_sub(self.host.clock.wall().0));
             // A period below zero would stand for the brokers' maximum.
-            let (client, token) =
-                self.brokers.with_token(&person.kafka_user, left_ms.max(60_000).min(life_max_ms)).await?;
-            Ok(User::new(&self.host, &person.name, client, Proof::Token(token)).speaking_for(&person.kafka_user))
+            let (client, token) = self
+                .brokers
+                .with_token(&person.kafka_user, &person.groups, left_ms.max(60_000).min(life_max_ms))
+                .await?;
+            Ok(user(client, Proof::Token(token)).speaking_for(&person.kafka_user))
         })
     }
 }

@@ -5,11 +5,12 @@ use super::settings::LoginOptions;
 use super::user::LoginError;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use ottla_auth::identity::{self, Expected, Pace, Signature};
+use ottla_auth::identity::{self, Expected, Pace, Signature, groups};
 use ottla_auth::oauth::TokenRequest;
 use ottla_host::net::is_loopback;
 use ottla_host::{Host, Monotonic, WallClock};
-use ottla_net::http::{HttpEndpoint, Response, escape, host_of};
+use ottla_net::http::header::AUTHORIZATION;
+use ottla_net::http::{HttpEndpoint, Request, Response, escape, host_of};
 use ottla_wire::sasl::Secret;
 use parking_lot::Mutex;
 use serde_json::{Map, Value};
@@ -35,6 +36,8 @@ pub(super) struct Provider {
     scopes: String,
     audiences: Vec<String>,
     naming: Naming,
+    /// Whether the settings rely on groups, so that a person whose groups are unknown is refused.
+    needs_groups: bool,
     /// The `ssl.*` settings by which its certificate is trusted.
     tls: BTreeMap<String, String>,
     /// A leaf lock.
@@ -53,6 +56,7 @@ struct Naming {
 struct Description {
     authorization: String,
     token: String,
+    user_info: Option<String>,
     keys: identity::Provider,
 }
 
@@ -61,6 +65,7 @@ struct Description {
 pub(super) struct Person {
     pub(super) name: String,
     pub(super) kafka_user: String,
+    pub(super) groups: Vec<String>,
 }
 
 /// The values of one login. They derive from a secret in the browser's cookie, so the server keeps nothing for strangers.
@@ -114,6 +119,7 @@ impl Provider {
                 options.audiences.clone()
             },
             naming: Naming::new(options)?,
+            needs_groups: !options.group_users.is_empty() || settings.contains_key("ottla.console.oidc.groups.claim"),
             tls,
             description: Mutex::new(None),
         };
@@ -167,13 +173,56 @@ impl Provider {
         if text(&claims, "azp").is_some_and(|party| party != self.client_id) {
             return Err(refused(&"the ID token was made for another client"));
         }
-        self.naming.person(&claims)
+        let groups = self.groups(host, &claims, text(&answer, "access_token")).await?;
+        self.naming.person(&claims, groups)
+    }
+
+    /// Finds a person's groups. Entra ID has them in the ID token, Keycloak in the access token, and Okta at UserInfo.
+    async fn groups(
+        &self,
+        host: &Host,
+        claims: &Claims,
+        access_token: Option<&str>,
+    ) -> Result<Vec<String>, LoginError> {
+        let find = |claims: &Claims| groups::in_claims(claims, &self.naming.groups_claim);
+        // The access token has come straight from the provider, so it needs no check.
+        if let Some(groups) = find(claims).or_else(|| find(&identity::unchecked_claims(access_token?)?)) {
+            return Ok(groups);
+        }
+        let description = self.description(host).await?;
+        let reason = match (
+            groups::omission(claims, &self.naming.groups_claim),
+            access_token.zip(description.user_info.as_deref()),
+        ) {
+            (Some(reason), _) => reason.to_owned(),
+            (None, None) => return Ok(Vec::new()),
+            (None, Some((token, url))) => match Box::pin(self.user_info(host, url, token)).await {
+                Ok(info) if info.get("sub") == claims.get("sub") => return Ok(find(&info).unwrap_or_default()),
+                Ok(_) => "The UserInfo of the identity provider is about another person.".to_owned(),
+                Err(error) => format!("The UserInfo of the identity provider cannot be read: {error}"),
+            },
+        };
+        tracing::warn!(person = text(claims, &self.naming.user_claim), reason, "the groups of a person are unknown");
+        if self.needs_groups { Err(LoginError::Refused(reason)) } else { Ok(Vec::new()) }
+    }
+
+    async fn user_info(&self, host: &Host, url: &str, token: &str) -> Result<Claims, String> {
+        let mut request = Request::default();
+        request
+            .headers_mut()
+            .insert(AUTHORIZATION, format!("Bearer {token}").parse().map_err(|_| "the token is no text")?);
+        let body = self
+            .endpoint(url)?
+            .send(host, request)
+            .await
+            .map_err(|error| error.to_string().replace(token, "[hidden]"))?;
+        serde_json::from_slice(&body).map_err(|_| "it is no JSON object".to_owned())
     }
 
     /// Returns the person of an access token, and the token's end.
     pub(super) async fn of_access_token(&self, host: &Host, token: &Secret) -> Result<(Person, WallClock), LoginError> {
         let (claims, ends) = self.check(host, token.reveal(), self.audiences.clone()).await?;
-        Ok((self.naming.person(&claims)?, ends))
+        Ok((self.naming.person(&claims, self.groups(host, &claims, None).await?)?, ends))
     }
 
     async fn check(&self, host: &Host, token: &str, audiences: Vec<String>) -> Result<(Claims, WallClock), LoginError> {
@@ -227,7 +276,12 @@ impl Provider {
         self.endpoint(&authorization)?;
         let pace = Pace { refresh: DESCRIPTION_AGE_MAX, retry: EXCHANGE_MAX, retry_max: EXCHANGE_MAX };
         let keys = identity::Provider::new(keys.clone(), self.endpoint(&keys)?, pace);
-        Ok(Description { authorization, token: part("token_endpoint")?, keys })
+        Ok(Description {
+            authorization,
+            token: part("token_endpoint")?,
+            user_info: part("userinfo_endpoint").ok(),
+            keys,
+        })
     }
 
     /// Returns the endpoint of a URL. Without TLS, others on the network could replace the keys and log in as anybody.
@@ -251,21 +305,17 @@ impl Naming {
         Ok(Naming { user_claim: options.user_claim.clone(), groups_claim: options.groups_claim.clone(), group_users })
     }
 
-    fn person(&self, claims: &Claims) -> Result<Person, LoginError> {
+    fn person(&self, claims: &Claims, groups: Vec<String>) -> Result<Person, LoginError> {
         let name = text(claims, &self.user_claim).unwrap_or_default().to_owned();
         let is_unverified = claims.get("email_verified").is_some_and(|value| *value != true && *value != "true");
         if self.user_claim == "email" && is_unverified {
             return Err(LoginError::Refused(format!("The identity provider has not verified the address {name}.")));
         }
         if self.group_users.is_empty() {
-            return Ok(Person { kafka_user: name.clone(), name });
+            return Ok(Person { kafka_user: name.clone(), name, groups });
         }
-        let is_member = |group: &str| match claims.get(&self.groups_claim) {
-            Some(Value::Array(groups)) => groups.iter().any(|one| one == group),
-            other => other.is_some_and(|one| one == group),
-        };
-        match self.group_users.iter().find(|(group, _)| is_member(group)) {
-            Some((_, user)) => Ok(Person { name, kafka_user: user.clone() }),
+        match self.group_users.iter().find(|(group, _)| groups.contains(group)) {
+            Some((_, user)) => Ok(Person { name, kafka_user: user.clone(), groups }),
             None => Err(LoginError::Refused(format!("{name} is in none of the groups that may use this cluster."))),
         }
     }
@@ -318,7 +368,12 @@ mod tests {
 
     fn kafka_user(settings: &str, claims: &str) -> Option<String> {
         let provider = provider(&format!("issuer=https://id.example client.id=c {settings}")).unwrap().unwrap();
-        provider.naming.person(&serde_json::from_str(claims).unwrap()).ok().map(|person| person.kafka_user)
+        let claims = serde_json::from_str(claims).unwrap();
+        provider
+            .naming
+            .person(&claims, groups::in_claims(&claims, "groups").unwrap_or_default())
+            .ok()
+            .map(|person| person.kafka_user)
     }
 
     #[test]

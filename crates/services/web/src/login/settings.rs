@@ -13,7 +13,7 @@ ottla_host::settings! {
     /// The checked settings.
     pub struct LoginOptions {
         pub(super) editors: Vec<String> = Setting::new("ottla.console.editors", Kind::List, "").doc(
-            "Users who may make changes after logging in, or `*` for all. With names, loopback demands a login too. If empty, ACLs decide on a cluster with SASL, and no user may make changes on a cluster without SASL."),
+            "Users who may make changes after logging in, `Group:NAME` for a group at the identity provider, or `*` for all. With names, loopback demands a login too. If empty, ACLs decide on a cluster with SASL, and no user may make changes on a cluster without SASL."),
         pub(super) mechanisms: Vec<String> =
             Setting::new("ottla.console.login.mechanisms", Kind::List, "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN")
                 .valid(Valid::Several(&["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"]))
@@ -44,7 +44,7 @@ ottla_host::settings! {
             .valid(Valid::NotEmpty)
             .doc("The claim that names the person and the Kafka user. Choose one that people cannot change themselves."),
         pub(super) groups_claim: String = Setting::new("ottla.console.oidc.groups.claim", Kind::String, "groups")
-            .doc("The claim that lists a person's groups."),
+            .doc("The claim that lists a person's groups, such as `roles` or `realm_access.roles`. It is looked for in the ID token, the access token and UserInfo."),
         pub(super) group_users: Vec<String> = Setting::new("ottla.console.oidc.group.users", Kind::List, "").doc(
             "Pairs `group:user`. The first pair with a group of the person names the Kafka user, and people without such a \
              group are refused."),

@@ -1,6 +1,7 @@
 //! A user who has logged in, and why a login fails.
 
 use super::stored::Matched;
+use ottla_auth::audit::Actor;
 use ottla_client::Client;
 use ottla_client::admin::TokenExpiry;
 use ottla_host::{Host, Monotonic, WallClock};
@@ -38,6 +39,8 @@ pub struct User {
     pub client: Client,
     /// Whether `ottla.console.editors` lets the user try changes.
     pub may_change: bool,
+    /// The groups that the identity provider has stated.
+    pub(super) groups: Vec<String>,
     pub(crate) host: Host,
     pub(super) proof: Proof,
     /// The end of a token with which the user has logged in.
@@ -84,11 +87,17 @@ impl User {
             principal: "User:ANONYMOUS".to_owned(),
             client,
             may_change: false,
+            groups: Vec::new(),
             host: host.clone(),
             proof,
             ends: None,
             checked: Mutex::new(Some(host.clock.monotonic())),
         }
+    }
+
+    /// Returns the user as the audit names it.
+    pub fn actor(&self) -> Actor {
+        Actor { user: self.name.clone(), principal: self.principal.clone(), ..Actor::default() }
     }
 
     pub(super) fn speaking_for(self, kafka_user: &str) -> User {

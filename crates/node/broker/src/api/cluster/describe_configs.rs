@@ -178,6 +178,10 @@ fn condition(cx: &RequestContext) -> String {
     let renewal = cx.access.tls_listeners().iter().find_map(|tls| tls.refused_renewal(&cx.host));
     let renewal = renewal.or_else(|| cx.cluster.control.outgoing().refused_renewal(&cx.host));
     lines.extend(renewal.map(|error| line("refused-renewal", &error.to_string())));
+    lines.extend(
+        cx.access.groups_file.as_ref().and_then(|file| file.refusal()).map(|text| line("refused-groups", &text)),
+    );
+    lines.extend(cx.access.audit.troubles().map(|(name, text)| line(name, &text)));
     let of_tier = cx.partitions.remote.iter().flat_map(|reader| reader.tier.troubles(&cx.cluster.image()));
     lines.extend(of_tier.map(|text| line("tier", &text)));
     lines.concat()

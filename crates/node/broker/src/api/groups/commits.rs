@@ -3,7 +3,7 @@
 use crate::api::context::RequestContext;
 use crate::api::context::groups::offsets::{Answer, CommitPartition, CommitTopic};
 use crate::api::context::groups::{self, Fault};
-use crate::api::session::ClientSession;
+use crate::api::session::Sender;
 use ottla_metadata::Image;
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ids::PartitionIndex;
@@ -31,7 +31,7 @@ impl Commits {
     /// Adds a topic of the request with its partitions.
     pub(super) fn add(
         &mut self,
-        (cx, peer, image): (&RequestContext, &ClientSession, &Image),
+        (cx, peer, image): (&RequestContext, &Sender<'_>, &Image),
         topic: &Named<'_>,
         partitions: impl ExactSizeIterator<Item = CommitPartition>,
     ) {
@@ -86,7 +86,7 @@ impl Commits {
 /// Returns the topic, if it exists and the caller may read it.
 fn find(
     cx: &RequestContext,
-    peer: &ClientSession,
+    peer: &Sender<'_>,
     image: &Image,
     topic: &Named<'_>,
 ) -> Result<(Arc<str>, Uuid), ErrorCode> {

@@ -112,7 +112,7 @@ fn wanted(
 ) -> Wanted {
     let mut refused = Vec::new();
     // A caller that may not describe the group learns nothing about its topics.
-    let topics = topics.filter(|_| call.may(cx, Resource::Group(group))).map(|topics| {
+    let topics = topics.filter(|_| call.sees(cx, Resource::Group(group))).map(|topics| {
         let mut allowed = Vec::with_capacity(topics.len());
         for (topic, code) in topics {
             match code {

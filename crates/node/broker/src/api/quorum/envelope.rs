@@ -4,13 +4,13 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::own::{self, Served};
 use crate::api::row::Table;
-use crate::api::session::{ClientSession, ListenerKind};
+use crate::api::session::{ClientSession, Enveloped, ListenerKind};
+use crate::cluster::Forwardee;
 use crate::security::authentication::Identity;
 use bytes::Bytes;
 use ottla_messages::api::ApiKey;
 use ottla_messages::envelope::{EnvelopeRequest, EnvelopeResponse};
-use ottla_messages::records::security::DefaultPrincipalData;
-use ottla_metadata::acl::{Principal, Resource};
+use ottla_metadata::acl::Resource;
 use ottla_wire::{ApiVersion, Cursor, ErrorCode};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -34,13 +34,15 @@ async fn open(cx: &RequestContext, call: &Call<'_, EnvelopeRequest<'_>>, table: 
         return Err(cx.access.cluster_denial());
     }
     let request = &call.request;
-    let identity = request.request_principal.as_deref().and_then(identity);
-    let identity = identity.ok_or(ErrorCode::PRINCIPAL_DESERIALIZATION_FAILURE)?;
+    let client = request.request_principal.as_deref().and_then(Forwardee::decode);
+    let Forwardee { principal, is_by_token, groups } = client.ok_or(ErrorCode::PRINCIPAL_DESERIALIZATION_FAILURE)?;
     let ip = address(&request.client_host_address).ok_or(ErrorCode::INVALID_REQUEST)?;
     check(table, &request.request_data)?;
     let addresses = (SocketAddr::new(ip, 0), call.peer.local);
     let (cx, listener) = (call.peer.cx.clone(), call.peer.listener.clone());
-    let peer = ClientSession::new(cx, identity, addresses, ListenerKind::Controller, listener);
+    let mut peer =
+        ClientSession::new(cx, Identity { principal, is_by_token }, addresses, ListenerKind::Controller, listener);
+    peer.envelope = Some(Enveloped { groups: groups.map(Arc::new) });
     let frame = Bytes::copy_from_slice(&request.request_data);
     match own::serve(table, Arc::new(peer), frame).await {
         Ok(Served { is_misplaced: true, .. }) => Err(ErrorCode::NOT_CONTROLLER),
@@ -62,14 +64,6 @@ fn check(table: Table, frame: &[u8]) -> Result<(), ErrorCode> {
     }
     let is_served = key.info().versions.contains(ApiVersion(version));
     if is_served { Ok(()) } else { Err(ErrorCode::UNSUPPORTED_VERSION) }
-}
-
-/// Decodes a principal in the format of Kafka's default builder, which has a version prefix.
-fn identity(bytes: &[u8]) -> Option<Identity> {
-    let mut cursor = Cursor::new(bytes);
-    let version = ApiVersion(cursor.i16().ok()?);
-    let data = DefaultPrincipalData::decode(&mut cursor, version).ok()?;
-    Some(Identity { principal: Principal::new(&data.type_, &data.name), is_by_token: data.token_authenticated })
 }
 
 fn address(bytes: &[u8]) -> Option<IpAddr> {

@@ -8,6 +8,7 @@ mod detached;
 mod restore;
 mod waits;
 
+use crate::api::audit::seal;
 use crate::api::call::{Call, Outcome};
 use crate::api::context::{
     AppendError, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
@@ -211,8 +212,8 @@ fn admit_topic(
     call: &Call<'_, ProduceRequest<'_>>,
     topic: &TopicProduceData<'_>,
 ) -> Result<Arc<TopicReplicas>, ErrorCode> {
-    let found = records::topic(cx, &topic.name, topic.topic_id, |name| call.may(cx, Resource::Topic(name)))?;
-    if found.is_internal && call.client_id != "__admin_client" {
+    let found = records::topic(cx, &topic.name, topic.topic_id, |name| seal::may_produce(cx, call, name))?;
+    if found.is_internal && call.client_id != "__admin_client" && !seal::has_events(call, &found.name) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
     if !(-1..=1).contains(&call.request.acks) {

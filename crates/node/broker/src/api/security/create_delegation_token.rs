@@ -3,6 +3,8 @@
 use super::token_requests::{NO_TIME, REQUESTERS, are_allowed};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
+use crate::security::random_id::fresh_uuid_text;
+use ottla_auth::identity::groups::as_renewer;
 use ottla_messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
 use ottla_messages::records::metadata::DelegationTokenRecord;
 use ottla_metadata::acl::{Principal, Resource};
@@ -62,7 +64,14 @@ async fn create(
         return Err(ErrorCode::DELEGATION_TOKEN_AUTHORIZATION_FAILED.into());
     }
     let renewers = call.request.renewers.iter();
-    let renewers = renewers.map(|renewer| Principal::new(&renewer.principal_type, &renewer.principal_name)).collect();
+    let mut renewers: Vec<_> =
+        renewers.map(|renewer| Principal::new(&renewer.principal_type, &renewer.principal_name)).collect();
+    let groups = cx.access.groups_of(call.peer);
+    if owner == requester && !groups.is_empty() {
+        // The denials of the owner's groups hold for the token too.
+        let nonce = fresh_uuid_text(&cx.host);
+        renewers.extend(groups.iter().filter_map(|one| Principal::parse(&as_renewer(one.group.name(), &nonce))));
+    }
     let lifetime_ms = call.request.max_lifetime_ms;
     let wanted = NewToken { owner, requester, renewers, lifetime_ms, now: cx.host.clock.wall() };
     let answer = cx.cluster.control.submit(&Command::CreateToken(wanted)).await?;

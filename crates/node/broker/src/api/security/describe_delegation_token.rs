@@ -20,6 +20,8 @@ pub(crate) async fn handle<'a>(
 ) -> DescribeDelegationTokenResponse<'a> {
     let refused = |code: ErrorCode| DescribeDelegationTokenResponse { error_code: code.code(), ..Default::default() };
     if !are_allowed(&call) {
+        let own = Resource::User(call.peer.identity.principal.as_str());
+        cx.access.audit_denial(call.peer, Operation::Describe, own, "this login may not see tokens".to_owned());
         return refused(ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     }
     let Some(key) = &cx.config.tokens.key else { return refused(ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED) };

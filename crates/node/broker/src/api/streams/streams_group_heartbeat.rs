@@ -1,6 +1,7 @@
 //! StreamsGroupHeartbeat: the single request with which threads of a Kafka Streams application join, reconcile their tasks
 //! and leave (KIP-1071).
 
+use crate::api::audit;
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::streams::{
@@ -8,9 +9,7 @@ use crate::api::context::groups::streams::{
 };
 use crate::api::context::groups::{Answer, Command, Fault, Refused};
 use crate::api::draining;
-use crate::api::forwarded::principal;
 use crate::api::groups::admission::client;
-use crate::cluster::Asking;
 use ottla_messages::streams_group_heartbeat::{
     self, EndpointToPartitions, ResponseEndpoint, ResponseTaskIds, Status, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse, TaskOffset, TopicPartition,
@@ -82,10 +81,8 @@ async fn create_topics(cx: &RequestContext, call: &Call<'_, Request<'_>>, topics
             return Err(format!("Unauthorized to CREATE on topics {}", denied.join(", ")));
         }
     }
-    let address = call.peer.address.ip();
-    let client = Asking { principal: principal(&call.peer.identity), address, client_id: call.client_id };
     let mut failures = Vec::new();
-    for (topic, outcome) in cx.cluster.create_topics_for(client, topics, CREATION_MAX).await.unwrap_or_default() {
+    for (topic, outcome) in audit::create_topics(call.peer, topics, CREATION_MAX).await.unwrap_or_default() {
         match outcome {
             Ok(()) => {
                 tracing::info!(topic, group = &*call.request.group_id, "internal topic of a streams group created")

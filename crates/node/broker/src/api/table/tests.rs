@@ -1,5 +1,6 @@
 //! Tests the table's order, and calls every row in every version as an unauthorized client.
 
+mod audit;
 mod questions;
 mod share_questions;
 

@@ -1,12 +1,11 @@
 //! Metadata: brokers, topics, partitions and leaders. Missing topics are created if both client and broker allow it
 //! (KIP-4, KIP-78, KIP-112, KIP-320, KIP-430, KIP-516).
 
+use crate::api::audit;
 use crate::api::call::Call;
 use crate::api::cluster::nodes::{self, Serving};
 use crate::api::cluster::rights;
 use crate::api::context::RequestContext;
-use crate::api::forwarded::principal;
-use crate::cluster;
 use ottla_messages::metadata::{
     self, MetadataRequest, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -106,7 +105,7 @@ fn by_id<'a>(id: Uuid, code: ErrorCode) -> ResponseTopic<'a> {
 }
 
 async fn named<'a>(cx: &RequestContext, call: &Asking<'_>, names: &BTreeSet<&str>) -> Vec<ResponseTopic<'a>> {
-    let may_see = |name: &&&str| call.may(cx, Resource::Topic(name));
+    let may_see = |name: &&&str| call.sees(cx, Resource::Topic(name));
     let missing: Vec<&str> = {
         let image = cx.cluster.image();
         names.iter().filter(may_see).filter(|name| image.topic(name).is_none()).copied().collect()
@@ -115,7 +114,7 @@ async fn named<'a>(cx: &RequestContext, call: &Asking<'_>, names: &BTreeSet<&str
     let image: Arc<Image> = cx.cluster.image().clone();
     let mut topics = Vec::with_capacity(names.len());
     for name in names {
-        if !may_see(&name) {
+        if !call.may(cx, Resource::Topic(name)) {
             topics.push(ResponseTopic { is_internal: false, ..error(name, ErrorCode::TOPIC_AUTHORIZATION_FAILED) });
             continue;
         }
@@ -148,7 +147,10 @@ async fn create(cx: &RequestContext, call: &Asking<'_>, missing: &[&str]) -> BTr
         if !may_create {
             refused.insert((*name).to_owned(), ErrorCode::TOPIC_AUTHORIZATION_FAILED);
         } else if let Some(topic) = internal::find(name) {
-            cx.cluster.make_internal_topic(topic).await;
+            // Only its writers create the audit topic.
+            if *topic != internal::AUDIT {
+                cx.cluster.make_internal_topic(topic).await;
+            }
         } else if check_topic_name(name).is_ok() {
             topics.push(on_demand(&cx.config, name));
         }
@@ -156,12 +158,7 @@ async fn create(cx: &RequestContext, call: &Asking<'_>, missing: &[&str]) -> BTr
     if topics.is_empty() {
         return refused;
     }
-    let client = cluster::Asking {
-        principal: principal(&call.peer.identity),
-        address: call.peer.address.ip(),
-        client_id: call.client_id,
-    };
-    let Ok(outcomes) = cx.cluster.create_topics_for(client, &topics, AUTO_CREATE_MAX).await else { return refused };
+    let Ok(outcomes) = audit::create_topics(call.peer, &topics, AUTO_CREATE_MAX).await else { return refused };
     for (name, outcome) in outcomes {
         match outcome {
             Ok(_) => tracing::info!(topic = name, "topic created since a client asked for it"),

@@ -17,7 +17,7 @@ const QUESTIONS_MAX: usize = 2_000;
 
 /// Why questions remain open.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum InquiryError {
+pub(crate) enum InquiryError {
     #[error("it has no listener with the security protocol of this node's own connections")]
     NoListener,
     #[error(transparent)]
@@ -31,7 +31,7 @@ pub(super) enum InquiryError {
 }
 
 /// How the controller of this node reaches brokers.
-pub(super) struct Inquiry {
+pub(crate) struct Inquiry {
     host: Host,
     /// `inter.broker.listener.name`.
     listener: String,
@@ -77,7 +77,7 @@ impl Inquiry {
         }
     }
 
-    pub(super) async fn connect(
+    pub(crate) async fn connect(
         &self,
         broker: &Broker,
         attempt: usize,

@@ -7,6 +7,9 @@ use ottla_wire::sasl::jaas::JaasError;
 /// Why a listener with TLS or SASL cannot be served.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SecurityError {
+    /// The file of groups is unusable.
+    #[error("{0}")]
+    Groups(String),
     /// The TLS settings are unusable.
     #[error("listener {listener} cannot be encrypted: {error}")]
     Tls {

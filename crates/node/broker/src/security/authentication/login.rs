@@ -1,13 +1,15 @@
 //! SASL state of one connection: the exchange in progress, the authenticated identity and its expiry.
 
 use super::Identity;
-use super::known::Known;
+use super::known::{Candidate, Known};
 use super::settings::SaslSettings;
 use crate::cluster::Cluster;
 use crate::security::random_id::fresh_uuid_text;
+use arc_swap::ArcSwapOption;
 use ottla_auth::sasl::server::{AuthenticationError, Exchange, Proven, Step};
 use ottla_host::Monotonic;
 use ottla_messages::api::ApiKey;
+use ottla_metadata::acl::Membership;
 use ottla_wire::sasl::Mechanism;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,6 +27,10 @@ pub(crate) struct Login {
     failure: OnceLock<String>,
     /// Why an OAuth token was refused. The exchange fails only one step later (RFC 7628), and many clients close before it.
     refused_token: OnceLock<String>,
+    /// Lock order: after `state`.
+    candidate: Mutex<Candidate>,
+    /// The groups of the latest successful exchange; None for no groups.
+    groups: ArcSwapOption<Vec<Membership>>,
 }
 
 #[derive(Default)]
@@ -61,6 +67,8 @@ impl Login {
             expires: AtomicU64::new(u64::MAX),
             failure: OnceLock::new(),
             refused_token: OnceLock::new(),
+            candidate: Mutex::default(),
+            groups: ArcSwapOption::empty(),
         }
     }
 
@@ -96,6 +104,7 @@ impl Login {
         let mut state = self.state.lock();
         state.exchange = enabled.map(Exchange::new);
         state.is_raw = is_raw;
+        *self.candidate.lock() = Candidate::default();
         if enabled.is_none() {
             self.fail(format!("Unsupported SASL mechanism {mechanism:?}"));
         }
@@ -116,6 +125,21 @@ impl Login {
     /// Returns the authenticated identity.
     pub(crate) fn identity(&self) -> Option<Identity> {
         self.state.lock().known.as_ref().map(|(_, identity)| identity.clone())
+    }
+
+    /// Returns the groups that the client's token states. Each reauthentication replaces them.
+    pub(crate) fn groups(&self) -> Option<Arc<Vec<Membership>>> {
+        self.groups.load_full()
+    }
+
+    /// Returns the mechanism by which the client has logged in.
+    pub(crate) fn mechanism(&self) -> Option<Mechanism> {
+        self.state.lock().known.as_ref().map(|(mechanism, _)| *mechanism)
+    }
+
+    /// Returns the user whom the client has claimed to be, or an empty text.
+    pub(crate) fn claimed_user(&self) -> String {
+        self.candidate.lock().user.clone()
     }
 
     /// Returns why authentication failed, for the log.
@@ -172,7 +196,8 @@ impl Login {
                 former.name()
             )));
         }
-        let known = Known { cluster, settings: &self.settings, refused_token: &self.refused_token };
+        let known =
+            Known { cluster, settings: &self.settings, refused_token: &self.refused_token, candidate: &self.candidate };
         match exchange.step(token, &known, &fresh_uuid_text(&cluster.host)) {
             Ok(Step::Challenge(token)) => {
                 state.exchange = Some(exchange);
@@ -213,6 +238,8 @@ impl Login {
             )));
         }
         state.known = Some((mechanism, identity));
+        let groups = std::mem::take(&mut self.candidate.lock().groups);
+        self.groups.store((!groups.is_empty()).then(|| Arc::new(groups)));
         let left = |at: i64| Duration::from_millis(u64::try_from(at - cluster.host.clock.wall().0).unwrap_or(0));
         let limits = [expires_ms.map(left), self.settings.reauthentication(mechanism)];
         let lifetime = limits.into_iter().flatten().min();

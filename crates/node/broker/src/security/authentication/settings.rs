@@ -65,6 +65,8 @@ pub(crate) struct SaslSettings {
     pub(super) users: BTreeMap<String, Secret>,
     /// Token validator; None without OAUTHBEARER.
     pub(super) bearer: Option<Validator>,
+    /// The claim of its tokens that lists groups.
+    pub(super) groups_claim: Option<String>,
     /// The keytab and the rules for names; None without GSSAPI.
     pub(super) kerberos: Option<Kerberos>,
     /// `sasl.server.max.receive.size`.
@@ -128,6 +130,7 @@ impl SaslSettings {
         let mut mechanisms = BTreeMap::new();
         let mut users = BTreeMap::new();
         let mut bearer = None;
+        let mut groups_claim = None;
         for name in enabled.split(',').map(str::trim).filter(|name| !name.is_empty()) {
             let mechanism = Mechanism::of_name(name).ok_or_else(|| SecurityError::Mechanism {
                 listener: listener.to_owned(),
@@ -137,6 +140,8 @@ impl SaslSettings {
             let module = read.module()?;
             if mechanism == Mechanism::OauthBearer {
                 let setting = |name: &'static str| read.own(name).or_else(|| config.for_listener(listener, name));
+                let of_strimzi = || module.as_ref()?.option("oauth.groups.claim").map(str::to_owned);
+                groups_claim = setting("ottla.groups.claim").or_else(of_strimzi);
                 bearer = Some(Validator::read(&setting, &|name| read.name(name), module.as_ref())?);
             } else {
                 read.check_handler()?;
@@ -158,6 +163,7 @@ impl SaslSettings {
             mechanisms,
             users,
             bearer,
+            groups_claim,
             kerberos: None,
             receive_bytes_max: usize::try_from(number("sasl.server.max.receive.size")).unwrap_or(usize::MAX),
             failure_delay: Duration::from_millis(number("connection.failed.authentication.delay.ms")),

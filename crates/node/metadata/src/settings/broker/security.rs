@@ -15,6 +15,12 @@ pub(super) const ROWS: &[Setting] = &[
     // Settings of the authorizer itself: Kafka does not describe them either.
     Setting::new("super.users", Kind::String, "").internal().doc("Principals who may do everything, such as `User:admin`, with `;` between them."),
     Setting::new("allow.everyone.if.no.acl.found", Kind::Boolean, "false").internal().doc("Whether a resource without ACLs is open to all."),
+    Setting::new("ottla.groups.file", Kind::String, "").low().doc("File with the members of the groups that ACLs name as `Group:NAME`. Each line is `NAME=User:alice;User:bob`. It is read again when it changes."),
+    Setting::new("ottla.groups.claim", Kind::String, "").low().by_listener().doc("Claim of an OAUTHBEARER token with the groups that ACLs name as `Group:NAME`, such as `groups` or `realm_access.roles`. If empty, tokens give no groups."),
+    Setting::new("ottla.audit.enable", Kind::Boolean, "false").doc("Whether the events of the audit also go to the topic `__ottla_audit`, with logins and with summaries of reads and writes. Set it on all nodes."),
+    Setting::new("ottla.audit.retention.ms", Kind::Long, "7776000000").valid(Valid::AtLeast(-1)).low().doc("Retention with which the audit topic is created, and below which no client can set it; -1 keeps events forever."),
+    Setting::new("ottla.audit.summary.interval.ms", Kind::Int, "300000").valid(Valid::AtLeast(1000)).low().doc("Time that each summary of reads and writes in the audit topic covers."),
+    Setting::new("ottla.audit.topic.num.partitions", Kind::Int, "2").valid(Valid::Between(2, 2)).internal().doc("Partitions of the audit topic: one for changes and refusals, and one for logins, reads and writes."),
     Setting::new("sasl.mechanism.controller.protocol", Kind::String, "GSSAPI").high().doc("SASL mechanism by which this node logs in to controllers."),
     Setting::new("connections.max.reauth.ms", Kind::Long, "0").by_listener().doc("Time after which a client must log in again, or its connection is closed; 0 disables this."),
     Setting::new("sasl.server.max.receive.size", Kind::Int, "524288").doc("Maximum size of a request before a client has logged in."),

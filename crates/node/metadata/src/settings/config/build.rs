@@ -127,6 +127,8 @@ pub(super) fn build(given: &Configs, plugins: &Configs, mut warnings: Vec<String
         tasks: task_times(read),
         quorum,
         authorizer: authorization::authorizer(read)?,
+        groups_file: read.text("ottla.groups.file"),
+        has_audit_topic: read.flag("ottla.audit.enable"),
         tokens: TokensConfig {
             key: read.text("delegation.token.secret.key").and_then(|text| TokenKey::new(&text)),
             lifetime_ms_max: read.number("delegation.token.max.lifetime.ms"),

@@ -70,6 +70,39 @@ fn every_route_refuses_other_sites_and_oversized_bodies() {
     }
 }
 
+/// Returns whether a route changes more than records and the state of a consumer. A new one does, unless it is a GET.
+fn is_change(door: Door, line: &str) -> bool {
+    let only_looks =
+        line == "POST /" || line.contains("/compatibility/") || line.ends_with("/validate") || line.ends_with("/tags");
+    let looks_up = line.starts_with("POST") && line.ends_with("/subjects/secret-value");
+    let is_of_records = door == Door::Proxy && (!line.contains("/v3/") || line.contains("/records"));
+    !(line.starts_with("GET") || only_looks || looks_up || is_of_records)
+}
+
+#[test]
+fn every_changing_route_gives_one_audit_event_and_so_does_its_refusal() {
+    let house = House::open();
+    let changes = house.routes().into_iter().filter(|(door, line)| is_change(*door, line));
+    for (number, (door, line)) in changes.enumerate() {
+        for (mark, origin) in
+            [(format!("own-{number}"), house.url(door)), (format!("foreign-{number}"), "null".to_owned())]
+        {
+            let got = house.send(door, &line, &format!("Origin: {origin}\r\nX-Forwarded-For: {mark}\r\n"), "");
+            let log = std::fs::read_to_string(house.path("log")).unwrap();
+            let ending = format!("forwarded for {mark}\"");
+            let [event] = Vec::from_iter(log.lines().filter(|it| it.contains(&ending)))[..] else {
+                panic!("{door:?} {line} {mark}")
+            };
+            assert!(
+                event.contains(&format!("audit of {door:?}").to_lowercase()) && event.contains("from=127.0.0.1"),
+                "{event}"
+            );
+            assert_eq!(event.contains("result=\"done\""), got.status < 400, "{event}");
+            assert!(event.contains("secret") || !line.contains("secret"), "{event}");
+        }
+    }
+}
+
 #[test]
 fn every_route_of_a_secured_node_follows_the_acls() {
     let house = furnished();

@@ -15,6 +15,7 @@ mod write;
 
 #[cfg(test)]
 pub(crate) use samples::SAMPLES;
+pub(crate) use source::searches;
 pub(crate) use write::first_record;
 
 use crate::visit::Route;

@@ -35,7 +35,7 @@ impl From<SearchError> for Problem {
 }
 
 /// Returns the searches of this cluster.
-pub(super) fn searches(cx: &PageContext) -> Result<Arc<Searches>, Problem> {
+pub(crate) fn searches(cx: &PageContext) -> Result<Arc<Searches>, Problem> {
     let kept = cx.cluster.kept::<OnceLock<Result<Arc<Searches>, String>>>();
     let make = || {
         let registry = cx.cluster.config.services.decoding.as_ref().map(RegistryClient::new).transpose();

@@ -5,7 +5,7 @@ use crate::parts::number::counted;
 use maud::{Markup, html};
 
 /// Brokers refuse the records of clients in these topics.
-const BROKERS_OWN: [&str; 3] = ["__consumer_offsets", "__share_group_state", "__transaction_state"];
+const BROKERS_OWN: [&str; 4] = ["__consumer_offsets", "__ottla_audit", "__share_group_state", "__transaction_state"];
 
 /// Renders `form` unless there is an obstacle.
 pub(crate) fn unless(obstacle: Option<&str>, form: Markup) -> Markup {

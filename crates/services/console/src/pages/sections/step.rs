@@ -27,6 +27,10 @@ impl Step {
             | Kind::RecordsRemoved
             | Kind::CompactionStopped
             | Kind::CertificateRefused
+            | Kind::GroupsFileRefused
+            | Kind::AuditStuck
+            | Kind::AuditDropped
+            | Kind::AuditMismatch
             | Kind::MemoryFull
             | Kind::StrayLogs
             | Kind::DiskMoveFailed => own("See the broker"),

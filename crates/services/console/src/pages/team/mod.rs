@@ -1,5 +1,6 @@
-//! The login page, and the Access pages: who may do what, users, quotas and delegation tokens.
+//! The login page, and the Access pages: who may do what, users, quotas, delegation tokens, and who did what.
 
+mod history;
 mod login;
 mod question;
 mod quotas;
@@ -33,6 +34,9 @@ pub(crate) const ROUTES: &[Route] = &[
     Route::page("/access/quotas", |cx| Box::pin(quotas::show(cx))),
     Route::page("/access/quota", |cx| Box::pin(quotas::show_form(cx))),
     Route::action("/access/quota", "set quotas", |cx| Box::pin(quotas::set(cx))),
+    Route::page("/access/history", |cx| Box::pin(history::of_anything(cx))),
+    Route::page("/topics/{name}/history", |cx| Box::pin(history::of_topic(cx))),
+    Route::page("/groups/{name}/history", |cx| Box::pin(history::of_group(cx))),
     Route::page("/access/tokens", |cx| Box::pin(tokens::show(cx))),
     Route::page("/access/new-token", |cx| Box::pin(tokens::show_form(cx))),
     Route::action("/access/new-token", "create delegation token", |cx| Box::pin(tokens::create(cx))),
@@ -48,5 +52,6 @@ pub(crate) const SAMPLES: &[Sample] = &[
     Sample { name: "access-add-rule", url: "/access/add-rule?user=alice&name=orders", render: rule::render_add },
     Sample { name: "access-users", url: "/access/users", render: users::sample },
     Sample { name: "access-quotas", url: "/access/quotas", render: quotas::sample },
+    Sample { name: "access-history", url: "/access/history?name=dana", render: history::sample },
     Sample { name: "access-tokens", url: "/access/tokens", render: tokens::sample },
 ];

@@ -53,7 +53,8 @@ impl Question {
             rules.add(&record(number, acl));
         }
         let principal = Principal::parse(&self.principal).unwrap_or(Principal::ANONYMOUS);
-        let asker = Asker { principal: &principal, host: self.host.unwrap_or(Ipv4Addr::UNSPECIFIED.into()) };
+        let asker =
+            Asker { principal: &principal, host: self.host.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), groups: &[] };
         let reason = |operation: &acl::Operation| match rules.find(&asker, *operation, self.resource()) {
             Finding::Allowed(acl) | Finding::Denied(acl) => Reason::Rule(of_metadata(acl)),
             Finding::Unmentioned => Reason::Unmentioned,

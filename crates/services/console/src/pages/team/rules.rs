@@ -120,7 +120,7 @@ fn answer(place: &PageAddress, data: &Data, question: &Question) -> Markup {
         h2 { (visible(&sentence)) }
         div.answer { (table::plain(&columns, rows)) }
         @if question.lacks_address(acls) { p.warn { "Some rules hold only for certain addresses. Name one to have them counted." } }
-        @if data.own_rights.is_none() { p.quiet { "This answer counts only the rules. A user in the brokers' super.users may do everything." } }
+        @if data.own_rights.is_none() { p.quiet { "This answer counts only the rules. It leaves out those of the user's groups, and a user in the brokers' super.users may do everything." } }
     }
 }
 

@@ -8,8 +8,13 @@ use ottla_client::admin::Operation;
 use ottla_net::http::escape;
 use ottla_wire::ErrorCode;
 
-const TABS: [(&str, &str); 4] =
-    [("Rights", "/access"), ("Users", "/access/users"), ("Quotas", "/access/quotas"), ("Tokens", "/access/tokens")];
+const TABS: [(&str, &str); 5] = [
+    ("Rights", "/access"),
+    ("Users", "/access/users"),
+    ("Quotas", "/access/quotas"),
+    ("Tokens", "/access/tokens"),
+    ("History", "/access/history"),
+];
 
 /// A list, or the sentence that says why the brokers do not give it.
 pub(super) type Listed<T> = Result<T, &'static str>;

@@ -68,6 +68,7 @@ fn row(place: &PageAddress, Line(name, mechanisms): &Line, may_alter: bool) -> M
         td.wide { (mechanisms.iter().map(|one| one.name()).collect::<Vec<_>>().join(", ")) }
         td.n {
             a.act href=(tabs::link(place, "/access", &[("user", name), ("find", name)])) { "Rules" }
+            " " a.act href=(tabs::link(place, "/access/history", &[("name", name)])) { "History" }
             @if may_alter {
                 " " a.act href=(tabs::link(place, "/access/password", &[("user", name)])) { "Set password…" }
                 " " a.act href=(tabs::link(place, "/access/delete-user", &[("user", name)])) { "Delete…" }

@@ -4,6 +4,7 @@ use super::browser::Browser;
 use super::provider::Provider;
 use super::world::{PASSWORD, World, config, logged_in, start, until};
 use ottla_client::Topic;
+use ottla_client::admin::{Acl, Operation, ResourceKind};
 use ottla_console::Console;
 use ottla_testing::Broker;
 use serde_json::{Value, json};
@@ -38,6 +39,44 @@ async fn person_gets_the_rights_of_the_groups_user_by_a_token_that_ends_with_the
     assert!(admin.get("/access/tokens").await.words().contains("alice"));
     dana.post("/logout", &[]).await;
     until("the token ends", async || !admin.get("/access/tokens").await.words().contains("alice")).await;
+}
+
+#[tokio::test]
+async fn acls_of_a_group_hold_for_its_people() {
+    let world = World::start().await;
+    let provider = Provider::start().await;
+    world.admin.create(Topic::named("payments")).await.unwrap();
+    world.admin.create(Acl::allow("Group:pay").to(Operation::Read).on(ResourceKind::Topic, "payments")).await.unwrap();
+    world.admin.create(Acl::deny("Group:pay").on(ResourceKind::Topic, "orders")).await.unwrap();
+    let console = world.console(&settings(&provider)).await;
+    let mut alice = Browser::at(console.url());
+    let back = approved(&mut alice, &provider, json!({"sub": "alice", "groups": ["pay"]})).await;
+    let topics = alice.get(&back).await.words();
+    assert!(topics.contains("payments") && !topics.contains("orders"), "{topics}");
+    assert!(alice.get("/topics/payments/history").await.words().contains("You may not see the history"));
+}
+
+#[tokio::test]
+async fn groups_are_found_in_either_token_or_at_user_info() {
+    let broker = Broker::start().await;
+    let provider = Provider::start().await;
+    let own = [settings(&provider), vec![("oidc.groups.claim", "realm.roles"), ("editors", "Group:ops")]].concat();
+    let console = start(&config(&[("bootstrap.servers", broker.address())], &own)).await.unwrap();
+    let member = json!({"sub": "dana", "realm": {"roles": ["ops"]}});
+    // An editor gets as far as the check of the empty form.
+    for (claims, status) in [
+        (member.clone(), 400),
+        (json!({"sub": "dana", "access": member}), 400),
+        (json!({"sub": "dana", "info": member}), 400),
+        (json!({"sub": "Group:ops"}), 403),
+        (json!({"sub": "other", "info": member}), 401),
+        (json!({"sub": "dana", "_claim_names": {"realm.roles": "src1"}}), 401),
+    ] {
+        let mut browser = Browser::at(console.url());
+        let back = approved(&mut browser, &provider, claims.clone()).await;
+        browser.get_once(&back).await;
+        assert_eq!(browser.post("/access/add-rule", &[]).await.status, status, "{claims}");
+    }
 }
 
 #[tokio::test]

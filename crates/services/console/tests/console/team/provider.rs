@@ -59,8 +59,16 @@ impl Provider {
             && asked.get("redirect_uri") == form.get("redirect_uri")
             && request.headers().get("authorization") == Some(&basic("console", "s%2Bt"));
         claims.as_object_mut()?.entry("nonce").or_insert(asked.get("nonce")?.into());
-        is_right.then(|| json!({"id_token": self.token(&claims)}))
+        // The claims `access` and `info` have those of the access token and of UserInfo.
+        let mut access = claims.get("access").cloned().unwrap_or(json!({}));
+        access["info"] = claims.get("info").cloned().unwrap_or(json!({"sub": claims["sub"]}));
+        is_right.then(|| json!({"id_token": self.token(&claims), "access_token": self.token(&access)}))
     }
+}
+
+fn user_info(request: &Request) -> Option<Value> {
+    let claims = request.headers().get("authorization")?.to_str().ok()?.split('.').nth(1)?;
+    Some(serde_json::from_slice::<Value>(&BASE64.decode(claims).ok()?).ok()?["info"].take())
 }
 
 impl Handler for Provider {
@@ -71,8 +79,10 @@ impl Handler for Provider {
             "/.well-known/openid-configuration" => Some(json!({
                 "issuer": url, "authorization_endpoint": format!("{url}/authorize"),
                 "token_endpoint": format!("{url}/token"), "jwks_uri": format!("{url}/keys"),
+                "userinfo_endpoint": format!("{url}/info"),
             })),
             "/keys" => Some(json!({"keys": [{"kty": "EC", "kid": "1", "crv": "P-256", "x": x, "y": y}]})),
+            "/info" => user_info(&request),
             "/token" => self.redeem(&request),
             _ => None,
         };

@@ -4,7 +4,7 @@ use crate::api::context::RequestContext;
 use crate::api::own;
 use crate::api::session::{ClientSession, ListenerKind};
 use crate::api::table::{TABLE, tests::cx};
-use crate::cluster::Forwarded;
+use crate::cluster::{Forwarded, Forwardee};
 use crate::security::authentication::Identity;
 use bytes::Bytes;
 use ottla_host::Runtime;
@@ -16,8 +16,8 @@ use ottla_messages::frame::{Head, read_response};
 use ottla_messages::records::metadata::MetadataRecord;
 use ottla_messages::records::security::DefaultPrincipalData;
 use ottla_metadata::Image;
-use ottla_metadata::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use ottla_wire::{ApiVersion, Encoder, ErrorCode, Uuid};
+use ottla_metadata::acl::{Acl, Membership, Operation, PatternType, Permission, Principal, ResourceType};
+use ottla_wire::{ApiVersion, Cursor, Encoder, ErrorCode, Uuid};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,7 +92,7 @@ fn forwarded_describe_quorum_is_refused_by_a_node_that_does_not_lead() {
     let topics = vec![RequestTopicData { topic_name: "__cluster_metadata".into(), partitions }];
     let head = Head { api: ApiKey::DescribeQuorum, version: ApiVersion(2), correlation_id: 42, client_id: None };
     let request = frame(&head, |out| DescribeQuorumRequest { topics }.encode(out, head.version).expect("it fits"));
-    let principal = DefaultPrincipalData { type_: "User".into(), name: "alice".into(), token_authenticated: false };
+    let principal = Forwardee { principal: Principal::user("alice"), is_by_token: false, groups: None };
     let forwarded = Forwarded { frame: &request, principal, address: "10.1.2.3".parse().expect("an address") };
     let response = opened(&runtime, &cx, &forwarded.envelope().expect("it fits"));
     assert_eq!(response.error_code, ErrorCode::NOT_CONTROLLER.code());
@@ -105,7 +105,7 @@ fn request_in_an_envelope_runs_with_the_rights_of_its_client() {
     cx.cluster.image_cell.store(Arc::new(rules()));
     let request = create_topics();
     let send = |name: &'static str, address: &str| {
-        let principal = DefaultPrincipalData { type_: "User".into(), name: name.into(), token_authenticated: false };
+        let principal = Forwardee { principal: Principal::user(name), is_by_token: false, groups: None };
         let address: IpAddr = address.parse().expect("an address");
         let forwarded = Forwarded { frame: &request, principal, address };
         opened(&runtime, &cx, &forwarded.envelope().expect("it fits"))
@@ -131,7 +131,7 @@ fn envelopes_with_wrong_content_are_refused() {
     cx.cluster.image_cell.store(Arc::new(rules()));
     let request = create_topics();
     let with_start = |start: [u8; 4]| [&start[..], &request[4..]].concat();
-    let principal = DefaultPrincipalData { type_: "User".into(), name: "a".into(), token_authenticated: false };
+    let principal = Forwardee { principal: Principal::user("a"), is_by_token: false, groups: None };
     let forwarded = Forwarded { frame: &request, principal, address: [10, 0, 0, 1].into() };
     let good = forwarded.envelope().expect("it fits");
     let cases = [
@@ -154,4 +154,17 @@ fn envelopes_with_wrong_content_are_refused() {
     }
     drop(cx);
     runtime.stop(Duration::from_secs(1));
+}
+
+#[test]
+fn principal_with_groups_is_still_kafkas_principal() {
+    let groups = vec![Membership::of("ops"), Membership { is_proven: false, ..Membership::of("dev") }];
+    for groups in [None, Some(Vec::new()), Some(groups), Some(vec![Membership::of("a"); 1_000])] {
+        let principal = Forwardee { principal: Principal::user("a"), is_by_token: true, groups: groups.clone() };
+        let forwarded = Forwarded { frame: &[], principal, address: [10, 0, 0, 1].into() };
+        let bytes = forwarded.envelope().unwrap().request_principal.unwrap();
+        let kafkas = DefaultPrincipalData::decode(&mut Cursor::new(&bytes[2..]), ApiVersion(0)).unwrap();
+        assert_eq!(kafkas, DefaultPrincipalData { type_: "User".into(), name: "a".into(), token_authenticated: true });
+        assert_eq!(Forwardee::decode(&bytes).unwrap().groups, groups);
+    }
 }

@@ -3,6 +3,8 @@
 use super::{Batch, Progress, acknowledge};
 use crate::api::call::{Answer, Call, Opened, Outcome, Throttle, answer, open, throttle};
 use crate::api::context::RequestContext;
+use crate::api::session::Sender;
+use crate::security::access::Requested;
 use bytes::Bytes;
 use ottla_host::planted::{self, Bug};
 use ottla_messages::api::ApiKey;
@@ -37,7 +39,7 @@ pub(super) fn detach(
     let request =
         ProduceRequest { acks: call.request.acks, timeout_ms: call.request.timeout_ms, ..ProduceRequest::default() };
     let bytes = call.frame.len();
-    let peer = call.peer.clone();
+    let peer = call.peer.session.clone();
     let stopwatch = call.stopwatch.cloned();
     Outcome::Detached(Box::pin(async move {
         let frame = Bytes::new();
@@ -47,7 +49,7 @@ pub(super) fn detach(
             request,
             version,
             client_id,
-            peer: &peer,
+            peer: &Sender { session: &peer, request: Requested { api: info.key, client_id, is_audited_whole: false } },
             slot,
             frame: &frame,
             regions: &Mutex::default(),
