@@ -79,8 +79,8 @@ def secrets_never_appear_and_names_stay_text(world: World) -> None:
 def servers_inside_and_outside_of_the_broker_write_the_same_topic(world: World) -> None:
     subject = f"{world.registry}/subjects/orders-value"
     assert [call("dana", "POST", f"{subject}/versions", {"schema": '"int"'}) for _ in range(2)] == [200, 200]
-    assert call("eve", "DELETE", subject) == 403
-    world.expect("registry eve DELETE /subjects/{subject} orders-value denied")
+    assert call("proxy", "DELETE", subject) == 403
+    world.expect("registry proxy DELETE /subjects/{subject} orders-value denied")
     assert len(world.expect("registry dana POST /subjects/{subject}/versions orders-value done")) == 1
     file = world.folder / "proxy.properties"
     write_properties(file, {f"client.{name}": value for name, value in world.login("proxy").items()} | {
