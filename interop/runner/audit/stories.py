@@ -122,12 +122,18 @@ def authorizer_logger_has_kafkas_lines(world: World) -> None:
 
 def changed_file_holds_for_open_connections_and_a_wrong_one_is_a_finding(world: World) -> None:
     dana = kafka().admin.AdminClient(world.users.client | world.login("dana"))
-    world.groups.write_text("ops=dana\n")
-    until("the file is refused", lambda: world.log_lines("line 1 is not of the form"))
+    world.groups.write_text("")
+    until("the file is refused", lambda: world.log_lines("ottla.groups.file", "it is empty"))
     contains(world.broker.attempt("health", "--json").stdout, "groups-file-refused")
     assert "orders" in dana.list_topics().topics
     world.groups.write_text("ops=\r\n", encoding="utf-8-sig")
     until("dana has lost her rights", lambda: "orders" not in dana.list_topics().topics)
+    contains(world.expect(f"broker Node:2 change groups {world.groups} done")[0]["message"], "-ops=User:dana")
+
+
+def no_log_level_hides_who_has_set_it(world: World) -> None:
+    world.broker.tool("configs", "--alter", "--broker-logger", "2", "--add-config", "root=ERROR")
+    assert world.log_lines("audit of", "root=ERROR")
 
 
 def stop_writes_the_counted_repeats(world: World) -> None:
@@ -180,6 +186,7 @@ OF_OTTLA: list[Story] = [
     console_shows_the_history_of_a_topic_a_group_and_a_user,
     authorizer_logger_has_kafkas_lines,
     changed_file_holds_for_open_connections_and_a_wrong_one_is_a_finding,
+    no_log_level_hides_who_has_set_it,
     stop_writes_the_counted_repeats,
     all_events_pass_the_published_schema_of_ocsf,
 ]

@@ -12,6 +12,8 @@ use tracing_subscriber::filter::Targets;
 
 /// Environment variable that sets levels.
 pub const LEVELS: &str = "OTTLA_LOG";
+/// The logger whose level no request can change, because that would hide who has sent the request.
+const AUDIT: &str = "audit";
 
 /// How log lines look.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -81,6 +83,11 @@ impl Levels {
             let level = (*level).min(LogLevel::Error).name();
             directives.push_str(&if name == ROOT { format!(",{level}") } else { format!(",{name}={level}") });
         }
+        if !self.changed.is_empty() {
+            let is_on =
+                Targets::from_str(&self.at_start).map_or(true, |at_start| at_start.would_enable(AUDIT, &Level::INFO));
+            directives.push_str(&format!(",{AUDIT}={}", if is_on { "info" } else { "off" }));
+        }
         directives
     }
 
@@ -131,6 +138,12 @@ mod tests {
     use super::Levels;
     use ottla_host::loggers::LogLevel;
     use std::collections::BTreeMap;
+
+    #[test]
+    fn no_request_silences_the_audit() {
+        let changed = ["root", "audit"].map(|name| (name.to_owned(), LogLevel::Error)).into();
+        assert_eq!(Levels { at_start: "info".to_owned(), changed }.of("audit"), LogLevel::Info);
+    }
 
     #[test]
     fn a_changed_level_replaces_that_of_the_start_and_others_inherit_from_the_root() {

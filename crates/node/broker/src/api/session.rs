@@ -1,5 +1,6 @@
 //! A client session: a connection's principal, its listener, and the state that its requests share.
 
+mod commits;
 mod pause;
 mod pipeline;
 mod sender;
@@ -10,9 +11,11 @@ use crate::clients::Presence;
 use crate::cluster::Forwardee;
 use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
+use commits::OutsideCommits;
 use ottla_metadata::acl::{Membership, Principal};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::sasl::Mechanism;
+use parking_lot::Mutex;
 use pause::Pause;
 pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
 pub(crate) use sender::Sender;
@@ -44,8 +47,8 @@ pub(crate) struct ClientSession {
     pub(crate) envelope: Option<Enveloped>,
     /// Whether the session stands in for a client whose whole request is refused.
     pub(crate) is_barred: bool,
-    /// Commits of offsets that the connection has sent as no member of their group.
-    pub(crate) outside_commits: AtomicU64,
+    /// Commits of offsets that the connection has sent as no member of their group. Lock order: a leaf.
+    pub(crate) outside_commits: Mutex<OutsideCommits>,
     /// Number of the connection; later ones have higher numbers.
     pub(crate) connection: u64,
     /// Address of the other end.
@@ -133,7 +136,7 @@ impl ClientSession {
             login: None,
             envelope: None,
             is_barred: false,
-            outside_commits: AtomicU64::new(0),
+            outside_commits: Mutex::default(),
             address,
             local,
             kind,

@@ -1,4 +1,4 @@
-//! The audit at the start and at the stop of a node, and the summaries of reads and writes between them.
+//! The audit at the start and at the stop of a node, and the tasks that give it events between them.
 
 use super::Broker;
 use crate::api::context::RequestContext;
@@ -11,6 +11,13 @@ impl Broker {
     #[must_use]
     pub fn audit_trail(&self) -> Arc<Trail> {
         self.server.cx.access.audit.trail.clone()
+    }
+
+    pub(super) fn follow_groups_file(&mut self) {
+        let access = &self.server.cx.access;
+        if let Some(file) = access.groups_file.clone() {
+            self.tasks.push(self.server.host.tasks.spawn("groups file", Box::pin(file.follow(access.audit.clone()))));
+        }
     }
 
     pub(super) fn start_audit(&mut self) {

@@ -195,9 +195,7 @@ impl Broker {
             metadata_dir,
         };
         let (controllers, clients) = sockets.into_iter().partition(|bound| bound.kind == ListenerKind::Controller);
-        if let Some(file) = broker.server.cx.access.groups_file.clone() {
-            broker.tasks.push(broker.server.host.tasks.spawn("groups file", Box::pin(file.follow())));
-        }
+        broker.follow_groups_file();
         broker.accept(controllers)?;
         broker.open_http(&config).await?;
         let joined = tokio::select! {

@@ -3,7 +3,7 @@
 use super::plan::{Source, limited};
 use jiff::Timestamp;
 use ottla_metadata::Topic;
-use ottla_metadata::internal::may_tier;
+use ottla_metadata::internal::{AUDIT, may_tier};
 use ottla_wire::ids::PartitionIndex;
 use std::collections::BTreeSet;
 
@@ -21,6 +21,9 @@ pub(super) fn report(source: &Source) -> Vec<String> {
         lines.push(format!("Lost: the records of these topics, which were not tiered: {}.", names.join(", ")));
     }
     lines.push("Lost: transactional ids, the progress of share groups, and settings of single brokers.".to_owned());
+    lines.extend(
+        source.image.topic(AUDIT.name).map(|topic| format!("Lost: the events of the audit in {}.", topic.name)),
+    );
     if !source.metadata.withheld.is_empty() {
         let kinds: Vec<_> = source.metadata.withheld.iter().map(String::as_str).collect();
         lines.push(format!("Lost, because secrets are saved only with encryption: {}.", kinds.join(", ")));

@@ -7,8 +7,7 @@ use std::sync::Arc;
 pub(super) use ottla_logging::LEVELS;
 
 /// The loggers whose levels can be changed, besides the root: one for each part of the program that logs.
-const PARTS: [&str; 9] = [
-    "audit",
+const PARTS: [&str; 8] = [
     "kafka.authorizer.logger",
     "ottla_broker",
     "ottla_coordinator",

@@ -87,7 +87,7 @@ pub(super) fn alter_client_quotas(
             .map(|one| if one.remove { format!("remove {}", one.key) } else { format!("{}={}", one.key, one.value) });
         let main = objects.pop().unwrap_or_else(|| Object::new("unknown", ""));
         Change { related: objects.pop(), ..Change::new(&main.kind, main.name, listed(values), outcome) }
-            .rehearsed_if(request.validate_only)
+            .quiet_if(request.validate_only)
     });
     changes.collect()
 }

@@ -35,20 +35,10 @@ pub(super) struct Change {
     pub(super) related: Option<Object>,
     pub(super) detail: String,
     pub(super) outcome: Outcome,
-    pub(super) weight: Weight,
+    /// Whether it is recorded only if it is denied, as when the request only validates it.
+    pub(super) is_quiet: bool,
     /// Whether it would forge or remove events of the audit topic.
     pub(super) breaks_seal: bool,
-}
-
-/// How a change is recorded.
-#[derive(Clone, Copy)]
-pub(super) enum Weight {
-    /// Each time.
-    Change,
-    /// With its repeats counted, because a program makes it all the time.
-    Routine,
-    /// Only if it is denied, because the request only validates it.
-    Rehearsal,
 }
 
 /// The outcomes in a response, by the names of their objects.
@@ -69,18 +59,11 @@ impl Exchange<'_> {
 
 impl Change {
     pub(super) fn new(kind: &str, name: impl Display, detail: String, outcome: Outcome) -> Change {
-        Change {
-            object: Object::new(kind, name),
-            related: None,
-            detail,
-            outcome,
-            weight: Weight::Change,
-            breaks_seal: false,
-        }
+        Change { object: Object::new(kind, name), related: None, detail, outcome, is_quiet: false, breaks_seal: false }
     }
 
-    pub(super) fn rehearsed_if(self, validate_only: bool) -> Change {
-        if validate_only { Change { weight: Weight::Rehearsal, ..self } } else { self }
+    pub(super) fn quiet_if(self, is_quiet: bool) -> Change {
+        Change { is_quiet, ..self }
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) fn update_features(
         }
         _ => outcome(response.error_code, response.error_message.as_deref()),
     };
-    vec![Change::new("cluster", CLUSTER_NAME, listed(levels), outcome).rehearsed_if(request.validate_only)]
+    vec![Change::new("cluster", CLUSTER_NAME, listed(levels), outcome).quiet_if(request.validate_only)]
 }
 
 pub(super) fn unregister_broker(

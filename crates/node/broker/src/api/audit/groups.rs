@@ -1,6 +1,6 @@
 //! The changes that are made to a group from outside.
 
-use super::change::{Change, Exchange, Outcomes, Weight, listed, of_codes, outcome, whole_or};
+use super::change::{Change, Exchange, Outcomes, listed, of_codes, outcome, whole_or};
 use ottla_messages::alter_share_group_offsets::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
 use ottla_messages::delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
 use ottla_messages::delete_share_group_offsets::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
@@ -9,7 +9,6 @@ use ottla_messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
 use ottla_messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
 use ottla_messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 use ottla_metadata::mirror;
-use std::sync::atomic::Ordering;
 
 pub(super) fn delete_groups(
     _: &Exchange<'_>,
@@ -24,25 +23,25 @@ pub(super) fn delete_groups(
     request.groups_names.iter().map(|name| Change::new("group", name, String::new(), outcomes.of(&&**name))).collect()
 }
 
-/// Returns a commit of a client that is no member. A tool that resets offsets sends the same request as a consumer that
-/// assigns its partitions itself, but the consumer keeps sending it.
+/// Notes a commit, and returns whether it is neither a consumer's nor one of a mirror, a table or a backup.
+fn may_be_reset(exchange: &Exchange<'_>, request: &OffsetCommitRequest<'_>) -> bool {
+    let peer = exchange.peer;
+    let is_of_own_job = |client: &str| client.starts_with("ottla-") && request.group_id.starts_with(client);
+    request.generation_id_or_member_epoch < 0
+        && request.member_id != mirror::MEMBER_ID
+        && !exchange.head.client_id.as_deref().is_some_and(is_of_own_job)
+        && peer.outside_commits.lock().note(&request.group_id, peer.cx.host.clock.monotonic())
+}
+
 pub(super) fn offset_commit(
     exchange: &Exchange<'_>,
     request: &OffsetCommitRequest<'_>,
     response: &OffsetCommitResponse<'_>,
 ) -> Vec<Change> {
-    /// A connection with more commits is that of a consumer.
-    const RESETS_MAX: u64 = 3;
-    if request.generation_id_or_member_epoch >= 0 || request.member_id == mirror::MEMBER_ID {
+    if !exchange.has_response && !may_be_reset(exchange, request) {
         return Vec::new();
     }
     let outcome = of_codes(response.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code));
-    if exchange.peer.outside_commits.fetch_add(exchange.has_response.into(), Ordering::Relaxed) >= RESETS_MAX {
-        return vec![Change {
-            weight: Weight::Routine,
-            ..Change::new("group", &request.group_id, String::new(), outcome)
-        }];
-    }
     let topics = request.topics.iter().map(|topic| {
         let offsets = topic.partitions.iter().map(|one| format!("{}:{}", one.partition_index, one.committed_offset));
         format!("{} [{}]", exchange.topic_name(&topic.name, topic.topic_id), listed(offsets))

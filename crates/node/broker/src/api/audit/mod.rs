@@ -17,7 +17,7 @@ use crate::api::row::Row;
 use crate::api::session::{ClientSession, ListenerKind, Sender};
 use crate::cluster::{Asking, Created};
 use bytes::Bytes;
-use change::{Audited, Change, Exchange, Weight};
+use change::{Audited, Change, Exchange};
 use ottla_auth::audit::{self, Activity, Event, Object};
 use ottla_host::BoxFuture;
 use ottla_messages::api::ApiKey;
@@ -148,17 +148,14 @@ impl Drop for Pending {
             .audit
             .event(self.row.key.info().name, self.audited.activity, access.actor(&self.peer, &client_id))
             .shortened();
-        for Change { object, related, detail, outcome, weight, .. } in self.changes.drain(..) {
-            let is_denied = matches!(outcome, audit::Outcome::Denied(_));
-            let event =
-                Event { objects: [object].into_iter().chain(related).collect(), detail, outcome, ..common.clone() };
-            match weight {
-                // The check of the right has recorded it.
-                Weight::Change | Weight::Routine if is_denied && !self.audited.is_whole => continue,
-                Weight::Rehearsal if !is_denied => continue,
-                Weight::Change | Weight::Rehearsal => access.audit.trail.record(event),
-                Weight::Routine => access.audit.trail.record_routine(event),
-            };
+        for Change { object, related, detail, outcome, is_quiet, .. } in self.changes.drain(..) {
+            // In the other APIs, the check of the right has recorded a denial.
+            let is_recorded =
+                if matches!(outcome, audit::Outcome::Denied(_)) { self.audited.is_whole } else { !is_quiet };
+            if is_recorded {
+                let objects = [object].into_iter().chain(related).collect();
+                access.audit.trail.record(Event { objects, detail, outcome, ..common.clone() });
+            }
         }
     }
 }

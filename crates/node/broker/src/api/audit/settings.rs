@@ -1,7 +1,8 @@
 //! The changes of settings, without their secrets.
 
-use super::change::{Change, Exchange, Outcomes, Weight, listed, outcome};
+use super::change::{Change, Exchange, Outcomes, listed, outcome};
 use super::seal;
+use crate::api::session::ListenerKind;
 use crate::security::audit::keeps_events;
 use ottla_auth::audit::Outcome;
 use ottla_host::secrets::{HIDDEN, Secrets};
@@ -28,7 +29,7 @@ pub(super) fn alter_configs(
         let change =
             values.change(name, format!("replace all by [{all}]"), outcomes.of(&(resource.resource_type, name)));
         let breaks_seal = resource.resource_type == ConfigResource::TOPIC && seal::covers(exchange, name);
-        Change { breaks_seal, ..change }.rehearsed_if(request.validate_only)
+        Change { breaks_seal, ..change }.quiet_if(request.validate_only)
     });
     changes.collect()
 }
@@ -52,10 +53,11 @@ pub(super) fn incremental_alter_configs(
         let detail = listed(resource.configs.iter().map(|one| values.show_operation(one)));
         let change = values.change(name, detail, outcomes.of(&(resource.resource_type, name)));
         let is_sealed = resource.resource_type == ConfigResource::TOPIC && seal::covers(exchange, name);
-        let is_note = resource.configs.iter().all(|one| one.name.starts_with(tier_notes::PREFIX));
-        let weight = if is_note { Weight::Routine } else { Weight::Change };
-        Change { weight, breaks_seal: is_sealed && !resource.configs.iter().all(is_harmless), ..change }
-            .rehearsed_if(request.validate_only)
+        // Brokers renew their notes about the tier every few seconds.
+        let is_note = exchange.peer.kind == ListenerKind::Controller
+            && resource.configs.iter().all(|one| one.name.starts_with(tier_notes::PREFIX));
+        let breaks_seal = is_sealed && !resource.configs.iter().all(is_harmless);
+        Change { breaks_seal, ..change }.quiet_if(request.validate_only || is_note)
     });
     changes.collect()
 }

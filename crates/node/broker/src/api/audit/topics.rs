@@ -31,8 +31,7 @@ pub(super) fn create_topics(
         let detail =
             listed(sizes.chain(topic.configs.iter().map(|one| values.show(&one.name, "=", one.value.as_deref()))));
         let change = Change::new("topic", &topic.name, detail, values.conceal(outcomes.of(&&*topic.name)));
-        Change { breaks_seal: seal::forbids_creation(exchange, &topic.name), ..change }
-            .rehearsed_if(request.validate_only)
+        Change { breaks_seal: seal::forbids_creation(exchange, &topic.name), ..change }.quiet_if(request.validate_only)
     });
     changes.collect()
 }
@@ -79,7 +78,7 @@ pub(super) fn create_partitions(
     let changes = request.topics.iter().map(|topic| {
         let change =
             Change::new("topic", &topic.name, format!("partitions={}", topic.count), outcomes.of(&&*topic.name));
-        Change { breaks_seal: seal::covers(exchange, &topic.name), ..change }.rehearsed_if(request.validate_only)
+        Change { breaks_seal: seal::covers(exchange, &topic.name), ..change }.quiet_if(request.validate_only)
     });
     changes.collect()
 }

@@ -87,7 +87,7 @@ async fn one<'a>(cx: &RequestContext, call: &Asking<'a>) -> OffsetFetchResponse<
     }
 }
 
-/// Resolves a topic, and returns it with an error code if it cannot be served.
+/// Resolves a topic, and returns it with an error code if its id is unknown.
 fn named(
     cx: &RequestContext,
     call: &Asking<'_>,
@@ -99,8 +99,6 @@ fn named(
     let found = if by_id { cx.cluster.image().topic_by_id(&id).map(|topic| topic.name.clone()) } else { None };
     let code = if by_id && found.is_none() { Some(ErrorCode::UNKNOWN_TOPIC_ID) } else { None };
     let name = found.unwrap_or_else(|| Arc::from(name));
-    let may = || cx.access.allows(call.peer, Operation::Describe, Resource::Topic(&name));
-    let code = code.or_else(|| (!may()).then_some(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     (FetchTopic { name, id, partitions: partitions.to_vec() }, code)
 }
 
@@ -115,7 +113,8 @@ fn wanted(
     let topics = topics.filter(|_| call.sees(cx, Resource::Group(group))).map(|topics| {
         let mut allowed = Vec::with_capacity(topics.len());
         for (topic, code) in topics {
-            match code {
+            let may = || cx.access.allows(call.peer, Operation::Describe, Resource::Topic(&topic.name));
+            match code.or_else(|| (!may()).then_some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) {
                 Some(code) => refused.push((topic, code)),
                 None => allowed.push(topic),
             }

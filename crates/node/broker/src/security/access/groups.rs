@@ -1,9 +1,12 @@
 //! The file `ottla.groups.file`, which is read again when it changes.
 
+use crate::security::audit::Audit;
 use arc_swap::ArcSwap;
+use ottla_auth::audit::{Activity, Event, Object};
 use ottla_host::Host;
 use ottla_metadata::acl::Members;
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +31,8 @@ struct Readings {
     /// Whether the latest content was applied or refused.
     is_decided: bool,
     refusal: Option<String>,
+    /// The text that is in force.
+    applied: String,
 }
 
 impl GroupsFile {
@@ -38,8 +43,8 @@ impl GroupsFile {
     /// Reads the file at the start.
     pub(crate) fn load(&self) -> Result<(), String> {
         let content = self.read();
-        self.apply(&content)?;
-        *self.readings.lock() = Readings { latest: Some(content), is_decided: true, refusal: None };
+        let applied = self.apply(&content)?;
+        *self.readings.lock() = Readings { latest: Some(content), is_decided: true, refusal: None, applied };
         Ok(())
     }
 
@@ -49,16 +54,17 @@ impl GroupsFile {
     }
 
     /// Applies changes until it is aborted. The reads have their own thread, so a hanging mount blocks no request.
-    pub(crate) async fn follow(self: Arc<Self>) {
+    pub(crate) async fn follow(self: Arc<Self>, audit: Arc<Audit>) {
         loop {
             self.host.sleep(READ_INTERVAL).await;
             let file = self.clone();
-            self.host.tasks.offload("groups-file", Box::new(move || file.reload())).await;
+            let audit = audit.clone();
+            self.host.tasks.offload("groups-file", Box::new(move || file.reload(&audit))).await;
         }
     }
 
     /// Applies a content at its second reading, because a program may still be writing the file at the first.
-    fn reload(&self) {
+    fn reload(&self, audit: &Audit) {
         let content = self.read();
         let mut readings = self.readings.lock();
         if readings.latest.as_ref() != Some(&content) {
@@ -66,12 +72,32 @@ impl GroupsFile {
             readings.is_decided = false;
         } else if !readings.is_decided {
             readings.is_decided = true;
-            readings.refusal = self.apply(&content).err();
-            match &readings.refusal {
-                None => tracing::info!(file = %self.path.display(), "the changed ottla.groups.file is in force"),
-                Some(reason) => tracing::error!("{reason}; the former members keep their rights until you correct it"),
+            match self.apply(&content) {
+                Ok(text) => {
+                    self.record(audit, &readings.applied, &text);
+                    readings.applied = text;
+                    readings.refusal = None;
+                }
+                Err(reason) => {
+                    tracing::error!("{reason}; the former members keep their rights until you correct it");
+                    readings.refusal = Some(reason);
+                }
             }
         }
+    }
+
+    /// Records the lines that differ.
+    fn record(&self, audit: &Audit, before: &str, after: &str) {
+        let [before, after] = [before, after].map(|text| BTreeSet::from_iter(text.lines()));
+        let added = after.difference(&before).map(|line| format!("+{line}"));
+        let removed = before.difference(&after).map(|line| format!("-{line}"));
+        let detail = Vec::from_iter(added.chain(removed)).join(" ");
+        let objects = vec![Object::new("file", self.path.display())];
+        audit.trail.record(Event {
+            objects,
+            detail,
+            ..audit.event("change groups", Activity::Update, audit.this_node())
+        });
     }
 
     fn read(&self) -> Content {
@@ -79,14 +105,20 @@ impl GroupsFile {
         bytes.ok_or_else(|| "there is no such file".to_owned())
     }
 
-    fn apply(&self, content: &Content) -> Result<(), String> {
+    /// Returns the text that is now in force.
+    fn apply(&self, content: &Content) -> Result<String, String> {
         let unusable = |reason: &dyn std::fmt::Display| {
             format!("ottla.groups.file={} cannot be used: {reason}", self.path.display())
         };
         let bytes = content.as_ref().map_err(|reason| unusable(reason))?;
         let text = ottla_host::text::decode(bytes).map_err(|error| unusable(&error))?;
-        let members = Members::parse(&ottla_host::text::unix_lines(&text)).map_err(|fault| unusable(&fault))?;
+        let text = ottla_host::text::unix_lines(&text);
+        // A full disk or a failed generator leaves such a file, which would lift all denials.
+        if text.trim().is_empty() {
+            return Err(unusable(&"it is empty; for no groups, write a line with #"));
+        }
+        let members = Members::parse(&text).map_err(|fault| unusable(&fault))?;
         self.members.store(Arc::new(members));
-        Ok(())
+        Ok(text)
     }
 }

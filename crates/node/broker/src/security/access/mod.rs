@@ -82,7 +82,7 @@ impl<T: Caller> Caller for Arc<T> {
 pub(crate) struct Access {
     cluster: Arc<Cluster>,
     pub(crate) quotas: Quotas,
-    pub(crate) audit: Audit,
+    pub(crate) audit: Arc<Audit>,
     pub(crate) groups_file: Option<Arc<GroupsFile>>,
     /// Connections accepted so far.
     connections: AtomicU64,
@@ -99,7 +99,7 @@ impl Access {
         Access {
             cluster: cluster.clone(),
             quotas: Quotas::new(cluster.clone()),
-            audit: Audit::new(cluster),
+            audit: Arc::new(Audit::new(cluster)),
             groups_file: cluster.config.groups_file.as_ref().map(|path| Arc::new(GroupsFile::new(&cluster.host, path))),
             connections: AtomicU64::new(0),
             is_loaded: AtomicBool::new(false),

@@ -1,12 +1,15 @@
 //! The groups that a login states.
 
-use super::{Client, Fixture, Login, ScramMechanism, Secret, TokenHmac, log_in, start};
+use super::{
+    Client, Exchange, Fixture, Login, Mechanism, ScramMechanism, Secret, TokenHmac, log_in, shake_hands, start,
+};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_acls::{AclCreation, CreateAclsRequest, CreateAclsResponse};
 use ottla_messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
+use ottla_messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_metadata::acl::Permission;
 use ottla_wire::ErrorCode;
 
@@ -69,7 +72,13 @@ fn reauthentication_replaces_the_groups_and_unknown_groups_refuse_it() {
     assert_eq!(seen(&mut dana), "granted");
     log_in(&mut dana, bearer(r#""other":["dev"]"#)).unwrap();
     assert_eq!(seen(&mut dana), "withheld");
-    assert!(log_in(&mut dana, bearer(r#""_claim_names":{"groups":"src1"}"#)).is_err());
+    shake_hands(&mut dana, Mechanism::OauthBearer);
+    let (_, token) = Exchange::begin(bearer(r#""_claim_names":{"groups":"src1"}"#), "nonce");
+    let request = SaslAuthenticateRequest { auth_bytes: token.into() };
+    assert_eq!(
+        *call!(dana, SaslAuthenticate 2, request, SaslAuthenticateResponse).auth_bytes,
+        *br#"{"status":"invalid_token"}"#
+    );
 }
 
 #[test]

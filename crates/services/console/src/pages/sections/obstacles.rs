@@ -29,6 +29,9 @@ pub(crate) fn of_topic(facts: &Facts, topic: &TopicFacts, path: &str) -> Option<
     };
     match path {
         "/write" if BROKERS_OWN.contains(&&*topic.name) => Some("Only brokers write to this topic.".to_owned()),
+        "/empty" | "/grow" if &*topic.name == ottla_web::audit::TOPIC => {
+            Some("No client may change the audit topic.".to_owned())
+        }
         "/write" => (offline == topic.partitions.len()).then(leaderless),
         "/empty" if topic.settings.is_some_and(|settings| !settings.deletes) => {
             Some("Brokers delete records only from a topic whose cleanup.policy includes delete.".to_owned())

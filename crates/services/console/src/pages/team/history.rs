@@ -109,8 +109,8 @@ fn section(place: &PageAddress, history: &Listed<History>) -> Markup {
     let other = |show| place.with(&[("show", show), ("rest", "")]);
     html! {
         p.quiet {
-            @if shows_use(place) { "Logins, reads and writes, the newest first. " a href=(other("")) { "Show changes and refusals" } }
-            @else { "Changes and refusals, the newest first. " a href=(other("use")) { "Show logins, reads and writes" } }
+            @if shows_use(place) { "Logins, reads and writes, the newest first. " a.act href=(other("")) { "Show changes and refusals" } }
+            @else { "Changes and refusals, the newest first. " a.act href=(other("use")) { "Show logins, reads and writes" } }
         }
         @for remark in &history.remarks { p.warn { (visible(remark)) } }
         @if !history.events.is_empty() { (table::plain(&columns, html! { @for event in &history.events { (row(place, event)) } })) }
@@ -132,7 +132,7 @@ fn row(place: &PageAddress, event: &Value) -> Markup {
             (visible(text("/metadata/event_code")))
             div.quiet { (visible(text("/message"))) @if let Some(size) = event["unmapped"]["bytes"].as_i64() { (bytes(size)) } }
         }
-        td.wrap { @for object in objects { div {
+        td.names { @for object in objects { div {
             span.quiet { (visible(object["type"].as_str().unwrap_or_default())) } " " (visible(object["name"].as_str().unwrap_or_default()))
         } } }
         td.wrap {

@@ -43,7 +43,8 @@ impl Node {
         let runtime = Runtime::start(1).unwrap();
         let events = Events::default();
         let mut cx = cx(&runtime);
-        Arc::get_mut(&mut cx).unwrap().access.audit.trail =
+        let audit = &mut Arc::get_mut(&mut cx).unwrap().access.audit;
+        Arc::get_mut(audit).unwrap().trail =
             Trail::with_topic(&runtime.host(), "a".to_owned(), &|_| Box::new(events.clone()));
         let mut records = vec![
             MetadataRecord::Topic(TopicRecord { name: "orders".into(), topic_id: ID }),
