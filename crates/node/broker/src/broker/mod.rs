@@ -1,6 +1,7 @@
 //! The broker as a whole: start and stop.
 
 mod accept;
+mod audited;
 mod bounds;
 mod clients;
 mod dirs;
@@ -177,6 +178,7 @@ impl Broker {
         let storage = Arc::new(Storage::new(host.clone(), config.clone(), (dirs, has_failed))?);
         let cx = connect_parts(&host, &config, &storage, store).map_err(StartError::Tier)?;
         clients::configure(&cx)?;
+        cx.access.groups_file.iter().try_for_each(|file| file.load()).map_err(SecurityError::Groups)?;
         let holds = storage.holds.get_or_init(|| Holds::new(&host, &config, &cx.cluster.image_cell).into()).clone();
         let controllers = told(&config, &addresses, ListenerKind::Controller);
         let opened = cluster::open(&host, (&config, &cx.cluster.control), (&home, &metadata_dir), controllers).await?;
@@ -210,6 +212,7 @@ impl Broker {
             metadata_dir,
         };
         let (controllers, clients) = sockets.into_iter().partition(|bound| bound.kind == ListenerKind::Controller);
+        broker.follow_groups_file();
         broker.accept(controllers)?;
         progress.follow(&broker.storage, &broker.shown);
         broker.open_http(&config).await?;
@@ -223,6 +226,7 @@ impl Broker {
             return Err(error);
         }
         broker.own_client_settings().into_iter().for_each(|settings| holds.connect_with(settings));
+        broker.start_audit();
         broker.trace_to(collector);
         if config.roles.broker {
             let own_client = broker.own_client_settings();
@@ -494,6 +498,7 @@ impl Broker {
 
     /// Hands over leaderships, stops accepting requests, completes those in flight, and returns within a bounded time.
     pub async fn stop(self) {
+        self.flush_audit().await;
         self.leave().await;
         let server = self.server;
         self.shown.accepting.store(false, Ordering::SeqCst);
@@ -511,6 +516,7 @@ impl Broker {
         for task in &self.tasks {
             task.abort();
         }
+        audited::close(&server.cx).await;
         let control = &server.cx.cluster.control;
         if let Some(quorum) = control.quorum() {
             quorum.stop().await;

@@ -31,6 +31,8 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     condition::compactions,
     condition::renewals,
     condition::schema_checks,
+    condition::groups_files,
+    condition::audits,
     condition::memory,
     condition::telemetry,
     condition::moves,

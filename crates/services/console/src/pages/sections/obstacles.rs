@@ -11,7 +11,7 @@ use ottla_metadata::settings::topic::{DELETE_PROTECTION, is_protected};
 
 const KEEPS_RECORDS: &str = "Brokers delete records only from a topic whose cleanup.policy includes delete.";
 /// Brokers refuse the records of clients in these topics.
-const BROKERS_OWN: [&str; 3] = ["__consumer_offsets", "__share_group_state", "__transaction_state"];
+const BROKERS_OWN: [&str; 4] = ["__consumer_offsets", "__ottla_audit", "__share_group_state", "__transaction_state"];
 
 /// Renders `form` unless there is an obstacle.
 pub(crate) fn unless(obstacle: Option<&str>, form: Markup) -> Markup {
@@ -35,6 +35,9 @@ pub(crate) fn of_topic(facts: &Facts, topic: &TopicFacts, path: &str) -> Option<
     };
     match path {
         "/write" if BROKERS_OWN.contains(&&*topic.name) => Some("Only brokers write to this topic.".to_owned()),
+        "/empty" | "/grow" if &*topic.name == ottla_web::audit::TOPIC => {
+            Some("No client may change the audit topic.".to_owned())
+        }
         "/write" => (offline == topic.partitions.len()).then(leaderless),
         "/empty" if topic.settings.is_some_and(|settings| !settings.deletes) => Some(KEEPS_RECORDS.to_owned()),
         "/empty" => (offline > 0).then(leaderless),
