@@ -137,6 +137,21 @@ fn missing_directory_is_refused_and_never_made() {
 }
 
 #[test]
+fn creation_waits_a_bounded_time_for_the_lock_of_another_process() {
+    Sim::run(0, async |sim: Sim| {
+        let host = sim.node("a").host();
+        host.disk.create_dir_all(Path::new("/lake")).unwrap();
+        let store = Directory::new(&host, "/lake".into());
+        let lock = host.disk.lock_dir(Path::new("/lake")).unwrap();
+        assert_eq!(put(&store, "a", "x", Put::Create).await, Err(StoreError::Busy));
+        let mut waiting = std::pin::pin!(put(&store, "a", "x", Put::Create));
+        assert_eq!(host.within(Duration::from_secs(1), &mut waiting).await, None);
+        drop(lock);
+        assert_eq!(waiting.await, Ok(()));
+    });
+}
+
+#[test]
 fn file_of_a_put_that_has_died_is_deleted_after_a_day() {
     Sim::run(0, async |sim: Sim| {
         let host = sim.node("a").host();
