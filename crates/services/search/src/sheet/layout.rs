@@ -1,7 +1,7 @@
 //! Turns the cells of a row into the JSON of a value.
 
 use super::cells::{Guess, Kind, Locale};
-use super::types::Type;
+use super::schemas::Type;
 use crate::error::InputError;
 use crate::value::Tree;
 use ottla_schema::value::Codec;

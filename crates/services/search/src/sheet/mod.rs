@@ -5,12 +5,12 @@ pub mod csv;
 mod fields;
 mod layout;
 mod row;
+mod schemas;
 #[cfg(test)]
 mod tests;
-mod types;
 
 pub use cells::{Guess, Locale};
 pub use fields::{Columns, Field};
 pub use layout::{Layout, Source, is_same_name};
 pub use row::{Row, StrayQuote, delimiter_of};
-pub use types::field_names;
+pub use schemas::field_names;
