@@ -205,9 +205,11 @@ fn is_own(topic: &str) -> bool {
 }
 
 fn check_schema_validation(topic: &str, shape: &Shape) -> Result<(), Refusal> {
-    if is_own(topic) && shape.config.as_ref().is_some_and(|config| config.schema_validation.is_some()) {
-        let text =
-            format!("Topic {topic} cannot have schema validation, because the cluster writes it without schemas.");
+    let checked = shape.config.as_ref().filter(|config| config.schema_validation.is_some());
+    if checked.is_some_and(|config| is_own(topic) || config.accepts_dead_letters) {
+        let text = format!(
+            "Topic {topic} cannot have schema validation, because the cluster writes its own records or dead letters to it."
+        );
         return Err(Refusal::new(ErrorCode::INVALID_CONFIG, text));
     }
     Ok(())
