@@ -6,7 +6,6 @@ extern crate self as ottla_broker;
 
 mod api;
 pub mod broker;
-mod clients;
 mod cluster;
 mod coordinators;
 mod metrics;

@@ -5,7 +5,7 @@ mod pipeline;
 mod writes;
 
 use crate::api::context::RequestContext;
-use crate::clients::Presence;
+use crate::metrics::clients::Presence;
 use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
 use ottla_metadata::acl::Principal;

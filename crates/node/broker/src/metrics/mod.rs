@@ -1,5 +1,6 @@
 //! Topic, partition and broker metrics, collected at each scrape and named as by Kafka's JMX exporter.
 
+pub(crate) mod clients;
 mod cluster;
 pub(crate) mod dirs;
 pub(crate) mod groups;
@@ -12,10 +13,10 @@ mod times;
 mod topics;
 
 use crate::api::context::RequestContext;
-use crate::clients::listing;
 use crate::coordinators::share_states;
 use crate::partitions::Meters;
 use crate::{mirror, tier};
+use clients::listing;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -5,7 +5,7 @@ use super::broker_loggers;
 use super::config_changes::Refused;
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
-use crate::clients::listing;
+use crate::metrics::clients::listing;
 use crate::tier::noted;
 use ottla_client::admin::Timings;
 use ottla_host::loggers::LogLevel;

@@ -14,7 +14,7 @@ use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::topic;
 use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
-use crate::clients::Volume;
+use crate::metrics::clients::Volume;
 use crate::partitions::region::Region;
 use crate::partitions::{TopicReplicas, count, read_ahead};
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;

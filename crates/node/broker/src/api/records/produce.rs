@@ -20,7 +20,7 @@ use crate::api::records::open_transaction::{self, Opening};
 use crate::api::records::outcome::{self, Rejected};
 use crate::api::serving::schemas::{Claim, Claims};
 use crate::api::session::Stage;
-use crate::clients::Volume;
+use crate::metrics::clients::Volume;
 use crate::partitions::{TopicReplicas, count};
 use crate::tier::Tier;
 use bytes::Bytes;

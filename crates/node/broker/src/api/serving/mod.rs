@@ -4,7 +4,7 @@ mod meters;
 pub(crate) mod schemas;
 pub(crate) mod sessions;
 
-use crate::clients::Clients;
+use crate::metrics::clients::Clients;
 use crate::partitions::TopicReplicas;
 use crate::storage::Storage;
 use crate::tier::fetch::RemoteReader;

@@ -7,7 +7,7 @@ use crate::api::context::{Partition, RequestContext};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::outcome;
 use crate::api::session::Stage;
-use crate::clients::Volume;
+use crate::metrics::clients::Volume;
 use crate::partitions::count;
 use crate::partitions::region::{Piece, Region};
 use crate::shares::{Fetched, Member, Readable, Wait};
