@@ -5,9 +5,9 @@ mod pipeline;
 mod writes;
 
 use crate::api::context::RequestContext;
-use crate::metrics::clients::Presence;
 use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
+use crate::timings::clients::Presence;
 use ottla_metadata::acl::Principal;
 use ottla_wire::ids::BrokerId;
 use pause::Pause;

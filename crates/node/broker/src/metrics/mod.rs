@@ -1,6 +1,5 @@
 //! Topic, partition and broker metrics, collected at each scrape and named as by Kafka's JMX exporter.
 
-pub(crate) mod clients;
 mod cluster;
 pub(crate) mod dirs;
 pub(crate) mod groups;
@@ -15,8 +14,8 @@ mod topics;
 use crate::api::context::RequestContext;
 use crate::coordinators::share_states;
 use crate::partitions::Meters;
+use crate::timings::clients::listing;
 use crate::{mirror, tier};
-use clients::listing;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use std::sync::atomic::{AtomicU64, Ordering};
 

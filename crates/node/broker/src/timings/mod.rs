@@ -1,6 +1,7 @@
 //! Where the time of requests goes. A sample of requests is timed stage by stage, for metrics, traces, `ottla why-slow`
-//! and the console.
+//! and the console. `clients` counts who sends the requests.
 
+pub(crate) mod clients;
 pub(crate) mod collector;
 mod otlp;
 pub(crate) mod protobuf;

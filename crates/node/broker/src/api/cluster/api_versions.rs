@@ -4,7 +4,7 @@ use crate::api::call::{Answer, Call, Opened, Outcome, Work, answer};
 use crate::api::context::RequestContext;
 use crate::api::row::Table;
 use crate::api::session::ListenerKind;
-use crate::metrics::clients::Software;
+use crate::timings::clients::Software;
 use ottla_messages::api::{ApiKey, VersionRange};
 use ottla_messages::api_versions::{
     self, ApiVersion as Served, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,

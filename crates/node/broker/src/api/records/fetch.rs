@@ -14,10 +14,10 @@ use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::topic;
 use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
-use crate::metrics::clients::Volume;
 use crate::partitions::region::Region;
 use crate::partitions::{TopicReplicas, count, read_ahead};
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
+use crate::timings::clients::Volume;
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
 use look::{Follower, Look, Looked, Place, Replicas, Tiered, look, note_progress, reading};
 use ottla_messages::fetch::{

@@ -20,9 +20,9 @@ use crate::api::records::open_transaction::{self, Opening};
 use crate::api::records::outcome::{self, Rejected};
 use crate::api::serving::schemas::{Claim, Claims};
 use crate::api::session::Stage;
-use crate::metrics::clients::Volume;
 use crate::partitions::{TopicReplicas, count};
 use crate::tier::Tier;
+use crate::timings::clients::Volume;
 use bytes::Bytes;
 use ottla_host::Monotonic;
 use ottla_messages::produce::{

@@ -4,10 +4,10 @@ mod meters;
 pub(crate) mod schemas;
 pub(crate) mod sessions;
 
-use crate::metrics::clients::Clients;
 use crate::partitions::TopicReplicas;
 use crate::storage::Storage;
 use crate::tier::fetch::RemoteReader;
+use crate::timings::clients::Clients;
 use meters::Meters;
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;

@@ -7,10 +7,10 @@ use crate::api::context::{Partition, RequestContext};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::outcome;
 use crate::api::session::Stage;
-use crate::metrics::clients::Volume;
 use crate::partitions::count;
 use crate::partitions::region::{Piece, Region};
 use crate::shares::{Fetched, Member, Readable, Wait};
+use crate::timings::clients::Volume;
 use ottla_messages::share_fetch::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest, ShareFetchResponse,
     ShareFetchableTopicResponse,

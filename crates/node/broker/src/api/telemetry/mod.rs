@@ -5,7 +5,7 @@ pub(super) mod push_telemetry;
 
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
-use crate::metrics::clients::telemetry::Reporter;
+use crate::timings::clients::telemetry::Reporter;
 use ottla_wire::Uuid;
 
 const BYTES_MAX: &str = "telemetry.max.bytes";

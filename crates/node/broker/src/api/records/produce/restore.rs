@@ -6,7 +6,7 @@
 use crate::api::call::Call;
 use crate::api::context::{Partition, RequestContext};
 use crate::api::records::{self, outcome};
-use crate::metrics::clients::Volume;
+use crate::timings::clients::Volume;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_log::log::FollowError;
