@@ -7,10 +7,10 @@ mod sender;
 mod writes;
 
 use crate::api::context::RequestContext;
-use crate::clients::Presence;
 use crate::cluster::Forwardee;
 use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
+use crate::timings::clients::Presence;
 use commits::OutsideCommits;
 use ottla_metadata::acl::{Membership, Principal};
 use ottla_wire::ids::BrokerId;

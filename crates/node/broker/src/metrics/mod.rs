@@ -12,9 +12,9 @@ mod times;
 mod topics;
 
 use crate::api::context::RequestContext;
-use crate::clients::listing;
 use crate::coordinators::share_states;
 use crate::partitions::Meters;
+use crate::timings::clients::listing;
 use crate::{mirror, tier};
 use ottla_host::metric::{Metric, Scrape, Unit};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -2,8 +2,8 @@
 
 mod leaders;
 
-use crate::clients::Usage;
 use crate::cluster::Cluster;
+use crate::timings::clients::Usage;
 use leaders::AsNode;
 use ottla_auth::audit::{Activity, Actor, Event, Object, Outcome, Trail};
 use ottla_client::audit::Writer;
