@@ -70,9 +70,9 @@ impl End {
         match self {
             End::Closed | End::Crowded | End::Stopping => tracing::debug!(%peer, reason = %self, "connection ends"),
             End::Idle | End::Stalled | End::Socket(_) => tracing::info!(%peer, reason = %self, "connection ends"),
-            // The audit has its line.
-            End::Unauthenticated { .. } => {}
-            End::Slow(_) => tracing::info!(%peer, reason = %self, "connection closed by us"),
+            End::Unauthenticated { .. } | End::Slow(_) => {
+                tracing::info!(%peer, reason = %self, "connection closed by us")
+            }
             End::Frame(_) | End::Request(_) | End::Handshake(_) => {
                 tracing::warn!(%peer, reason = %self, "connection closed by us")
             }

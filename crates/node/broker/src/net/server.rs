@@ -91,8 +91,10 @@ impl Server {
             self.meters.refused.add(1);
             let actor = Actor { from: Some(peer.ip().to_canonical()), ..Actor::default() };
             let audit = &self.cx.access.audit;
-            if let End::Unauthenticated { user, .. } = end {
-                return audit.record_failed_login(Actor { user: user.clone(), ..actor }, end.to_string());
+            if let End::Unauthenticated { user, .. } = end
+                && !audit.record_failed_login(Actor { user: user.clone(), ..actor.clone() }, end.to_string())
+            {
+                return;
             }
             if let End::Handshake(_) = end {
                 audit.record_failed_login(actor, end.to_string());

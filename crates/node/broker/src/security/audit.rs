@@ -58,8 +58,9 @@ impl Audit {
         self.trail.record_login(Event { detail: way, ..self.event("log in", Activity::Login, actor) });
     }
 
-    pub(crate) fn record_failed_login(&self, actor: Actor, reason: String) {
-        self.trail.record(Event { outcome: Outcome::Denied(reason), ..self.event("log in", Activity::Login, actor) });
+    /// Returns false for a repeat, which is only counted.
+    pub(crate) fn record_failed_login(&self, actor: Actor, reason: String) -> bool {
+        self.trail.record(Event { outcome: Outcome::Denied(reason), ..self.event("log in", Activity::Login, actor) })
     }
 
     /// Records the reads and writes since the previous call.
