@@ -7,8 +7,8 @@ mod sender;
 mod writes;
 
 use crate::api::context::RequestContext;
-use crate::clients::Presence;
 use crate::cluster::Forwardee;
+use crate::metrics::clients::Presence;
 use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
 use commits::OutsideCommits;

@@ -1,5 +1,6 @@
 //! Topic, partition and broker metrics, collected at each scrape and named as by Kafka's JMX exporter.
 
+pub(crate) mod clients;
 mod cluster;
 pub(crate) mod dirs;
 pub(crate) mod groups;
@@ -15,6 +16,7 @@ use crate::api::context::RequestContext;
 use crate::coordinators::share_states;
 use crate::partitions::Meters;
 use crate::{mirror, tier};
+use clients::listing;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -177,6 +179,8 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     cluster::collect(cx, scrape);
     requests::collect(cx, scrape);
     topics::collect(cx, scrape);
+    cx.partitions.clients.read(|roster| listing::collect(roster, scrape));
+    cx.partitions.clients.telemetry.collect(scrape);
     let storage = &cx.partitions.storage;
     share_states::metrics::collect(&cx.coordinators.share_states, storage.registry(), scrape);
     if let Some(remote) = &cx.partitions.remote {

@@ -4,7 +4,7 @@ use crate::api::call::{Answer, Call, Opened, Outcome, Work, answer};
 use crate::api::context::RequestContext;
 use crate::api::row::Table;
 use crate::api::session::ListenerKind;
-use crate::clients::Software;
+use crate::metrics::clients::Software;
 use ottla_messages::api::{ApiKey, VersionRange};
 use ottla_messages::api_versions::{
     self, ApiVersion as Served, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
@@ -91,7 +91,12 @@ fn is_client_name(name: &str) -> bool {
 }
 
 fn served(cx: &RequestContext, table: Table, kind: ListenerKind) -> ApiVersionsResponse<'static> {
-    let rows = table.iter().filter(|row| row.is_on(kind));
+    // As in Kafka, clients learn of telemetry only if their metrics can go somewhere.
+    let is_offered = |key| {
+        !matches!(key, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry)
+            || cx.partitions.clients.telemetry.has_collector()
+    };
+    let rows = table.iter().filter(|row| row.is_on(kind) && is_offered(row.key));
     let api_keys = rows.filter_map(|row| {
         let info = row.key.info();
         let own = VersionRange { min: info.advertised_min, max: info.versions.max };

@@ -32,6 +32,8 @@ impl Step {
             | Kind::AuditDropped
             | Kind::AuditMismatch
             | Kind::MemoryFull
+            | Kind::SchemaCheckStopped
+            | Kind::TelemetryLost
             | Kind::StrayLogs
             | Kind::DiskMoveFailed => own("See the broker"),
             Kind::QuorumIncomplete | Kind::ControllerWithoutVote => to("See the quorum", "/brokers"),
