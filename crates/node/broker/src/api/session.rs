@@ -8,10 +8,13 @@ mod writes;
 
 use crate::api::context::RequestContext;
 use crate::cluster::Forwardee;
-use crate::metrics::clients::Presence;
+use crate::security::access::Caller;
 use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
+use crate::security::authentication::{Identity, Login};
+use crate::timings::clients::Presence;
 use commits::OutsideCommits;
+use ottla_metadata::acl::Principal;
 use ottla_metadata::acl::{Membership, Principal};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::sasl::Mechanism;

@@ -3,7 +3,7 @@
 mod leaders;
 
 use crate::cluster::Cluster;
-use crate::metrics::clients::Usage;
+use crate::timings::clients::Usage;
 use leaders::AsNode;
 use ottla_auth::audit::{Activity, Actor, Event, Object, Outcome, Trail};
 use ottla_client::audit::Writer;
