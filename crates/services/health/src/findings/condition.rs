@@ -79,17 +79,6 @@ pub(super) fn schema_checks(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
-pub(super) fn groups_files(facts: &Facts, findings: &mut Vec<Finding>) {
-    for broker in &facts.brokers {
-        let Some(reason) = &broker.condition.refused_groups else { continue };
-        let sentence = format!("Broker {} has refused its changed file of groups", broker.id);
-        let evidence = format!("The former members keep their rights, and the broker would not start again. {reason}.");
-        let command = "grep ottla.groups.file BROKER-LOG";
-        let finding = Finding::new(Kind::GroupsFileRefused, Severity::Critical, &sentence, &evidence, command);
-        findings.push(finding.about(Subject::Broker(broker.id)));
-    }
-}
-
 pub(super) fn telemetry(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
         let Some(reason) = &broker.condition.telemetry else { continue };
@@ -102,6 +91,17 @@ pub(super) fn telemetry(facts: &Facts, findings: &mut Vec<Finding>) {
             &evidence,
             "ottla client-metrics --describe",
         );
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}
+
+pub(super) fn groups_files(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(reason) = &broker.condition.refused_groups else { continue };
+        let sentence = format!("Broker {} has refused its changed file of groups", broker.id);
+        let evidence = format!("The former members keep their rights, and the broker would not start again. {reason}.");
+        let command = "grep ottla.groups.file BROKER-LOG";
+        let finding = Finding::new(Kind::GroupsFileRefused, Severity::Critical, &sentence, &evidence, command);
         findings.push(finding.about(Subject::Broker(broker.id)));
     }
 }
