@@ -110,9 +110,9 @@ class Story:
         records.write(new, "last", ["x"], 1)
         self._until_listed(new, ["last", "1", "3"])
         new.tool("topics", "--delete", "--topic", "last")
-        until("the console offers the deleted topic", lambda: "topic=last" in new.page("/backups"), pause_s=0.5)
-        new.page("/backups/restore", {"from": self.location, "topic": "last"})
-        until("the topic is back", lambda: "takes writes" in new.page("/backups"), lambda: new.page("/backups"), pause_s=0.5)
+        until("the console offers the deleted topic", lambda: "topic=last" in new.page("/~backups"), pause_s=0.5)
+        new.page("/~backups/restore", {"from": self.location, "topic": "last"})
+        until("the topic is back", lambda: "takes writes" in new.page("/~backups"), lambda: new.page("/~backups"), pause_s=0.5)
         equal(new.ends("last"), [3])
 
     def _java(self, tool: str, *words: str) -> list[str]:

@@ -26,15 +26,15 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { label: "Now", path: "/", key: 'n' },
     Section { label: "Topics", path: "/topics", key: 't' },
     Section { label: "Groups", path: "/groups", key: 'g' },
-    Section { label: "Clients", path: "/clients", key: 'l' },
+    Section { label: "Clients", path: "/~clients", key: 'l' },
     Section { label: "Streams", path: "/streams", key: 's' },
     Section { label: "Connectors", path: "/connectors", key: 'c' },
-    Section { label: "Tables", path: "/tables", key: 'i' },
+    Section { label: "Tables", path: "/~tables", key: 'i' },
     Section { label: "Schemas", path: "/schemas", key: 'm' },
     Section { label: "Brokers", path: "/brokers", key: 'b' },
     Section { label: "Access", path: "/access", key: 'a' },
     Section { label: "Transactions", path: "/transactions", key: 'x' },
-    Section { label: "Backups", path: "/backups", key: 'u' },
+    Section { label: "Backups", path: "/~backups", key: 'u' },
 ];
 
 /// A link to a topic leads to the first of these.

@@ -158,3 +158,17 @@ fn for_browser(origin: &Origin) -> Origin {
 fn ports_from(first: u16) -> impl Iterator<Item = u16> {
     (first..=u16::MAX).filter(move |port| *port == first || !NEIGHBOURS.contains(port))
 }
+
+#[cfg(test)]
+mod tests {
+    /// Any other name may be that of a user's cluster or base path, neither of which can have a tilde.
+    const RESERVED: &str = "access brokers connectors first-record groups jump leaders login logout new-connector \
+        new-schema new-topic replicas schemas streams topics transactions";
+
+    #[test]
+    fn further_sections_begin_with_a_tilde_so_that_clusters_keep_their_names() {
+        for name in crate::pages::routes().filter_map(|route| route.path.split('/').nth(1)) {
+            assert!(name.is_empty() || name.starts_with('~') || RESERVED.split(' ').any(|old| old == name), "{name}");
+        }
+    }
+}

@@ -58,10 +58,10 @@ async fn topic_has_its_writer_and_its_groups_as_neighbours() {
     let site = Site::start().await;
     shop(&site).await;
     let flow = site.until("/topics/orders/flow", "User:ANONYMOUS").await;
-    for link in ["/clients?", "/groups/billing", "/groups/fast"] {
+    for link in ["/~clients?", "/groups/billing", "/groups/fast"] {
         assert!(flow.text.contains(&format!("href=\"{link}")), "{link}: {}", flow.text);
     }
-    assert!(site.get("/clients").await.words().contains("ottla-console User:ANONYMOUS"));
+    assert!(site.get("/~clients").await.words().contains("ottla-console User:ANONYMOUS"));
 }
 
 #[tokio::test]

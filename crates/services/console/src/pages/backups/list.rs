@@ -78,7 +78,7 @@ fn facts(place: &PageAddress, summary: &Summary) -> Markup {
 
 fn button(place: &PageAddress, location: &str, topic: &str, until_ms: i64) -> Markup {
     let query = format!("?from={}&topic={}&until={}", escape(location), escape(topic), escape(&time_text(until_ms)));
-    html! { td { @if place.may_change { a.button href={ (place.link("/backups/restore")) (query) } { "Restore…" } } } }
+    html! { td { @if place.may_change { a.button href={ (place.link("/~backups/restore")) (query) } { "Restore…" } } } }
 }
 
 fn deleted(place: &PageAddress, location: &str, summary: &Summary) -> Markup {

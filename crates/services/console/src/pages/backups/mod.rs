@@ -13,7 +13,7 @@ use crate::visit::Route;
 
 #[rustfmt::skip]
 pub(super) const ROUTES: &[Route] = &[
-    Route::page("/backups", |cx| Box::pin(list::show(cx))),
-    Route::page("/backups/restore", |cx| Box::pin(restore::ask(cx))),
-    Route::action("/backups/restore", "restore topic", |cx| Box::pin(restore::start(cx))),
+    Route::page("/~backups", |cx| Box::pin(list::show(cx))),
+    Route::page("/~backups/restore", |cx| Box::pin(restore::ask(cx))),
+    Route::action("/~backups/restore", "restore topic", |cx| Box::pin(restore::start(cx))),
 ];

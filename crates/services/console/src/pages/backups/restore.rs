@@ -67,5 +67,5 @@ pub(super) async fn start(cx: &PageContext) -> Outcome {
     let restore = Restore::prepare(&backups, &cx.client().await?, wish).await.map_err(refused)?;
     cx.cluster.kept::<LastRestore>().start(&cx.host, &name, restore)?;
     let command = command(&|name| given(name).unwrap_or_default()).text(cx);
-    Ok(Answer::done(cx.place.link("/backups"), format!("The restore of {name} has begun."), command))
+    Ok(Answer::done(cx.place.link("/~backups"), format!("The restore of {name} has begun."), command))
 }

@@ -8,8 +8,8 @@ use crate::visit::Page;
 use serde_json::json;
 
 pub(in crate::pages) const SAMPLES: &[Sample] = &[
-    Sample { name: "backups", url: "/backups", render: with_deleted_topic },
-    Sample { name: "backups-none", url: "/backups", render: |place| list::render(place, &[], place.now, None) },
+    Sample { name: "backups", url: "/~backups", render: with_deleted_topic },
+    Sample { name: "backups-none", url: "/~backups", render: |place| list::render(place, &[], place.now, None) },
 ];
 
 fn with_deleted_topic(place: &PageAddress) -> Page {

@@ -175,8 +175,8 @@ impl<'v> Party<'v> {
         let finding = view.findings().iter().find(|finding| Party::of_finding(view, finding) == Some(self));
         let station = |name, kind, link| Station { name, kind, link, finding, flows };
         match self {
-            Party::Client("") => station("no client id", "client", place.link("/clients?sort=id")),
-            Party::Client(id) => station(id, "client", place.link(&format!("/clients?find={}", escape(id)))),
+            Party::Client("") => station("no client id", "client", place.link("/~clients?sort=id")),
+            Party::Client(id) => station(id, "client", place.link(&format!("/~clients?find={}", escape(id)))),
             Party::Connector(name) => station(name, "connector", place.link(&format!("/connectors/{}", segment(name)))),
             Party::Group(name) => {
                 station(name, view.group(name).map_or("group", |group| noun(group)), place.group(name))
@@ -184,7 +184,7 @@ impl<'v> Party<'v> {
             Party::Mirror(name) => station(name, "mirror", place.link("/#mirrors")),
             Party::Table(topic) => {
                 let name = view.tables.get(topic).and_then(|state| state.table.as_deref()).unwrap_or(topic);
-                station(name, "Iceberg table", place.link(&format!("/tables?find={}", escape(topic))))
+                station(name, "Iceberg table", place.link(&format!("/~tables?find={}", escape(topic))))
             }
         }
     }

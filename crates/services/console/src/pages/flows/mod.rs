@@ -18,14 +18,14 @@ use maud::{Markup, html};
 
 #[rustfmt::skip]
 pub(super) const ROUTES: &[Route] = &[
-    Route::page("/clients", |cx| Box::pin(clients::show(cx))),
+    Route::page("/~clients", |cx| Box::pin(clients::show(cx))),
     Route::page("/topics/{name}/flow", |cx| Box::pin(show_topic(cx))),
 ];
 
 #[cfg(test)]
 #[rustfmt::skip]
 pub(super) const SAMPLES: &[Sample] = &[
-    Sample { name: "clients", url: "/clients", render: |place| clients::render(place, &sample::view()) },
+    Sample { name: "clients", url: "/~clients", render: |place| clients::render(place, &sample::view()) },
     Sample { name: "topic-flow", url: "/topics/orders/flow", render: |place| render_topic(place, &TopicHead::sample(), &sample::view()) },
 ];
 

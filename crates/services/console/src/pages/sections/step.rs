@@ -60,7 +60,7 @@ impl Step {
             Kind::GroupBeyondEnd => own("See the group"),
             Kind::GroupBehind => own("See the member"),
             Kind::GroupIdleMembers => own("See the members"),
-            Kind::Job(JobKind::Backup | JobKind::Restore, _) => to("See the backups", "/backups"),
+            Kind::Job(JobKind::Backup | JobKind::Restore, _) => to("See the backups", "/~backups"),
             Kind::Job(JobKind::Mirror, _) => to("See the mirrors", "/#mirrors"),
             Kind::Job(JobKind::Connector, _) if facts.connect.stopped.is_empty() => own("Read its trace"),
             Kind::Job(JobKind::Connector, _) | Kind::ConnectUnknown | Kind::ConnectWithoutLogin => {

@@ -22,7 +22,7 @@ pub(super) const ROUTES: &[Route] = &[
     Route::page("/topics/{name}", |cx| Box::pin(page::show_first_tab(cx))),
     Route::page("/topics/{name}/partitions", |cx| Box::pin(page::show_partitions(cx))),
     Route::page("/topics/{name}/groups", |cx| Box::pin(page::show_groups(cx))),
-    Route::page("/tables", |cx| Box::pin(lake::show_all(cx))),
+    Route::page("/~tables", |cx| Box::pin(lake::show_all(cx))),
     Route::page("/new-topic", |cx| Box::pin(change::ask_new(cx))),
     Route::action("/new-topic", "create topic", |cx| Box::pin(change::create(cx))),
     Route::page("/topics/{name}/grow", |cx| Box::pin(change::ask_grow(cx))),

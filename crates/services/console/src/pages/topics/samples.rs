@@ -17,7 +17,7 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
     Sample { name: "topics", url: "/topics", render: |place| list::render(place, &view(), Rights::ALL) },
     Sample { name: "topic-partitions", url: "/topics/orders/partitions", render: page::sample_partitions },
     Sample { name: "topic-groups", url: "/topics/orders/groups", render: page::sample_groups },
-    Sample { name: "tables", url: "/tables", render: |place| lake::render_all(place, &view_of(facts("broker 1\ntopic orders\npartition\ntable orders stopped"))) },
+    Sample { name: "tables", url: "/~tables", render: |place| lake::render_all(place, &view_of(facts("broker 1\ntopic orders\npartition\ntable orders stopped"))) },
     Sample { name: "topic-new", url: "/new-topic", render: |place| change::render_new(place, None) },
     Sample { name: "topic-grow", url: "/topics/orders/grow", render: |place| change::render_grow(place, &change::sample("")) },
     Sample { name: "topic-replication", url: "/topics/orders/replication?factor=3", render: replication::sample },
