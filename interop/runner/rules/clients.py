@@ -80,7 +80,7 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
     def java() -> None:
         until("the schema", lambda: registry.call(registry_port, "/subjects/orders-value/versions", {"schema": '"int"'})[0] == 200)
         output = processes.output([*cache.java_program(cache.INTEROP / "lanes" / "rules", "Checked"), node.address])
-        contains(output, "InvalidRecordException: its value fails confluent.value.schema.validation, because the registry has no schema 9")
+        contains(output, "InvalidRecordException: the value fails confluent.value.schema.validation, because the registry has no schema 9")
         reported("apache-kafka-java", 2)
 
     def other_names() -> None:

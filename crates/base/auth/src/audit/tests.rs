@@ -29,7 +29,7 @@ impl Destination for Arc<Topic> {
     }
 }
 
-fn denial(principal: impl ToString, topic: usize) -> Event {
+fn denial(principal: impl std::fmt::Display, topic: usize) -> Event {
     let actor = Actor { principal: principal.to_string(), ..Actor::default() };
     Event {
         actor,

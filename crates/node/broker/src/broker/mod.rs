@@ -147,7 +147,7 @@ impl Broker {
         config: BrokerConfig,
         progress: &StartProgress,
     ) -> Result<Broker, StartError> {
-        Broker::start_over(host, config, None, progress).await
+        Box::pin(Broker::start_over(host, config, None, progress)).await
     }
 
     /// Like [`Broker::start`], but tiered storage uses `store` in place of the configured one.
@@ -156,7 +156,7 @@ impl Broker {
         config: BrokerConfig,
         store: Arc<dyn Store>,
     ) -> Result<Broker, StartError> {
-        Broker::start_over(host, config, Some(store), &StartProgress::default()).await
+        Box::pin(Broker::start_over(host, config, Some(store), &StartProgress::default())).await
     }
 
     async fn start_over(

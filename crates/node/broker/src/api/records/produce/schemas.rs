@@ -40,7 +40,7 @@ pub(super) async fn confirm(
         }
         Err(Objection::Invalid { claim, reason }) => {
             let part = claim.part();
-            let reason = format!("its {part} fails confluent.{part}.schema.validation, because {reason:.600}");
+            let reason = format!("the {part} fails confluent.{part}.schema.validation, because {reason:.600}");
             Err(Rejected::Records { indexes: claimants(&admitted.batch.get(), &claim)?, reason })
         }
     }
