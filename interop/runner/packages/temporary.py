@@ -105,6 +105,15 @@ def _three_nodes(folder: pathlib.Path) -> None:
     cluster.close()
 
 
+def _audited(folder: pathlib.Path) -> None:
+    cluster = Temporary(folder, "--override=ottla.audit.enable=true")
+    assert cluster.send("restart") == {}
+    cluster.http("schema_registry_url", "/subjects/after-restart/versions", {"schema": '"int"'})
+    read = [ottla_binary(), "consume", "__ottla_audit", "--bootstrap-server", cluster.found["bootstrap_servers"]]
+    until("the audit topic has the new schema", lambda: "after-restart" in processes.run(read).stdout, pause_s=0.2)
+    cluster.close()
+
+
 def _secured(folder: pathlib.Path) -> None:
     cluster = Temporary(folder, "--override=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
     assert [cluster.found[server] for server in ("schema_registry_url", "connect_url", "iceberg_catalog_url")] == [None] * 3
@@ -201,6 +210,7 @@ def _measure(folder: pathlib.Path, rounds: int) -> None:
 OF_PROGRAM: Checks = {
     "program: every server keeps its address over a restart, and the registry meets no fault": _servers,
     "program: with three nodes, faults meet clients and no followers": _three_nodes,
+    "program: the registry writes the audit topic, also after a restart": _audited,
     "program: servers without a login do not run beside an authorizer": _secured,
     "program: wrong commands and settings are named": _mistakes,
     "program: signals leave no directory, and the next start removes that of SIGKILL": _signals,

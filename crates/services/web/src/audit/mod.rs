@@ -13,9 +13,10 @@ use ottla_client::audit::Writer;
 use ottla_host::Host;
 use ottla_host::setting::{Kind, Setting};
 use ottla_net::http::{Extensions, Handler, Head, HeaderMap, Method, Peer, Request, Response, StatusCode};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// The setting by which a server in a process of its own writes the audit topic.
 pub const AUDIT_TOPIC: Setting = Setting::new("ottla.audit.enable", Kind::Boolean, "false").doc(
@@ -25,8 +26,8 @@ pub const AUDIT_TOPIC: Setting = Setting::new("ottla.audit.enable", Kind::Boolea
 /// Names the client of a request that a node or a reverse proxy has passed on.
 pub(crate) const FORWARDED_FOR: &str = "x-forwarded-for";
 
-/// The trail of the broker in this process. Like the log, it belongs to the process.
-static OF_BROKER: OnceLock<Arc<Trail>> = OnceLock::new();
+/// The trail of the broker in this process. Like the log, it belongs to the process. Lock order: a leaf.
+static OF_BROKER: Mutex<Option<Arc<Trail>>> = Mutex::new(None);
 
 /// The audit of one server.
 #[derive(Clone)]
@@ -65,8 +66,9 @@ struct Audited<H> {
 }
 
 /// Lets the servers of this process use its broker's trail, whose metrics and findings then cover them.
+/// A broker that restarts within the process replaces its former trail.
 pub fn share_trail(trail: Arc<Trail>) {
-    OF_BROKER.get_or_init(|| trail);
+    *OF_BROKER.lock() = Some(trail);
 }
 
 /// Returns the address of a request's connection.
@@ -125,8 +127,8 @@ impl Audit {
 
     /// Returns the trail that takes the events.
     #[must_use]
-    pub fn trail(&self) -> &Arc<Trail> {
-        OF_BROKER.get().filter(|_| self.is_at_home).unwrap_or(&self.own)
+    pub fn trail(&self) -> Arc<Trail> {
+        OF_BROKER.lock().clone().filter(|_| self.is_at_home).unwrap_or_else(|| self.own.clone())
     }
 
     /// Returns `handler` with the audit around it.

@@ -100,6 +100,10 @@ async fn serve(host: &Host, config: &BrokerConfig, beside: &Beside, mut signals:
         started = Box::pin(Broker::start(host.clone(), config.clone())) => started.map_err(Failure::of)?,
     };
     broker.until_open().await;
+    // All nodes share this process, and the first one has the servers.
+    if config.node_id.0 == 1 {
+        ottla_web::audit::share_trail(broker.audit_trail());
+    }
     let mut services = Box::pin(Services::open(Node { config, broker: &broker, host }, beside)).await?;
     drop(signals.started.send(Serving {
         metadata: broker.metadata(),
