@@ -23,6 +23,8 @@ pub struct Consumer {
     tell: Tell,
     /// Whether the coordinator has yet to be told the subscription.
     tell_topics: bool,
+    /// Whether a response with an assignment may be lost. The coordinator repeats it only for a heartbeat with all fields.
+    may_lack_assignment: bool,
 }
 
 /// What the coordinator knows of `owned`.
@@ -42,7 +44,15 @@ impl Consumer {
     /// A member of the given id that has yet to join.
     pub fn new(member: String) -> Consumer {
         let (owned, beat_at) = (Partitions::new(), Duration::ZERO);
-        Consumer { member, epoch: JOINING, owned, beat_at, tell: Tell::Now, tell_topics: true }
+        Consumer {
+            member,
+            epoch: JOINING,
+            owned,
+            beat_at,
+            tell: Tell::Now,
+            tell_topics: true,
+            may_lack_assignment: false,
+        }
     }
 
     /// When there is something to ask; None while the owner has something to do first.
@@ -59,9 +69,14 @@ impl Consumer {
     pub fn request(&self) -> Request {
         Request::Heartbeat {
             epoch: self.epoch,
-            owned: (self.tell == Tell::Now).then(|| self.owned.clone()),
-            subscribe: self.tell_topics,
+            owned: (self.tell == Tell::Now || self.sends_all()).then(|| self.owned.clone()),
+            subscribe: self.tell_topics || self.sends_all(),
         }
+    }
+
+    /// The owned partitions are not sent while the owner still reads revoked ones, because another member would get those.
+    fn sends_all(&self) -> bool {
+        self.may_lack_assignment && self.tell != Tell::OnceApplied
     }
 
     /// Takes an answer in; an error that no joining again mends is returned.
@@ -70,6 +85,7 @@ impl Consumer {
             Answer::Heartbeat { epoch, interval, assignment } => {
                 (self.epoch, self.beat_at) = (epoch, now + interval);
                 self.tell_topics = false;
+                self.may_lack_assignment &= !self.sends_all();
                 if self.tell == Tell::Now {
                     self.tell = Tell::Told;
                 }
@@ -82,7 +98,10 @@ impl Consumer {
                 self.lose(Loss::Gone, effects);
                 Ok(())
             }
-            Answer::Refused { error, .. } if error.retriable() => Ok(()),
+            Answer::Refused { error, .. } if error.retriable() => {
+                self.may_lack_assignment = true;
+                Ok(())
+            }
             Answer::Refused { error, .. } => Err(error),
             Answer::Joined { .. } | Answer::Shared(_) | Answer::Synced(_) | Answer::Beaten => Ok(()),
         }

@@ -189,7 +189,11 @@ impl Asker<'_> {
             member_epoch: epoch,
             instance_id: self.instance(),
             rack_id: self.settings.rack.as_deref().filter(|_| is_joining).map(Into::into),
-            rebalance_timeout_ms: if is_joining { millis(self.settings.poll_interval) } else { -1 },
+            rebalance_timeout_ms: if is_joining || (subscribe && owned.is_some()) {
+                millis(self.settings.poll_interval)
+            } else {
+                -1
+            },
             subscribed_topic_names: subscribe.then(names),
             server_assignor: self.settings.remote_assignor.as_deref().filter(|_| subscribe).map(Into::into),
             topic_partitions: owned.map(|owned| self.by_id(owned)),
