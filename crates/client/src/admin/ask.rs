@@ -6,7 +6,7 @@ use super::brokers::Brokers;
 use super::{Admin, read};
 use crate::cluster::{RequestError, Route};
 use crate::connection::{Reply, Unnamed};
-use ottla_host::BoxFuture;
+use ottla_host::{BoxFuture, Monotonic};
 use ottla_messages::api::{Api, ApiKey, Request};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::{ApiVersion, EncodeError, Encoder, ErrorCode};
@@ -155,11 +155,12 @@ impl Admin {
             {
                 cluster.load().await?;
             }
-            let deadline = cluster.answer_until(cluster.deadline());
+            let latest = cluster.answer_until(Monotonic(u64::MAX));
+            let deadline = latest.min(cluster.deadline());
             let connection = cluster.shared(route, deadline).await?;
             let call =
                 connection.call_unnamed(request.api(), &|out, version| request.write(out, version), at_most, deadline);
-            Ok(call.await?)
+            Ok(call.await.inspect_err(|error| cluster.give_up_if_silent(&connection, error, latest))?)
         })
     }
 }

@@ -46,6 +46,7 @@ pub(super) async fn ask<Q: Question>(
                 Err(error) => drop(results.insert(place, Err(error))),
             }
         }
+        let asked: BTreeSet<TopicPartition> = by_leader.values().flatten().cloned().collect_tree();
         for (leader, places) in by_leader {
             let request = question.request(&places, admin.timeout_ms());
             match admin.once(None, &Route::Broker(leader), &request).await {
@@ -53,7 +54,12 @@ pub(super) async fn ask<Q: Question>(
                 Err(error) => results.extend(places.into_iter().map(|place| (place, Err(error.clone())))),
             }
         }
-        left.retain(|place| results.get(place).is_some_and(|result| has_moved(result.as_ref().err(), failures > 0)));
+        left.retain(|place| {
+            let error = results.get(place).and_then(|result| result.as_ref().err());
+            // A leader can learn of a new partition later than the broker that has named it.
+            let is_unknown = error.and_then(RequestError::code) == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+            (is_unknown && asked.contains(place)) || has_moved(error, failures > 0)
+        });
         failures += 1;
         let pause = cluster.pause_after(failures);
         if left.is_empty() || cluster.now() + pause >= deadline {

@@ -9,6 +9,19 @@ use ottla_messages::find_coordinator::{self, FindCoordinatorRequest, FindCoordin
 use ottla_wire::{ApiVersion, ErrorCode};
 use std::sync::Arc;
 
+/// The errors after which another broker may lead or coordinate.
+const MOVED: [ErrorCode; 9] = [
+    ErrorCode::NOT_LEADER_OR_FOLLOWER,
+    ErrorCode::LEADER_NOT_AVAILABLE,
+    ErrorCode::FENCED_LEADER_EPOCH,
+    ErrorCode::REPLICA_NOT_AVAILABLE,
+    ErrorCode::KAFKA_STORAGE_ERROR,
+    ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+    ErrorCode::NOT_COORDINATOR,
+    ErrorCode::COORDINATOR_NOT_AVAILABLE,
+    ErrorCode::NOT_CONTROLLER,
+];
+
 /// What an answer means.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Verdict<T> {
@@ -27,15 +40,7 @@ impl<T> Verdict<T> {
     pub(crate) fn of(code: i16, message: Option<&str>, done: impl FnOnce() -> T) -> Verdict<T> {
         match ErrorCode::from_code(code) {
             ErrorCode::NONE => Verdict::Done(done()),
-            code @ (ErrorCode::NOT_LEADER_OR_FOLLOWER
-            | ErrorCode::LEADER_NOT_AVAILABLE
-            | ErrorCode::FENCED_LEADER_EPOCH
-            | ErrorCode::REPLICA_NOT_AVAILABLE
-            | ErrorCode::KAFKA_STORAGE_ERROR
-            | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-            | ErrorCode::NOT_COORDINATOR
-            | ErrorCode::COORDINATOR_NOT_AVAILABLE
-            | ErrorCode::NOT_CONTROLLER) => Verdict::Moved(code),
+            code if MOVED.contains(&code) => Verdict::Moved(code),
             code if code.retriable() => Verdict::Again(code),
             code => Verdict::Refused(code, message.map(str::to_owned)),
         }
@@ -100,14 +105,23 @@ impl Cluster {
         Ok(())
     }
 
-    /// Sends a request once.
+    /// Sends a request once. A leader or a coordinator that has moved or failed is forgotten, so that the caller's next
+    /// attempt finds its successor.
     pub(crate) async fn once<R: Request>(
         &self,
         route: &Route,
         request: &R,
         deadline: Monotonic,
     ) -> Result<Reply<R::Api>, RequestError> {
-        self.try_once(route, request, None, deadline).await
+        let result = self.try_once(route, request, None, deadline).await;
+        let has_moved = |reply: &Reply<R::Api>| {
+            reply.body().is_ok_and(|response| MOVED.iter().any(|code| R::Api::has_error(&response, *code)))
+        };
+        let can_move = !matches!(route, Route::Any | Route::Broker(_));
+        if can_move && result.as_ref().map_or_else(RequestError::may_pass, has_moved) {
+            self.moved(route);
+        }
+        result
     }
 
     async fn try_once<R: Request>(
@@ -132,13 +146,17 @@ impl Cluster {
     ) -> Result<Reply<R::Api>, RequestError> {
         let latest = self.answer_until(Monotonic(u64::MAX));
         let reply = connection.call(request, at_most, latest.min(deadline)).await;
-        if matches!(reply, Err(CallError::TimedOut { .. }))
+        Ok(reply.inspect_err(|error| self.give_up_if_silent(connection, error, latest))?)
+    }
+
+    /// Gives a connection up if a call has timed out at `latest`, which is `request.timeout.ms` after its start.
+    pub(crate) fn give_up_if_silent(&self, connection: &Connection, error: &CallError, latest: Monotonic) {
+        if matches!(error, CallError::TimedOut { .. })
             && (self.now() >= latest || connection.has_been_silent_for(self.request_timeout))
         {
             connection.give_up();
             self.nodes.give_up(connection.peer());
         }
-        Ok(reply?)
     }
 
     fn body<'r, A: Api>(&self, reply: &'r Reply<A>, route: &Route) -> Result<A::Response<'r>, RequestError> {

@@ -133,6 +133,21 @@ fn request_follows_a_coordinator_that_moves() {
 }
 
 #[test]
+fn single_calls_follow_a_coordinator_that_moves_or_dies() {
+    with_cluster(async |_, cluster, facts, [_, second]| {
+        let request = HeartbeatRequest { group_id: "g".into(), ..Default::default() };
+        let call = async || cluster.once(&Route::Group("g".to_owned()), &request, cluster.deadline()).await.is_ok();
+        assert!(call().await);
+        facts.lock().coordinator = 1;
+        assert_eq!([call().await, call().await], [true, true]);
+        second.crash(ottla_sim::Crash::Process);
+        facts.lock().coordinator = 0;
+        assert_eq!([call().await, call().await], [false, true]);
+        assert_eq!(facts.lock().heartbeats, [0, 0, 1, 0]);
+    });
+}
+
+#[test]
 fn silent_broker_loses_its_connection_and_another_one_is_asked() {
     with_cluster(async |sim, cluster, facts, brokers| {
         beat(&cluster).await.unwrap();

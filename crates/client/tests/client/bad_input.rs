@@ -1,6 +1,7 @@
 //! Bad input ends in an error within its timeout, which says what to do.
 
-use ottla_client::{Client, ConsumeError, NewRecord, SendError, Start, Topic};
+use ottla_client::admin::{Configs, LogOffsets};
+use ottla_client::{At, Client, ConsumeError, NewRecord, SendError, Start, Topic, TopicPartition};
 use ottla_testing::{ApiKey, Broker, ErrorCode, Node};
 use ottla_wire::batch::{self, Batches};
 use std::os::unix::fs::FileExt;
@@ -157,4 +158,26 @@ fn step_before_a_damaged_batch_comes_before_its_error() {
         step.commit().await.unwrap();
         assert_says(work.next().await.err().unwrap(), &["t-0 cannot be read at offset 3"]);
     }));
+}
+
+#[tokio::test]
+async fn offsets_are_asked_again_only_of_a_leader_that_has_not_learnt_of_its_partition() {
+    let broker = Broker::start().await;
+    let admin = Client::connect(broker.address()).await.unwrap().admin();
+    admin.create(Topic::named("new").partitions(1)).await.unwrap();
+    let fault = broker.answer(ApiKey::ListOffsets, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+    let places = [TopicPartition::new("new", 0), TopicPartition::new("new", 1)];
+    let ends = within(admin.describe(LogOffsets::of(places.clone(), At::Latest))).await.unwrap();
+    assert_eq!(places.map(|place| ends[&place].is_ok()), [true, false]);
+    assert_eq!(fault.met(), 1);
+}
+
+#[tokio::test]
+async fn admin_request_leaves_a_silent_connection_for_a_new_one() {
+    let broker = Broker::start().await;
+    let config = Client::config().set("bootstrap.servers", broker.address()).set("request.timeout.ms", 1000);
+    let admin = config.connect().await.unwrap().admin();
+    let fault = broker.stall(ApiKey::DescribeConfigs);
+    within(admin.describe(Configs::all_brokers())).await.unwrap();
+    assert_eq!(fault.met(), 1);
 }
