@@ -79,7 +79,7 @@ fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     let lost =
         |position: &Position| Some(facts.partition(&position.topic, position.partition)?.log?.start - position.next);
     let lost = |position: &Position| lost(position).filter(|lost| *lost > 0 && position.lag > Some(0));
-    let first = current(group).find(|position| lost(position).is_some())?;
+    let first = current(group).find(|position| lost(position).is_some() && !purges(facts, group, position))?;
     let gaps = || current(group).filter(|it| it.topic == first.topic).filter_map(lost);
     let offsets = counted(gaps().fold(0, i64::saturating_add), "offset");
     let evidence = format!("The topic {} has deleted {offsets} that the group had not read.", first.topic);
@@ -93,6 +93,16 @@ fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     }
     let severity = if group.members == Some(0) { Severity::Warning } else { Severity::Critical };
     Some(about(group, Kind::GroupLostRecords, severity, "has lost records", &evidence).affecting(topic_of(first)))
+}
+
+/// Returns whether only the group itself deletes records there, as Kafka Streams does right after each commit. The log
+/// start is then newer than the offset that a survey has read, or that a mirror has copied.
+fn purges(facts: &Facts, group: &GroupFacts, position: &Position) -> bool {
+    let is_own = position.topic.strip_prefix(&*group.name).is_some_and(|rest| rest.starts_with('-'));
+    let has_no_retention = |settings: TopicSettings| settings.retention_ms.or(settings.retention_bytes).is_none();
+    is_own
+        && position.topic.ends_with("-repartition")
+        && settings_for(facts, group, position).is_some_and(has_no_retention)
 }
 
 /// Returns the settings of a topic, with the longer retention if the group is that of its table.

@@ -1,7 +1,8 @@
 //! The requests of a round about the cluster as a whole: its quorum, its features, and the rights of the login.
 
 use super::RESPONSE_MAX;
-use crate::facts::{EligibleLeaders, Facts, Gap, QuorumFacts};
+use crate::facts::{BrokerFacts, EligibleLeaders, Facts, Gap, QuorumFacts};
+use futures_util::future::select_all;
 use ottla_client::admin::{Authorized, FeatureLevels, Features, Operation};
 use ottla_client::{CallError, Client, RequestError, Route};
 use ottla_host::Host;
@@ -10,7 +11,10 @@ use ottla_messages::describe_quorum::{DescribeQuorumRequest, ReplicaState, Reque
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+/// When each of the first brokers is asked for the quorum, unless one has responded by then.
+const ATTEMPT_DELAYS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(2)];
 /// A voter that has not fetched for this long does not keep up.
 const VOTER_SILENCE_MS: i64 = 5000;
 /// The level of `metadata.version` that eligible leader replicas need: 4.0-IV1.
@@ -19,10 +23,7 @@ const ELIGIBLE_LEADERS_SINCE: i16 = 23;
 /// Fills in the quorum and the features, and notes what the login may not see.
 pub(super) async fn fill(host: &Host, client: &Client, facts: &mut Facts) {
     let admin = client.admin();
-    // The broker that the metadata calls the controller may be dead while the quorum is well.
-    let running = facts.brokers.iter().find(|broker| broker.response_ms.is_some());
-    let route = running.map_or(Route::Any, |broker| Route::Broker(BrokerId(broker.id)));
-    match host.within(RESPONSE_MAX, quorum(host, client, &route)).await {
+    match host.within(RESPONSE_MAX, quorum_by_any(host, client, &facts.brokers)).await {
         Some(Ok(described)) => facts.quorum = Some(described),
         // A cluster with ZooKeeper has no quorum.
         Some(Err(RequestError::NoAnswer(CallError::Unsupported { .. }))) => {}
@@ -42,6 +43,28 @@ pub(super) async fn fill(host: &Host, client: &Client, facts: &mut Facts) {
     // Without Describe on the cluster, brokers list only some groups, and nothing shows whether topics are missing.
     facts.lacks(Gap::Names, !may(Operation::Describe));
     facts.lacks(Gap::Timings, !may(Operation::DescribeConfigs));
+}
+
+/// Returns the first description of several brokers, because one may be cut off from a quorum that is well.
+async fn quorum_by_any(host: &Host, client: &Client, brokers: &[BrokerFacts]) -> Result<QuorumFacts, RequestError> {
+    let running = brokers.iter().filter(|broker| broker.response_ms.is_some());
+    let mut attempts = Vec::new();
+    for (delay, broker) in ATTEMPT_DELAYS.into_iter().zip(running) {
+        let route = Route::Broker(BrokerId(broker.id));
+        attempts.push(Box::pin(async move {
+            host.sleep(delay).await;
+            quorum(host, client, &route).await
+        }));
+    }
+    if attempts.is_empty() {
+        return quorum(host, client, &Route::Any).await;
+    }
+    loop {
+        match select_all(attempts).await {
+            (Err(error), _, others) if error.may_pass() && !others.is_empty() => attempts = others,
+            (result, ..) => return result,
+        }
+    }
 }
 
 /// Uses a connection of its own. A broker without a controller holds the request, and with it all later ones of the connection.
