@@ -4,6 +4,7 @@ use crate::home::TokenHome;
 use crate::judge::{BEAT, Judge, Verdict, WATCH};
 use crate::ledger::{Ledger, LedgerError};
 use crate::notes::{Notes, Place, Token};
+use bytes::Bytes;
 use ottla_host::{Host, Monotonic};
 use ottla_objects::{Put, StoreError};
 use parking_lot::Mutex;
@@ -19,6 +20,8 @@ const TICK: Duration = Duration::from_secs(1);
 const TICKS_AT_REST: u32 = 5;
 /// Time for which a change waits for the first verdict.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// Time for a read of the token. Each change begins with one, so its writer reports a store that hangs after this time.
+const RESPONSE_MAX: Duration = Duration::from_secs(10);
 
 /// Whether this cluster may change the store.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -204,7 +207,7 @@ impl Shared {
 
     /// An unknown token is read twice, so that damage on its way stops no cluster. One that stays damaged counts as missing.
     async fn read_token(&self) -> Result<Option<Token>, StoreError> {
-        let read = || self.home.read();
+        let read = || self.read_in_time();
         let bytes = match read().await {
             Err(StoreError::Missing) => return Ok(None),
             read => read?,
@@ -212,6 +215,11 @@ impl Shared {
         let token = serde_json::from_slice(&bytes).ok();
         let is_known = token.as_ref().is_some_and(|token| self.judge.lock().accepts(token));
         if is_known || read().await.is_ok_and(|again| again == bytes) { Ok(token) } else { Err(StoreError::Busy) }
+    }
+
+    async fn read_in_time(&self) -> Result<Bytes, StoreError> {
+        let silent = || StoreError::Failed(format!("the {} has not responded within {RESPONSE_MAX:?}", self.home));
+        self.host.within(RESPONSE_MAX, self.home.read()).await.ok_or_else(silent)?
     }
 
     async fn renew_lease(&self) -> Result<(), StoreError> {

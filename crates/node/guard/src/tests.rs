@@ -205,3 +205,14 @@ fn processes_of_one_cluster_never_take_each_other_for_copies() {
         assert!(live.text.lock().len() < 4096);
     });
 }
+
+#[test]
+fn change_fails_soon_if_the_store_hangs() {
+    story(async |live| {
+        let owner = live.start("live", 1).await;
+        live.faults.set_rates(Rates { delay: 10 * WATCH, ..Rates::default() });
+        let confirmed = live.host.within(BEAT, owner.guard.confirm()).await;
+        assert!(matches!(confirmed, Some(Err(StoreError::Failed(why))) if why.contains("has not responded")));
+        assert_eq!(owner.standing(), Standing::Owner);
+    });
+}
