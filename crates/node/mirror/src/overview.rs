@@ -68,6 +68,8 @@ pub struct Lag {
     pub records: i64,
     /// The longest known lag in time.
     pub ms: u64,
+    /// The wall time up to which the partitions with a known lag are copied. Unlike `ms`, it allows for the age of the reports.
+    pub copied_until_ms: Option<i64>,
     /// The number of partitions whose lag in records is known.
     pub known: usize,
     /// The number of partitions whose lag in records is unknown.
@@ -289,6 +291,9 @@ impl Lag {
             let ms = partition.report().and_then(|report| report.lag_ms);
             lag.untimed += usize::from(ms.is_none());
             lag.ms = lag.ms.max(ms.unwrap_or(0));
+            let copied_until_ms =
+                partition.report().zip(ms).map(|(report, ms)| report.time_ms.saturating_sub_unsigned(ms));
+            lag.copied_until_ms = lag.copied_until_ms.into_iter().chain(copied_until_ms).min();
             let Some((report, records)) = partition.report().and_then(|report| Some((report, report.lag_records?)))
             else {
                 lag.unknown += 1;
@@ -358,6 +363,11 @@ mod tests {
         assert_eq!(texts(&[partition(7, 99, 0), partition(6, 99, 0)]), ["unknown", "unknown"]);
         assert_eq!(texts(&[partition(7, 99, 5), partition(7, 60, 0)]), ["at least 5", "unknown"]);
         assert!(partition(7, 60, 0).trouble().is_some());
+    }
+
+    #[test]
+    fn copy_is_complete_only_up_to_the_oldest_report_less_its_lag() {
+        assert_eq!(Lag::of(&[partition(7, 99, 0), partition(7, 96, 0)]).copied_until_ms, Some(95_750));
     }
 
     #[test]

@@ -13,7 +13,7 @@ mod whole;
 
 use crate::inventory::{self, Scope};
 use crate::plan::points::Points;
-use crate::settings::{REQUEST, Rules};
+use crate::settings::{REQUEST, Rules, SCHEMAS_TOPIC};
 use crate::source::{Source, trouble_asking, trouble_connecting};
 use crate::status::{INTERVAL, SyncReport, Trouble};
 use journal::Journal;
@@ -46,6 +46,10 @@ struct Task<'a> {
     /// What the last whole round has found beyond topics and offsets.
     slow: Findings,
     next_whole: Monotonic,
+    /// The time before which not even a new schema begins a whole round.
+    earliest_whole: Monotonic,
+    /// The end of the source's topic of schemas before the last whole round, if schemas are copied and the login sees it.
+    schemas_end: Option<i64>,
     /// The troubles of the last report, which are in the log already.
     logged: BTreeSet<Trouble>,
 }
@@ -84,7 +88,7 @@ async fn work(site: &Site, mirror: &Mirror) -> Trouble {
         if let Err(trouble) = task.report(findings, failure).await {
             return trouble;
         }
-        site.host.tasks.sleep_until(next).await;
+        Box::pin(task.rest_until(next)).await;
     }
 }
 
@@ -102,6 +106,8 @@ impl<'a> Task<'a> {
             whole: WholeRounds::default(),
             slow: Findings::default(),
             next_whole: site.host.clock.monotonic(),
+            earliest_whole: site.host.clock.monotonic(),
+            schemas_end: None,
             logged: BTreeSet::new(),
         })
     }
@@ -136,13 +142,29 @@ impl<'a> Task<'a> {
         Box::pin(groups::copy(&mut round, &mut self.points, findings)).await;
         let now = self.site.host.clock.monotonic();
         if now >= self.next_whole {
+            let has_schemas = rules.registries.is_some() && round.source.other_topics.contains(SCHEMAS_TOPIC);
+            self.schemas_end = if has_schemas { Box::pin(schemas::end(&round.there)).await } else { None };
             self.slow = Box::pin(self.whole.run(&mut round, &findings.obstacles)).await?;
             // A large registry must leave most of the time to the offsets.
-            self.next_whole = now + WHOLE_ROUND_INTERVAL.max(self.site.host.clock.monotonic().since(now) * 4);
+            self.earliest_whole = now + self.site.host.clock.monotonic().since(now) * 4;
+            self.next_whole = self.earliest_whole.max(now + WHOLE_ROUND_INTERVAL);
         }
         self.source = Some(source);
         self.resolved = Some(mirror);
         Ok(())
+    }
+
+    /// Waits for the next round. A new schema ends the wait, because a failover could not decode the records that use it.
+    async fn rest_until(&mut self, mut next: Monotonic) {
+        let host = &self.site.host;
+        if let Some((source, known)) = self.source.as_ref().zip(self.schemas_end) {
+            let rest = next.since(host.clock.monotonic()).max(schemas::LOOK_AGAIN);
+            if host.within(rest, schemas::until_changed(self.site, &source.admin(), known)).await.is_some() {
+                self.next_whole = self.earliest_whole;
+                next = next.min(self.earliest_whole);
+            }
+        }
+        host.tasks.sleep_until(next).await;
     }
 
     fn has_copies(&self) -> bool {

@@ -17,8 +17,7 @@ const REPORTED_WITHIN: Duration = Duration::from_secs(7);
 const RELEASED_WITHIN: Duration = Duration::from_secs(30);
 
 /// What holds for the registry afterwards.
-pub(super) const RELEASED: &str = "The schema registry takes new schemas again. Those that the source got in the last 30 s of the \
-    copy may be missing, and their ids stay unused here.";
+pub(super) const RELEASED: &str = "The schema registry takes new schemas again.";
 
 /// Stops the topics of a view, and returns when they are writable.
 pub(super) fn stop(target: &mut Target, view: &MirrorView, selected: &Patterns) -> Result<(), Failure> {

@@ -4,6 +4,7 @@ use crate::failure::Failure;
 use crate::mirrors::target::{Changes, Target, extended, including, rules};
 use crate::mirrors::{stopping, words};
 use crate::output;
+use ottla_backup::status::time_text;
 use ottla_host::CollectTree;
 use ottla_metadata::mirror::State;
 use ottla_mirror::overview::{Lag, MirrorView, PartitionView, TopicView};
@@ -103,6 +104,11 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
     // The sync task may have released the registry already.
     let released = before.holds_registry(name).then(|| stopping::RELEASED.to_owned());
     stopping::release_registry(target, name)?.or(released).into_iter().for_each(output::line);
+    if before.holds_registry(name) {
+        output::line(
+            "The schemas that the source got in the last 30 s of the copy may be missing, and their ids stay unused here.",
+        );
+    }
     Ok(())
 }
 
@@ -120,10 +126,10 @@ fn print_losses(view: &MirrorView) {
             "When the source last responded, {} lacked {records}.",
             words::count(known.len(), "topic")
         ));
-        output::line(format_args!(
-            "Their lag in time was {}. What the source took in that time may be missing.",
-            lag.seconds_text()
-        ));
+        match lag.copied_until_ms.filter(|_| lag.untimed == 0) {
+            Some(ms) => output::line(format_args!("What the source took after {} may be missing.", time_text(ms))),
+            None => output::line("It is unknown from which time on the source's records are missing."),
+        }
     }
     let why = |topic: &TopicView| {
         let mut states = topic.partitions.iter().map(PartitionView::state_name);
@@ -138,7 +144,7 @@ fn print_losses(view: &MirrorView) {
     }
     for topic in view.topics.iter().filter(|topic| topic.name.contains("connect") && topic.name.contains("offset")) {
         output::line(format_args!(
-            "The positions of source connectors in {} may be ahead of their output. Rewind them by the lag.",
+            "The positions of source connectors in {} may be ahead of their output. Rewind them to before the loss.",
             topic.name
         ));
     }
