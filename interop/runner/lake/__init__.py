@@ -13,7 +13,7 @@ from ..servers import free_ports
 from ..tally import Tally
 from ..tier import stores
 from ..waiting import until
-from . import brokers, figures, foreign, jvm, kills, postgres, random_records, signed, stories
+from . import brokers, figures, foreign, jvm, kills, postgres, random_records, signed, standby, stories
 from .site import LakeSite, running
 
 CONVERTERS = {"JSON": "org.apache.kafka.connect.json.JsonConverter", "Avro": "io.confluent.connect.avro.AvroConverter"}
@@ -30,6 +30,7 @@ def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
     """The lane `lake-short`: the stories on one node with a directory."""
     with running(folder / "open") as site, running(folder / "token", settings={"ottla.lake.token": "secret"}) as guarded:
         return all([_tell(site, options, tally), tally.check(f"lake: {stories.token.__doc__}", lambda: stories.token(guarded)),
+                    tally.check(f"lake: {standby.late_schema.__doc__}", lambda: standby.late_schema(site, guarded)),
                     tally.check("lake: random records are rebuilt from their rows", lambda: random_records.check(site, 0))])
 
 

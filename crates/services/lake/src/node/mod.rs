@@ -33,6 +33,8 @@ pub struct LakeTopic {
     pub partitions: i32,
     /// Whether it has `ottla.lake.enable` itself, and is not chosen by a default or a pattern.
     pub is_named: bool,
+    /// Whether a mirror fills it.
+    pub is_copy: bool,
     /// Its `delete.retention.ms`, if `cleanup.policy` has `compact`.
     pub tombstone_ms: Option<i64>,
     /// Its `retention.ms`; negative for no limit.

@@ -1,7 +1,7 @@
 //! Reads the keys and values of a topic.
 
 use super::registry::Frames;
-use super::{Choice, Input, Refusal};
+use super::{Choice, Input, LateSchemas, Refusal};
 use crate::columns::{Item, Tape};
 use crate::error::TableError;
 use crate::format::fields::Primitive;
@@ -43,9 +43,11 @@ impl Decoder {
         host: &Host,
         topic: &str,
         registry: Option<&BTreeMap<String, String>>,
+        late: Option<LateSchemas>,
     ) -> Result<Decoder, TableError> {
-        let frames =
-            |part| registry.map(|settings| Frames::new(host, settings, part)).transpose().map_err(TableError::Refused);
+        let frames = |part| {
+            registry.map(|settings| Frames::new(host, settings, part, late)).transpose().map_err(TableError::Refused)
+        };
         let settings =
             [("converter.type", "value"), ("replace.null.with.default", "false"), ("schemas.cache.size", "16")];
         let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();

@@ -4,12 +4,14 @@ mod change;
 mod choice;
 mod decode;
 mod keys;
+mod late;
 mod registry;
 
 pub(crate) use change::{Action, placeholders};
 pub(crate) use choice::Choice;
 pub(crate) use decode::{Decoder, Key};
 pub(crate) use keys::{KEY_FIELDS, KeyFields};
+pub(crate) use late::LateSchemas;
 
 use crate::columns::{HEADERS, Item, KEY, OFFSET, PARTITION, TIMESTAMP, Tape, VALUE};
 use crate::format::fields::Primitive;

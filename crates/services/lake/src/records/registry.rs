@@ -1,13 +1,15 @@
 //! Decodes the frames of Confluent's serializers with Connect's converters.
 
-use super::{Input, Refusal};
+use super::{Input, LateSchemas, Refusal};
 use ottla_connector::convert::{ConvertError, Converter, EXACT_TYPES, LookupError, Origin, WITH_REGISTRY};
 use ottla_connector::data::Data;
 use ottla_host::Host;
 use ottla_schema::Format;
 use ottla_schema::client::{ClientError, RegistryClient, SchemaId, Wanted};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+const LOOK_AGAIN: Duration = Duration::from_millis(500);
 /// The most ids whose format is remembered.
 const IDS_MAX: usize = 10_000;
 /// The formats in the order of their converters.
@@ -21,6 +23,8 @@ pub(super) struct Frames {
     converters: Vec<Box<dyn Converter>>,
     /// How each id is read, or why it cannot be.
     ids: BTreeMap<SchemaId, Result<Known, String>>,
+    /// Present if a mirror fills the topic.
+    late: Option<LateSchemas>,
 }
 
 #[derive(Clone, Copy)]
@@ -32,7 +36,12 @@ struct Known {
 
 impl Frames {
     /// `part` is `key` or `value`.
-    pub(super) fn new(host: &Host, registry: &BTreeMap<String, String>, part: &str) -> Result<Frames, String> {
+    pub(super) fn new(
+        host: &Host,
+        registry: &BTreeMap<String, String>,
+        part: &str,
+        late: Option<LateSchemas>,
+    ) -> Result<Frames, String> {
         let mut settings = registry.clone();
         let own = [
             ("converter.type", part),
@@ -51,6 +60,7 @@ impl Frames {
             header: format!("__{part}_schema_id"),
             converters: converters.collect::<Result<_, _>>()?,
             ids: BTreeMap::new(),
+            late,
         })
     }
 
@@ -89,7 +99,7 @@ impl Frames {
     pub(super) async fn decode(&mut self, topic: &str, record: &Input<'_>, bytes: &[u8]) -> Result<Data, Refusal> {
         let (id, _) = self.split(record, bytes)?;
         if !self.ids.contains_key(&id) {
-            Box::pin(self.learn(id)).await?;
+            Box::pin(self.await_schema(topic, record, id)).await?;
         }
         let converter = &mut self.converters[self.ids[&id].clone().map_err(Refusal::Bad)?.converter];
         loop {
@@ -104,6 +114,22 @@ impl Frames {
                 })?,
             }
         }
+    }
+
+    /// Looks an id up, and repeats that while a mirror may still bring its schema.
+    async fn await_schema(&mut self, topic: &str, record: &Input<'_>, id: SchemaId) -> Result<(), Refusal> {
+        self.learn(id).await?;
+        let Some(late) = self.late.as_mut().filter(|_| self.ids[&id].is_err()) else { return Ok(()) };
+        let patience = late.patience(self.host.clock.wall(), record.timestamp);
+        if !patience.is_zero() {
+            tracing::info!(topic, ?id, "the table waits up to {patience:.0?} for the mirror to copy a schema");
+        }
+        let deadline = self.host.clock.monotonic() + patience;
+        while self.ids[&id].is_err() && self.host.clock.monotonic() < deadline {
+            self.host.sleep(LOOK_AGAIN).await;
+            self.learn(id).await?;
+        }
+        Ok(())
     }
 
     async fn learn(&mut self, id: SchemaId) -> Result<(), Refusal> {

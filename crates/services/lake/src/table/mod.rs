@@ -52,6 +52,8 @@ pub(crate) struct Job {
     pub(crate) partitions: i32,
     /// Whether the topic itself has `ottla.lake.enable`.
     pub(crate) is_named: bool,
+    /// Whether a mirror fills the topic.
+    pub(crate) is_copy: bool,
     /// `delete.retention.ms`, if the topic is compacted.
     pub(crate) tombstone_ms: Option<i64>,
     pub(crate) settings: TableSettings,

@@ -15,7 +15,7 @@ use crate::error::TableError;
 use crate::format::manifest::Content;
 use crate::format::metadata::Update;
 use crate::format::progress::Next;
-use crate::records::{Action, Choice, Decoder, Input, Key, Refusal, placeholders};
+use crate::records::{Action, Choice, Decoder, Input, Key, LateSchemas, Refusal, placeholders};
 use crate::settings::{Format, Mode, TableSettings, name_of};
 use crate::table::status::Contents;
 use ottla_connector::data::Schema;
@@ -92,7 +92,12 @@ impl<'a> Writer<'a> {
             rows: Staging::new(table, &job.topic_id, &job.settings.shaping),
             key_schemas: Vec::new(),
             errors: None,
-            decoder: Decoder::new(&context.host, &job.topic, context.registry.as_ref())?,
+            decoder: Decoder::new(
+                &context.host,
+                &job.topic,
+                context.registry.as_ref(),
+                job.is_copy.then(LateSchemas::default),
+            )?,
             choice,
             upserts: Upserts::default(),
             declared: Vec::new(),

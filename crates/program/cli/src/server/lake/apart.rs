@@ -11,6 +11,7 @@ use ottla_host::real::{RealDisk, Runtime, raise_file_limit, stop_signal};
 use ottla_host::{Disk, Host};
 use ottla_java::pattern::Pattern;
 use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
+use ottla_metadata::mirror;
 use ottla_metadata::settings::broker::lake::{ENABLE, PREFIX, effective};
 use ottla_metadata::settings::{Layers, topic_config};
 use ottla_net::http::Origin;
@@ -180,6 +181,7 @@ fn lake_topic(topic: TopicDescription, settings: &[Setting], file: &File) -> Lak
         id: topic.id,
         partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
         is_named: false,
+        is_copy: value(mirror::STATE).and_then(mirror::State::parse).is_some_and(mirror::State::is_copy),
         tombstone_ms: policy
             .contains("compact")
             .then(|| value("delete.retention.ms").and_then(|text| text.parse().ok()).unwrap_or(0)),

@@ -16,6 +16,7 @@ use crate::failure::Failure;
 use ottla_host::Host;
 use ottla_host::properties::providers::Resolved;
 use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
+use ottla_metadata::mirror::MirrorTopic;
 use ottla_metadata::settings::broker::lake::{ENABLE, effective, has_table, is_true};
 use ottla_metadata::settings::{BrokerConfig, Layers, TopicConfig};
 use ottla_metadata::{ConfigResource, Image};
@@ -197,6 +198,7 @@ fn wanted(image: &Image, own: &BrokerConfig) -> Wanted {
             id: topic.id,
             partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
             is_named: configs.is_some_and(|configs| configs.contains_key(ENABLE)),
+            is_copy: MirrorTopic::state_of(image, &topic.name).is_copy(),
             tombstone_ms: log.compact.then_some(log.delete_retention_ms),
             retention_ms: if log.delete { log.retention_ms } else { -1 },
             settings: effective(&layers),

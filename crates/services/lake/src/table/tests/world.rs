@@ -61,6 +61,7 @@ impl World {
                 topic_id: "id".into(),
                 partitions: PARTITIONS as i32,
                 is_named: false,
+                is_copy: false,
                 tombstone_ms: None,
                 settings,
                 writer: 0,

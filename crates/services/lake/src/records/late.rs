@@ -1,0 +1,38 @@
+//! How long the table of a mirror topic waits for an unknown schema, because a mirror copies schemas later than records.
+
+use ottla_host::WallClock;
+use std::time::Duration;
+
+/// A mirror copies the schemas at least every 30 s.
+const PATIENCE_MS: i64 = 45_000;
+
+/// A schema is older than its records. So one wait serves all records that were written before it began, and a topic with
+/// many wrong ids stays at most one wait behind.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct LateSchemas {
+    last_wait: Option<WallClock>,
+}
+
+impl LateSchemas {
+    /// Returns how long to wait for the schema of a record with this timestamp.
+    pub(super) fn patience(&mut self, now: WallClock, timestamp: i64) -> Duration {
+        // Each record of a producer whose clock is far ahead would begin another wait.
+        let is_covered = |begun: &WallClock| timestamp <= begun.0 || timestamp > now.0 + PATIENCE_MS;
+        let begun = self.last_wait.filter(is_covered).unwrap_or(now);
+        self.last_wait = Some(begun);
+        Duration::from_millis((begun.0 + PATIENCE_MS - now.0).clamp(0, PATIENCE_MS).unsigned_abs())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{LateSchemas, WallClock};
+
+    #[test]
+    fn one_wait_serves_all_older_records() {
+        let mut late = LateSchemas::default();
+        let mut seconds = |now: i64, written: i64| late.patience(WallClock(now * 1000), written * 1000).as_secs();
+        assert_eq!([seconds(100, 7), seconds(110, 99), seconds(145, 100)], [45, 35, 0]);
+        assert_eq!([seconds(146, 9_999), seconds(146, 101), seconds(191, 146)], [0, 45, 0]);
+    }
+}
