@@ -78,6 +78,11 @@ pub trait Stream: Send {
         let _ = hold;
     }
 
+    /// Returns the size of pieces from which holding them back costs more than it saves.
+    fn held_piece_bytes_max(&self) -> usize {
+        usize::MAX
+    }
+
     /// Sends what the stream has kept in its own memory while it was held back.
     fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let _ = cx;

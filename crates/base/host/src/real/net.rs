@@ -21,6 +21,8 @@ use tokio::runtime::{Handle, Id};
 const READ_ROOM: usize = 16 * 1024;
 /// Bytes copied at once from a file that has no descriptor.
 const COPY_MAX: usize = 64 * 1024;
+/// Larger pieces fill their packets anyway. `TCP_CORK` adds a tenth to the CPU of their replication.
+const CORKED_PIECE_MAX: usize = 96 << 10;
 
 /// The network of the machine.
 #[derive(Debug)]
@@ -169,6 +171,10 @@ impl Stream for RealStream {
 
     fn hold_back(&mut self, hold: bool) {
         platform::cork(self.stream.as_fd(), hold);
+    }
+
+    fn held_piece_bytes_max(&self) -> usize {
+        CORKED_PIECE_MAX
     }
 
     fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

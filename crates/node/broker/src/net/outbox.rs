@@ -130,7 +130,8 @@ impl Outbox {
     pub(crate) fn poll_flush(&mut self, stream: &mut dyn Stream, task: &mut Context<'_>) -> Poll<io::Result<()>> {
         while let Some(first) = self.answers.front() {
             // Send the header, the record data and the following bytes in as few packets as possible.
-            if !self.holding && first.has_files() {
+            if !self.holding && first.has_files() && first.total() / first.regions.len() < stream.held_piece_bytes_max()
+            {
                 stream.hold_back(true);
                 self.holding = true;
             }
