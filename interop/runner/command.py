@@ -23,6 +23,8 @@ from .console import releases as console_releases
 from .console import run as run_console
 from .console import run_short as run_console_short
 from .console import scale as console_scale
+from .drill import run as run_drill
+from .drill import run_planted as run_drill_planted
 from .growing import run as growing
 from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
@@ -261,12 +263,15 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "growing": growing,
     "hand-overs": hand_overs,
     "mixed": _mixed_lane,
+    "drill": run_drill,
+    "drill-planted": run_drill_planted,
 }
 
 
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
-    "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java"}
+    "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java",
+    "drill"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["answers", "backups-short", "temporary-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "terminal", "java-plugins-short", "tier-short", "mirrors-short",
@@ -281,7 +286,9 @@ def _parse(arguments):
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
-    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, and rounds of streams-random (default 5)")
+    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-random, and seeds of drill (default 5)")
+    parser.add_argument("--seed", type=int, default=1, help="of the lane drill, the first seed (default 1)")
+    parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")
@@ -291,7 +298,7 @@ def _parse(arguments):
                         help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
     parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, java-plugins, kerberos, databases, sinks, mqtt and mongodb, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
-                                       "`elections` of mixed")
+                                       "`elections` of mixed; of drill, events such as kill+store-down,switch")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",

@@ -2,8 +2,10 @@
 import functools
 import os
 import pathlib
+import shutil
+import tempfile
 
-from . import processes
+from . import cache, processes
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 # What Cargo needs to build each program.
@@ -31,6 +33,20 @@ def built(name: str) -> str:
 
 def ottla_binary() -> str:
     return built("ottla")
+
+
+def earlier_release(commit: str) -> str:
+    """Returns the path of an unoptimized `ottla` from the repository's history, which is built once."""
+    def build(folder: pathlib.Path) -> None:
+        with tempfile.TemporaryDirectory() as source:
+            processes.output(["git", "clone", "--quiet", "--no-checkout", REPOSITORY, source])
+            processes.output(["git", "checkout", "--quiet", commit], cwd=source)
+            processes.output(["cargo", "build", "--quiet", "--locked", "--package=ottla-cli", "--target-dir=target"], within_s=processes.BUILD_S, cwd=source,
+                             env=os.environ | {"CARGO_INCREMENTAL": "0", "CARGO_PROFILE_DEV_DEBUG": "false"})
+            folder.mkdir()
+            shutil.copy(f"{source}/target/debug/ottla", folder)
+
+    return str(cache.prepared(f"release-{commit}", build) / "ottla")
 
 
 def xtask() -> list[str]:

@@ -48,10 +48,10 @@ class Readers:
         self.duckdb.sql("SET enable_external_file_cache=false; SET TimeZone='UTC'")
         self.properties: dict[str, str] = {}
         if store:
-            self.properties = {"s3.endpoint": f"http://127.0.0.1:{store.port}", "s3.region": stores.REGION,
+            self.properties = {"s3.endpoint": store.url, "s3.region": stores.REGION,
                                "s3.access-key-id": stores.ACCESS_KEY, "s3.secret-access-key": stores.SECRET_KEY}
             self.duckdb.sql(f"CREATE SECRET (TYPE s3, KEY_ID '{stores.ACCESS_KEY}', SECRET '{stores.SECRET_KEY}', REGION '{stores.REGION}', "
-                            f"ENDPOINT '127.0.0.1:{store.port}', URL_STYLE 'path', USE_SSL false)")
+                            f"ENDPOINT '{store.host}:{store.port}', URL_STYLE 'path', USE_SSL false)")
 
     def sql(self, query: str) -> list[Row]:
         """Returns the result of a query of DuckDB."""

@@ -21,7 +21,7 @@ SETTINGS = {"ottla.lake.commit.interval.ms": "200", "ottla.http.listener": "", "
 
 def s3_settings(store: stores.Store) -> dict[str, str]:
     """Returns the settings of a lake's server. Endpoint and keys are always set."""
-    return {"ottla.lake.s3.endpoint.url": f"http://127.0.0.1:{store.port}", "ottla.lake.s3.access.key.id": stores.ACCESS_KEY,
+    return {"ottla.lake.s3.endpoint.url": store.url, "ottla.lake.s3.access.key.id": stores.ACCESS_KEY,
             "ottla.lake.s3.secret.access.key": stores.SECRET_KEY}
 
 

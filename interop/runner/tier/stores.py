@@ -22,21 +22,27 @@ class Store:
     """A running server with the bucket `archive`."""
 
     name = ""
+    host = "127.0.0.1"
 
     def __init__(self, folder: pathlib.Path, prefix: tuple[str, ...] = ()) -> None:
         self.folder = folder
         (folder / "data").mkdir(parents=True)
         [self.port] = free_ports(1)
+        self.url = f"http://{self.host}:{self.port}"
+        self.prefix = prefix
+        self.start()
+
+    def start(self) -> None:
         command, variables = self._command()
-        environment = {"PATH": os.environ["PATH"], "HOME": str(folder)} | variables
-        self.process = Process([*prefix, *command], folder / "server.log", cwd=folder, env=environment)
+        environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder)} | variables
+        self.process = Process([*self.prefix, *command], self.folder / "server.log", cwd=self.folder, env=environment)
         self.process.until(f"{self.name} takes objects", self._is_ready, pause_s=0.2)
 
     def _command(self) -> tuple[list[str], dict[str, str]]:
         raise NotImplementedError
 
     def _connection(self, port: int) -> http.client.HTTPConnection:
-        return http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+        return http.client.HTTPConnection(self.host, port, timeout=60)
 
     def _is_ready(self) -> bool:
         try:
@@ -77,7 +83,7 @@ class Store:
         port = port or self.port
         now = datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
         digest = hashlib.sha256(body).hexdigest()
-        headers = {"host": f"127.0.0.1:{port}", "x-amz-content-sha256": digest, "x-amz-date": now}
+        headers = {"host": f"{self.host}:{port}", "x-amz-content-sha256": digest, "x-amz-date": now}
         canonical = "\n".join([method, path, query, *(f"{name}:{value}" for name, value in headers.items()), "", ";".join(headers), digest])
         scope = f"{now[:8]}/{REGION}/{service}/aws4_request"
         key = f"AWS4{SECRET_KEY}".encode()
@@ -102,7 +108,7 @@ class Minio(Store):
         program = cache.conda_package("minio-server=2025.01.20.14.49.07") / "bin" / "minio"
         variables = {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off", "MINIO_CI_CD": "on",
                      "MINIO_ROOT_USER": ACCESS_KEY, "MINIO_ROOT_PASSWORD": SECRET_KEY}
-        return [str(program), "server", "--quiet", "--address", f"127.0.0.1:{self.port}", "data"], variables
+        return [str(program), "server", "--quiet", "--address", f"{self.host}:{self.port}", "data"], variables
 
 
 class SecureMinio(Minio):
