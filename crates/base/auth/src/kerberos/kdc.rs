@@ -26,8 +26,10 @@ const RENEWABLE: u32 = 1 << (31 - 8);
 const RENEW: u32 = 1 << (31 - 30);
 /// Error codes.
 const UNKNOWN_SERVICE: i64 = 7;
+const BAD_OPTION: i64 = 13;
 const PROOF_REQUIRED: i64 = 25;
 const UNAVAILABLE: i64 = 29;
+const MODIFIED: i64 = 41;
 const TEXT_CHARS_MAX: usize = 200;
 
 /// A request, with what is needed to read its reply.
@@ -73,6 +75,12 @@ impl KdcError {
     #[must_use]
     pub fn may_pass(&self) -> bool {
         matches!(self, KdcError::Refused { code: UNAVAILABLE, .. })
+    }
+
+    /// Returns whether the KDC may take [`Request::plain_for_service`] instead.
+    #[must_use]
+    pub fn wants_plain_request(&self) -> bool {
+        matches!(self, KdcError::Refused { code: BAD_OPTION | MODIFIED, .. })
     }
 
     /// Returns whether the KDC has accepted the client, and does not know the service.
@@ -131,6 +139,14 @@ impl Request {
     #[must_use]
     pub fn for_service(granting: &Ticket, server: Principal, ciphers: &[Cipher], moment: Moment<'_>) -> Request {
         Request::granted(granting, CANONICALIZE, server, ciphers, moment)
+    }
+
+    /// Requests a ticket without referrals and without the ciphers of RFC 8009. ApacheDS refuses the former, and takes the
+    /// latter for damage.
+    #[must_use]
+    pub fn plain_for_service(granting: &Ticket, server: Principal, ciphers: &[Cipher], moment: Moment<'_>) -> Request {
+        let older = ciphers.iter().copied().filter(|cipher| matches!(cipher, Cipher::Aes128Sha1 | Cipher::Aes256Sha1));
+        Request::granted(granting, 0, server, &older.collect::<Vec<_>>(), moment)
     }
 
     /// Requests a later end for a renewable ticket-granting ticket.

@@ -1,7 +1,7 @@
 //! A client believes a KDC's reply only if it belongs to the request. The lane `kerberos` sends the requests to a real KDC.
 
 use super::super::der::{self, Element};
-use super::super::kdc::{AS_REPLY_USAGE, AS_REQUEST, KdcError, REPLY_PARTS, Request};
+use super::super::kdc::{AS_REPLY_USAGE, AS_REQUEST, KdcError, REPLY_PARTS, Request, TGS_REQUEST};
 use super::super::messages::{ERROR, encoded_key, encrypted};
 use super::super::{Cipher, Key, Principal};
 use super::{NOW_S, at, fill, name};
@@ -57,6 +57,19 @@ fn error_of_a_kdc_has_a_remedy_and_stays_on_one_line() {
     let refusal = request(&Key::random(Cipher::Aes256Sha1, &fill)).reply(&error).unwrap_err();
     let expected = "it does not know the client: check the principal and its realm (Kerberos error 6, NOT_FOUND)";
     assert_eq!(refusal.to_string(), expected);
+}
+
+#[test]
+fn plain_request_has_no_options_and_only_the_older_ciphers() {
+    let key = Key::random(Cipher::Aes256Sha1, &fill);
+    let first = request(&key);
+    let granting = first.reply(&reply(&first, &key, &name(GRANTING))).unwrap();
+    let plain = Request::plain_for_service(&granting, name("kafka/host"), &Cipher::ALL, at(NOW_S));
+    let body = Element::message(&plain.bytes, TGS_REQUEST).unwrap().field(4).unwrap();
+    assert_eq!(body.field(0).unwrap().flags(), Some(0));
+    let mut ciphers: Vec<i64> = body.field(8).unwrap().items().unwrap().filter_map(Element::integer).collect();
+    ciphers.sort_unstable();
+    assert_eq!(ciphers, [17, 18]);
 }
 
 #[test]

@@ -125,9 +125,7 @@ impl Kdcs<'_> {
             let Some(here) = ticket.server.granted_realm() else { return Ok(ticket) };
             let has_arrived = here == server.realm;
             let wanted = if has_arrived { server.clone() } else { Principal::ticket_granting(&server.realm, here) };
-            let request =
-                with_moment(self.host, |moment| Request::for_service(&ticket, wanted, &self.profile.ciphers(), moment));
-            ticket = self.ask(&request, &granting.client).await?;
+            ticket = self.next_ticket(&ticket, wanted).await?;
             if let Some(referred) = ticket.server.granted_realm().filter(|_| has_arrived) {
                 referred.clone_into(&mut server.realm);
             }
@@ -135,6 +133,21 @@ impl Kdcs<'_> {
         Err(Failure::Local(format!(
             "the KDCs refer to each other in a loop for {server}: name its realm in [domain_realm]"
         )))
+    }
+
+    /// Like Java, this repeats the request in its plain form for a KDC that refuses the usual one.
+    async fn next_ticket(&mut self, granting: &Ticket, wanted: Principal) -> Result<Ticket, Failure> {
+        let ciphers = self.profile.ciphers();
+        let usual = with_moment(self.host, |moment| Request::for_service(granting, wanted, &ciphers, moment));
+        match self.ask(&usual, &granting.client).await {
+            Err(Failure::Kdc { error, .. }) if error.wants_plain_request() => {
+                let plain = with_moment(self.host, |moment| {
+                    Request::plain_for_service(granting, usual.server, &ciphers, moment)
+                });
+                self.ask(&plain, &granting.client).await
+            }
+            outcome => outcome,
+        }
     }
 
     /// Sends a request to the KDCs of its realm, one after the other until one replies.
