@@ -192,8 +192,12 @@ impl Cluster {
         }
         known.sort_by_key(|address| self.nodes.standing(address, lane));
         let mut first = None;
-        for address in known {
-            match self.nodes.shared(&address, lane, deadline).await {
+        for (tried, address) in (1..).zip(&known) {
+            // The first attempt at a bootstrap server, which may be frozen, leaves half of the time to the next ones.
+            let is_new = image.brokers.is_empty() && self.nodes.standing(address, lane) == nodes::Standing::Untried;
+            let until =
+                if is_new && tried < known.len() { self.now() + deadline.since(self.now()) / 2 } else { deadline };
+            match self.nodes.shared(address, lane, until).await {
                 Ok(connection) => return Ok(connection),
                 // A refusal says more than a broker that is down.
                 Err(error) if error.is_refused_connection() => first = Some(error),

@@ -242,6 +242,18 @@ fn topic_is_awaited_until_it_exists() {
 }
 
 #[test]
+fn silent_bootstrap_server_leaves_time_for_the_next_one() {
+    with_cluster(async |sim, _, _, [first, _]| {
+        first.crash(ottla_sim::Crash::Power);
+        let mut given = Given::default();
+        given.set("bootstrap.servers", "a:9092,b:9092");
+        given.set("request.timeout.ms", "5000");
+        let settings = Settings::check(&[], &given).unwrap();
+        Cluster::new(sim.node("hasty").host(), &settings, Default::default()).unwrap().load().await.unwrap();
+    });
+}
+
+#[test]
 fn closed_client_sends_nothing() {
     with_cluster(async |_, cluster, _, _| {
         cluster.close();

@@ -11,9 +11,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Timeouts of a mirror without its own. They are short, because a source that is down has to show in the next reports.
-/// A frozen bootstrap server must leave time for the next one.
-const TIMEOUTS_MS: [(&str, u32); 3] =
-    [("socket.connection.setup.timeout.ms", 4_000), ("default.api.timeout.ms", 10_000), ("request.timeout.ms", 10_000)];
+const TIMEOUTS_MS: [(&str, u32); 2] = [("default.api.timeout.ms", 10_000), ("request.timeout.ms", 10_000)];
 
 /// A client of the cluster that a mirror copies. Clones are cheap and share sockets.
 #[derive(Clone)]
