@@ -30,6 +30,8 @@ pub struct BatchFacts {
     pub bytes: usize,
     /// No member may get it: it is empty, or it is aborted and the group reads committed records.
     pub is_void: bool,
+    /// Whether it is a transaction marker.
+    pub is_control: bool,
 }
 
 /// What order by key and delayed delivery need to know of a record.

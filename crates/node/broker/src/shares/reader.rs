@@ -59,7 +59,6 @@ impl Window {
 struct Batch {
     facts: BatchFacts,
     position: u64,
-    is_control: bool,
     /// The producer, if the batch has records of a transaction.
     transaction: Option<ProducerId>,
 }
@@ -115,7 +114,7 @@ impl<'a> Reader<'a> {
     /// be read.
     pub(super) fn visit_records(&mut self, visit: impl FnMut(Record<'_>)) -> Option<()> {
         let batch = self.batch.as_ref()?;
-        if batch.is_control {
+        if batch.facts.is_control {
             return Some(());
         }
         let (position, length) = (batch.position, batch.facts.bytes);
@@ -228,19 +227,23 @@ impl<'a> Reader<'a> {
                 return None;
             }
         };
-        let mut facts =
-            BatchFacts { offsets: header.offset()..header.next_offset(), bytes: header.size(), is_void: false };
+        let mut facts = BatchFacts {
+            offsets: header.offset()..header.next_offset(),
+            bytes: header.size(),
+            is_void: false,
+            is_control: false,
+        };
         let StoredHeader::Current(header) = header else {
             facts.offsets.start = facts.offsets.start.min(wanted);
-            return Some(Batch { facts, position, is_control: false, transaction: None });
+            return Some(Batch { facts, position, transaction: None });
         };
-        let is_control = header.is_control();
-        let transaction = (header.is_transactional() && !is_control).then(|| header.producer_id());
+        facts.is_control = header.is_control();
+        let transaction = (header.is_transactional() && !facts.is_control).then(|| header.producer_id());
         facts.is_void = header.record_count() == 0;
         if let Some(producer) = transaction.filter(|_| self.upto == ReadLimit::Stable && !facts.is_void) {
             facts.is_void = self.is_aborted(producer, facts.offsets.start)?;
         }
-        Some(Batch { facts, position, is_control, transaction })
+        Some(Batch { facts, position, transaction })
     }
 
     /// The transactions below the last stable offset were complete and indexed when the slice was read.

@@ -140,7 +140,9 @@ impl SharePartition {
         while !offsets.is_empty() {
             let batch = fetch.seek(offsets.start)?;
             let end = batch.offsets.end.min(offsets.end);
-            let first = if batch.is_void { end } else { batch.offsets.start.clamp(offsets.start, end) };
+            // librdkafka does not acknowledge a marker that comes alone. It must not hold the start or get a dead letter.
+            let is_void = batch.is_void || (batch.is_control && deliveries > 0);
+            let first = if is_void { end } else { batch.offsets.start.clamp(offsets.start, end) };
             if offsets.start < first {
                 self.window.void(offsets.start..first);
                 offsets.start = first;

@@ -38,7 +38,10 @@ impl Log {
                 records.push(RecordFacts::new(Offset(offset), key.map(str::as_bytes), time));
             }
         }
-        self.batches.push((BatchFacts { offsets, bytes: BATCH_BYTES, is_void: words.has("aborted") }, records));
+        self.batches.push((
+            BatchFacts { offsets, bytes: BATCH_BYTES, is_void: words.has("aborted"), is_control: words.has("marker") },
+            records,
+        ));
     }
 
     pub(super) fn remove(&mut self, offsets: &Range<Offset>) {

@@ -41,7 +41,7 @@ impl Log {
             self.records.insert(offset, Record { key, timestamp: wall - 200 + random.below(600) as i64 });
         }
         self.end = offsets.end;
-        self.batches.push(BatchFacts { offsets, bytes: 100, is_void });
+        self.batches.push(BatchFacts { offsets, bytes: 100, is_void, is_control: false });
     }
 
     /// Appends a batch with one record that is due.
@@ -49,7 +49,7 @@ impl Log {
         let offsets = self.end..self.end.plus(1);
         self.records.insert(self.end, Record { key: Some(key), timestamp: 0 });
         self.end = offsets.end;
-        self.batches.push(BatchFacts { offsets, bytes: 100, is_void: false });
+        self.batches.push(BatchFacts { offsets, bytes: 100, is_void: false, is_control: false });
     }
 
     pub(super) fn begin_epoch(&mut self, epoch: i32) {
