@@ -48,6 +48,7 @@ struct Task<'a> {
     next_whole: Monotonic,
     /// The time before which not even a new schema begins a whole round.
     earliest_whole: Monotonic,
+    last_whole_took: Duration,
     /// The end of the source's topic of schemas before the last whole round, if schemas are copied and the login sees it.
     schemas_end: Option<i64>,
     /// The troubles of the last report, which are in the log already.
@@ -107,6 +108,7 @@ impl<'a> Task<'a> {
             slow: Findings::default(),
             next_whole: site.host.clock.monotonic(),
             earliest_whole: site.host.clock.monotonic(),
+            last_whole_took: Duration::ZERO,
             schemas_end: None,
             logged: BTreeSet::new(),
         })
@@ -145,8 +147,9 @@ impl<'a> Task<'a> {
             let has_schemas = rules.registries.is_some() && round.source.other_topics.contains(SCHEMAS_TOPIC);
             self.schemas_end = if has_schemas { Box::pin(schemas::end(&round.there)).await } else { None };
             self.slow = Box::pin(self.whole.run(&mut round, &findings.obstacles)).await?;
-            // A large registry must leave most of the time to the offsets.
-            self.earliest_whole = now + self.site.host.clock.monotonic().since(now) * 4;
+            // A large registry must leave most of the time to the offsets. A single slow round has only met a timeout.
+            let taken = self.site.host.clock.monotonic().since(now);
+            self.earliest_whole = now + taken.min(std::mem::replace(&mut self.last_whole_took, taken)) * 4;
             self.next_whole = self.earliest_whole.max(now + WHOLE_ROUND_INTERVAL);
         }
         self.source = Some(source);

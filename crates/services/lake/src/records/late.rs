@@ -3,8 +3,8 @@
 use ottla_host::WallClock;
 use std::time::Duration;
 
-/// A mirror copies the schemas at least every 30 s.
-const PATIENCE_MS: i64 = 45_000;
+/// A mirror copies the schemas every 30 s, and a fault of the source can hold that up for minutes.
+const PATIENCE_MS: i64 = 600_000;
 
 /// A schema is older than its records. So one wait serves all records that were written before it began, and a topic with
 /// many wrong ids stays at most one wait behind.
@@ -32,7 +32,7 @@ mod tests {
     fn one_wait_serves_all_older_records() {
         let mut late = LateSchemas::default();
         let mut seconds = |now: i64, written: i64| late.patience(WallClock(now * 1000), written * 1000).as_secs();
-        assert_eq!([seconds(100, 7), seconds(110, 99), seconds(145, 100)], [45, 35, 0]);
-        assert_eq!([seconds(146, 9_999), seconds(146, 101), seconds(191, 146)], [0, 45, 0]);
+        assert_eq!([seconds(100, 7), seconds(110, 99), seconds(700, 100)], [600, 590, 0]);
+        assert_eq!([seconds(701, 9_999), seconds(701, 101), seconds(1301, 701)], [0, 600, 0]);
     }
 }

@@ -9,7 +9,7 @@ use ottla_schema::client::{ClientError, RegistryClient, SchemaId, Wanted};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
+const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// The most ids whose format is remembered.
 const IDS_MAX: usize = 10_000;
 /// The formats in the order of their converters.
@@ -128,6 +128,10 @@ impl Frames {
         while self.ids[&id].is_err() && self.host.clock.monotonic() < deadline {
             self.host.sleep(LOOK_AGAIN).await;
             self.learn(id).await?;
+        }
+        // The next schema gets a wait of its own, also if its records have old timestamps.
+        if self.ids[&id].is_ok() {
+            self.late = Some(LateSchemas::default());
         }
         Ok(())
     }
