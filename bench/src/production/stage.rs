@@ -16,7 +16,7 @@ use crate::server::Kind;
 use crate::server::ballast::Ballast;
 use crate::server::contender::{Binaries, Contender};
 use crate::server::process::Times;
-use crate::server::warm_up::WarmUp;
+use crate::server::warm_up::{ROUND, WarmUp};
 
 /// The clusters are quiet if all their nodes together use at most `QUIET_CPU` during `QUIET_WINDOW`.
 const QUIET_WINDOW: Duration = Duration::from_millis(200);
@@ -191,7 +191,8 @@ impl Stage<'_> {
         }
         self.options.warm_up.server(kind, &work.name(), || {
             let target = self.clusters[at].create_topic(work.topic(self.duration))?;
-            let figures = self.measure(at, work, target, self.duration)?;
+            // A round of short runs would mostly wait for its topics, and agree with the next while the JVM still compiles.
+            let figures = self.measure(at, work, target, self.duration.max(ROUND))?;
             let cost = figures.iter().filter(|(figure, _)| figure.is_cpu()).map(|(_, cpu)| cpu).sum();
             self.peer.insert(work.name(), figures);
             Ok(cost)

@@ -6,7 +6,7 @@ use super::Kind;
 use crate::failure::Result;
 
 /// The least time of a round. The cost of a cold JVM falls so slowly that shorter rounds would agree too early.
-const ROUND: Duration = Duration::from_secs(20);
+pub(crate) const ROUND: Duration = Duration::from_secs(20);
 /// A JVM is warm when the highest cost of `AGREEING` rounds in a row is at most `SPREAD_MAX` times the lowest.
 const AGREEING: usize = 3;
 const SPREAD_MAX: f64 = 1.1;
