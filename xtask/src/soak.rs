@@ -56,6 +56,7 @@ const SUITES: &[(&str, &str)] = &[
         "cargo test --release -p ottla-streams --lib -- --ignored two_thousand_slow_records",
     ),
     ("Lanes with real clients and Apache Kafka", "interop/run"),
+    ("The drill: 20 seeds", "interop/run drill --rounds 20"),
     ("Adding, draining and replacing nodes of Apache Kafka", "interop/run growing --server kafka"),
     ("Connect and the schema registry: 100 kills each", "interop/run connect registry --only kills --rounds 100"),
     ("Connect: what needs further starts of Java's worker", "interop/run connect-java"),

@@ -37,7 +37,18 @@ class Rule:
 
 def _named(evidence: Evidence, lead_s: float) -> set[int]:
     """Returns the orders in the times that the product has named."""
-    return {order.id for order in evidence.orders for loss in evidence.losses if loss.begin - lead_s <= order.sold <= loss.end}
+    named: set[int] = set()
+    for loss in evidence.losses:
+        begin = loss.begin - lead_s - _backlog_s(evidence, loss.begin)
+        named |= {order.id for order in evidence.orders if begin <= order.sold <= loss.end}
+    return named
+
+
+def _backlog_s(evidence: Evidence, moment: float) -> float:
+    """Returns the age of the oldest order that another fault was holding up at that moment."""
+    look = [look for look in evidence.looks if look.time <= moment][-1]
+    oldest = next(order.sold for order in evidence.orders if order.id > look.shipped)
+    return moment - oldest if look.time - oldest > TRANSIT_S else 0
 
 
 def _owed(evidence: Evidence) -> set[int]:

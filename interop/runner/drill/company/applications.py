@@ -1,6 +1,8 @@
 """The company's own programs: an exactly-once job of Kafka Streams, and two workers of a queue with librdkafka."""
+import contextlib
 import json
 import pathlib
+import subprocess
 
 from ... import cache
 from ...processes import Process
@@ -10,6 +12,7 @@ from .region import PASSWORD, USER, Region
 SOURCES = cache.INTEROP / "lanes" / "drill"
 JOB = "shop.summing"
 QUEUE = "shop.packing"
+STOP_S = 20
 
 
 class Applications:
@@ -34,8 +37,11 @@ class Applications:
         self._running = [Process([*job, settings], self.folder / "job.log"), *packers]
 
     def stop(self) -> None:
-        while self._running:
-            self._running.pop().stop()
+        """Kills a program that does not stop, as Kafka Streams may not after its input was deleted."""
+        for process in self._running:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.stop(within_s=STOP_S)
+        self.kill()
 
     def kill(self) -> None:
         while self._running:

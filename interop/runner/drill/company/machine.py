@@ -82,7 +82,8 @@ class Machine:
 
     def check_running(self) -> None:
         for name, process in list(self.programs.items()):
-            assert process.poll() is None, f"the {name} of {self} has ended by itself: {process.logged()[-2000:]}"
+            # An event on another thread takes a program off the list before it ends it.
+            assert process.poll() is None or self.programs.get(name) is not process, f"the {name} of {self} has ended: {process.logged()[-2000:]}"
 
     def close(self) -> None:
         """Unmounts the disk. Its files stay beside the logs."""

@@ -53,9 +53,14 @@ def drawn(chance: random.Random) -> list[Act]:
     acts = []
     for first in firsts + [event for _ in range(DECKS) for event in chance.sample(deck, len(deck))]:
         second = chance.choice(PASSING_FAULTS if first in ON_ONE_MACHINE else OUTER_FAULTS)
-        collide = first is second is faults.cut_link or {first, second} <= {faults.store_down, faults.store_hangs}
-        acts.append(Act([first] if collide or chance.random() < 0.5 else [first, second], chance.random()))
+        acts.append(Act([first] if _collide(first, second) or chance.random() < 0.5 else [first, second], chance.random()))
     return acts
+
+
+def _collide(first: Event, second: Event) -> bool:
+    """There is one store and one list of cuts, and the earlier release has no reserves for a full disk."""
+    both = {first, second}
+    return both <= {faults.store_down, faults.store_hangs} or both in ({faults.cut_link}, {work.upgrade, faults.full_disk})
 
 
 def named(text: str, chance: random.Random) -> list[Act]:
