@@ -1,4 +1,5 @@
 """A cluster is restored from its object store onto empty nodes, while the former one still runs."""
+import base64
 import pathlib
 import re
 import shutil
@@ -100,7 +101,12 @@ class Story:
             consumer.commit(offsets=[kafka().TopicPartition("orders", 0, offset)], asynchronous=False)
             consumer.close()
         until("the offsets are saved", lambda: all(name in self._saved(".*/offsets/") for name in (b"early", b"late")))
-        until("the metadata is saved", lambda: b"orders" in self._saved(".*/metadata"))
+        until("the metadata is saved", lambda: self._has_saved_topic(b"__consumer_offsets"))
+
+    def _has_saved_topic(self, name: bytes) -> bool:
+        """Another broker saves the metadata than the offsets, so either can be first."""
+        lists = re.findall(rb'"records":\[(.*?)\]', self._saved(".*/metadata"))
+        return any(name in base64.b64decode(record.strip(b'"')) for records in lists for record in records.split(b","))
 
     def refuse(self) -> None:
         """A refused command claims nothing."""
