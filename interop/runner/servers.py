@@ -98,9 +98,7 @@ class Node(Site):
         return {"controller.quorum.voters": f"1@{address}"}
 
     def add_settings(self, settings: Mapping[str, object]) -> None:
-        """Adds settings to its file, where the last value of a name counts."""
-        with self.properties.open("a") as file:
-            file.writelines(f"{name}={value}\n" for name, value in settings.items())
+        append_properties(self.properties, settings)
 
     def configure(self, settings):
         """Writes the properties file with `settings` over its own; None takes one away."""
@@ -126,6 +124,12 @@ class Node(Site):
 
 def write_properties(file: pathlib.Path, settings: Mapping[str, object]) -> None:
     file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+
+
+def append_properties(file: pathlib.Path, settings: Mapping[str, object]) -> None:
+    """Adds settings to a file, where the last value of a name counts."""
+    with file.open("a") as lines:
+        lines.writelines(f"{name}={value}\n" for name, value in settings.items())
 
 
 def listens(port: int, host: str = "127.0.0.1") -> bool:

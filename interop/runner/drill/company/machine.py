@@ -6,7 +6,7 @@ import signal
 from ... import processes
 from ...network import Network, SmallDisk
 from ...processes import Process
-from ...servers import listens
+from ...servers import append_properties, listens
 
 CLIENT_PORT = 9092
 DISK_MEGABYTES = 384
@@ -48,8 +48,7 @@ class Machine:
         processes.output(["mv", other, self.data])
 
     def add_settings(self, settings: dict[str, str]) -> None:
-        with self.properties.open("a") as file:
-            file.writelines(f"{name}={value}\n" for name, value in settings.items())
+        append_properties(self.properties, settings)
 
     def start(self, *names: str) -> None:
         for name in names:
