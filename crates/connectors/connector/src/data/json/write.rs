@@ -9,6 +9,17 @@ use std::io::Write;
 
 pub(super) type Written = Result<(), BadRecord>;
 
+/// The bytes that begin an escaped letter. Most strings are too short for vector instructions, so a table is faster.
+static IS_ESCAPED: [bool; 256] = {
+    let mut table = [false; 256];
+    let mut byte = 0;
+    while byte < table.len() {
+        table[byte] = matches!(byte as u8, ..0x20 | b'"' | b'\\' | 0xf0..);
+        byte += 1;
+    }
+    table
+};
+
 impl Format {
     /// Appends the JSON of `value` to `out`.
     pub(crate) fn write(self, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Written {
@@ -43,7 +54,6 @@ impl Format {
     }
 
     /// Returns the value or the default that stands for it, if the schema allows it.
-    #[inline(always)]
     pub(crate) fn checked<'a>(self, schema: &'a Schema, value: &'a Value) -> Result<&'a Value, BadRecord> {
         let is_replaced = matches!(value, Value::Null) && (self.uses_defaults || !schema.is_optional);
         match if is_replaced { &schema.default } else { value } {
@@ -119,28 +129,13 @@ pub(super) fn plain(value: impl Display, out: &mut Vec<u8>) {
 /// Writes a string with Jackson's escapes: capital hex digits, and surrogate pairs above U+FFFF.
 pub(crate) fn string(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
-    if has_escapes(text.as_bytes()) {
+    let has_escapes = text.bytes().fold(false, |found, byte| found | IS_ESCAPED[usize::from(byte)]);
+    if has_escapes {
         text.chars().for_each(|letter| escape(letter, out));
     } else {
         out.extend_from_slice(text.as_bytes());
     }
     out.push(b'"');
-}
-
-/// Most strings are too short for a loop of vector instructions, so this checks pieces of a fixed length, which may overlap.
-fn has_escapes(bytes: &[u8]) -> bool {
-    fn any<const N: usize>(piece: &[u8; N]) -> bool {
-        piece
-            .iter()
-            .fold(false, |found, byte| found | !(0x20..0xf0).contains(byte) | (*byte == b'"') | (*byte == b'\\'))
-    }
-    if let Some(last) = bytes.last_chunk::<8>() {
-        return any(last) || bytes.as_chunks::<8>().0.iter().any(any);
-    }
-    match bytes.first_chunk::<4>().zip(bytes.last_chunk::<4>()) {
-        Some((first, last)) => any(first) | any(last),
-        None => bytes.as_chunks::<1>().0.iter().any(any),
-    }
 }
 
 fn escape(letter: char, out: &mut Vec<u8>) {
@@ -154,21 +149,5 @@ fn escape(letter: char, out: &mut Vec<u8>) {
         ' '..='\u{7f}' => out.push(letter as u8),
         '\u{80}'..='\u{ffff}' => out.extend(letter.encode_utf8(&mut [0; 4]).as_bytes()),
         _ => letter.encode_utf16(&mut [0; 2]).iter().for_each(|unit| plain(format_args!("\\u{unit:04X}"), out)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn each_escaped_byte_is_found_at_each_position_of_each_length() {
-        for length in 1..=25 {
-            for at in 0..length {
-                for byte in 0..=u8::MAX {
-                    let mut bytes = vec![b'a'; length];
-                    bytes[at] = byte;
-                    assert_eq!(super::has_escapes(&bytes), matches!(byte, ..0x20 | b'"' | b'\\' | 0xf0..));
-                }
-            }
-        }
     }
 }
