@@ -113,7 +113,7 @@ impl ActiveController {
 
     /// Returns whether this node is the active controller.
     pub(crate) fn is_here(&self) -> bool {
-        self.way.leader() == Some(self.way.node)
+        self.way.control.leader() == Some(self.way.node)
     }
 
     /// Returns whether more than half of the voters accept connections, so that they can elect a controller.
@@ -160,7 +160,7 @@ impl ActiveController {
     ) -> Result<Reply<R::Api>, NoAnswer> {
         let mut pauses = PAUSE.pauses();
         loop {
-            let leader = self.way.leader();
+            let leader = self.way.control.leader();
             let attempt = match leader {
                 None => Attempt::Again("the quorum has no leader".to_owned()),
                 Some(leader) if leader == self.way.node => self.ask_here(request).await,
@@ -265,10 +265,6 @@ impl Way {
         self.control.quorum()
     }
 
-    fn leader(&self) -> Option<BrokerId> {
-        self.quorum()?.leadership().borrow().leader
-    }
-
     async fn reaches(&self, voter: BrokerId) -> bool {
         let Some((host, port)) = self.address(voter) else { return false };
         tokio::select! {
@@ -285,5 +281,36 @@ impl Way {
         let named = endpoints.iter().find(|endpoint| endpoint.listener.eq_ignore_ascii_case(&self.listener));
         let endpoint = named.or(endpoints.first())?;
         Some((endpoint.host.clone(), endpoint.port))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ActiveController, Control, NoAnswer};
+    use ottla_host::properties;
+    use ottla_messages::broker_heartbeat::BrokerHeartbeatRequest;
+    use ottla_metadata::BrokerConfig;
+    use ottla_raft::state::event::Leadership;
+    use ottla_sim::Sim;
+    use ottla_wire::ids::{BrokerId, LeaderEpoch};
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    const SETTINGS: &str =
+        "process.roles=broker\nnode.id=1\ncontroller.quorum.voters=2@b:9093\ncontroller.listener.names=CONTROLLER";
+
+    #[test]
+    fn call_yields_while_a_leader_is_published_that_the_quorum_does_not_know() {
+        Sim::run(1, async |sim: Sim| {
+            let host = sim.node("a").host();
+            let config = BrokerConfig::parse(&properties::parse(SETTINGS).unwrap()).unwrap();
+            let control = Arc::new(Control::new(host.clone(), &config));
+            let (_, ended) =
+                tokio::sync::watch::channel(Leadership { epoch: LeaderEpoch(1), leader: Some(BrokerId(2)) });
+            control.clone().watch_leadership(ended).await;
+            let channel = ActiveController::new(host, &config, control, "test");
+            let answer = channel.call(&BrokerHeartbeatRequest::default(), sim.now() + Duration::from_secs(5)).await;
+            assert!(matches!(answer, Err(NoAnswer::TimedOut { .. })));
+        });
     }
 }

@@ -168,7 +168,13 @@ impl Control {
         }
     }
 
-    /// Waits until the quorum has a leader other than `former`.
+    /// Returns the leader of the quorum as it was last published. The quorum itself may be ahead. A loop that read it there and
+    /// waited here would never yield, and could take all threads from the task that publishes it.
+    pub(super) fn leader(&self) -> Option<BrokerId> {
+        self.leader.get()
+    }
+
+    /// Waits until [`Control::leader`] returns a leader other than `former`.
     pub(super) async fn until_led_by_another(&self, former: Option<BrokerId>) {
         self.leader.until(|leader| leader.is_some() && leader != former).await;
     }
