@@ -25,7 +25,7 @@ use ottla_wire::ids::{LeaderEpoch, Offset};
 use parking_lot::Mutex;
 use recheck::Stored;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, Weak};
 use tokio::sync::oneshot;
 
@@ -62,8 +62,7 @@ pub(super) struct LedShare {
     pub(super) key: ShareKey,
     pub(super) waiting: Arc<Waiting>,
     pub(super) download: Arc<Download>,
-    /// The leader epoch in which the state was read.
-    pub(super) epoch: LeaderEpoch,
+    epoch: AtomicI32,
     watching: Watching,
     services: Arc<Services>,
     owner: Weak<dyn Owner>,
@@ -139,7 +138,7 @@ impl LedShare {
                 key,
                 waiting,
                 download: Arc::default(),
-                epoch: partition.leader_epoch(),
+                epoch: AtomicI32::new(partition.leader_epoch().0),
                 watching: partition.watch(Arc::new(listener), 0),
                 services: services.clone(),
                 owner,
@@ -153,6 +152,11 @@ impl LedShare {
 
     pub(super) fn partition(&self) -> &Arc<Partition> {
         self.watching.partition()
+    }
+
+    /// Returns the leader epoch in which the state was last read.
+    pub(super) fn epoch(&self) -> LeaderEpoch {
+        LeaderEpoch(self.epoch.load(Ordering::SeqCst))
     }
 
     /// Returns whether this belongs to the current leadership of `partition`.
@@ -263,7 +267,7 @@ impl LedShare {
     /// Fails unless this broker has led the partition without a break since the state was read.
     fn check_leadership(&self) -> Result<(), ShareError> {
         self.partition().leads()?;
-        self.partition().is_committed(Offset(0), self.epoch)?;
+        self.partition().is_committed(Offset(0), self.epoch())?;
         Ok(())
     }
 
@@ -273,8 +277,8 @@ impl LedShare {
             services: &self.services,
             key: &self.key,
             partition: self.partition(),
-            epoch: self.epoch,
-            was_resting: rested_in == Some(self.epoch),
+            epoch: self.epoch(),
+            was_resting: rested_in == Some(self.epoch()),
         };
         let loaded = load.run().await;
         let time = self.services.host.clock.monotonic().since(begin);

@@ -271,7 +271,7 @@ impl Table {
             if self.resting.len() >= RESTING_MAX {
                 self.resting.pop_first();
             }
-            self.resting.insert(share.key.clone(), share.epoch);
+            self.resting.insert(share.key.clone(), share.epoch());
         }
     }
 

@@ -10,6 +10,7 @@ use ottla_share::{AcknowledgeError, Effect, Event, StateUpdate, StoredRange, Tic
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::LeaderEpoch;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 impl LedShare {
     pub(super) fn perform(self: &Arc<Self>, active: &mut Active, effects: Vec<Effect>) {
@@ -20,7 +21,7 @@ impl LedShare {
                 Effect::WakeFetch => self.waiting.announce(),
                 Effect::SetTimer(time) => self.set_timer(active, time),
                 Effect::WriteState(update) => {
-                    let write = state_write(&update, active.stored.state_epoch, self.epoch);
+                    let write = state_write(&update, active.stored.state_epoch, self.epoch());
                     active.write = Some(tasks.spawn_brief("share state write", Box::pin(self.clone().write(write))));
                 }
                 Effect::WriteDeadLetters(letters) => {
@@ -47,11 +48,26 @@ impl LedShare {
 
     async fn write(self: Arc<Self>, write: StateWrite) {
         let start = write.start;
-        match self.services.states.write(&self.key, write).await {
+        // The check comes second, so that the epoch cannot be that of a successor.
+        let epoch = self.partition().leader_epoch();
+        if let Err(error) = self.check_leadership() {
+            return self.end(&error);
+        }
+        match self.write_in(epoch, write).await {
             Ok(()) => self.commit_write(start),
             Err(error) if error::is_final(&error) => self.end(&error.into()),
             Err(error) => self.undo_write(error),
         }
+    }
+
+    /// A reassignment raises the leader epoch under the same leader. The next leader takes records of a later epoch than the
+    /// stored one for replacements of lost ones, and delivers them again. Only a read stores an epoch, so it comes first.
+    async fn write_in(&self, epoch: LeaderEpoch, write: StateWrite) -> Result<(), StateError> {
+        if epoch > self.epoch() {
+            Box::pin(self.services.states.read(&self.key, epoch.0)).await?;
+            self.epoch.store(epoch.0, Ordering::SeqCst);
+        }
+        self.services.states.write(&self.key, StateWrite { leader_epoch: epoch.0, ..write }).await
     }
 
     fn commit_write(self: &Arc<Self>, start: i64) {

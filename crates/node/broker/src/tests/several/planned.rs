@@ -49,8 +49,8 @@ async fn send(sim: &Sim, leader: &Connection, acks: i16, number: u32) -> Option<
     (reply.body().unwrap().responses[0].partition_responses[0].error_code == 0).then_some(timestamp)
 }
 
-async fn reassign(cluster: &Cluster, replicas: &[i32]) {
-    let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(replicas.to_vec()) }];
+pub(super) async fn reassign(cluster: &Cluster, partition_index: i32, replicas: &[i32]) {
+    let partitions = vec![ReassignablePartition { partition_index, replicas: Some(replicas.to_vec()) }];
     let topics = vec![ReassignableTopic { name: "t".into(), partitions }];
     cluster.call(2, 0, &AlterPartitionReassignmentsRequest { topics, ..Default::default() }).await;
 }
@@ -60,10 +60,10 @@ async fn carry_out(cluster: &Cluster, change: Change) {
     match change {
         Change::Stop => cluster.stop_broker(1).await,
         Change::Election => {
-            reassign(cluster, &[2, 1, 3]).await;
+            reassign(cluster, 0, &[2, 1, 3]).await;
             cluster.call(2, 2, &ElectLeadersRequest { topic_partitions: None, ..Default::default() }).await;
         }
-        Change::Removal | Change::Move => reassign(cluster, &[2, 3]).await,
+        Change::Removal | Change::Move => reassign(cluster, 0, &[2, 3]).await,
     }
 }
 

@@ -1,6 +1,7 @@
 //! A share group whose coordinator, share coordinator and partition leader are three brokers.
 
 use super::SECOND;
+use super::planned::reassign;
 use super::separate::Cluster;
 use ottla_client::Connection;
 use ottla_messages::alter_share_group_offsets::{
@@ -12,7 +13,7 @@ use ottla_messages::describe_share_group_offsets::{
 };
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use ottla_messages::share_fetch::{FetchPartition, FetchTopic, ShareFetchRequest};
+use ottla_messages::share_fetch::{AcknowledgementBatch, FetchPartition, FetchTopic, ShareFetchRequest};
 use ottla_messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use ottla_metadata::internal::{OFFSETS, SHARES};
 use ottla_sim::{Crash, Sim};
@@ -83,7 +84,19 @@ async fn produce(cluster: &Cluster) -> Uuid {
 
 /// Returns the number of ranges that a member acquires in `t-1`.
 async fn fetch(cluster: &Cluster, connection: &Connection, topic_id: Uuid, share_session_epoch: i32) -> usize {
-    let partitions = vec![FetchPartition { partition_index: 1, ..Default::default() }];
+    accept_and_fetch(cluster, connection, topic_id, share_session_epoch, &[]).await
+}
+
+async fn accept_and_fetch(
+    cluster: &Cluster,
+    connection: &Connection,
+    topic_id: Uuid,
+    share_session_epoch: i32,
+    accepted: &[i64],
+) -> usize {
+    let accept = |&at| AcknowledgementBatch { first_offset: at, last_offset: at, acknowledge_types: vec![1] };
+    let acknowledgement_batches = accepted.iter().map(accept).collect();
+    let partitions = vec![FetchPartition { partition_index: 1, acknowledgement_batches, ..Default::default() }];
     let request = ShareFetchRequest {
         group_id: Some("g".into()),
         member_id: Some("m".into()),
@@ -181,5 +194,30 @@ fn leader_on_another_broker_drops_its_state_before_new_offsets_are_confirmed() {
         assert_eq!(fetch(&cluster, &connection, topic, 1).await, 0);
         assert_eq!(alter(&cluster, 0).await, [ErrorCode::NONE; 2]);
         assert_eq!(fetch(&cluster, &connection, topic, 2).await, 1);
+    });
+}
+
+#[test]
+fn record_that_is_accepted_after_a_reassignment_stays_accepted_under_the_next_leader() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim).await;
+        // A move that drops a replica raises the leader epoch, also if the leader stays.
+        let move_to = async |replicas: &[i32]| {
+            reassign(&cluster, 1, replicas).await;
+            cluster.sim.sleep(5 * SECOND).await;
+        };
+        move_to(&[3, 2]).await;
+        move_to(&[3, 1]).await;
+        alter(&cluster, 0).await;
+        let topic = produce(&cluster).await;
+        let connection = cluster.connect(3).await;
+        assert_eq!(fetch(&cluster, &connection, topic, 0).await, 1);
+        move_to(&[3, 2]).await;
+        produce(&cluster).await;
+        assert_eq!(accept_and_fetch(&cluster, &connection, topic, 1, &[0]).await, 1);
+        assert_eq!(accept_and_fetch(&cluster, &connection, topic, 2, &[1]).await, 0);
+        move_to(&[2]).await;
+        assert_eq!(fetch(&cluster, &cluster.connect(2).await, topic, 0).await, 0);
+        assert_eq!(offset(&cluster).await.1, 0);
     });
 }
