@@ -91,6 +91,10 @@ impl Attempt {
             if !task.is_broken() {
                 continue;
             }
+            if may_be_deposed(state, task) {
+                task.phase = Phase::Failed("its leader has an earlier epoch than the copy".to_owned());
+                continue;
+            }
             let is_gap = |start: &i64| task.phase == Phase::OutOfRange && *start > task.cursor.end;
             let Some(start) = start_of(&task.place()).filter(|start| is_gap(start) || !task.is_renewed) else {
                 task.phase = Phase::Failed("its log has changed during the copy".to_owned());
@@ -176,12 +180,45 @@ fn task(state: &mut State, name: &str, topic: &Topic, index: usize, now_ms: i64)
     }
 }
 
+/// Returns since when the partition of a task was behind in the last point.
+fn behind_since_ms(state: &State, task: &Task) -> Option<i64> {
+    state.point.as_ref()?.topics.get(&task.topic)?.spans.get(task.partition as usize)?.behind_since_ms
+}
+
+/// A broker that is cut off still leads in its former epoch, and lacks the later records. A whole cluster that starts from
+/// an old copy looks the same, but still does so at the next point.
+fn may_be_deposed(state: &State, task: &Task) -> bool {
+    task.cursor.checked_epoch > Some(task.epoch) && behind_since_ms(state, task).is_none()
+}
+
 /// `pause` is the time since the last point was current.
 fn is_stale(state: &State, task: &Task, topic: &Topic, pause: std::ops::Range<i64>) -> bool {
-    let saved =
-        state.point.as_ref().and_then(|point| point.topics.get(&task.topic)?.spans.get(task.partition as usize));
-    let current_ms = saved.and_then(|span| span.behind_since_ms).unwrap_or(pause.start);
+    let current_ms = behind_since_ms(state, task).unwrap_or(pause.start);
     let current_ms = current_ms.max(task.cursor.base.map_or(0, |base| base.time_ms));
     let kept_ms = setting(topic, "delete.retention.ms").and_then(|text| text.parse::<i64>().ok());
     task.is_compacted && task.cursor.last.is_some() && kept_ms.is_some_and(|kept| pause.end - current_ms > kept)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Attempt, Cursor, Inventory, Phase, State, Task};
+
+    #[test]
+    fn leader_of_an_earlier_epoch_proves_no_loss() {
+        let incidents = |epoch| {
+            let cursor = Cursor { end: 9, checked_epoch: Some(5), ..Cursor::default() };
+            let tasks = vec![Task { epoch, cursor, phase: Phase::Truncated, ..Task::default() }];
+            let mut attempt = Attempt {
+                began_ms: 0,
+                inventory: Inventory::default(),
+                tasks,
+                is_disturbed: false,
+                missed: Vec::new(),
+            };
+            let mut state = State::default();
+            attempt.mend(&mut state, &|_| Some(0));
+            state.incidents.len()
+        };
+        assert_eq!([4, 5, 6].map(incidents), [0, 1, 1]);
+    }
 }

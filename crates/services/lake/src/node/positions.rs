@@ -3,13 +3,14 @@
 use crate::error::TableError;
 use crate::format::progress::Next;
 use crate::table::{Job, Writer};
-use ottla_client::admin::LogOffsets;
+use ottla_client::admin::{Brokers, LogOffsets};
 use ottla_client::{At, Client, Route, TopicPartition};
 use ottla_host::Host;
+use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use ottla_messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -35,8 +36,11 @@ pub(super) async fn locate(
         };
         let place = format!("{}-{partition}", job.topic);
         let table = &job.settings.name;
-        let end =
-            if next.offset > start { Box::pin(epoch_end(client, job, partition, next)).await? } else { next.offset };
+        let end = if next.offset > start {
+            Box::pin(confirmed_end(client, job, partition, next)).await?
+        } else {
+            next.offset
+        };
         let offset = end.min(next.offset).max(start);
         if offset > next.offset {
             tracing::error!(
@@ -75,6 +79,27 @@ pub(super) async fn offsets(client: &Client, job: &Job, at: At) -> Result<BTreeM
         .into_iter()
         .map(|(place, found)| Ok((place.partition, found.map_err(unreadable)?.map_or(0, |found| found.offset))))
         .collect()
+}
+
+/// A broker that is cut off still leads in its former epoch, and lacks the later records. The table would take those twice.
+/// So an end before the table's position counts only after all brokers have named the same leader epoch.
+async fn confirmed_end(client: &Client, job: &Job, partition: i32, next: Next) -> Result<i64, TableError> {
+    let end = epoch_end(client, job, partition, next).await?;
+    if end >= next.offset {
+        return Ok(end);
+    }
+    let topics = Some(vec![MetadataRequestTopic { name: Some(job.topic.as_str().into()), ..Default::default() }]);
+    let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+    let mut epochs = BTreeSet::new();
+    for broker in client.admin().list(Brokers::all()).await.map_err(unreadable)? {
+        let reply = client.call(&Route::Broker(broker.id), &request).await.map_err(unreadable)?;
+        let mut partitions = reply.body().map_err(unreadable)?.topics.into_iter().flat_map(|topic| topic.partitions);
+        epochs.insert(partitions.find(|one| one.partition_index == partition).map(|one| one.leader_epoch));
+    }
+    if epochs.len() > 1 {
+        return Err(unreadable(format!("the brokers disagree on the leader of partition {partition}")));
+    }
+    epoch_end(client, job, partition, next).await
 }
 
 /// Returns the end of the leader epoch of the last record that was read (KIP-320), or else the end of the log.
