@@ -2,6 +2,7 @@
 import json
 
 from .. import expect
+from ..waiting import until
 from .random_records import avro_long
 from .site import LakeSite
 
@@ -16,6 +17,6 @@ def late_schema(source: LakeSite, standby: LakeSite) -> None:
     source.send("late", [frame + avro_long(7)])
     standby.tool("migrate", "--from", source.address, "--topics", "late")
     standby.alter("late", "enable=true")
-    standby.cluster.nodes[0].running().until_logged("for the mirror to copy a schema")
+    until("the table says that it waits", lambda: "has not copied the schema of offset 0" in standby.report("late"))
     expect.equal(standby.register("late-value", "AVRO", SCHEMA), frame)
     expect.equal([row["n"] for row in standby.rows("late")], [7])

@@ -10,6 +10,7 @@ use crate::table::{Caches, Context, Job, Writer};
 use ottla_client::{Client, ConsumeError, Consumer, Start, TopicPartition};
 use ottla_host::{Backoff, CollectTree, Host, Monotonic, panics};
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -72,7 +73,12 @@ impl Owner {
         let mut caches = Caches::default();
         let mut failures = 0;
         loop {
-            let session = panics::contain(Box::pin(self.session(&mut caches, &mut stop, &mut failures))).await;
+            let notices = caches.late_schemas.notices.subscribe();
+            let session = tokio::select! {
+                biased;
+                session = panics::contain(Box::pin(self.session(&mut caches, &mut stop, &mut failures))) => session,
+                never = self.report_waits(notices) => match never {},
+            };
             let error = match session {
                 Ok(Ok(())) => return,
                 Ok(Err(error)) => error,
@@ -95,6 +101,14 @@ impl Owner {
                 return;
             }
         }
+    }
+
+    /// Shows the waits within a session in the status. The next commit clears it.
+    async fn report_waits(&self, mut notices: watch::Receiver<String>) -> Infallible {
+        while notices.changed().await.is_ok() {
+            self.report_failure(&TableError::Unavailable(notices.borrow_and_update().clone()), 0);
+        }
+        std::future::pending().await
     }
 
     /// A wait is logged once, after some attempts, because short ones are usual while brokers start and stop.

@@ -43,10 +43,13 @@ impl Decoder {
         host: &Host,
         topic: &str,
         registry: Option<&BTreeMap<String, String>>,
-        late: Option<LateSchemas>,
+        late: Option<&LateSchemas>,
     ) -> Result<Decoder, TableError> {
         let frames = |part| {
-            registry.map(|settings| Frames::new(host, settings, part, late)).transpose().map_err(TableError::Refused)
+            registry
+                .map(|settings| Frames::new(host, settings, part, late.cloned()))
+                .transpose()
+                .map_err(TableError::Refused)
         };
         let settings =
             [("converter.type", "value"), ("replace.null.with.default", "false"), ("schemas.cache.size", "16")];

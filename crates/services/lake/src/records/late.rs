@@ -2,15 +2,18 @@
 
 use ottla_host::WallClock;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// A mirror copies the schemas every 30 s, and a fault of the source can hold that up for minutes.
 const PATIENCE_MS: i64 = 600_000;
 
 /// A schema is older than its records. So one wait serves all records that were written before it began, and a topic with
 /// many wrong ids stays at most one wait behind.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct LateSchemas {
-    last_wait: Option<WallClock>,
+    pub(super) last_wait: Option<WallClock>,
+    /// Describes a wait while it lasts. Clones share it.
+    pub(crate) notices: watch::Sender<String>,
 }
 
 impl LateSchemas {

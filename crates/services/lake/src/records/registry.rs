@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
+/// A mirror usually copies a new schema within this time, so a shorter wait is not reported.
+const USUAL_WAIT: Duration = Duration::from_secs(5);
 /// The most ids whose format is remembered.
 const IDS_MAX: usize = 10_000;
 /// The formats in the order of their converters.
@@ -99,7 +101,7 @@ impl Frames {
     pub(super) async fn decode(&mut self, topic: &str, record: &Input<'_>, bytes: &[u8]) -> Result<Data, Refusal> {
         let (id, _) = self.split(record, bytes)?;
         if !self.ids.contains_key(&id) {
-            Box::pin(self.await_schema(topic, record, id)).await?;
+            Box::pin(self.await_schema(record, id)).await?;
         }
         let converter = &mut self.converters[self.ids[&id].clone().map_err(Refusal::Bad)?.converter];
         loop {
@@ -117,21 +119,26 @@ impl Frames {
     }
 
     /// Looks an id up, and repeats that while a mirror may still bring its schema.
-    async fn await_schema(&mut self, topic: &str, record: &Input<'_>, id: SchemaId) -> Result<(), Refusal> {
+    async fn await_schema(&mut self, record: &Input<'_>, id: SchemaId) -> Result<(), Refusal> {
         self.learn(id).await?;
         let Some(late) = self.late.as_mut().filter(|_| self.ids[&id].is_err()) else { return Ok(()) };
         let patience = late.patience(self.host.clock.wall(), record.timestamp);
-        if !patience.is_zero() {
-            tracing::info!(topic, ?id, "the table waits up to {patience:.0?} for the mirror to copy a schema");
-        }
-        let deadline = self.host.clock.monotonic() + patience;
-        while self.ids[&id].is_err() && self.host.clock.monotonic() < deadline {
+        let notices = late.notices.clone();
+        let begun = self.host.clock.monotonic();
+        while self.ids[&id].is_err() && self.host.clock.monotonic() < begun + patience {
+            if self.host.clock.monotonic() >= begun + USUAL_WAIT {
+                notices.send_replace(format!(
+                    "the mirror has not copied the schema of offset {} in partition {}, for which the table waits up to \
+                     {patience:.0?}; if the records have no schemas, set ottla.lake.format",
+                    record.offset, record.partition
+                ));
+            }
             self.host.sleep(LOOK_AGAIN).await;
             self.learn(id).await?;
         }
         // The next schema gets a wait of its own, also if its records have old timestamps.
-        if self.ids[&id].is_ok() {
-            self.late = Some(LateSchemas::default());
+        if let Some(late) = self.late.as_mut().filter(|_| self.ids[&id].is_ok()) {
+            late.last_wait = None;
         }
         Ok(())
     }

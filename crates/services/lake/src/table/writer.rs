@@ -44,6 +44,7 @@ pub(crate) struct Caches {
     deletes: Deletes,
     garbage: Garbage,
     garbage_of_errors: Garbage,
+    pub(crate) late_schemas: LateSchemas,
 }
 
 pub(crate) struct Writer<'a> {
@@ -85,6 +86,8 @@ impl<'a> Writer<'a> {
                 table.name
             );
         }
+        let late = job.is_copy.then_some(&caches.late_schemas);
+        let decoder = Decoder::new(&context.host, &job.topic, context.registry.as_ref(), late)?;
         let mut writer = Writer {
             job,
             caches,
@@ -92,12 +95,7 @@ impl<'a> Writer<'a> {
             rows: Staging::new(table, &job.topic_id, &job.settings.shaping),
             key_schemas: Vec::new(),
             errors: None,
-            decoder: Decoder::new(
-                &context.host,
-                &job.topic,
-                context.registry.as_ref(),
-                job.is_copy.then(LateSchemas::default),
-            )?,
+            decoder,
             choice,
             upserts: Upserts::default(),
             declared: Vec::new(),
