@@ -7,6 +7,7 @@ use crate::consume::{Batch, ConsumeError, Consumer, Start, StartError};
 use crate::partition::TopicPartition;
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{BoxFuture, CollectTree};
+use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -148,9 +149,23 @@ impl Consumer {
     }
 }
 
+/// The topic is often new, and the broker that is asked for its leaders may not have learnt of it yet.
 async fn ends(client: &Client, wanted: LogOffsets) -> Result<Vec<(TopicPartition, i64)>, RequestError> {
-    let found = client.admin().describe(wanted).await?;
-    found.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect()
+    let cluster = client.cluster();
+    let deadline = cluster.answer_until(cluster.deadline());
+    let mut failures = 0;
+    loop {
+        let found = client.admin().describe(wanted.clone()).await?;
+        let ends: Result<_, RequestError> =
+            found.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect();
+        match ends {
+            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                failures += 1;
+                cluster.wait_to_retry(failures, deadline, error).await?;
+            }
+            ends => return ends,
+        }
+    }
 }
 
 /// Applies records until the topic cannot be read. Progress is published after the state has changed.

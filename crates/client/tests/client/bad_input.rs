@@ -1,7 +1,7 @@
 //! Bad input ends in an error within its timeout, which says what to do.
 
 use ottla_client::admin::{Configs, LogOffsets};
-use ottla_client::{At, Client, ConsumeError, NewRecord, SendError, Start, Topic, TopicPartition};
+use ottla_client::{At, Client, ConsumeError, NewRecord, SendError, Start, TableError, Topic, TopicPartition};
 use ottla_testing::{ApiKey, Broker, ErrorCode, Node};
 use ottla_wire::batch::{self, Batches};
 use std::os::unix::fs::FileExt;
@@ -180,4 +180,17 @@ async fn admin_request_leaves_a_silent_connection_for_a_new_one() {
     let fault = broker.stall(ApiKey::DescribeConfigs);
     within(admin.describe(Configs::all_brokers())).await.unwrap();
     assert_eq!(fault.met(), 1);
+}
+
+#[tokio::test]
+async fn read_to_the_end_waits_for_a_broker_that_has_not_learnt_of_the_topic() {
+    let broker = Broker::with(&[("auto.create.topics.enable", "false")]).await;
+    let client = Client::connect(broker.address()).await.unwrap();
+    let admin = client.admin();
+    let mut reader = client.reader().start().await.unwrap();
+    reader.assign(&[TopicPartition::new("new", 0)].into(), Start::Offset(0));
+    let reading = reader.read_to_end(|_| Ok::<(), TableError>(()));
+    let (read, created) = tokio::join!(biased; reading, admin.create(Topic::named("new").partitions(1)));
+    created.unwrap();
+    read.unwrap();
 }
