@@ -82,6 +82,11 @@ impl Source {
         self.found.get(&TierPartition { topic: topic.name.clone(), topic_id: topic.id, index })
     }
 
+    /// Returns whether the metadata has this partition of `__consumer_offsets`. Another broker may have saved offsets first.
+    pub(super) fn has_place_for_offsets(&self, index: i32) -> bool {
+        self.image.partition(OFFSETS.name, PartitionIndex(index)).is_some()
+    }
+
     /// Returns the number of partitions of a topic. Segments may prove more than were saved.
     pub(super) fn partitions(&self, topic: &Topic) -> i32 {
         let key = |index| TierPartition { topic: topic.name.clone(), topic_id: topic.id, index: PartitionIndex(index) };
@@ -120,8 +125,7 @@ pub(super) fn plan(source: &Source, target: &Target) -> Plan {
     let next_producer_id = used.saturating_add(PRODUCER_ID_GAP);
     records.push(MetadataRecord::ProducerIds(ProducerIdsRecord { broker_id: -1, broker_epoch: -1, next_producer_id }));
     let limited = |offsets: &Vec<_>| offsets.iter().filter_map(|offset| limited(source, offset)).collect();
-    let has_place = |index: i32| image.partition(OFFSETS.name, PartitionIndex(index)).is_some();
-    let offsets = source.offsets.iter().filter(|(index, _)| has_place(**index));
+    let offsets = source.offsets.iter().filter(|(index, _)| source.has_place_for_offsets(**index));
     Plan {
         time: target.time,
         former: None,

@@ -62,15 +62,26 @@ fn partitions(source: &Source, topic: &Topic) -> Vec<String> {
 fn groups(source: &Source) -> Vec<String> {
     let mut restored = BTreeSet::new();
     let mut lowered = BTreeSet::new();
-    for saved in source.offsets.values().flatten() {
-        let Some(offset) = limited(source, saved) else { continue };
-        restored.insert(&*saved.group);
-        lowered.extend((offset.offset < saved.offset).then_some(&*saved.group));
+    let mut lost = BTreeSet::new();
+    for (index, offsets) in &source.offsets {
+        if !source.has_place_for_offsets(*index) {
+            lost.extend(offsets.iter().map(|saved| &*saved.group));
+            continue;
+        }
+        for saved in offsets {
+            let Some(offset) = limited(source, saved) else { continue };
+            restored.insert(&*saved.group);
+            lowered.extend((offset.offset < saved.offset).then_some(&*saved.group));
+        }
     }
     let mut lines = vec![format!("Groups with offsets: {}.", restored.len())];
     if !lowered.is_empty() {
         let names: Vec<_> = lowered.into_iter().collect();
         lines.push(format!("These groups had read lost records, and continue at the end: {}.", names.join(", ")));
+    }
+    if !lost.is_empty() {
+        let names = Vec::from_iter(lost).join(", ");
+        lines.push(format!("Lost: the offsets of these groups, which are newer than the saved metadata: {names}."));
     }
     lines
 }

@@ -2,6 +2,7 @@ mod claims;
 
 use super::found::{Found, last_history, manifests, segment};
 use super::plan::{Plan, Source, Target, assume, plan};
+use super::report::report;
 use super::saved::{GroupOffset, Retention, SavedMetadata};
 use crate::plan::TierRules;
 use crate::segment::{RemoteSegment, TierPartition};
@@ -161,6 +162,16 @@ fn offsets_are_limited_to_the_restored_records() {
         .offsets
         .insert(0, vec![at(id, 42, 105), at(id, 42, 200), at(id, 0, 9), at(id, 43, 1), at(Uuid([2; 16]), 0, 1)]);
     assert_eq!(planned(&source, &[1]).offsets[&0], [at(id, 42, 105), at(id, 42, 110), at(id, 0, 0)]);
+}
+
+#[test]
+fn offsets_that_are_newer_than_the_metadata_are_named_as_lost() {
+    let mut source = source(Vec::new());
+    let topic_id = partition().topic_id.to_string();
+    let saved = GroupOffset { group: "g".into(), topic: "topic1".into(), topic_id, partition: 42, offset: 105 };
+    source.offsets.insert(0, vec![saved]);
+    let text = report(&source).join("\n");
+    assert!(text.contains("Groups with offsets: 0.\nLost: the offsets of these groups"), "{text}");
 }
 
 #[test]
