@@ -51,7 +51,7 @@ macro_rules! kinds {
 kinds! {
     HiddenTopics, "hidden-topics", Obstacle, "Topics may be left behind, because this list is incomplete", "Allow the login Describe on the topics, or narrow topics.include or topics.exclude.";
     HiddenGroups, "hidden-groups", Obstacle, "Groups may lose their offsets, because this list is incomplete", "Allow the login Describe on all groups, or name yours in groups.include.";
-    Unread, "unread", Obstacle, "This cannot be read, so it may differ", "The login needs Describe and DescribeConfigs on each topic and group that is not excluded.";
+    Unread, "unread", Obstacle, "This cannot be read, so it may differ", "All brokers have to respond, and the login needs Describe and DescribeConfigs on each topic and group that is not excluded.";
     UnreadAccess, "unread-access", Obstacle, "These rules cannot be read", "Allow the login Describe and DescribeConfigs on the cluster, or set acls.exclude=.* and quotas.exclude=.* in the mirror's settings.";
     UnreadSchemas, "unread-schemas", Obstacle, "A registry cannot be read", "Check that every broker here reaches it, and the mirror's login for it.";
     MissingTopic, "missing-topic", Obstacle, "Topics of the source do not exist here", "Copy them, or add them to topics.exclude.";

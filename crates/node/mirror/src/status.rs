@@ -227,9 +227,13 @@ impl Trouble {
         Obstacle { topic: None, trouble: self }
     }
 
-    /// Returns a trouble of two sentences.
+    /// Returns a trouble of two sentences. The cause may end with an error that is a question.
     pub fn new(cause: impl Into<String>, remedy: impl Into<String>) -> Trouble {
-        Trouble { cause: cause.into(), remedy: remedy.into() }
+        let mut cause = cause.into();
+        if cause.ends_with("?.") {
+            cause.pop();
+        }
+        Trouble { cause, remedy: remedy.into() }
     }
 }
 

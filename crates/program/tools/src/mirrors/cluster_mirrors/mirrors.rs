@@ -55,7 +55,8 @@ pub(super) fn delete(target: &mut Target, name: &str) -> Result<(), Failure> {
         return Err(Failure::new(format!("mirror {name} still has {}: use --stop first", words::topics(left))));
     }
     match stopping::release_registry(target, name) {
-        Ok(sentence) => sentence.into_iter().for_each(output::line),
+        Ok(Some(sentence)) => output::line(format_args!("{sentence} {}", stopping::SCHEMAS_MAY_BE_MISSING)),
+        Ok(None) => {}
         Err(_) => output::note("WARN The schema registry stays in the mode IMPORT. Set READWRITE with PUT /mode."),
     }
     remove(target, name)?;

@@ -24,12 +24,14 @@ pub(super) fn run(target: &mut Target, name: &str, selected: &Patterns) -> Resul
         return ended(&view);
     }
     let mut cuts = BTreeMap::new();
+    let mut removals = Vec::new();
     for (place, partition) in view.partitions() {
         let Some((report, cut)) = partition.report().and_then(|it| Some((it, it.diverges_at?))) else { continue };
-        output::line(format_args!("Removing offsets {cut} to {} of {place}.", cut.max(report.high_watermark - 1)));
+        removals.push(format!("Removing offsets {cut} to {} of {place}.", cut.max(report.high_watermark - 1)));
         cuts.insert(place, cut);
     }
     lower_offsets(&target.admin, &cuts)?;
+    removals.iter().for_each(output::line);
     target.set_for_topics(&failed, RECOVER, "true")?;
     let has_begun = |now: &MirrorView, old: &TopicView| {
         now.topics.iter().all(|new| new.name != old.name || new.settings.recover_epoch != old.settings.recover_epoch)

@@ -105,9 +105,7 @@ pub(super) fn stop(target: &mut Target, name: &str, selected: &Patterns) -> Resu
     let released = before.holds_registry(name).then(|| stopping::RELEASED.to_owned());
     stopping::release_registry(target, name)?.or(released).into_iter().for_each(output::line);
     if before.holds_registry(name) {
-        output::line(
-            "The schemas that the source got in the last 30 s of the copy may be missing, and their ids stay unused here.",
-        );
+        output::line(stopping::SCHEMAS_MAY_BE_MISSING);
     }
     Ok(())
 }
