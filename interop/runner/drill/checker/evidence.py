@@ -64,7 +64,7 @@ def gather(company: Company, watch: Watch) -> Evidence:
         journal.note(f"{gauge.unit} of {gauge.owner}: {[round(sample) for sample in samples[::1 + len(samples) // 20]]}")
     return Evidence(
         orders=company.shop.orders(), customers={row[0]: row[1] for row in company.shop.sql("SELECT id, invoices FROM customers")},
-        regions={region.name: _holdings(region, readers, company.orders_table) for region in (company.east, company.west)},
+        regions={region.name: _holdings(region, readers, company.orders_tables[-1]) for region in (company.east, company.west)},
         sink=[Entry(*row) for row in company.shop.sql("SELECT id, amount FROM shipped")],
         done=company.applications.orders("done"), confirmed=company.applications.orders("confirmed"),
         backup_errors=verified.stdout if verified.returncode else "", losses=company.losses, queue_copies=company.queue_copies,

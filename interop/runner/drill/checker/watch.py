@@ -15,6 +15,8 @@ from ..company.settings import PARTITIONS, SEGMENT_S
 EVERY_S = 4
 # A segment in the tier has a log, its indexes and a manifest.
 OBJECTS_OF_SEGMENT = 3
+# No setting shortens the retention of this folder of the tier. The backup proves the same writer.
+KEPT_FOR_A_DAY = "ottla-platform"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -51,7 +53,9 @@ class Watch:
         journal.note("\n    ".join([f"the sink is at {look.shipped}, and health has {len(look.findings)} findings", *look.findings]))
 
     def _measure(self) -> None:
-        """Each process has gauges of its own, so that a restart hides no leak."""
+        """Each process has gauges of its own, so that a restart hides no leak. What a fault holds counts only after its end."""
+        if any(outage.end > time.time() for outage in self.company.outages):
+            return
         for machine in self.company.machines:
             for name, process in list(machine.programs.items()):
                 owner = f"the {name} of {machine}, process {process.pid}"
@@ -66,5 +70,7 @@ class Watch:
             self.samples[Gauge("objects", f"the {writer}")].append(self._objects(writer))
 
     def _objects(self, prefix: str) -> int:
-        """Counts in MinIO's directory, which also works while MinIO is down."""
-        return sum("xl.meta" in files for _, _, files in os.walk(self.company.store.folder / "data" / BUCKET / prefix))
+        """Counts in MinIO's directory, which also works while MinIO is down. The tables of deleted topics are meant to stay."""
+        kept = {KEPT_FOR_A_DAY, *self.company.orders_tables[:-1]}
+        folders = os.walk(self.company.store.folder / "data" / BUCKET / prefix)
+        return sum("xl.meta" in files and kept.isdisjoint(folder.split("/")) for folder, _, files in folders)

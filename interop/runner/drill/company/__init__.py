@@ -48,7 +48,8 @@ class Company:
         self.west = Region(folder / "west", machines[4:], settings.of_region("west", self.store) | settings.AUDIT)
         self.active = self.east
         self.applications = Applications(folder)
-        self.orders_table = "shop_public_orders"
+        # The last one is written.
+        self.orders_tables = ["shop_public_orders"]
         self.outages: list[Span] = []
         # The product has named the orders of these times as possibly lost or repeated.
         self.losses: list[Span] = []

@@ -42,8 +42,9 @@ def deleted_topic(scene: Scene) -> None:
 
 def _renew_copies(company: Company) -> None:
     """A restored topic counts as a new one, so it needs a new table and a new copy on the standby."""
-    company.orders_table = f"orders_{len(company.losses)}"
-    company.east.insist("configs", "--alter", "--topic", ORDERS, "--add-config", f"ottla.lake.enable=true,ottla.lake.table=kafka.{company.orders_table}")
+    table = f"orders_{len(company.losses)}"
+    company.orders_tables.append(table)
+    company.east.insist("configs", "--alter", "--topic", ORDERS, "--add-config", f"ottla.lake.enable=true,ottla.lake.table=kafka.{table}")
     company.west.insist("topics", "--delete", "--topic", ORDERS)
 
 
