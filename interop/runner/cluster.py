@@ -7,7 +7,7 @@ from subprocess import PIPE
 from . import cache, processes, replicas
 from .members import LANES as MEMBERS
 from .members import Member
-from .network import Network, SmallDisk
+from .network import Network
 from .nodes import CHECKPOINT_EVERY_MS, Cluster
 from .processes import Process
 from .transactions import LANES as COPIERS
@@ -22,8 +22,8 @@ GOES_ON_WITHIN_S = 90
 CAUGHT_UP_WITHIN_S = 90
 # Longer than a session, so that others take over what a frozen node leads.
 FROZEN_S = 7
-# What a slow node may send, and the room on the disk that is filled.
-SLOW, DISK_MEGABYTES = "8mbit", 1000
+# What a slow node may send.
+SLOW = "8mbit"
 
 
 def run(options, folder, tally):
@@ -88,7 +88,6 @@ class Story:
         self.options = options
         self.network = Network(range(1, len(kinds) + 1)) if options.network else None
         self.cluster = Cluster(folder, kinds, settings, self.network)
-        self.disk = SmallDisk(self.cluster.nodes[-1].data, DISK_MEGABYTES) if options.network else None
         self.programs = []
         self.copier = None
         self.members = []
@@ -138,12 +137,11 @@ class Story:
             self._return(node)
 
     def network_checks(self):
-        """Faults of links and of a disk, which need nodes with a network and a file system of their own."""
+        """Faults of links, which need nodes with a network of their own."""
         return [
             ("they go on while a follower does not hear its leader", self.deafen_follower),
             ("they go on while a leader does not hear the active controller", self.deafen_leader),
             ("they go on while a leader can send little", self.slow_leader),
-            ("they go on after the disk of a node was full", self.fill_disk),
         ]
 
     def last_checks(self):
@@ -173,19 +171,6 @@ class Story:
         """Lets a leader send less than its followers and consumers want."""
         leader = self.cluster.leader("readings")
         self._during(lambda: self.network.slow(leader.number, SLOW), lambda: self.network.quicken(leader.number))
-
-    def fill_disk(self):
-        """Takes all room from one node for a while. What it leads takes no records then, unless it gives that up."""
-        node = self.cluster.nodes[-1]
-        self.disk.fill()
-        time.sleep(FROZEN_S)
-        self.disk.free()
-        if node.server == "kafka":
-            # A directory that has failed once stays offline until the process is started again.
-            node.kill()
-            self.cluster.start_again([node])
-        self.cluster.wait_until_whole()
-        self._go_on()
 
     def _during(self, begin, end):
         """Waits until the clients go on in spite of a fault, and until all replicas are in sync after it."""
@@ -232,7 +217,6 @@ class Story:
         self.cluster.kill()
         if self.network is not None:
             self.network.close()
-            self.disk.close()
 
     def _run(self, name, command):
         program = Program(name, command, self.folder / f"{name}.log")

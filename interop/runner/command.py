@@ -295,7 +295,7 @@ def _parse(arguments):
     parser.add_argument("--without-transactions", action="store_true", help="in the lane cluster, leave out the transactional copier")
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
-                        help="in the lane cluster, also cut links, slow them down and fill a disk; needs root")
+                        help="in the lane cluster, also cut links and slow them down; needs root")
     parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, java-plugins, kerberos, databases, sinks, mqtt and mongodb, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed; of drill, events such as kill+store-down,switch")

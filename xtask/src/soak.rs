@@ -93,10 +93,7 @@ const SUITES: &[(&str, &str)] = &[
     ("The lake: 10,000 commits", "cargo test --release -p ottla-lake --lib ten_thousand -- --ignored"),
     ("Figures of the lake", "interop/run lake-figures"),
     ("Apache Kafka's tests of tiered storage", "interop/run tier-apache"),
-    (
-        "Mirrors: 100 kills from each source, and ten failbacks",
-        "interop/run mirrors --only secured,oldest,ottla,failback --rounds 100",
-    ),
+    ("Mirrors: 100 kills from each source", "interop/run mirrors --only secured,oldest,ottla --rounds 100"),
     (
         "Mirrors: random changes on both sides",
         "cargo test --release -F ottla-host/planted -p ottla-sim --test worlds many_seeds_leave -- --ignored",

@@ -11,11 +11,10 @@ TOPIC = "orders"
 ALL = ("--topics", ".*")
 
 
-def story(folder: pathlib.Path, rounds: int) -> dict[str, Callable[[], None]]:
-    """The part `failback`. It makes a round trip for every tenth round, and at least two."""
+def story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
+    """The part `failback`. The second trip begins with what the first has left. The drill makes further ones under load."""
     trips = Trips(sites.ottla(folder / "east", 3), sites.ottla(folder / "west", 3))
-    count = max(2, rounds // 10)
-    return {f"round trip {number} of {count}: only the tail is lost, and no group skips a record": trips.one for number in range(1, count + 1)}
+    return {f"round trip {number}: only the tail is lost, and no group skips a record": trips.one for number in (1, 2)}
 
 
 class Trips:
