@@ -123,6 +123,7 @@ fn heartbeat(call: &Call<'_, Request<'_>>) -> Result<Heartbeat, Fault> {
         progress: Progress {
             offsets: request.task_offsets.as_deref().map(offsets).transpose()?,
             ends: request.task_end_offsets.as_deref().map(offsets).transpose()?,
+            ..Progress::default()
         },
         shuts_down: request.shutdown_application,
         knows_missing_tags: call.version.can(streams_group_heartbeat::MISSING_TAGS),

@@ -1,5 +1,6 @@
 //! Tasks, the roles in which a member runs them, and how far a member has restored their state.
 
+use ottla_host::Monotonic;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -108,6 +109,8 @@ pub struct Progress {
     pub offsets: Option<Arc<TaskOffsets>>,
     /// Where the changelogs end.
     pub ends: Option<Arc<TaskOffsets>>,
+    /// When each of its warm-ups has begun or last advanced. A heartbeat has none.
+    pub advanced: BTreeMap<TaskId, Monotonic>,
 }
 
 impl Progress {
@@ -116,9 +119,19 @@ impl Progress {
         self.offsets.as_ref()?.get(task).copied()
     }
 
-    /// Returns how many records the member still has to restore. Java reports an unknown sum as the largest number.
-    pub(super) fn lag(&self, task: &TaskId) -> Option<i64> {
-        let (offset, end) = (self.offset(task).unwrap_or(0), *self.ends.as_ref()?.get(task)?);
-        (offset != i64::MAX && end != i64::MAX).then(|| end.saturating_sub(offset))
+    /// Returns how many records the member still has to restore. Java reports an unknown sum as the largest number. It does
+    /// not know the end until it has restored a record of each changelog, so the offset of the task's owner stands in.
+    pub(super) fn lag(&self, task: &TaskId, owner: Option<&Progress>) -> Option<i64> {
+        let offset = self.offset(task).unwrap_or(0);
+        let end = match *self.ends.as_ref()?.get(task)? {
+            i64::MAX => owner?.offset(task).filter(|end| (0..i64::MAX).contains(end))?,
+            end => end,
+        };
+        (offset != i64::MAX).then(|| end.saturating_sub(offset))
+    }
+
+    /// Returns whether the member has reported where the changelogs of a task end.
+    pub(super) fn knows_end(&self, task: &TaskId) -> bool {
+        self.ends.as_ref().and_then(|ends| ends.get(task)).is_some_and(|end| *end != i64::MAX)
     }
 }

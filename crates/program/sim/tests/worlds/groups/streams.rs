@@ -152,7 +152,11 @@ impl Thread {
             topology: joins.then(topology),
             owned: (joins || self.reported.as_ref() != Some(&self.wanted)).then(|| self.wanted.clone()),
             process: joins.then(|| self.member.number.max(1).to_string().into()),
-            progress: Progress { offsets: Some(Arc::new(self.restored.clone())), ends: Some(Arc::new(ends)) },
+            progress: Progress {
+                offsets: Some(Arc::new(self.restored.clone())),
+                ends: Some(Arc::new(ends)),
+                ..Progress::default()
+            },
             ..Heartbeat::default()
         };
         self.reported = Some(self.wanted.clone());

@@ -8,10 +8,11 @@ use crate::group::streams::layout::Layout;
 use crate::group::streams::request::{Beat, Heartbeat, Status, StatusCode, Timer, VolatileChange};
 use crate::group::streams::settings::Settings;
 use crate::group::streams::state::{JOIN_EPOCH, Member, StreamsGroup};
-use crate::group::streams::tasks::{Progress, Tasks};
+use crate::group::streams::tasks::{Progress, Role, Tasks};
 use crate::group::streams::topology::Topology;
 use crate::group::streams::warmups;
 use crate::group::{ChangeList, DecisionContext, Fault};
+use ottla_host::Monotonic;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,7 +56,7 @@ pub(super) fn decide(
     }
     let (topology, layout) = fit_topology(context, group, beat, out)?;
     beat.owned.iter().try_for_each(|owned| layout.check_tasks(owned))?;
-    let progress = note_progress(group, beat, out);
+    let progress = note_progress(group, beat, &member, context.now.monotonic, out);
     let turn =
         Turn { context, group, beat, settings: Settings::of(context), before, member, progress, topology, layout };
     let goal = turn.goal(out);
@@ -94,13 +95,24 @@ fn fit_topology<'a>(
 }
 
 /// Returns the member's progress with what it reports now.
-fn note_progress(group: &StreamsGroup, beat: &Heartbeat, out: &mut ChangeList<StreamsGroup>) -> Progress {
+fn note_progress(
+    group: &StreamsGroup,
+    beat: &Heartbeat,
+    member: &Member,
+    now: Monotonic,
+    out: &mut ChangeList<StreamsGroup>,
+) -> Progress {
     let known = group.volatile.progress.get(&beat.member).filter(|_| beat.epoch != JOIN_EPOCH);
-    let progress = Progress {
+    let mut progress = Progress {
         offsets: beat.progress.offsets.clone().or_else(|| known?.offsets.clone()),
         ends: beat.progress.ends.clone().or_else(|| known?.ends.clone()),
+        ..Progress::default()
     };
-    if known.is_none() || beat.progress != Progress::default() {
+    for task in member.assigned.of(Role::Warmup) {
+        let unchanged = known.filter(|known| known.offset(task) == progress.offset(task));
+        progress.advanced.insert(task.clone(), *unchanged.and_then(|known| known.advanced.get(task)).unwrap_or(&now));
+    }
+    if known != Some(&progress) {
         out.note(VolatileChange::Progress(Arc::clone(&beat.member), progress.clone()));
     }
     progress
@@ -189,8 +201,10 @@ impl Turn<'_> {
     /// Returns the tasks that the member should have now.
     fn step(&self, participants: &[Participant<'_>]) -> Tasks {
         let own = participants.iter().find(|one| one.member.id == self.member.id).and_then(|one| one.target);
-        own.map(|own| warmups::step((&self.member, own), participants, &self.layout, &self.settings))
-            .unwrap_or_default()
+        own.map(|own| {
+            warmups::step((&self.member, own), participants, &self.layout, &self.settings, self.context.now.monotonic)
+        })
+        .unwrap_or_default()
     }
 
     fn reconcile(&self, goal: &Goal, out: &mut ChangeList<StreamsGroup>) -> Result<Option<Member>, Fault> {

@@ -45,7 +45,7 @@ fn heartbeat(words: &Words<'_>) -> Result<Heartbeat, Fault> {
         process: text_in(words, "process").or_else(|| joins.then(|| member.to_lowercase().into())),
         endpoint: words.number("port").map(|port| Endpoint { host: "host".into(), port }),
         tags: list_in(words, "tags").map(|tags| tags.iter().filter_map(tag).collect()),
-        progress: Progress { offsets: offsets("offsets"), ends: offsets("ends") },
+        progress: Progress { offsets: offsets("offsets"), ends: offsets("ends"), ..Progress::default() },
         shuts_down: words.has("shutdown"),
         knows_missing_tags: !words.has("old"),
         member,
