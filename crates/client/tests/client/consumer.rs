@@ -97,6 +97,24 @@ async fn offset_of_a_topic_that_the_client_has_no_id_of_is_committed() {
 }
 
 #[tokio::test]
+async fn leader_with_an_earlier_epoch_than_the_commit_is_asked_many_times_before_a_reset() {
+    let (broker, _) = broker(1).await;
+    let config = Client::config().bootstrap(broker.address()).set("retry.backoff.ms", 1).set("retry.backoff.max.ms", 1);
+    let client = config.connect().await.unwrap();
+    write(&client, "numbers", 0, 0..3).await;
+    let mut consumer = start(&client, &[("enable.auto.commit", "false")]).await;
+    assert_eq!(read(&mut consumer, 3).await, [0, 1, 2]);
+    let place = TopicPartition::new("numbers", 0);
+    let later = Committed { offset: 2, leader_epoch: Some(99), ..Committed::default() };
+    within(consumer.commit_offsets(&BTreeMap::from([(place.clone(), later)]))).await.unwrap();
+    let questions = broker.delay(ApiKey::OffsetForLeaderEpoch, Duration::ZERO);
+    questions.always();
+    consumer.seek(&place, Start::Committed);
+    assert_eq!(read(&mut consumer, 1).await, [0]);
+    assert!(questions.met() > 20, "{}", questions.met());
+}
+
+#[tokio::test]
 async fn events_bring_changes_and_records_that_finish_in_any_order() {
     let (_broker, client) = broker(1).await;
     write(&client, "numbers", 0, 0..4).await;

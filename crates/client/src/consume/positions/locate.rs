@@ -25,6 +25,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
+/// A leader with an earlier epoch than a position may be cut off from its successor, and a reset would repeat or skip records.
+/// It is believed after so many attempts with fresh metadata, because a cluster from an old copy looks the same.
+const DEPOSED_ATTEMPTS: u32 = 30;
+
 /// Timestamps by which ListOffsets means the ends of a log.
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
@@ -291,8 +295,17 @@ async fn ask_epochs(shared: Arc<Shared>, leader: BrokerId, asked: Asked<Position
         Err(error) => has_failed(&shared, error),
     }
     for (place, version, at) in &asked {
+        let may_be_deposed = epoch_of(place) >= 0 && at.leader_epoch > Some(epoch_of(place));
+        let failures = shared.state.lock().positions.failures(place);
         match found.get(place) {
+            Some((ErrorCode::NONE, None)) if may_be_deposed && failures < DEPOSED_ATTEMPTS => {
+                shared.cluster.refresh();
+                shared.back_off(place, *version);
+            }
             Some((ErrorCode::NONE, end)) => {
+                if end.is_none() {
+                    tracing::warn!(%place, %at, "the leader does not know the epoch of the position, so auto.offset.reset decides");
+                }
                 settle(&shared, place, *version);
                 let checked = shared.state.lock().positions.checked(place, *version, epoch_of(place), *end);
                 match checked {

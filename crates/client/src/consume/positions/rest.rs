@@ -31,6 +31,11 @@ impl Positions {
         }
     }
 
+    /// Returns how many requests for a partition have failed in a row.
+    pub(in crate::consume) fn failures(&self, place: &TopicPartition) -> u32 {
+        self.partitions.get(place).map_or(0, |reading| reading.failures)
+    }
+
     /// Ends the pauses of partitions that have a new leader, so that a long election does not delay the first fetch after it.
     pub(in crate::consume) fn follow_leaders(&mut self, leader_epoch: impl Fn(&TopicPartition) -> Option<i32>) {
         for (place, reading) in &mut self.partitions {
