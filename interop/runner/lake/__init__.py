@@ -31,6 +31,7 @@ def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
     with running(folder / "open") as site, running(folder / "token", settings={"ottla.lake.token": "secret"}) as guarded:
         return all([_tell(site, options, tally), tally.check(f"lake: {stories.token.__doc__}", lambda: stories.token(guarded)),
                     tally.check(f"lake: {standby.late_schema.__doc__}", lambda: standby.late_schema(site, guarded)),
+                    tally.check(f"lake: {standby.failback.__doc__}", lambda: standby.failback(site, guarded)),
                     tally.check("lake: random records are rebuilt from their rows", lambda: random_records.check(site, 0))])
 
 

@@ -1,7 +1,7 @@
 //! The task that reads a topic and decides when its table is committed and tidied.
 
 use super::gaps::Gaps;
-use super::positions::{locate, probe, unreadable};
+use super::positions::{confirmed_end, locate, probe, unreadable};
 use crate::error::TableError;
 use crate::format::progress::Next;
 use crate::records::Input;
@@ -235,6 +235,9 @@ impl Session<'_> {
     async fn take(&mut self, records: &[Input<'_>]) -> Result<(), TableError> {
         let job = &self.owner.job;
         self.check_topic()?;
+        if let Some(first) = records.first() {
+            self.check_history(first.partition, first.epoch).await?;
+        }
         self.probe_at = self.host.clock.monotonic() + SILENCE;
         if self.commit_at.is_none() {
             // A writer drops its uncommitted rows when another one adds a column, so its next attempt commits at once.
@@ -253,6 +256,17 @@ impl Session<'_> {
             Box::pin(self.check_gap(first.partition, offsets)).await?;
         }
         self.writer.take(records).await
+    }
+
+    /// Ends the session if records of another epoch do not continue those that the table has. The consumer misses a truncation
+    /// if the log grows again between two fetches, as it does when a mirror recovers. The next session goes back.
+    async fn check_history(&mut self, partition: i32, epoch: i32) -> Result<(), TableError> {
+        if let Some(next) = self.writer.position(partition).filter(|next| next.epoch >= 0 && next.epoch != epoch)
+            && Box::pin(confirmed_end(&self.owner.client, &self.owner.job, partition, next)).await? < next.offset
+        {
+            return self.writer.commit().await.and(Err(TableError::Conflict));
+        }
+        Ok(())
     }
 
     async fn check_gap(&mut self, partition: i32, offsets: Range<i64>) -> Result<(), TableError> {
@@ -289,6 +303,7 @@ impl Session<'_> {
     async fn commit(&mut self) -> Result<(), TableError> {
         self.committed_at = Some(self.host.clock.monotonic());
         for (partition, next) in self.passed() {
+            self.check_history(partition, next.epoch).await?;
             if let Some(known) =
                 self.writer.position(partition).filter(|_| self.gaps.is_late(partition, self.host.clock.wall().0))
             {

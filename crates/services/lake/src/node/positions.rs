@@ -15,6 +15,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
+const ANY_EPOCH: i32 = -1;
 
 pub(super) fn unreadable(error: impl Display) -> TableError {
     TableError::Unavailable(format!("the topic cannot be read: {error}"))
@@ -81,10 +82,12 @@ pub(super) async fn offsets(client: &Client, job: &Job, at: At) -> Result<BTreeM
         .collect()
 }
 
+/// Returns the offset up to which the log has what the table has read.
+///
 /// A broker that is cut off still leads in its former epoch, and lacks the later records. The table would take those twice.
 /// So an end before the table's position counts only after all brokers have named the same leader epoch.
-async fn confirmed_end(client: &Client, job: &Job, partition: i32, next: Next) -> Result<i64, TableError> {
-    let end = epoch_end(client, job, partition, next).await?;
+pub(super) async fn confirmed_end(client: &Client, job: &Job, partition: i32, next: Next) -> Result<i64, TableError> {
+    let end = epoch_end(client, job, partition, next, ANY_EPOCH).await?;
     if end >= next.offset {
         return Ok(end);
     }
@@ -96,26 +99,32 @@ async fn confirmed_end(client: &Client, job: &Job, partition: i32, next: Next) -
         let mut partitions = reply.body().map_err(unreadable)?.topics.into_iter().flat_map(|topic| topic.partitions);
         epochs.insert(partitions.find(|one| one.partition_index == partition).map(|one| one.leader_epoch));
     }
-    if epochs.len() > 1 {
+    let Some(epoch) = epochs.pop_first().flatten().filter(|_| epochs.is_empty()) else {
         return Err(unreadable(format!("the brokers disagree on the leader of partition {partition}")));
-    }
-    epoch_end(client, job, partition, next).await
+    };
+    client.refresh_metadata().await.map_err(unreadable)?;
+    epoch_end(client, job, partition, next, epoch).await
 }
 
 /// Returns the end of the leader epoch of the last record that was read (KIP-320), or else the end of the log.
-async fn epoch_end(client: &Client, job: &Job, partition: i32, next: Next) -> Result<i64, TableError> {
-    let log_end = async || Ok(offsets(client, job, At::Latest).await?.get(&partition).copied().unwrap_or(next.offset));
-    if next.epoch < 0 {
-        return log_end().await;
-    }
-    let partitions = vec![OffsetForLeaderPartition { partition, current_leader_epoch: -1, leader_epoch: next.epoch }];
+/// A leader whose epoch is not `current_leader_epoch` refuses.
+async fn epoch_end(
+    client: &Client,
+    job: &Job,
+    partition: i32,
+    next: Next,
+    current_leader_epoch: i32,
+) -> Result<i64, TableError> {
+    let partitions = vec![OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch: next.epoch }];
     let topics = vec![OffsetForLeaderTopic { topic: job.topic.as_str().into(), partitions }];
     let request = OffsetForLeaderEpochRequest { replica_id: -1, topics };
     let reply = client.call(&Route::Leader(job.topic.clone(), partition), &request).await.map_err(unreadable)?;
     let topics = reply.body().map_err(unreadable)?.topics;
-    match topics.iter().flat_map(|topic| &topic.partitions).next() {
-        Some(found) if found.error_code == 0 && found.end_offset < 0 => log_end().await,
-        Some(found) if found.error_code == 0 => Ok(found.end_offset),
-        Some(_) | None => Err(unreadable(format!("the leader of partition {partition} is changing"))),
+    let Some(found) = topics.iter().flat_map(|topic| &topic.partitions).find(|found| found.error_code == 0) else {
+        return Err(unreadable(format!("the leader of partition {partition} is changing")));
+    };
+    if next.epoch >= 0 && found.end_offset >= 0 {
+        return Ok(found.end_offset);
     }
+    Ok(offsets(client, job, At::Latest).await?.get(&partition).copied().unwrap_or(next.offset))
 }

@@ -128,8 +128,9 @@ impl Frames {
         while self.ids[&id].is_err() && self.host.clock.monotonic() < begun + patience {
             if self.host.clock.monotonic() >= begun + USUAL_WAIT {
                 notices.send_replace(format!(
-                    "the mirror has not copied the schema of offset {} in partition {}, for which the table waits up to \
-                     {patience:.0?}; if the records have no schemas, set ottla.lake.format",
+                    "the mirror has not copied the schema of offset {} in partition {}, and after {patience:.0?} such records count \
+                     as undecodable; check schema.registry.url in the mirror's settings, or set ottla.lake.format=bytes if \
+                     they have no schemas",
                     record.offset, record.partition
                 ));
             }
