@@ -12,6 +12,8 @@ use ottla_mirror::status::listed;
 
 /// Kafka Streams deletes the records of these topics as soon as it has processed them.
 const PURGED: &str = "-repartition";
+/// The time after which a leader with an earlier epoch than the copy is believed.
+const DEPOSED_MAX_MS: i64 = 120_000;
 
 /// The copies for one survey.
 pub(super) struct Attempt {
@@ -91,7 +93,7 @@ impl Attempt {
             if !task.is_broken() {
                 continue;
             }
-            if may_be_deposed(state, task) {
+            if may_be_deposed(state, task, self.began_ms) {
                 task.phase = Phase::Failed("its leader has an earlier epoch than the copy".to_owned());
                 continue;
             }
@@ -186,9 +188,10 @@ fn behind_since_ms(state: &State, task: &Task) -> Option<i64> {
 }
 
 /// A broker that is cut off still leads in its former epoch, and lacks the later records. A whole cluster that starts from
-/// an old copy looks the same, but still does so at the next point.
-fn may_be_deposed(state: &State, task: &Task) -> bool {
-    task.cursor.checked_epoch > Some(task.epoch) && behind_since_ms(state, task).is_none()
+/// an old copy looks the same, but keeps doing so.
+fn may_be_deposed(state: &State, task: &Task, now_ms: i64) -> bool {
+    task.cursor.last.is_some_and(|last| last.epoch > task.epoch)
+        && behind_since_ms(state, task).is_none_or(|since_ms| now_ms - since_ms < DEPOSED_MAX_MS)
 }
 
 /// `pause` is the time since the last point was current.
@@ -202,11 +205,12 @@ fn is_stale(state: &State, task: &Task, topic: &Topic, pause: std::ops::Range<i6
 #[cfg(test)]
 mod tests {
     use super::{Attempt, Cursor, Inventory, Phase, State, Task};
+    use crate::format::state::Fingerprint;
 
     #[test]
     fn leader_of_an_earlier_epoch_proves_no_loss() {
         let incidents = |epoch| {
-            let cursor = Cursor { end: 9, checked_epoch: Some(5), ..Cursor::default() };
+            let cursor = Cursor { end: 9, last: Some(Fingerprint { epoch: 5, crc: None }), ..Cursor::default() };
             let tasks = vec![Task { epoch, cursor, phase: Phase::Truncated, ..Task::default() }];
             let mut attempt = Attempt {
                 began_ms: 0,
