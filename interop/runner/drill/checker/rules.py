@@ -39,7 +39,8 @@ def _named(evidence: Evidence, lead_s: float) -> set[int]:
     """Returns the orders in the times that the product has named."""
     named: set[int] = set()
     for loss in evidence.losses:
-        begin = loss.begin - lead_s - _backlog_s(evidence, loss.begin)
+        written = loss.begin - lead_s
+        begin = written - _backlog_s(evidence, written)
         named |= {order.id for order in evidence.orders if begin <= order.sold <= loss.end}
     return named
 
