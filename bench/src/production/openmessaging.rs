@@ -107,7 +107,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         work.mode == Mode::MaxRate && names.contains(&busy) && is_asked(&busy)
     };
     works.retain(|work| is_asked(&work.name()) || sets_rate(work));
-    let load = format!("OpenMessaging with three replicas; where the rate is fixed, {} records a second", options.rate);
+    let load = format!(
+        "OpenMessaging with three replicas; fixed and backlog workloads have {} records a second",
+        options.rate
+    );
     stage::run(&options.stage, &works, Results::new(load))
 }
 
