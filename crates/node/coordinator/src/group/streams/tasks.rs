@@ -119,19 +119,9 @@ impl Progress {
         self.offsets.as_ref()?.get(task).copied()
     }
 
-    /// Returns how many records the member still has to restore. Java reports an unknown sum as the largest number. It does
-    /// not know the end until it has restored a record of each changelog, so the offset of the task's owner stands in.
-    pub(super) fn lag(&self, task: &TaskId, owner: Option<&Progress>) -> Option<i64> {
-        let offset = self.offset(task).unwrap_or(0);
-        let end = match *self.ends.as_ref()?.get(task)? {
-            i64::MAX => owner?.offset(task).filter(|end| (0..i64::MAX).contains(end))?,
-            end => end,
-        };
-        (offset != i64::MAX).then(|| end.saturating_sub(offset))
-    }
-
-    /// Returns whether the member has reported where the changelogs of a task end.
-    pub(super) fn knows_end(&self, task: &TaskId) -> bool {
-        self.ends.as_ref().and_then(|ends| ends.get(task)).is_some_and(|end| *end != i64::MAX)
+    /// Returns how many records the member still has to restore. Java reports an unknown sum as the largest number.
+    pub(super) fn lag(&self, task: &TaskId) -> Option<i64> {
+        let (offset, end) = (self.offset(task).unwrap_or(0), *self.ends.as_ref()?.get(task)?);
+        (offset != i64::MAX && end != i64::MAX).then(|| end.saturating_sub(offset))
     }
 }

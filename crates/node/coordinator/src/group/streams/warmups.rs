@@ -68,20 +68,18 @@ fn postponed<'a>(
     settings: &Settings,
     now: Monotonic,
 ) -> Vec<Postponed<'a>> {
-    let owned = |&one: &Participant<'a>| one.member.assigned.of(Role::Active).iter().map(move |task| (task, one));
-    let owners: BTreeMap<&TaskId, Participant<'a>> = participants.iter().flat_map(owned).collect_tree();
+    let owned = |one: &Participant<'a>| {
+        let member = one.member;
+        member.assigned.of(Role::Active).iter().map(move |task| (task, member))
+    };
+    let owners: BTreeMap<&TaskId, &Member> = participants.iter().flat_map(owned).collect_tree();
     let mut postponed = Vec::new();
     for next in participants {
         for task in next.target.into_iter().flat_map(|target| target.of(Role::Active)) {
             // Members of one process share their state directory.
-            let Some(owner) = owners.get(task).filter(|owner| owner.member.process != next.member.process) else {
-                continue;
-            };
-            if layout.is_stateful(task)
-                && !is_ready(next, owner, task, settings)
-                && !is_stuck(next, task, settings, now)
-            {
-                postponed.push(Postponed { task, owner: owner.member, next: next.member });
+            let Some(owner) = owners.get(task).filter(|owner| owner.process != next.member.process) else { continue };
+            if layout.is_stateful(task) && !is_ready(next, task, settings) && !is_stuck(next, task, settings, now) {
+                postponed.push(Postponed { task, owner, next: next.member });
             }
         }
     }
@@ -89,21 +87,20 @@ fn postponed<'a>(
 }
 
 /// Returns whether a task may move to `next` now. A member that never reports offsets gets its tasks at once.
-fn is_ready(next: &Participant<'_>, owner: &Participant<'_>, task: &TaskId, settings: &Settings) -> bool {
+fn is_ready(next: &Participant<'_>, task: &TaskId, settings: &Settings) -> bool {
     let Some(progress) = next.progress else { return false };
     let assigned = &next.member.assigned;
     if progress.offsets.is_none() {
         // A member with a warm-up task has reported to an earlier coordinator.
         return assigned.of(Role::Warmup).is_empty();
     }
-    assigned.role(task).is_some()
-        && progress.lag(task, owner.progress).is_some_and(|lag| lag <= settings.acceptable_lag)
+    assigned.role(task).is_some() && progress.lag(task).is_some_and(|lag| lag <= settings.acceptable_lag)
 }
 
-/// Returns whether a warm-up without a known end has not advanced for two reports. It may have nothing to restore, and Java
+/// Returns whether a warm-up without a known lag has not advanced for two reports. It may have nothing to restore, and Java
 /// repeats no unchanged report, not even for a new coordinator. The task then moves, as every task does in Kafka.
 fn is_stuck(next: &Participant<'_>, task: &TaskId, settings: &Settings, now: Monotonic) -> bool {
     let advanced =
-        next.progress.filter(|progress| !progress.knows_end(task)).and_then(|progress| progress.advanced.get(task));
+        next.progress.filter(|progress| progress.lag(task).is_none()).and_then(|progress| progress.advanced.get(task));
     advanced.is_some_and(|time| now.since(*time) / 2 >= settings.task_offset_interval)
 }
