@@ -37,7 +37,9 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `mirrors-short`."""
-    return _tell("short", stories.from_one_kafka, 0, folder, tally)
+    is_moved = _tell("short", stories.from_one_kafka, 0, folder, tally)
+    with processes.scope():
+        return tally.check("a new schema is copied without a round", functools.partial(sources.new_schema, folder / "schema")) and is_moved
 
 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

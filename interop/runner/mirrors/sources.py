@@ -16,6 +16,7 @@ from typing import Any
 from unittest import mock
 
 from ..servers import free_ports
+from ..waiting import until
 from . import records, sites
 from .belongings import call
 from .sites import AUTHORIZER, MirrorSite
@@ -147,6 +148,24 @@ def registries(folder: pathlib.Path) -> None:
             assert call(own, f"/config/{subject}").get("compatibilityLevel") == level
         assert subject in call(own, f"/schemas/ids/{number}")["schema"]
         assert [call(own, f"/subjects/{subject}/versions{query}") for query in ("", "?deleted=true")] == [[1], [1, 2]]
+
+
+def new_schema(folder: pathlib.Path) -> None:
+    """The registry never lists the new subject, so only its record can lead to the copy."""
+    own, other = free_ports(2)
+    url = f"http://127.0.0.1:{own}"
+    source = sites.ottla(folder / "source")
+    target = sites.ottla(folder / "target", 1, {"schema.registry.listeners": url})
+    for topic in ("orders", "_schemas"):
+        source.create(topic, 1)
+    old = {"subject": "plain", "version": 1, "id": 7, "schema": '"int"'}
+    new = {"subject": "late", "version": 1, "id": 9, "schema": '"bytes"'}
+    discarded = new | {"subject": "discarded", "id": 8}
+    with _serving(other, _registry(old, {"/subjects/late/versions/1": new})):
+        _migrate(target, source.address, f"schema.registry.url=http://127.0.0.1:{other}\ntarget.schema.registry.url={url}")
+        records.write(source, "_schemas", ["no JSON", json.dumps(discarded), json.dumps(new)], 1)
+        until("the schema is copied", lambda: call(url, "/schemas/ids/9").get("schema") == new["schema"])
+    assert sorted(call(url, "/subjects")) == ["late", "plain"]
 
 
 def hidden(folder: pathlib.Path) -> None:

@@ -61,6 +61,11 @@ impl Registry {
         }
     }
 
+    /// Returns a version, unless it is unknown or deleted.
+    pub(crate) async fn version(&self, subject: &str, number: i32) -> Result<Option<Version>, Trouble> {
+        self.get(&format!("/subjects/{}/versions/{number}", escape(subject))).await
+    }
+
     /// Returns whether a scope has a read-only mode. Registries without modes refuse the request in various ways.
     pub(super) async fn is_read_only(&self, scope: &str) -> Result<bool, Trouble> {
         let answer = self.call(Method::GET, &scoped("/mode", scope), None).await?;

@@ -4,6 +4,7 @@
 mod access;
 mod groups;
 mod journal;
+mod new_schemas;
 mod round;
 mod schemas;
 mod starts;
@@ -13,7 +14,7 @@ mod whole;
 
 use crate::inventory::{self, Scope};
 use crate::plan::points::Points;
-use crate::settings::{REQUEST, Rules, SCHEMAS_TOPIC};
+use crate::settings::{REQUEST, Rules};
 use crate::source::{Source, trouble_asking, trouble_connecting};
 use crate::status::{INTERVAL, SyncReport, Trouble};
 use journal::Journal;
@@ -46,11 +47,7 @@ struct Task<'a> {
     /// What the last whole round has found beyond topics and offsets.
     slow: Findings,
     next_whole: Monotonic,
-    /// The time before which not even a new schema begins a whole round.
-    earliest_whole: Monotonic,
     last_whole_took: Duration,
-    /// The end of the source's topic of schemas before the last whole round, if schemas are copied and the login sees it.
-    schemas_end: Option<i64>,
     /// The troubles of the last report, which are in the log already.
     logged: BTreeSet<Trouble>,
 }
@@ -89,7 +86,7 @@ async fn work(site: &Site, mirror: &Mirror) -> Trouble {
         if let Err(trouble) = task.report(findings, failure).await {
             return trouble;
         }
-        Box::pin(task.rest_until(next)).await;
+        site.host.tasks.sleep_until(next).await;
     }
 }
 
@@ -107,9 +104,7 @@ impl<'a> Task<'a> {
             whole: WholeRounds::default(),
             slow: Findings::default(),
             next_whole: site.host.clock.monotonic(),
-            earliest_whole: site.host.clock.monotonic(),
             last_whole_took: Duration::ZERO,
-            schemas_end: None,
             logged: BTreeSet::new(),
         })
     }
@@ -121,6 +116,7 @@ impl<'a> Task<'a> {
         let is_requested = rules.request != self.journal.last.request;
         if !self.has_copies() {
             // A failover needs no source, so this comes before the first request to it.
+            self.whole.new_schemas = None;
             schemas::release(self.site, &mirror, &rules, &mut self.journal).await?;
         }
         let source = self.reach(&mirror, &rules).await?;
@@ -136,6 +132,7 @@ impl<'a> Task<'a> {
             is_requested,
             here: self.here.admin(),
             there: source.admin(),
+            source_client: source.client(),
             scope,
             source: positions.map_err(|error| trouble_asking(&error))?,
             journal: &mut self.journal,
@@ -144,30 +141,15 @@ impl<'a> Task<'a> {
         Box::pin(groups::copy(&mut round, &mut self.points, findings)).await;
         let now = self.site.host.clock.monotonic();
         if now >= self.next_whole {
-            let has_schemas = rules.registries.is_some() && round.source.other_topics.contains(SCHEMAS_TOPIC);
-            self.schemas_end = if has_schemas { Box::pin(schemas::end(&round.there)).await } else { None };
             self.slow = Box::pin(self.whole.run(&mut round, &findings.obstacles)).await?;
             // A large registry must leave most of the time to the offsets. A single slow round has only met a timeout.
             let taken = self.site.host.clock.monotonic().since(now);
-            self.earliest_whole = now + taken.min(std::mem::replace(&mut self.last_whole_took, taken)) * 4;
-            self.next_whole = self.earliest_whole.max(now + WHOLE_ROUND_INTERVAL);
+            let usual = taken.min(std::mem::replace(&mut self.last_whole_took, taken));
+            self.next_whole = now + WHOLE_ROUND_INTERVAL.max(usual * 4);
         }
         self.source = Some(source);
         self.resolved = Some(mirror);
         Ok(())
-    }
-
-    /// Waits for the next round. A new schema ends the wait, because a failover could not decode the records that use it.
-    async fn rest_until(&mut self, mut next: Monotonic) {
-        let host = &self.site.host;
-        if let Some((source, known)) = self.source.as_ref().zip(self.schemas_end) {
-            let rest = next.since(host.clock.monotonic()).max(schemas::LOOK_AGAIN);
-            if host.within(rest, schemas::until_changed(self.site, &source.admin(), known)).await.is_some() {
-                self.next_whole = self.earliest_whole;
-                next = next.min(self.earliest_whole);
-            }
-        }
-        host.tasks.sleep_until(next).await;
     }
 
     fn has_copies(&self) -> bool {

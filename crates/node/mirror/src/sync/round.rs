@@ -45,6 +45,7 @@ pub(super) struct Round<'a> {
     pub(super) is_requested: bool,
     pub(super) here: Admin,
     pub(super) there: Admin,
+    pub(super) source_client: &'a Client,
     pub(super) scope: Scope<'a>,
     /// The source's positions and topics. A whole round adds the other parts.
     pub(super) source: Inventory,

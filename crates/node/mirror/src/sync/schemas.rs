@@ -4,30 +4,10 @@ use super::journal::Journal;
 use super::round::{Round, Site};
 use crate::copy::{Importer, reopen};
 use crate::inventory::Inventory;
-use crate::query;
 use crate::registry::Registry;
-use crate::settings::{Rules, SCHEMAS_TOPIC};
+use crate::settings::Rules;
 use crate::status::{IMPORTING, Trouble};
-use ottla_client::admin::{At, LogOffsets};
-use ottla_client::{Admin, TopicPartition};
 use ottla_metadata::mirror::Mirror;
-use std::time::Duration;
-
-/// The time between two looks at the source's topic of schemas.
-pub(super) const LOOK_AGAIN: Duration = Duration::from_secs(1);
-
-/// Returns the end of the source's topic of schemas. Without it, schemas are copied only by the regular whole rounds.
-pub(super) async fn end(there: &Admin) -> Option<i64> {
-    let wanted = LogOffsets::of([TopicPartition::new(SCHEMAS_TOPIC, 0)], At::Latest);
-    query::offsets(there, wanted).await.ok()?.into_values().next()?.ok()
-}
-
-/// Returns when that end is no longer `known`.
-pub(super) async fn until_changed(site: &Site, there: &Admin, known: i64) {
-    while Box::pin(end(there)).await.is_none_or(|end| end == known) {
-        site.sleep(LOOK_AGAIN).await;
-    }
-}
 
 /// Makes the registry here follow the source's. Returns what it has refused.
 pub(super) async fn copy(

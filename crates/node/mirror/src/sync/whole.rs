@@ -1,5 +1,6 @@
 //! A whole round: it copies what changes seldom, reads this cluster again, and reports what the comparison finds.
 
+use super::new_schemas::{self, NewSchemas};
 use super::round::{Findings, Round, trouble_here};
 use super::{access, schemas, starts, switched, topics};
 use crate::compare::{self, Difference};
@@ -23,6 +24,8 @@ const WITNESSES_MAX: usize = 1_000;
 #[derive(Default)]
 pub(super) struct WholeRounds {
     importer: Importer,
+    /// It outlasts rounds that fail.
+    pub(super) new_schemas: Option<NewSchemas>,
     /// The differences that the copy has not removed.
     lasting: BTreeSet<Difference>,
 }
@@ -33,8 +36,11 @@ impl WholeRounds {
         let mut findings = Findings::default();
         switched::check(round, &mut findings).await?;
         if round.copies().is_empty() {
+            self.new_schemas = None;
             return Ok(findings);
         }
+        findings.notes.extend(self.new_schemas.as_ref().and_then(NewSchemas::note));
+        let schemas_end = Box::pin(new_schemas::end(round)).await;
         let registry = round.registry(|both| &both.source)?;
         let completed = inventory::complete(&round.there, registry.as_ref(), round.scope, &mut round.source).await;
         completed.map_err(|error| trouble_asking(&error))?;
@@ -43,8 +49,18 @@ impl WholeRounds {
         let before = take_here(round).await?;
         let mut explained = Vec::new();
         match check_continuity(round) {
-            Ok(()) => explained = self.copy(round, &before, &mut findings).await,
-            Err(trouble) => findings.obstacles.push(trouble.of_mirror()),
+            Ok(()) => {
+                explained = self.copy(round, &before, &mut findings).await;
+                if let Some(offset) = schemas_end.filter(|_| round.source.schemas.is_some() && before.schemas.is_some())
+                    && let Some((source, target)) = registry.zip(round.registry(|both| &both.target)?)
+                {
+                    self.new_schemas = Some(NewSchemas::start(round, source, target, offset));
+                }
+            }
+            Err(trouble) => {
+                self.new_schemas = None;
+                findings.obstacles.push(trouble.of_mirror());
+            }
         }
         let here = self.read_again(round, before).await?;
         let mut differences = differences(round, &here);
