@@ -4,11 +4,16 @@ use super::{EndpointError, HttpEndpoint, HttpError, Request, Response};
 use crate::tls::Lookup;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use ottla_host::Host;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// The nodes of one service, in the order in which they are tried.
 #[derive(Default)]
-pub struct Nodes(Vec<Node>);
+pub struct Nodes {
+    all: Vec<Node>,
+    /// The node that is tried first. It follows the last one without a response, so a frozen node delays only one request.
+    first: AtomicUsize,
+}
 
 struct Node {
     url: String,
@@ -43,14 +48,14 @@ impl Nodes {
     /// The URL or a setting cannot be used.
     pub fn add(&mut self, url: &str, tls: Lookup<'_>, authorization: Option<HeaderValue>) -> Result<(), EndpointError> {
         let endpoint = HttpEndpoint::new(url, tls)?;
-        self.0.push(Node { url: url.trim_end_matches('/').to_owned(), endpoint, authorization });
+        self.all.push(Node { url: url.trim_end_matches('/').to_owned(), endpoint, authorization });
         Ok(())
     }
 
     /// Returns the URL of the first node, or None without nodes.
     #[must_use]
     pub fn url(&self) -> Option<&str> {
-        self.0.first().map(|node| node.url.as_str())
+        self.all.first().map(|node| node.url.as_str())
     }
 
     /// Returns what `read` makes of the first usable response and its node's URL. An error of `read` tries the next node.
@@ -66,10 +71,15 @@ impl Nodes {
     ) -> Result<T, NodesError> {
         let (Failover::Always(timeout) | Failover::IfUnsent(timeout)) = failover;
         let mut reasons = Vec::new();
-        for Node { url, endpoint, authorization } in &self.0 {
+        let first = self.first.load(Ordering::Relaxed);
+        for index in (first..self.all.len()).chain(0..first) {
+            let Node { url, endpoint, authorization } = &self.all[index];
             let mut request = request.clone();
             request.headers_mut().extend(authorization.clone().map(|value| (AUTHORIZATION, value)));
             let called = endpoint.call(host, request, timeout).await;
+            if called.is_err() {
+                self.first.store(index + 1, Ordering::Relaxed);
+            }
             let was_sent = !matches!(called, Err(HttpError::Connect(_)));
             let reason = match called.map_err(|error| error.to_string()).and_then(|response| read(url, &response)) {
                 Ok(found) => return Ok(found),

@@ -87,6 +87,23 @@ fn request_goes_to_the_next_node_only_if_it_may_be_repeated() {
 }
 
 #[test]
+fn node_without_a_response_is_tried_last_afterwards() {
+    let runtime = Runtime::start(2).unwrap();
+    let host = runtime.host();
+    let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut nodes = Nodes::default();
+    for address in [mute.local_addr().unwrap(), start(&runtime, None)] {
+        nodes.add(&format!("http://{address}"), &|_| None, None).unwrap();
+    }
+    std::thread::spawn(move || mute.incoming().for_each(drop));
+    let put = request(Method::PUT, "/a", "b").unwrap();
+    let call = || runtime.block_on(nodes.call(&host, &put, Failover::IfUnsent(PATIENCE), |_, _| Ok(())));
+    assert!(matches!(call(), Err(NodesError::Unanswered(_))));
+    call().unwrap();
+    runtime.stop(PATIENCE);
+}
+
+#[test]
 fn connections_are_limited_and_end_with_their_server() {
     let runtime = Runtime::start(2).unwrap();
     let host = runtime.host();
