@@ -17,6 +17,11 @@ pub(super) trait Question {
     /// What the leader knows of a partition.
     type Found;
 
+    /// Returns the broker that is asked who the leaders are.
+    fn guide(&self) -> &Route {
+        &Route::Any
+    }
+
     /// Makes the request. The leader may take `timeout_ms` for it.
     fn request(&self, partitions: &[TopicPartition], timeout_ms: i32) -> Self::Request;
 
@@ -40,7 +45,7 @@ pub(super) async fn ask<Q: Question>(
     let mut failures = 0;
     while !left.is_empty() {
         let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
-        for (place, leader) in leaders(admin, &left).await? {
+        for (place, leader) in leaders(admin, question.guide(), &left).await? {
             match leader {
                 Ok(leader) => by_leader.entry(leader).or_default().push(place),
                 Err(error) => drop(results.insert(place, Err(error))),
@@ -95,12 +100,13 @@ fn has_moved(error: Option<&RequestError>, had_leader: bool) -> bool {
 /// Returns the leader of each partition, or why there is none.
 fn leaders<'a>(
     admin: &'a Admin,
+    guide: &'a Route,
     partitions: &'a BTreeSet<TopicPartition>,
 ) -> BoxFuture<'a, Result<ByPartition<BrokerId>, RequestError>> {
     Box::pin(async move {
         let names: BTreeSet<&str> = partitions.iter().map(|place| place.topic.as_str()).collect_tree();
         let names: Vec<&str> = names.into_iter().collect();
-        let reply = admin.ask(&Route::Any, &metadata_request(Some(&names))).await?;
+        let reply = admin.ask(guide, &metadata_request(Some(&names))).await?;
         let response = read(&reply)?;
         let mut by_name = BTreeMap::new();
         for topic in &response.topics {

@@ -3,7 +3,7 @@
 use crate::admin::boxed;
 use crate::admin::leaders::{self, Question};
 use crate::admin::{Admin, ByPartition, Describe, item};
-use crate::cluster::RequestError;
+use crate::cluster::{RequestError, Route};
 use crate::connection::Since;
 use crate::partition::{TopicPartition, by_topic};
 use ottla_host::CollectTree;
@@ -79,6 +79,7 @@ pub struct LogOffsets {
     partitions: BTreeSet<TopicPartition>,
     at: At,
     is_committed: bool,
+    guide: Route,
 }
 
 /// The offset at a place.
@@ -95,13 +96,20 @@ pub struct LogOffset {
 impl LogOffsets {
     /// The offsets that these partitions have at `at`.
     pub fn of(partitions: impl IntoIterator<Item = TopicPartition>, at: At) -> LogOffsets {
-        LogOffsets { partitions: partitions.into_iter().collect_tree(), at, is_committed: false }
+        LogOffsets { partitions: partitions.into_iter().collect_tree(), at, is_committed: false, guide: Route::Any }
     }
 
     /// Has [`At::Latest`] stand before the first open transaction, as consumers with `read_committed` see it.
     #[must_use]
     pub fn committed(self) -> LogOffsets {
         LogOffsets { is_committed: true, ..self }
+    }
+
+    /// Asks this broker who the leaders are, instead of any. A broker that is cut off from its cluster still names itself,
+    /// and its logs lack the newest records.
+    #[must_use]
+    pub fn leaders_from(self, guide: Route) -> LogOffsets {
+        LogOffsets { guide, ..self }
     }
 }
 
@@ -114,7 +122,7 @@ impl Describe for LogOffsets {
             let At::Offset(offset) = self.at else {
                 let timestamp = self.at.timestamp(admin.cluster().host().clock.wall().0).unwrap_or(NONE);
                 let isolation_level = if self.is_committed { READ_COMMITTED } else { 0 };
-                let question = Times { timestamp, isolation_level, since: self.at.capability() };
+                let question = Times { timestamp, isolation_level, since: self.at.capability(), guide: self.guide };
                 return leaders::ask(admin, &question, &self.partitions).await;
             };
             let position = Some(LogOffset { offset, timestamp: None, leader_epoch: None });
@@ -127,11 +135,16 @@ struct Times {
     timestamp: i64,
     isolation_level: i8,
     since: Option<Capability>,
+    guide: Route,
 }
 
 impl Question for Times {
     type Request = Since<ListOffsetsRequest<'static>>;
     type Found = Option<LogOffset>;
+
+    fn guide(&self) -> &Route {
+        &self.guide
+    }
 
     fn request(&self, partitions: &[TopicPartition], timeout_ms: i32) -> Self::Request {
         let partition = |(partition_index, ())| ListOffsetsPartition {

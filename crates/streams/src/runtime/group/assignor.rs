@@ -10,7 +10,7 @@ use crate::runtime::settings::Options;
 use crate::runtime::state::{Moves, offsets};
 use crate::runtime::topics::TaskId;
 use crate::stores::StateDir;
-use ottla_client::admin::Offsets;
+use ottla_client::admin::{LogOffsets, Offsets};
 use ottla_client::group::{Share, Standing, Subscriber, Topics};
 use ottla_client::{Assignor, At, Client, Partitions, RequestError, TopicPartition};
 use ottla_host::{BoxFuture, CollectTree, Host};
@@ -41,7 +41,7 @@ impl Changelogs {
             *sum = sum.saturating_add(end);
         };
         if !self.own.is_empty() {
-            for (place, end) in offsets(client, self.own.keys().cloned(), At::Latest).await? {
+            for (place, end) in offsets(client, LogOffsets::of(self.own.keys().cloned(), At::Latest)).await? {
                 self.own.get(&place).into_iter().for_each(|task| add(task, end));
             }
         }

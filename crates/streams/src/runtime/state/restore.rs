@@ -8,10 +8,11 @@ use crate::runtime::worker::{Shared, raw};
 use crate::stores::{Changelog, Place, StateDir, Store, TopicId};
 use ottla_client::admin::{LogOffsets, Topic};
 use ottla_client::{
-    At, Batch, Client, Committed, Consumer, ConsumerBuilder, Event, Held, Partitions, RequestError, Start,
+    At, Batch, Client, Committed, Consumer, ConsumerBuilder, Event, Held, Partitions, RequestError, Route, Start,
     TopicPartition,
 };
 use ottla_host::CollectTree;
+use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
@@ -54,10 +55,9 @@ async fn global_reader(shared: &Shared, places: &Partitions) -> Result<Consumer,
 /// acknowledged. Records of open transactions are before it, so that a reader of `read_committed` that has reached it has waited for them.
 pub(in crate::runtime) async fn offsets(
     client: &Client,
-    places: impl IntoIterator<Item = TopicPartition>,
-    at: At,
+    wanted: LogOffsets,
 ) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
-    let found = client.admin().describe(LogOffsets::of(places, at)).await?;
+    let found = client.admin().describe(wanted).await?;
     found.into_iter().map(|(place, found)| Ok((place, found?.map_or(0, |found| found.offset)))).collect()
 }
 
@@ -160,8 +160,8 @@ impl<'a> Restorer<'a> {
             return Ok(BTreeMap::new());
         }
         let admin = self.shared.clients.of(Role::Admin);
-        let starts = offsets(admin, places.clone(), At::Earliest).await?;
-        let ends = offsets(admin, places.clone(), At::Latest).await?;
+        let starts = offsets(admin, LogOffsets::of(places.clone(), At::Earliest)).await?;
+        let ends = self.ends(&places).await?;
         let topics = ids(admin, &places).await?;
         let mut open = BTreeMap::new();
         for Restoring { store, changelog } in stores {
@@ -175,6 +175,21 @@ impl<'a> Restorer<'a> {
             open.insert(changelog, Open { store, log, next, records: 0, reported: None });
         }
         Ok(open)
+    }
+
+    /// Returns the ends of changelogs. That of a deposed leader would leave committed rows out. So the group's coordinator
+    /// names the leaders: it has just stored the assignment, which a broker that is cut off cannot do.
+    async fn ends(&self, places: &Partitions) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
+        let clients = &self.shared.clients;
+        let wanted = LogOffsets::of(places.clone(), At::Latest);
+        let coordinator = Route::Group(self.shared.common.application.clone());
+        match offsets(clients.of(Role::Consumer), wanted.clone().leaders_from(coordinator)).await {
+            // The group's consumer may have a login of its own, which needs no right on changelogs.
+            Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
+                offsets(clients.of(Role::Admin), wanted).await
+            }
+            ends => ends,
+        }
     }
 
     /// Returns the offset at which a store goes on. Rows that do not fit the changelog are deleted.
