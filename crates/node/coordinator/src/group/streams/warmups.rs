@@ -12,6 +12,10 @@ use super::state::Member;
 use super::tasks::{Role, TaskId, Tasks};
 use ottla_host::{CollectTree, Monotonic};
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The longest time between the reports of a member that warms a task up. Java would report only once a minute.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A task that stays with its owner because its next member has not caught up.
 struct Postponed<'a> {
@@ -56,6 +60,12 @@ pub(super) fn step(
     step
 }
 
+/// Returns how often a member is to report its offsets.
+pub(super) fn report_interval(member: &Member, settings: &Settings) -> Duration {
+    let is_warming = !member.assigned.of(Role::Warmup).is_empty();
+    if is_warming { settings.task_offset_interval.min(REPORT_INTERVAL) } else { settings.task_offset_interval }
+}
+
 /// Returns how many tasks of its target the participant is warming up.
 fn warming_count(participant: &Participant<'_>) -> usize {
     let warmups = participant.member.assigned.of(Role::Warmup);
@@ -97,10 +107,10 @@ fn is_ready(next: &Participant<'_>, task: &TaskId, settings: &Settings) -> bool 
     assigned.role(task).is_some() && progress.lag(task).is_some_and(|lag| lag <= settings.acceptable_lag)
 }
 
-/// Returns whether a warm-up without a known lag has not advanced for two reports. It may have nothing to restore, and Java
+/// Returns whether a warm-up without a known lag has not advanced for three reports. It may have nothing to restore, and Java
 /// repeats no unchanged report, not even for a new coordinator. The task then moves, as every task does in Kafka.
 fn is_stuck(next: &Participant<'_>, task: &TaskId, settings: &Settings, now: Monotonic) -> bool {
     let advanced =
         next.progress.filter(|progress| progress.lag(task).is_none()).and_then(|progress| progress.advanced.get(task));
-    advanced.is_some_and(|time| now.since(*time) / 2 >= settings.task_offset_interval)
+    advanced.is_some_and(|time| now.since(*time) / 3 >= settings.heartbeat.max(REPORT_INTERVAL))
 }

@@ -109,7 +109,7 @@ fn note_progress(
         ..Progress::default()
     };
     for task in member.assigned.of(Role::Warmup) {
-        let unchanged = known.filter(|known| known.offset(task) == progress.offset(task));
+        let unchanged = known.filter(|known| known.offset(task).unwrap_or(0) == progress.offset(task).unwrap_or(0));
         progress.advanced.insert(task.clone(), *unchanged.and_then(|known| known.advanced.get(task)).unwrap_or(&now));
     }
     if known != Some(&progress) {
@@ -231,7 +231,7 @@ impl Turn<'_> {
             member: Arc::clone(&after.id),
             epoch: after.epoch,
             interval_ms: millis(self.settings.heartbeat),
-            task_offset_interval_ms: millis(self.settings.task_offset_interval),
+            task_offset_interval_ms: millis(warmups::report_interval(after, &self.settings)),
             acceptable_lag: Some(self.settings.acceptable_lag),
             status: self.status(delay),
             assignment: (has_other_tasks || self.has_missed_tasks(after)).then(|| after.assigned.clone()),

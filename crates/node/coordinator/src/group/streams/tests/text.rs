@@ -129,6 +129,9 @@ pub(super) fn beat(beat: &Beat) -> String {
         beat.epoch,
         beat.assignment.as_ref().map(tasks).unwrap_or_default()
     );
+    if beat.assignment.is_some() && beat.task_offset_interval_ms != 60_000 {
+        writeln!(text, "reports every {} ms", beat.task_offset_interval_ms).unwrap();
+    }
     for status in &beat.status {
         writeln!(text, "status {}: {}", status.code as i8, status.detail).unwrap();
     }
