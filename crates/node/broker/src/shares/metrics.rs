@@ -202,7 +202,7 @@ fn loaded(shares: &Shares, key: ShareKey, progress: Progress) -> Option<Position
 /// Without members, the group's offsets may be changed or deleted, so the share coordinator is asked. The stored start
 /// is one write behind, so the finished records after it are skipped as far as they have no hole.
 async fn resting(shares: &Shares, key: ShareKey, epoch: LeaderEpoch) -> Option<Position> {
-    // Only a load may read in a new leader epoch, because it compares the state with the log first.
+    // After another leader, only a load may read, because it compares the state with the log first.
     let Some(partition) = led(shares, &key).filter(|partition| partition.is_committed(Offset(0), epoch).is_ok()) else {
         shares.forget(&key);
         return None;

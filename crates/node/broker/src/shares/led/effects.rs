@@ -21,8 +21,8 @@ impl LedShare {
                 Effect::WakeFetch => self.waiting.announce(),
                 Effect::SetTimer(time) => self.set_timer(active, time),
                 Effect::WriteState(update) => {
-                    let write = state_write(&update, active.stored.state_epoch, self.epoch());
-                    active.write = Some(tasks.spawn_brief("share state write", Box::pin(self.clone().write(write))));
+                    let write = self.clone().write(update, active.stored.state_epoch);
+                    active.write = Some(tasks.spawn_brief("share state write", Box::pin(write)));
                 }
                 Effect::WriteDeadLetters(letters) => {
                     if active.letters.is_empty() {
@@ -46,15 +46,14 @@ impl LedShare {
         }
     }
 
-    async fn write(self: Arc<Self>, write: StateWrite) {
-        let start = write.start;
+    async fn write(self: Arc<Self>, update: StateUpdate, state_epoch: i32) {
         // The check comes second, so that the epoch cannot be that of a successor.
         let epoch = self.partition().leader_epoch();
         if let Err(error) = self.check_leadership() {
             return self.end(&error);
         }
-        match self.write_in(epoch, write).await {
-            Ok(()) => self.commit_write(start),
+        match self.store(state_write(&update, state_epoch, epoch)).await {
+            Ok(()) => self.commit_write(update.start.0),
             Err(error) if error::is_final(&error) => self.end(&error.into()),
             Err(error) => self.undo_write(error),
         }
@@ -62,12 +61,12 @@ impl LedShare {
 
     /// A reassignment raises the leader epoch under the same leader. The next leader takes records of a later epoch than the
     /// stored one for replacements of lost ones, and delivers them again. Only a read stores an epoch, so it comes first.
-    async fn write_in(&self, epoch: LeaderEpoch, write: StateWrite) -> Result<(), StateError> {
-        if epoch > self.epoch() {
-            Box::pin(self.services.states.read(&self.key, epoch.0)).await?;
-            self.epoch.store(epoch.0, Ordering::SeqCst);
+    async fn store(&self, write: StateWrite) -> Result<(), StateError> {
+        if write.leader_epoch > self.epoch().0 {
+            Box::pin(self.services.states.read(&self.key, write.leader_epoch)).await?;
+            self.epoch.store(write.leader_epoch, Ordering::SeqCst);
         }
-        self.services.states.write(&self.key, StateWrite { leader_epoch: epoch.0, ..write }).await
+        self.services.states.write(&self.key, write).await
     }
 
     fn commit_write(self: &Arc<Self>, start: i64) {
