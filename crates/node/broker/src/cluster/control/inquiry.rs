@@ -18,7 +18,9 @@ const QUESTIONS_MAX: usize = 2_000;
 /// Why questions remain open.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InquiryError {
-    #[error("it has no listener with the security protocol of this node's own connections")]
+    #[error(
+        "it has no listener with the security protocol of this node's controller.listener.names or inter.broker.listener.name"
+    )]
     NoListener,
     #[error(transparent)]
     Open(#[from] OpenError),

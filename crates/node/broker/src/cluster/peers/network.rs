@@ -72,6 +72,14 @@ impl From<DecodeError> for Failure {
 }
 
 impl Failure {
+    fn remedy(&self) -> &'static str {
+        if matches!(self, Failure::Open(OpenError::Encrypt { .. } | OpenError::Login { .. })) {
+            "compare the ssl.* and sasl.* settings of both nodes for the controllers' listener"
+        } else {
+            "start it, or correct its address if it listens elsewhere"
+        }
+    }
+
     /// Returns whether the connection was refused.
     fn is_refused(&self) -> bool {
         matches!(self, Failure::Open(OpenError::Connect { error, .. }) if error.kind() == io::ErrorKind::ConnectionRefused)
@@ -275,8 +283,8 @@ impl Shared {
             );
         } else {
             tracing::warn!(
-                "controller {name} cannot be reached for the metadata quorum: {failure}; start it, or correct its address if \
-                 it listens elsewhere"
+                "controller {name} cannot be reached for the metadata quorum: {failure}; {}",
+                failure.remedy()
             );
         }
     }
