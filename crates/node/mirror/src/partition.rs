@@ -140,6 +140,12 @@ impl Follower {
         self.failure.as_ref()
     }
 
+    /// Returns whether a recovery has neither ended nor failed.
+    #[must_use]
+    pub fn is_recovering(&self) -> bool {
+        self.rules.recovers && !self.has_agreed && self.failure.is_none()
+    }
+
     /// Returns why the partition does not advance.
     #[must_use]
     pub fn trouble(&self) -> Option<Trouble> {

@@ -304,6 +304,7 @@ impl Registration {
             offline_log_dirs: failed_directories.clone(),
             cordoned_log_dirs: (self.own.cordoned_directories)(),
         };
+        let session_end = self.host.clock.monotonic() + Duration::from_millis(self.config.quorum.session_timeout_ms);
         let answer = self.controller.call(&request, self.deadline()).await;
         let answer = answer.map_err(|error| error.to_string()).and_then(|reply| {
             let response = reply.body().map_err(|error| error.to_string())?;
@@ -323,6 +324,9 @@ impl Registration {
         match answer {
             Ok((ErrorCode::NONE, beaten)) => {
                 *self.heard.lock() = now;
+                if !beaten.is_fenced {
+                    self.control.membership.extend_session(session_end);
+                }
                 self.lifecycle.lock().beaten(now, beaten, term);
                 *self.trouble.lock() = None;
             }

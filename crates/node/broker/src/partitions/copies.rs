@@ -64,6 +64,15 @@ impl Copies {
         self.by_id.lock().values().cloned().collect()
     }
 
+    /// Returns whether a recovery may still truncate the log in its present leader epoch. The entry for a new epoch
+    /// appears a moment after that epoch has begun.
+    pub(crate) fn may_recover(&self, partition: &Partition) -> bool {
+        let copy =
+            self.by_id.lock().get(&PartitionId { topic: partition.topic_id(), index: partition.index() }).cloned();
+        copy.filter(|copy| copy.state.fetches())
+            .is_some_and(|copy| copy.epoch < partition.leader_epoch() || copy.follower.lock().is_recovering())
+    }
+
     /// Returns the bytes that each mirror has fetched.
     pub(crate) fn bytes(&self) -> BTreeMap<Arc<str>, u64> {
         self.fetched.lock().clone()

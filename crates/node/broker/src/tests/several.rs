@@ -5,6 +5,7 @@ mod administered;
 mod audited;
 mod coordinated;
 mod deleted;
+mod deposed;
 mod elected;
 mod fresh;
 mod full;

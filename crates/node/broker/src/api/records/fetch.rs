@@ -64,6 +64,9 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     call.set_stage(Stage::Settled);
     let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower).await;
     call.note(|timeline| timeline.resumed = Some(cx.host.clock.monotonic()));
+    if audience == Audience::Consumers && call.request.replica_id != DEBUGGING_REPLICA {
+        prevent_resets(cx, &mut looked);
+    }
     if audience == Audience::Consumers
         && let Some(wait) = hold(cx, &call, &looked)
     {
@@ -81,6 +84,15 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
         note_sent(cx, &looked);
     }
     respond(cx, &call, turn.id(), looked)
+}
+
+/// Sends a consumer that is ahead of a log to look for another leader, if there may be one.
+fn prevent_resets(cx: &RequestContext, looked: &mut [Looked]) {
+    for one in looked.iter_mut().filter(|one| one.is_ahead()) {
+        if cx.cluster.may_be_deposed() {
+            one.look = Look::failed(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        }
+    }
 }
 
 /// Records the bytes sent to followers for throttled partitions.

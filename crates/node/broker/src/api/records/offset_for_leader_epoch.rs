@@ -1,7 +1,7 @@
 //! OffsetForLeaderEpoch: the end offset of a leader epoch in this log (KIP-101, KIP-320).
 
 use crate::api::call::Call;
-use crate::api::context::RequestContext;
+use crate::api::context::{Partition, RequestContext};
 use crate::api::records::led;
 use ottla_messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
@@ -27,12 +27,14 @@ pub(crate) async fn handle<'a>(
                 true => led(cx, hosted.as_deref(), &topic.topic, asked.partition, asked.current_leader_epoch),
                 false => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             };
-            let tier = cx.partitions.remote.as_ref().filter(|_| call.request.replica_id < 0);
-            let partition = partition.and_then(|partition| match tier {
-                Some(reader) if reader.tier.may_skip_ahead(&partition) => Err(ErrorCode::OFFSET_NOT_AVAILABLE),
-                Some(_) | None => Ok(partition),
+            let epoch = LeaderEpoch(asked.leader_epoch);
+            let end = partition.and_then(|partition| {
+                if call.request.replica_id < 0 {
+                    check_certain(cx, &partition, epoch)?;
+                }
+                Ok(partition.epoch_end(epoch))
             });
-            match partition.map(|partition| partition.epoch_end(LeaderEpoch(asked.leader_epoch))) {
+            match end {
                 Ok(Some(end)) => (answer.leader_epoch, answer.end_offset) = (end.epoch.0, end.end.0),
                 Ok(None) => {}
                 Err(code) => answer.error_code = code.code(),
@@ -42,4 +44,17 @@ pub(crate) async fn handle<'a>(
         OffsetForLeaderTopicResult { partitions: partitions.collect(), topic: topic.topic.clone() }
     });
     OffsetForLeaderEpochResponse { topics: answered.collect(), ..OffsetForLeaderEpochResponse::default() }
+}
+
+/// A consumer asks once in each leader epoch, and moves its position by the response. So it has to ask again as long as
+/// the response may turn out wrong.
+fn check_certain(cx: &RequestContext, partition: &Partition, epoch: LeaderEpoch) -> Result<(), ErrorCode> {
+    if epoch > partition.leader_epoch() && cx.cluster.may_be_deposed() {
+        return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+    }
+    let may_skip_ahead = cx.partitions.remote.as_ref().is_some_and(|reader| reader.tier.may_skip_ahead(partition));
+    if may_skip_ahead || cx.partitions.storage.copies.may_recover(partition) {
+        return Err(ErrorCode::OFFSET_NOT_AVAILABLE);
+    }
+    Ok(())
 }

@@ -13,14 +13,14 @@ const SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector
 
 /// A consumer's fetch result for partition 0.
 #[derive(PartialEq, Eq, Debug)]
-struct Fetched {
-    code: ErrorCode,
+pub(super) struct Fetched {
+    pub(super) code: ErrorCode,
     preferred: i32,
     /// Offset after the last record, or the fetch offset if no record came.
     end: i64,
 }
 
-async fn fetch(sim: &Sim, broker: &Connection, offset: i64, rack: &'static str) -> Fetched {
+pub(super) async fn fetch(sim: &Sim, broker: &Connection, offset: i64, rack: &'static str) -> Fetched {
     let partition = FetchPartition { fetch_offset: offset, partition_max_bytes: 1 << 20, ..FetchPartition::default() };
     let topic = FetchTopic { topic: "t".into(), partitions: vec![partition], ..FetchTopic::default() };
     let request = FetchRequest {

@@ -3,8 +3,8 @@
 use super::batches;
 use super::scene::{SINGLE, Scene, Stage, TOPIC, TRIPLE, catches};
 use super::site::SECOND;
-use ottla_client::TopicPartition;
 use ottla_client::admin::{Acl, At, Configs, Operation, Records, ResourceKind, Topic};
+use ottla_client::{Start, TopicPartition};
 use ottla_host::planted::Bug;
 use ottla_metadata::mirror::{self, key};
 use ottla_mirror::status::PartitionState;
@@ -120,6 +120,28 @@ fn records_that_the_source_has_lost_stay_until_a_recovery() {
             lose_tail(scene).await;
             scene.west.failure(TOPIC, "offsets 1 to 3").await;
         });
+    });
+}
+
+#[test]
+fn consumer_gets_the_records_that_a_recovery_puts_below_its_position() {
+    SINGLE.play(async |scene| {
+        scene.copy("a, b, c").await;
+        let mut reader = scene.west.admin.reader().topics([TOPIC]).start_at(Start::Earliest).start().await.unwrap();
+        for offset in 0..3 {
+            assert_eq!(reader.next().await.unwrap().unwrap().offset, offset);
+        }
+        lose_tail(scene).await;
+        scene.west.failure(TOPIC, "offsets 1 to 2").await;
+        // The consumer learns of the new leader epoch before the truncation, and fetches only when the log is long again.
+        reader.pause(&reader.assignment());
+        scene.west.cut_from(&scene.east);
+        scene.west.recover(TOPIC).await;
+        scene.sleep(8).await;
+        scene.sim.network().heal();
+        scene.until_equal().await;
+        reader.resume(&reader.assignment());
+        assert_eq!(reader.next().await.unwrap().unwrap().value, Some(&b"x"[..]));
     });
 }
 

@@ -66,6 +66,13 @@ impl Looked {
         }
     }
 
+    /// Returns whether the result says that the reader has records which this log lacks.
+    pub(super) fn is_ahead(&self) -> bool {
+        let is_retained = |place: &Place| Offset(self.item.wanted.spec.offset) >= place.partition.view().start();
+        let is_refused = self.look.code == ErrorCode::OFFSET_OUT_OF_RANGE || self.look.diverging.is_some();
+        is_refused && self.place.as_ref().is_ok_and(is_retained)
+    }
+
     /// Returns the bytes that count towards `fetch.min.bytes`. They are capped at the partition's limit, because no
     /// response has more. As in Kafka, data that spans several segments is always enough.
     pub(super) fn available(&self) -> usize {

@@ -1,0 +1,65 @@
+//! A broker that reaches only clients still leads, as far as it knows. Its shorter log must mislead no reader.
+
+use super::SECOND;
+use super::near::fetch;
+use super::replicated::{produce, producer_id};
+use super::separate::Cluster;
+use ottla_client::admin::{At, LogOffsets};
+use ottla_client::{Client, Route, TopicPartition};
+use ottla_messages::offset_for_leader_epoch::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use ottla_sim::Sim;
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
+
+/// Broker 1 has one record, and its successor 2 has two.
+async fn deposed(sim: &Sim) -> Cluster {
+    let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+    cluster.create("t", &[&[1, 2, 3]]).await;
+    let id = producer_id(sim, &cluster.client).await;
+    assert_eq!(produce(sim, &cluster.connect(1).await, 0, id, 0).await, Some(0));
+    for other in [cluster.broker(2), cluster.broker(3), &cluster.controller] {
+        sim.network().block(cluster.broker(1), other);
+        sim.network().block(other, cluster.broker(1));
+    }
+    sim.sleep(12 * SECOND).await;
+    assert_eq!(produce(sim, &cluster.connect(2).await, 0, id, 1).await, Some(1));
+    cluster
+}
+
+async fn ask_epoch(cluster: &Cluster, broker: usize, leader_epoch: i32) -> ErrorCode {
+    let partitions = vec![OffsetForLeaderPartition { partition: 0, current_leader_epoch: -1, leader_epoch }];
+    let topics = vec![OffsetForLeaderTopic { topic: "t".into(), partitions }];
+    let reply = cluster.call(broker, 4, &OffsetForLeaderEpochRequest { replica_id: -1, topics }).await;
+    ErrorCode::from_code(reply.body().expect("a whole response").topics[0].partitions[0].error_code)
+}
+
+#[test]
+fn deposed_leader_serves_its_records_but_resets_no_consumer() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = deposed(&sim).await;
+        let code = async |broker, offset| fetch(&sim, &cluster.connect(broker).await, offset, "").await.code;
+        assert_eq!(code(1, 0).await, ErrorCode::NONE);
+        assert_eq!(code(1, 2).await, ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        assert_eq!(code(2, 3).await, ErrorCode::OFFSET_OUT_OF_RANGE);
+        assert_eq!(ask_epoch(&cluster, 1, 0).await, ErrorCode::NONE);
+        assert_eq!(ask_epoch(&cluster, 1, 1).await, ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        assert_eq!(ask_epoch(&cluster, 2, 9).await, ErrorCode::NONE);
+    });
+}
+
+#[test]
+fn end_of_a_log_comes_from_the_leader_that_the_chosen_broker_names() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = deposed(&sim).await;
+        let client =
+            Client::config().host(cluster.client.host()).bootstrap("a:9092").connect().await.expect("it serves");
+        let place = TopicPartition::new("t", 0);
+        for (guide, end) in [(1, 1), (3, 2)] {
+            let wanted = LogOffsets::of([place.clone()], At::Latest).leaders_from(Route::Broker(BrokerId(guide)));
+            let found = client.admin().describe(wanted).await.expect("brokers respond");
+            assert_eq!(found[&place].as_ref().expect("a leader responds").map(|found| found.offset), Some(end));
+        }
+    });
+}
