@@ -56,7 +56,7 @@ pub(crate) struct QuickStart {
     /// How log lines look.
     #[arg(long, value_enum, default_value_t)]
     pub(crate) log_format: LogFormat,
-    /// Start a cluster of this many nodes, each a process with its own ports and directory.
+    /// Start a cluster of this many nodes, each with its own ports and directory.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=nodes::NODES_MAX))]
     pub(crate) nodes: u8,
     /// Also run a small shop: orders in Avro, a stream processor, a group that lags and a queue with a dead letter.
