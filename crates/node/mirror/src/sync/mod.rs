@@ -162,6 +162,9 @@ impl<'a> Task<'a> {
         let source = match self.source.take() {
             Some(source) => source,
             None => {
+                if let Some(task) = &mut self.whole.new_schemas {
+                    task.is_outdated = true;
+                }
                 let settings: Vec<(&str, &str)> =
                     mirror.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
                 let connected = Source::connect(&self.site.host, &self.mirror.name, settings).await;
@@ -174,10 +177,13 @@ impl<'a> Task<'a> {
             return Err(Trouble::new("The source is this cluster itself.", "Name another one in bootstrap.servers."));
         }
         match &rules.source_cluster_id {
-            Some(id) if *id != found => Err(Trouble::new(
-                format!("The source has the cluster id {found}, but the mirror was made for {id}."),
-                "Correct bootstrap.servers, or create another mirror for the other cluster.",
-            )),
+            Some(id) if *id != found => {
+                self.whole.new_schemas = None;
+                Err(Trouble::new(
+                    format!("The source has the cluster id {found}, but the mirror was made for {id}."),
+                    "Correct bootstrap.servers, or create another mirror for the other cluster.",
+                ))
+            }
             None if !found.is_empty() => {
                 let id = Configs::all_brokers().set(&mirror::key(&self.mirror.name, SOURCE_CLUSTER_ID), found);
                 admin.alter(id).await.map_err(|error| trouble_here(&error))?;

@@ -20,11 +20,16 @@ use std::time::Duration;
 const PAUSE: Backoff = Backoff::up_to(Duration::from_millis(10), Duration::from_secs(1));
 /// How often a version is requested that the source does not serve. Its node may lag, or the version is deleted again.
 const LOOKS_MAX: u32 = 8;
+/// How often a registry may fail for one version. That takes about as long as the wait for the next whole round.
+const FAILURES_MAX: u32 = 30;
 
-/// The task, which ends when this is dropped. Each whole round replaces it, and reports whatever it could not copy.
+/// The task, which ends when this is dropped. Whole rounds copy or report whatever it leaves out.
 pub(super) struct NewSchemas {
     task: Arc<dyn TaskHandle>,
-    failure: Arc<OnceLock<TableError>>,
+    /// Why it has ended.
+    failure: Arc<OnceLock<String>>,
+    /// The rounds have another client of the source by now, maybe with new secrets.
+    pub(super) is_outdated: bool,
 }
 
 struct Copier {
@@ -51,6 +56,15 @@ pub(super) async fn end(round: &Round<'_>) -> Option<i64> {
     query::offsets(&round.there, wanted).await.ok()?.into_values().next()?.ok()
 }
 
+/// Returns a note for the report, if new schemas have to wait for whole rounds.
+pub(super) fn note(round: &Round<'_>, task: Option<&NewSchemas>) -> Option<String> {
+    round.rules.registries.as_ref()?;
+    let is_hidden = !round.source.other_topics.contains(SCHEMAS_TOPIC);
+    let hidden = is_hidden.then(|| format!("The source shows the login no topic {SCHEMAS_TOPIC}."));
+    let cause = hidden.or_else(|| task?.failure.get().cloned())?;
+    Some(format!("New schemas are copied up to 30 s after their records. {cause}"))
+}
+
 impl NewSchemas {
     /// Starts at an offset before which all schemas are copied.
     pub(super) fn start(round: &Round<'_>, source: Registry, target: Registry, offset: i64) -> NewSchemas {
@@ -58,17 +72,15 @@ impl NewSchemas {
         let failure = Arc::new(OnceLock::new());
         let reported = failure.clone();
         let work = async move {
-            if let Err(error) = copier.follow(offset).await {
-                reported.get_or_init(|| error);
-            }
+            let ended = copier.follow(offset).await;
+            reported.get_or_init(|| ended.unwrap_or_else(|error| format!("{SCHEMAS_TOPIC} cannot be read: {error}.")));
         };
-        NewSchemas { task: round.site.host.tasks.spawn("mirror schemas", Box::pin(work)), failure }
+        NewSchemas { task: round.site.host.tasks.spawn("mirror schemas", Box::pin(work)), failure, is_outdated: false }
     }
 
-    /// Returns a note for the report, if the topic cannot be read.
-    pub(super) fn note(&self) -> Option<String> {
-        let error = self.failure.get()?;
-        Some(format!("New schemas are copied only every 30 s, because {SCHEMAS_TOPIC} cannot be read: {error}."))
+    /// Returns whether the next whole round is to replace the task.
+    pub(super) fn is_spent(&self) -> bool {
+        self.is_outdated || self.failure.get().is_some()
     }
 }
 
@@ -79,17 +91,25 @@ impl Drop for NewSchemas {
 }
 
 impl Copier {
-    async fn follow(&self, offset: i64) -> Result<(), TableError> {
+    /// Returns why it has ended although the topic can be read.
+    async fn follow(&self, mut offset: i64) -> Result<String, TableError> {
         let reader = self.client.reader().topics([SCHEMAS_TOPIC]).start_at(Start::Offset(offset));
         let reader = reader.set("allow.auto.create.topics", false).set("fetch.min.bytes", 1);
         let mut reader = Box::pin(reader.start()).await?;
-        while let Some(record) = reader.next().await? {
+        // A topic that begins anew may belong to a source without its disks, which only a whole round can judge.
+        while let Some(record) = reader.next().await?.filter(|record| record.offset >= offset) {
+            offset = record.offset + 1;
             let Some(hint) = Hint::of(&record) else { continue };
-            while Box::pin(self.copy(&hint)).await.is_err() {
-                self.host.sleep(PAUSE.longest).await;
+            let mut failures = 0;
+            while let Err(trouble) = Box::pin(self.copy(&hint)).await {
+                failures += 1;
+                if failures == FAILURES_MAX {
+                    return Ok(trouble.cause);
+                }
+                self.host.sleep(PAUSE.after(failures)).await;
             }
         }
-        Ok(())
+        Ok(format!("{SCHEMAS_TOPIC} has lost records on the source."))
     }
 
     async fn copy(&self, hint: &Hint) -> Result<(), Trouble> {

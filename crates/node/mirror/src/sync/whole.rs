@@ -39,8 +39,9 @@ impl WholeRounds {
             self.new_schemas = None;
             return Ok(findings);
         }
-        findings.notes.extend(self.new_schemas.as_ref().and_then(NewSchemas::note));
-        let schemas_end = Box::pin(new_schemas::end(round)).await;
+        findings.notes.extend(new_schemas::note(round, self.new_schemas.as_ref()));
+        let needs_task = self.new_schemas.as_ref().is_none_or(NewSchemas::is_spent);
+        let schemas_end = if needs_task { Box::pin(new_schemas::end(round)).await } else { None };
         let registry = round.registry(|both| &both.source)?;
         let completed = inventory::complete(&round.there, registry.as_ref(), round.scope, &mut round.source).await;
         completed.map_err(|error| trouble_asking(&error))?;
