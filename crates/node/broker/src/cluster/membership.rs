@@ -21,8 +21,8 @@ pub(crate) struct Membership {
     incarnation: OnceLock<Uuid>,
     /// Epoch of this broker's registration; -1 before it has one.
     broker_epoch: AtomicI64,
-    /// The earliest time at which the controller fences this broker for its silence.
-    session_end: AtomicU64,
+    /// The time at which the response to the next heartbeat is overdue.
+    overdue_at: AtomicU64,
     /// Last metadata offset that this broker has applied.
     followed: Watched<Offset>,
     /// Triggers a heartbeat. A stopping broker waits until this broker has reported that it saw the shutdown.
@@ -36,7 +36,7 @@ impl Membership {
             is_leaving: AtomicBool::new(false),
             incarnation: OnceLock::new(),
             broker_epoch: AtomicI64::new(-1),
-            session_end: AtomicU64::new(u64::MAX),
+            overdue_at: AtomicU64::new(u64::MAX),
             followed: Watched::new(Offset(-1)),
             report: Notify::new(),
         }
@@ -86,12 +86,12 @@ impl Membership {
         Some(self.broker_epoch.load(Ordering::SeqCst)).filter(|epoch| *epoch >= 0)
     }
 
-    pub(super) fn session_end(&self) -> Monotonic {
-        Monotonic(self.session_end.load(Ordering::Relaxed))
+    pub(super) fn overdue_at(&self) -> Monotonic {
+        Monotonic(self.overdue_at.load(Ordering::Relaxed))
     }
 
-    pub(super) fn extend_session(&self, end: Monotonic) {
-        self.session_end.store(end.0, Ordering::Relaxed);
+    pub(super) fn set_overdue_at(&self, time: Monotonic) {
+        self.overdue_at.store(time.0, Ordering::Relaxed);
     }
 
     /// Returns whether the broker in this process has this incarnation id.

@@ -81,7 +81,7 @@ impl Cluster {
     /// Returns whether other brokers may lead this broker's partitions by now, without its knowledge. Their logs may then
     /// be longer, so a consumer beyond the end here must not be told to reset its position.
     pub(crate) fn may_be_deposed(&self) -> bool {
-        self.host.clock.monotonic() >= self.control.membership.session_end()
+        self.host.clock.monotonic() >= self.control.membership.overdue_at()
     }
 
     /// Returns an unused producer id.

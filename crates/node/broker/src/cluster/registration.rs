@@ -26,6 +26,9 @@ use untold::Untold;
 const TROUBLE_INTERVAL: Duration = Duration::from_secs(30);
 /// Time without a controller response after which a stopping broker checks whether the quorum can still elect one.
 const SILENCE: Duration = Duration::from_millis(1_500);
+/// How late a heartbeat may be before this broker doubts its leaderships. It cannot count on its whole session, because
+/// the controller fences it earlier if its connection has ended.
+const LATENESS_MAX: Duration = Duration::from_secs(2);
 /// Maximum time that shutdown waits for the hand-over, unless the timeouts of the quorum need more.
 const LEAVE_MAX: Duration = Duration::from_secs(10);
 
@@ -304,7 +307,8 @@ impl Registration {
             offline_log_dirs: failed_directories.clone(),
             cordoned_log_dirs: (self.own.cordoned_directories)(),
         };
-        let session_end = self.host.clock.monotonic() + Duration::from_millis(self.config.quorum.session_timeout_ms);
+        let interval = Duration::from_millis(self.config.quorum.heartbeat_interval_ms);
+        let overdue_at = self.host.clock.monotonic() + interval + LATENESS_MAX;
         let answer = self.controller.call(&request, self.deadline()).await;
         let answer = answer.map_err(|error| error.to_string()).and_then(|reply| {
             let response = reply.body().map_err(|error| error.to_string())?;
@@ -325,7 +329,7 @@ impl Registration {
             Ok((ErrorCode::NONE, beaten)) => {
                 *self.heard.lock() = now;
                 if !beaten.is_fenced {
-                    self.control.membership.extend_session(session_end);
+                    self.control.membership.set_overdue_at(overdue_at);
                 }
                 self.lifecycle.lock().beaten(now, beaten, term);
                 *self.trouble.lock() = None;

@@ -107,7 +107,7 @@ impl Leaders {
                 let rules = Rules {
                     epoch,
                     topic_id: own.source_topic_id,
-                    recovers: own.recover_epoch == Some(epoch),
+                    recovers: own.recover_epoch == Some(epoch) && !mirror.is_restore(),
                     always_truncates: settings::always_truncates(mirror),
                     follows_start: *follows_start,
                     tombstone_time,
