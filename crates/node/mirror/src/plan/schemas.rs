@@ -18,8 +18,6 @@ pub(crate) struct Changes<'a> {
 
 /// The number of ids that stay unused when a registry takes new schemas again.
 const GAP: i32 = 10_000;
-/// The remedy for a registry here that has other schemas than the source's.
-const REMEDY: &str = "Delete the subject here for good, or copy into an empty registry.";
 
 /// Compares the versions of both registries. `is_verified` knows the versions whose texts differ only in their form.
 pub(crate) fn changes<'a>(
@@ -36,7 +34,12 @@ pub(crate) fn changes<'a>(
             let Version { subject, version, id, .. } = wanted;
             let cause =
                 format!("Version {version} of subject {subject} has the id {id} on the source and {} here.", own.id);
-            changes.conflicts.push(Trouble::new(cause, REMEDY));
+            let remedy = format!(
+                "Records may use the id {}. If the source lacks it, first import that schema there under its id and a new \
+                 subject. Then delete only this version here for good, or copy into an empty registry.",
+                own.id
+            );
+            changes.conflicts.push(Trouble::new(cause, remedy));
             continue;
         }
         let is_there = own.is_some_and(|own| {
@@ -126,6 +129,8 @@ mod tests {
     #[test]
     fn version_with_another_id_is_a_conflict() {
         assert_eq!(plan("1:7:a", "1:8:a"), "[] [] 1");
+        let conflicts = changes(&versions("1:7:a"), &versions("1:8:a"), |_| false).conflicts;
+        assert!(conflicts[0].remedy.starts_with("Records may use the id 8."), "this may be its only copy");
     }
 
     #[test]

@@ -20,7 +20,7 @@ const RELEASED_WITHIN: Duration = Duration::from_secs(30);
 pub(super) const RELEASED: &str = "The schema registry takes new schemas again.";
 /// What holds too, unless a planned switch has compared the registries.
 pub(super) const SCHEMAS_MAY_BE_MISSING: &str =
-    "The schemas that the source got in the last 30 s of the copy may be missing, and their ids stay unused here.";
+    "The schemas that the source got after its registry was last read may be missing, and their ids stay unused here.";
 
 /// Stops the topics of a view, and returns when they are writable.
 pub(super) fn stop(target: &mut Target, view: &MirrorView, selected: &Patterns) -> Result<(), Failure> {
