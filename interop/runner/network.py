@@ -86,7 +86,7 @@ class SmallDisk:
 
     def fill(self):
         """Takes all the room that is left."""
-        with (self.folder / "ballast").open("wb", buffering=0) as ballast:
+        with (self.folder / "ballast").open("ab", buffering=0) as ballast:
             try:
                 while ballast.write(bytes(1 << 16)):
                     pass

@@ -40,8 +40,10 @@ def cut_link(scene: Scene) -> None:
 
 
 def full_disk(scene: Scene) -> None:
+    """Another program fills the disk, and also takes the room that the node frees."""
     scene.machine.disk.fill()
-    scene.last(f"the disk of {scene.machine} is full")
+    with repeated(scene.machine.disk.fill, pause_s=1):
+        scene.last(f"the disk of {scene.machine} is full")
     scene.machine.disk.free()
 
 
