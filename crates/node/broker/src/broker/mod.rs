@@ -256,7 +256,11 @@ impl Broker {
             tracing::warn!(
                 "the metadata quorum has no leader that this node knows: more than half of its controllers ({}) have to run \
                  and reach each other. Look at their logs, and at their addresses in the settings of this node",
-                voters.join(", ")
+                if voters.is_empty() {
+                    "see controller.quorum.bootstrap.servers".to_owned()
+                } else {
+                    voters.join(", ")
+                }
             );
         }
     }

@@ -65,19 +65,15 @@ impl Cluster {
             return;
         }
         warned.insert(topic.name, now);
-        let setting = match refusal.code {
-            ErrorCode::INVALID_REPLICATION_FACTOR => topic.replication_factor,
+        let change = |setting| format!("with {setting}={}: change the setting", self.config.number(setting));
+        let advice = match refusal.code {
+            ErrorCode::INVALID_REPLICATION_FACTOR => change(topic.replication_factor) + " or start more brokers",
             // The other settings of the topic are constants, or have the same bounds as the broker's.
-            ErrorCode::INVALID_CONFIG => topic.segment_bytes,
-            _ => topic.partitions,
+            ErrorCode::INVALID_CONFIG => change(topic.segment_bytes),
+            ErrorCode::INVALID_PARTITIONS | ErrorCode::POLICY_VIOLATION => change(topic.partitions),
+            _ => "now; the next use tries again".to_owned(),
         };
-        let (value, reason) = (self.config.number(setting), refusal.message.as_deref().unwrap_or_default());
-        tracing::warn!(
-            topic = topic.name,
-            code = refusal.code.name(),
-            reason,
-            "topic cannot be created with {setting}={value}: change the setting{}",
-            if refusal.code == ErrorCode::INVALID_REPLICATION_FACTOR { " or start more brokers" } else { "" }
-        );
+        let reason = refusal.message.as_deref().unwrap_or_default();
+        tracing::warn!(topic = topic.name, code = refusal.code.name(), reason, "topic cannot be created {advice}");
     }
 }
