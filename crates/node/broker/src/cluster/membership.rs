@@ -1,11 +1,11 @@
 //! This node as a member of its cluster: the registration of its broker, and how far that broker has applied the metadata.
 
-use ottla_host::{Monotonic, Watched};
+use ottla_host::Watched;
 use ottla_metadata::controller::Refusal;
 use ottla_wire::ids::Offset;
 use ottla_wire::{ErrorCode, Uuid};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use tokio::sync::Notify;
 
 /// Sentinel above every offset, set when the broker stops applying metadata.
@@ -21,8 +21,6 @@ pub(crate) struct Membership {
     incarnation: OnceLock<Uuid>,
     /// Epoch of this broker's registration; -1 before it has one.
     broker_epoch: AtomicI64,
-    /// The time at which the response to the next heartbeat is overdue.
-    overdue_at: AtomicU64,
     /// Last metadata offset that this broker has applied.
     followed: Watched<Offset>,
     /// Triggers a heartbeat. A stopping broker waits until this broker has reported that it saw the shutdown.
@@ -36,7 +34,6 @@ impl Membership {
             is_leaving: AtomicBool::new(false),
             incarnation: OnceLock::new(),
             broker_epoch: AtomicI64::new(-1),
-            overdue_at: AtomicU64::new(u64::MAX),
             followed: Watched::new(Offset(-1)),
             report: Notify::new(),
         }
@@ -84,14 +81,6 @@ impl Membership {
     /// Returns the epoch of this broker's registration; None before it has one.
     pub(crate) fn broker_epoch(&self) -> Option<i64> {
         Some(self.broker_epoch.load(Ordering::SeqCst)).filter(|epoch| *epoch >= 0)
-    }
-
-    pub(super) fn overdue_at(&self) -> Monotonic {
-        Monotonic(self.overdue_at.load(Ordering::Relaxed))
-    }
-
-    pub(super) fn set_overdue_at(&self, time: Monotonic) {
-        self.overdue_at.store(time.0, Ordering::Relaxed);
     }
 
     /// Returns whether the broker in this process has this incarnation id.

@@ -1,6 +1,7 @@
 //! A node in its cluster: the metadata quorum and its two readers, the controller and the broker.
 
 mod channel;
+mod confirm;
 mod control;
 mod controller;
 mod create;
@@ -31,6 +32,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 pub(crate) use channel::{ActiveController, Handlers};
+pub(crate) use confirm::{QuorumView, Unconfirmed};
 pub(crate) use control::Control;
 pub(crate) use create::{Asking, Created};
 pub(crate) use forward::{Forwarded, Forwardee, Unforwarded};
@@ -53,6 +55,8 @@ pub(crate) struct Cluster {
     pub(crate) controller: ActiveController,
     /// The controller channel for forwarded client requests.
     pub(crate) forwarding: ActiveController,
+    /// The controller channel for confirmations, which must not wait behind changes.
+    confirming: ActiveController,
     producer_ids: ProducerIds,
     creating: Creating,
 }
@@ -67,6 +71,7 @@ impl Cluster {
             image_cell: Arc::default(),
             control,
             forwarding: controller.another("forwarding"),
+            confirming: controller.another("confirmations"),
             controller,
             producer_ids: ProducerIds::default(),
             creating: Creating::default(),
@@ -76,12 +81,6 @@ impl Cluster {
     /// Returns the latest committed metadata image.
     pub(crate) fn image(&self) -> arc_swap::Guard<Arc<Image>> {
         self.image_cell.load()
-    }
-
-    /// Returns whether other brokers may lead this broker's partitions by now, without its knowledge. Their logs may then
-    /// be longer, so a consumer beyond the end here must not be told to reset its position.
-    pub(crate) fn may_be_deposed(&self) -> bool {
-        self.host.clock.monotonic() >= self.control.membership.overdue_at()
     }
 
     /// Returns an unused producer id.

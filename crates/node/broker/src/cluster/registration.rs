@@ -26,9 +26,6 @@ use untold::Untold;
 const TROUBLE_INTERVAL: Duration = Duration::from_secs(30);
 /// Time without a controller response after which a stopping broker checks whether the quorum can still elect one.
 const SILENCE: Duration = Duration::from_millis(1_500);
-/// How late a heartbeat may be before this broker doubts its leaderships. It cannot count on its whole session, because
-/// the controller fences it earlier if its connection has ended.
-const LATENESS_MAX: Duration = Duration::from_secs(2);
 /// Maximum time that shutdown waits for the hand-over, unless the timeouts of the quorum need more.
 const LEAVE_MAX: Duration = Duration::from_secs(10);
 
@@ -307,8 +304,6 @@ impl Registration {
             offline_log_dirs: failed_directories.clone(),
             cordoned_log_dirs: (self.own.cordoned_directories)(),
         };
-        let interval = Duration::from_millis(self.config.quorum.heartbeat_interval_ms);
-        let overdue_at = self.host.clock.monotonic() + interval + LATENESS_MAX;
         let answer = self.controller.call(&request, self.deadline()).await;
         let answer = answer.map_err(|error| error.to_string()).and_then(|reply| {
             let response = reply.body().map_err(|error| error.to_string())?;
@@ -328,9 +323,6 @@ impl Registration {
         match answer {
             Ok((ErrorCode::NONE, beaten)) => {
                 *self.heard.lock() = now;
-                if !beaten.is_fenced {
-                    self.control.membership.set_overdue_at(overdue_at);
-                }
                 self.lifecycle.lock().beaten(now, beaten, term);
                 *self.trouble.lock() = None;
             }

@@ -6,15 +6,11 @@
 
 use super::Around;
 use super::directories::{REPLICAS_MAX, by_directory};
-use crate::cluster::ActiveController;
-use crate::cluster::peers::TOPIC;
+use crate::cluster::{ActiveController, QuorumView, Unconfirmed};
 use crate::storage::{Placement, Storage};
 use futures_util::future::join_all;
 use ottla_host::{CollectTree, Monotonic};
 use ottla_messages::assign_replicas_to_dirs::AssignReplicasToDirsRequest;
-use ottla_messages::describe_quorum::{
-    DescribeQuorumRequest, DescribeQuorumResponse, RequestPartitionData, RequestTopicData,
-};
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::image::partition::DIRECTORY_LOST;
 use ottla_replica::state::{Cut, Patience, Signs, Stays};
@@ -31,8 +27,6 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 const CONFIRMATION_MAX: Duration = Duration::from_secs(3);
 /// Time that a controller may need to notice an ended session.
 const FENCING_DELAY: Duration = Duration::from_secs(2);
-/// A broker counts as alive if its last metadata fetch is at most this old. It sends one at least every 500 ms.
-const FRESH_MS: i64 = 1_500;
 /// Time limit of a request. After it, what is known of the followers is too old to act on.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Most other brokers that are tried to tell whether this broker or its follower is at fault.
@@ -56,8 +50,8 @@ enum Failure {
     NoAnswer(String),
     #[error("its response cannot be read: {0}")]
     Unreadable(#[from] DecodeError),
-    #[error("it refuses DescribeQuorum, which needs the right Describe on the cluster: {0}")]
-    Undescribed(ErrorCode),
+    #[error(transparent)]
+    Undescribed(#[from] Unconfirmed),
     #[error("it refuses AssignReplicasToDirs: {0}")]
     Unassigned(ErrorCode),
     #[error("a hand-over needs metadata.version 3.7-IV2 or later")]
@@ -152,11 +146,7 @@ impl Isolation {
 
     /// Returns the nodes that the active controller has just heard from.
     async fn at_controller(&self) -> Result<BTreeSet<BrokerId>, Failure> {
-        let partitions = vec![RequestPartitionData { partition_index: 0 }];
-        let request = DescribeQuorumRequest { topics: vec![RequestTopicData { topic_name: TOPIC.into(), partitions }] };
-        let answer = self.controller.call(&request, self.now() + TIMEOUT).await;
-        let reply = answer.map_err(|error| Failure::NoAnswer(error.to_string()))?;
-        fresh_nodes(&reply.body()?)
+        Ok(QuorumView::ask(&self.controller, self.now() + TIMEOUT).await?.fresh)
     }
 
     /// Asks for other leaders of the partitions that may go. Nothing is sent after `deadline`.
@@ -205,17 +195,4 @@ impl Isolation {
         }
         yielded
     }
-}
-
-/// Returns the nodes whose last fetch is fresh. The controller's own entry has the time of its clock.
-fn fresh_nodes(response: &DescribeQuorumResponse<'_>) -> Result<BTreeSet<BrokerId>, Failure> {
-    let quorum = response.topics.first().and_then(|topic| topic.partitions.first());
-    let Some(quorum) = quorum.filter(|quorum| quorum.error_code == 0) else {
-        let code = quorum.map_or(response.error_code, |quorum| quorum.error_code);
-        return Err(Failure::Undescribed(ErrorCode::from_code(code)));
-    };
-    let nodes = || quorum.current_voters.iter().chain(&quorum.observers).filter(|node| node.last_fetch_timestamp >= 0);
-    let now = nodes().find(|node| node.replica_id == quorum.leader_id).map(|own| own.last_fetch_timestamp);
-    let fresh = nodes().filter(|node| now.is_some_and(|now| (now - node.last_fetch_timestamp).abs() <= FRESH_MS));
-    Ok(fresh.map(|node| BrokerId(node.replica_id)).collect())
 }

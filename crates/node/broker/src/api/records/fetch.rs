@@ -64,8 +64,11 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     call.set_stage(Stage::Settled);
     let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower).await;
     call.note(|timeline| timeline.resumed = Some(cx.host.clock.monotonic()));
-    if audience == Audience::Consumers && call.request.replica_id != DEBUGGING_REPLICA {
-        prevent_resets(cx, &mut looked);
+    if audience == Audience::Consumers
+        && call.request.replica_id != DEBUGGING_REPLICA
+        && looked.iter().any(Looked::is_ahead)
+    {
+        Box::pin(prevent_resets(cx, &call.request, &mut looked)).await;
     }
     if audience == Audience::Consumers
         && let Some(wait) = hold(cx, &call, &looked)
@@ -86,10 +89,17 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     respond(cx, &call, turn.id(), looked)
 }
 
-/// Sends a consumer that is ahead of a log to look for another leader, if there may be one.
-fn prevent_resets(cx: &RequestContext, looked: &mut [Looked]) {
-    for one in looked.iter_mut().filter(|one| one.is_ahead()) {
-        if cx.cluster.may_be_deposed() {
+/// Sends a consumer that is ahead of a log to look for the leader, unless that log is confirmed to be the leader's. A
+/// consumer with a rack may read from a follower on purpose, and then asks the leader before it resets (KIP-392).
+async fn prevent_resets(cx: &RequestContext, request: &FetchRequest<'_>, looked: &mut [Looked]) {
+    let epoch = |one: &Looked| one.place.as_ref().ok().filter(|_| one.is_ahead()).map(|it| it.partition.leader_epoch());
+    let epochs: Vec<_> = looked.iter().map(epoch).collect();
+    let is_confirmed = cx.cluster.confirm_leaders().await;
+    for (one, read_in) in looked.iter_mut().zip(epochs) {
+        let (Ok(Place { partition, .. }), Some(read_in)) = (&one.place, read_in) else { continue };
+        let present = cx.cluster.leader_of("", partition.topic_id(), partition.index().0).filter(|_| is_confirmed);
+        let is_meant = |leader| leader == cx.config.node_id || !request.rack_id.is_empty();
+        if !present.is_some_and(|(leader, epoch)| is_meant(leader) && epoch == read_in) {
             one.look = Look::failed(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
     }

@@ -4,11 +4,12 @@ use crate::api::call::Call;
 use crate::api::context::{Partition, RequestContext};
 use crate::api::records::led;
 use ottla_messages::offset_for_leader_epoch::{
-    EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
+    EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderTopic,
+    OffsetForLeaderTopicResult,
 };
 use ottla_metadata::acl::{Operation, Resource};
-use ottla_wire::ErrorCode;
 use ottla_wire::ids::LeaderEpoch;
+use ottla_wire::{ErrorCode, Uuid};
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(
@@ -18,6 +19,9 @@ pub(crate) async fn handle<'a>(
     let topics = std::mem::take(&mut call.request.topics);
     // Both followers and consumers send this request (KIP-320).
     let is_broker = cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
+    let is_consumer = call.request.replica_id < 0;
+    let is_ahead = is_consumer && topics.iter().any(|topic| names_later_epoch(cx, topic));
+    let is_confirmed = is_ahead && Box::pin(cx.cluster.confirm_leaders()).await;
     let answered = topics.into_iter().map(|topic| {
         let may = is_broker || call.may(cx, Resource::Topic(&topic.topic));
         let hosted = cx.partitions.topic(&topic.topic);
@@ -29,8 +33,11 @@ pub(crate) async fn handle<'a>(
             };
             let epoch = LeaderEpoch(asked.leader_epoch);
             let end = partition.and_then(|partition| {
-                if call.request.replica_id < 0 {
-                    check_certain(cx, &partition, epoch)?;
+                if is_consumer && epoch > partition.leader_epoch() && !is_confirmed {
+                    return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+                }
+                if is_consumer {
+                    check_certain(cx, &partition)?;
                 }
                 Ok(partition.epoch_end(epoch))
             });
@@ -46,12 +53,17 @@ pub(crate) async fn handle<'a>(
     OffsetForLeaderEpochResponse { topics: answered.collect(), ..OffsetForLeaderEpochResponse::default() }
 }
 
+/// Returns whether the consumer has read from a leader that this broker has not heard of.
+fn names_later_epoch(cx: &RequestContext, topic: &OffsetForLeaderTopic<'_>) -> bool {
+    topic.partitions.iter().any(|asked| {
+        let known = cx.cluster.leader_of(&topic.topic, Uuid::ZERO, asked.partition);
+        known.is_some_and(|(_, epoch)| asked.leader_epoch > epoch.0)
+    })
+}
+
 /// A consumer asks once in each leader epoch, and moves its position by the response. So it has to ask again as long as
 /// the response may turn out wrong.
-fn check_certain(cx: &RequestContext, partition: &Partition, epoch: LeaderEpoch) -> Result<(), ErrorCode> {
-    if epoch > partition.leader_epoch() && cx.cluster.may_be_deposed() {
-        return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-    }
+fn check_certain(cx: &RequestContext, partition: &Partition) -> Result<(), ErrorCode> {
     let may_skip_ahead = cx.partitions.remote.as_ref().is_some_and(|reader| reader.tier.may_skip_ahead(partition));
     if may_skip_ahead || cx.partitions.storage.copies.may_recover(partition) {
         return Err(ErrorCode::OFFSET_NOT_AVAILABLE);

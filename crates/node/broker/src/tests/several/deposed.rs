@@ -50,6 +50,33 @@ fn deposed_leader_serves_its_records_but_resets_no_consumer() {
 }
 
 #[test]
+fn leader_resets_no_consumer_from_the_first_moment_of_a_cut() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2, 3]]).await;
+        let connection = cluster.connect(1).await;
+        assert_eq!(fetch(&sim, &connection, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
+        sim.network().block(cluster.broker(1), &cluster.controller);
+        assert_eq!(fetch(&sim, &connection, 2, "").await.code, ErrorCode::NOT_LEADER_OR_FOLLOWER);
+    });
+}
+
+#[test]
+fn deposed_leader_resets_no_consumer_while_it_returns() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = deposed(&sim).await;
+        let connection = cluster.connect(1).await;
+        sim.network().heal();
+        // Its log stays short, also when it has learned that it follows.
+        sim.network().block(cluster.broker(1), cluster.broker(2));
+        for _ in 0..300 {
+            assert_ne!(fetch(&sim, &connection, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
+            sim.sleep(SECOND / 20).await;
+        }
+    });
+}
+
+#[test]
 fn end_of_a_log_comes_from_the_leader_that_the_chosen_broker_names() {
     Sim::run(1, async |sim: Sim| {
         let cluster = deposed(&sim).await;

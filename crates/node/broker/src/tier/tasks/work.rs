@@ -1,12 +1,11 @@
 //! What the tasks of tiered storage have in common.
 
-use crate::cluster::{ActiveController, Cluster};
+use crate::cluster::{ActiveController, Cluster, Unconfirmed};
 use crate::storage::Storage;
 use crate::tier::Tier;
 use ottla_guard::{LedgerError, Standing};
 use ottla_host::Backoff;
 use ottla_host::{Host, Monotonic};
-use ottla_messages::describe_quorum::{DescribeQuorumRequest, RequestPartitionData, RequestTopicData};
 use ottla_messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
@@ -24,8 +23,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Maximum time to ask the controller for the end of the cluster's metadata, and again to apply it.
-const CONFIRMATION_MAX: Duration = Duration::from_secs(10);
+/// Maximum time for the controller to commit a note.
+const NOTE_MAX: Duration = Duration::from_secs(10);
 
 /// A partition by the id of its topic.
 pub(super) type Key = (Uuid, PartitionIndex);
@@ -119,19 +118,10 @@ impl Work {
 
     /// Like [`Work::confirm_image`], with the reason of a failure.
     pub(super) async fn catch_up_image(&self) -> Result<(), LedgerError> {
-        let partitions = vec![RequestPartitionData { partition_index: 0 }];
-        let topic = RequestTopicData { topic_name: crate::cluster::peers::TOPIC.into(), partitions };
-        let request = DescribeQuorumRequest { topics: vec![topic] };
-        let reply = self.controller.call(&request, self.host.clock.monotonic() + CONFIRMATION_MAX).await;
-        let reply = reply.map_err(unanswered)?;
-        let response = reply.body().map_err(unanswered)?;
-        check(response.error_code)?;
-        let quorum = response.topics.first().and_then(|topic| topic.partitions.first());
-        let quorum = quorum.filter(|quorum| quorum.error_code == 0 && quorum.high_watermark > 0);
-        let end = Offset(quorum.ok_or_else(|| unanswered("it is being elected"))?.high_watermark);
-        let followed = self.cluster.control.membership.until_followed(end.plus(-1));
-        let followed = self.host.within(CONFIRMATION_MAX, followed).await.and_then(Result::ok);
-        followed.map(drop).ok_or_else(|| unanswered("its metadata has not arrived"))
+        self.cluster
+            .catch_up()
+            .await
+            .map_err(|why| if let Unconfirmed::Refused(code) = why { refused(code) } else { unanswered(why) })
     }
 
     /// Commits one of this broker's [`ottla_metadata::tier_notes`].
@@ -142,23 +132,23 @@ impl Work {
             configs: vec![AlterableConfig { name: name.into(), config_operation: 0, value: Some(text.into()) }],
         };
         let request = IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-        let reply =
-            self.controller.call(&request, self.host.clock.monotonic() + CONFIRMATION_MAX).await.map_err(unanswered)?;
+        let reply = self.controller.call(&request, self.host.clock.monotonic() + NOTE_MAX).await.map_err(unanswered)?;
         let response = reply.body().map_err(unanswered)?;
-        check(response.responses.first().ok_or_else(|| unanswered("its response is empty"))?.error_code)
+        let outcome = response.responses.first().ok_or_else(|| unanswered("its response is empty"))?;
+        let code = ErrorCode::from_code(outcome.error_code);
+        if code.is_error() { Err(refused(code)) } else { Ok(()) }
     }
 }
 
-fn check(code: i16) -> Result<(), LedgerError> {
-    match ErrorCode::from_code(code) {
-        ErrorCode::NONE => Ok(()),
-        code @ (ErrorCode::CLUSTER_AUTHORIZATION_FAILED | ErrorCode::POLICY_VIOLATION | ErrorCode::INVALID_CONFIG) => {
-            Err(LedgerError::Denied(format!(
+fn refused(code: ErrorCode) -> LedgerError {
+    match code {
+        ErrorCode::CLUSTER_AUTHORIZATION_FAILED | ErrorCode::POLICY_VIOLATION | ErrorCode::INVALID_CONFIG => {
+            LedgerError::Denied(format!(
                 "the controller returns {}; allow the principal of the brokers Describe and AlterConfigs on the cluster",
                 code.name()
-            )))
+            ))
         }
-        code => Err(unanswered(code.name())),
+        _ => unanswered(code.name()),
     }
 }
 
