@@ -80,8 +80,9 @@ pub(crate) fn remedy(refused: &Version, ours: &[Version]) -> String {
     let has_id = |own: &&Version| own.id == refused.id && context(&own.subject) == context(&refused.subject);
     match ours.iter().find(has_id) {
         Some(own) => format!(
-            "Subject {} has that id here. Delete it here for good, or copy into an empty registry.",
-            own.subject
+            "Subject {} has that id here. Copy into an empty registry. Delete its version {} here for good only if no \
+             record uses it, because such records would be decoded with the source's schema.",
+            own.subject, own.version
         ),
         None => "Remove that cause in one of the registries.".to_owned(),
     }

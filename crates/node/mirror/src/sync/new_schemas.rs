@@ -9,10 +9,12 @@ use crate::registry::Registry;
 use crate::settings::SCHEMAS_TOPIC;
 use crate::status::Trouble;
 use ottla_client::admin::{At, LogOffsets};
-use ottla_client::{Client, Record, Start, TableError, TopicPartition};
+use ottla_client::{Client, Record, Start, TopicPartition};
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{Backoff, Host};
 use serde::Deserialize;
+use std::convert::Infallible;
+use std::fmt::Display;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -72,8 +74,8 @@ impl NewSchemas {
         let failure = Arc::new(OnceLock::new());
         let reported = failure.clone();
         let work = async move {
-            let ended = copier.follow(offset).await;
-            reported.get_or_init(|| ended.unwrap_or_else(|error| format!("{SCHEMAS_TOPIC} cannot be read: {error}.")));
+            let Err(cause) = copier.follow(offset).await;
+            reported.get_or_init(|| cause);
         };
         NewSchemas { task: round.site.host.tasks.spawn("mirror schemas", Box::pin(work)), failure, is_outdated: false }
     }
@@ -91,25 +93,28 @@ impl Drop for NewSchemas {
 }
 
 impl Copier {
-    /// Returns why it has ended although the topic can be read.
-    async fn follow(&self, mut offset: i64) -> Result<String, TableError> {
+    /// Runs until it fails, with a sentence on the cause.
+    async fn follow(&self, mut offset: i64) -> Result<Infallible, String> {
+        let unreadable = |error: &dyn Display| format!("{SCHEMAS_TOPIC} cannot be read: {error}.");
         let reader = self.client.reader().topics([SCHEMAS_TOPIC]).start_at(Start::Offset(offset));
         let reader = reader.set("allow.auto.create.topics", false).set("fetch.min.bytes", 1);
-        let mut reader = Box::pin(reader.start()).await?;
+        let mut reader = Box::pin(reader.start()).await.map_err(|it| unreadable(&it))?;
         // A topic that begins anew may belong to a source without its disks, which only a whole round can judge.
-        while let Some(record) = reader.next().await?.filter(|record| record.offset >= offset) {
+        while let Some(record) =
+            reader.next().await.map_err(|it| unreadable(&it))?.filter(|record| record.offset >= offset)
+        {
             offset = record.offset + 1;
             let Some(hint) = Hint::of(&record) else { continue };
             let mut failures = 0;
             while let Err(trouble) = Box::pin(self.copy(&hint)).await {
                 failures += 1;
                 if failures == FAILURES_MAX {
-                    return Ok(trouble.cause);
+                    return Err(trouble.cause);
                 }
                 self.host.sleep(PAUSE.after(failures)).await;
             }
         }
-        Ok(format!("{SCHEMAS_TOPIC} has lost records on the source."))
+        Err(format!("{SCHEMAS_TOPIC} has lost records on the source."))
     }
 
     async fn copy(&self, hint: &Hint) -> Result<(), Trouble> {

@@ -39,7 +39,12 @@ impl WholeRounds {
             self.new_schemas = None;
             return Ok(findings);
         }
-        findings.notes.extend(new_schemas::note(round, self.new_schemas.as_ref()));
+        if let Some(note) = new_schemas::note(round, self.new_schemas.as_ref()) {
+            if !round.journal.last.notes.contains(&note) {
+                tracing::warn!(mirror = round.mirror.name, note, "a failover may lose schemas");
+            }
+            findings.notes.push(note);
+        }
         let needs_task = self.new_schemas.as_ref().is_none_or(NewSchemas::is_spent);
         let schemas_end = if needs_task { Box::pin(new_schemas::end(round)).await } else { None };
         let registry = round.registry(|both| &both.source)?;
@@ -66,6 +71,10 @@ impl WholeRounds {
         let here = self.read_again(round, before).await?;
         let mut differences = differences(round, &here);
         count(&round.source, &differences, &mut findings);
+        if round.source.schemas.is_none() || here.schemas.is_none() {
+            // A registry that cannot be read takes nothing away from what was copied.
+            findings.schemas = round.journal.last.schemas;
+        }
         // The error of a refused write says more than the difference that it leaves, and is an obstacle already.
         let troubled: BTreeSet<&String> =
             earlier.iter().chain(&findings.obstacles).flat_map(|it| &it.topic).collect_tree();
