@@ -37,9 +37,8 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `mirrors-short`."""
-    is_moved = _tell("short", stories.from_one_kafka, 0, folder, tally)
-    with processes.scope():
-        return tally.check("a new schema is copied without a round", functools.partial(sources.new_schema, folder / "schema")) and is_moved
+    parts: dict[str, Story] = {"short": stories.from_one_kafka, "schemas": sources.short_story, "recovery": failback.short_story}
+    return all(_tell(name, story, 0, folder / name, tally) for name, story in parts.items())
 
 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

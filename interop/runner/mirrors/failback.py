@@ -1,11 +1,12 @@
 """Round trips between two clusters: a failover that loses a tail, and a failback by a planned switch."""
 import pathlib
+import signal
 from collections.abc import Callable
 
 from ..waiting import PATIENCE_S, until
 from . import records, sites
 from .records import PARTITIONS
-from .sites import MirrorSite
+from .sites import MirrorSite, Running
 
 TOPIC = "orders"
 ALL = ("--topics", ".*")
@@ -15,6 +16,39 @@ def story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
     """The part `failback`. The second trip begins with what the first has left. The drill makes further ones under load."""
     trips = Trips(sites.ottla(folder / "east", 3), sites.ottla(folder / "west", 3))
     return {f"round trip {number}: only the tail is lost, and no group skips a record": trips.one for number in (1, 2)}
+
+
+def short_story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
+    """The part of the gate."""
+    return {"no reader skips the records that replace a lost tail": lambda: _readers(sites.ottla(folder / "east"), sites.ottla(folder / "west"))}
+
+
+def _readers(east: MirrorSite, west: MirrorSite) -> None:
+    """The follower is frozen during the recovery, so it never sees a shorter log."""
+    east.create(TOPIC, 1)
+    west.mirror("east", east)
+    east.mirror("west", west)
+    records.write(east, TOPIC, ["kept"], 1)
+    west.mirrors("east", "--start", *ALL)
+    west.until_copied(east, TOPIC)
+    west.mirrors("east", "--stop", *ALL)
+    records.write(east, TOPIC, ["lost"], 1)
+    records.write(west, TOPIC, ["first", "second"], 1)
+    follower = Running(east, "consume", TOPIC, "--follow", "--format", "raw")
+    members = {group: Running(east, "console-consumer", "--topic", TOPIC, "--from-beginning", "--group", group) for group in ("one", "two")}
+    follower.until_said("lost")
+    until("the groups have read all", lambda: all(east.committed(group, TOPIC, 1) == [2] for group in members))
+    east.mirrors("west", "--start", *ALL)
+    assert "set back: one, two." in east.mirrors("west", "--recover", *ALL, code=1)
+    for member in members.values():
+        member.stop()
+    follower.send_signal(signal.SIGSTOP)
+    east.mirrors("west", "--recover", *ALL)
+    east.until_copied(west, TOPIC)
+    follower.send_signal(signal.SIGCONT)
+    follower.until_said("second")
+    assert follower.said.splitlines() == ["kept", "lost", "Partition 0 was truncated from offset 2 to 1.", "first", "second"], follower.said
+    assert [east.committed(group, TOPIC, 1) for group in members] == [[1], [1]]
 
 
 class Trips:

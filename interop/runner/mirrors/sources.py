@@ -40,6 +40,11 @@ def story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
     return {name: functools.partial(check, folder / check.__name__) for name, check in checks.items()}
 
 
+def short_story(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
+    """The part of the gate."""
+    return {"a new schema is copied without a round": functools.partial(new_schema, folder)}
+
+
 def _migrate(target: MirrorSite, address: str, settings: str, *words: str, code: int = 0) -> str:
     file = target.folder / "from.properties"
     file.write_text(settings)

@@ -56,10 +56,22 @@ fn lower_offsets(admin: &Admin, cuts: &BTreeMap<TopicPartition, i64>) -> Result<
         return Ok(());
     }
     let all = Filter { include: Patterns::parse("", ".*").map_err(Failure::of)?, exclude: Patterns::default() };
+    let mut ahead = Vec::new();
     for group in query::groups(admin, &all).wait().during(|| "list the groups".to_owned())? {
-        let offsets = group.offsets.as_ref().during(|| format!("read the offsets of group {}", group.name))?;
-        let is_beyond = |(place, cut): &(&TopicPartition, &i64)| offsets.get(place).is_some_and(|it| it.offset > **cut);
-        for (place, cut) in cuts.iter().filter(is_beyond) {
+        group.offsets.as_ref().during(|| format!("read the offsets of group {}", group.name))?;
+        if cuts.iter().any(|(place, cut)| is_beyond(&group, place, *cut)) {
+            ahead.push(group);
+        }
+    }
+    let live: Vec<&str> = ahead.iter().filter(|group| group.has_members).map(|group| group.name.as_str()).collect();
+    if !live.is_empty() {
+        return Err(Failure::new(format!(
+            "nothing is removed, because these groups have to be set back: {}. Stop their members.",
+            live.join(", ")
+        )));
+    }
+    for group in ahead {
+        for (place, cut) in cuts.iter().filter(|(place, cut)| is_beyond(&group, place, **cut)) {
             let lowered = if group.is_share() {
                 admin.alter(ShareOffsets::of(&group.name).partition(place.clone(), At::Offset(*cut))).wait()
             } else {
@@ -75,4 +87,8 @@ fn lower_offsets(admin: &Admin, cuts: &BTreeMap<TopicPartition, i64>) -> Result<
         }
     }
     Ok(())
+}
+
+fn is_beyond(group: &query::Group, place: &TopicPartition, cut: i64) -> bool {
+    group.offsets.iter().filter_map(|offsets| offsets.get(place)).any(|committed| committed.offset > cut)
 }

@@ -7,6 +7,7 @@ mod merge;
 mod printer;
 mod sheet;
 mod source;
+mod trail;
 
 pub(crate) use arguments::Arguments;
 

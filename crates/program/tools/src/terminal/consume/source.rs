@@ -2,6 +2,7 @@
 
 use super::arguments::Arguments;
 use super::merge::{Fetcher, Merge, Step};
+use super::trail::{Advance, NamedLeader, Trail};
 use crate::connection::{admin_client, named_brokers};
 use crate::failure::{Failure, While};
 use crate::output::progress::{Amount, Progress};
@@ -34,8 +35,7 @@ pub(super) struct Source<'a> {
     matcher: Arc<Matcher>,
     fetcher: Fetcher,
     topic: TopicDescription,
-    /// Up to where each partition has been handed out.
-    ends: BTreeMap<i32, i64>,
+    trails: RefCell<BTreeMap<i32, Trail>>,
     remarks: RefCell<BTreeSet<String>>,
     has_gaps: Cell<bool>,
 }
@@ -77,7 +77,7 @@ impl<'a> Source<'a> {
             topic: describe_topic(&client, &query.topic)?,
             fetcher: Fetcher { client, searches, runtime, is_committed: query.is_committed },
             query,
-            ends: BTreeMap::new(),
+            trails: RefCell::default(),
             remarks: RefCell::default(),
             has_gaps: Cell::new(false),
         })
@@ -98,7 +98,7 @@ impl<'a> Source<'a> {
     pub(super) fn first_offsets(&mut self) -> Result<Cursor, Failure> {
         self.query.hints().into_iter().for_each(|hint| self.remark(hint));
         let Spans { wanted, ends, .. } = self.spans(&self.query)?;
-        self.ends.extend(ends.0.into_iter().map(|(partition, end)| (partition, end.end)));
+        self.trails.get_mut().extend(ends.0.into_iter().map(|(partition, end)| (partition, Trail::at(end.end))));
         self.has_gaps.set(wanted.0.len() < self.partitions()?.len());
         if self.has_gaps.get() && self.arguments.follow {
             return Err(Failure::new(
@@ -122,13 +122,28 @@ impl<'a> Source<'a> {
         let first = if let Start::Offset(offset) = self.query.start { offset } else { 0 };
         let mut wanted = Cursor::default();
         for (partition, log) in logs.wanted.0 {
-            let start = self.ends.insert(partition, log.end).unwrap_or(0);
-            if log.end < start {
-                self.remark(format!("Partition {partition} was truncated from offset {start} to {}.", log.end));
-            }
-            wanted.0.push((partition, start.max(first).min(log.end)..log.end));
+            let Advance { offsets, remark } =
+                self.trails.borrow_mut().entry(partition).or_default().advance(&log, &self.leader(partition));
+            remark.into_iter().for_each(|remark| self.remark(format!("Partition {partition} {remark}")));
+            wanted.0.push((partition, offsets.start.max(first).min(offsets.end)..offsets.end));
         }
         Ok(wanted)
+    }
+
+    fn leader(&self, partition: i32) -> NamedLeader<'_> {
+        let partitions = &self.topic.partitions;
+        let at = partitions.binary_search_by_key(&partition, |one| one.partition);
+        let epoch = at.map_or(-1, |at| partitions[at].leader_epoch.0);
+        NamedLeader { client: &self.fetcher.client, topic: &self.query.topic, partition, epoch }
+    }
+
+    fn continues_trail(&self, record: &Record<'_>) -> bool {
+        let leader = self.leader(record.partition);
+        self.trails.borrow_mut().entry(record.partition).or_default().admits(
+            record.offset,
+            record.leader_epoch,
+            &leader,
+        )
     }
 
     fn partitions(&self) -> Result<Vec<i32>, Failure> {
@@ -169,6 +184,9 @@ impl<'a> Source<'a> {
         let known = || self.fetcher.searches.schemas().map(SchemaCache::known);
         let mut schemas = known();
         Merge::new(&self.fetcher, &self.query.topic, wanted).run(&mut |step| match step {
+            Step::Record(record) if self.arguments.follow && !self.continues_trail(record) => {
+                Ok(ControlFlow::Continue(()))
+            }
             Step::Record(record) => self.inspect(record, &mut schemas, reader),
             Step::Fetching { offsets_left } => {
                 schemas = known();
