@@ -8,8 +8,9 @@ use ottla_host::Monotonic;
 use ottla_messages::describe_quorum::{
     DescribeQuorumRequest, RequestPartitionData, RequestTopicData, ResponsePartitionData,
 };
+use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ottla_wire::ids::{BrokerId, Offset};
-use ottla_wire::{DecodeError, ErrorCode};
+use ottla_wire::{DecodeError, ErrorCode, Uuid};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -69,22 +70,51 @@ impl QuorumView {
 impl Cluster {
     /// Returns when this broker has applied all that the quorum had committed before this call.
     pub(crate) async fn catch_up(&self) -> Result<(), Unconfirmed> {
-        // A heartbeat has the same time, so every broker that keeps its session can succeed.
-        let limit = Duration::from_millis(self.config.quorum.session_timeout_ms / 2);
-        let quorum = QuorumView::ask(&self.confirming, self.host.clock.monotonic() + limit).await?;
-        let last = quorum.end.ok_or(Unconfirmed::NoMajority)?.plus(-1);
-        let followed = self.host.within(limit, self.control.membership.until_followed(last)).await;
-        followed.and_then(Result::ok).ok_or(Unconfirmed::Behind)
+        let quorum = QuorumView::ask(&self.confirming, self.host.clock.monotonic() + self.step_max()).await?;
+        self.apply_until(quorum.end.ok_or(Unconfirmed::NoMajority)?).await
     }
 
     /// Returns true once the image names the present leaders. Until then, another broker may lead with a longer log, so a
-    /// consumer beyond the end here must keep its position. Without the right to ask, a response has to be enough.
+    /// consumer beyond the end here must keep its position.
     pub(crate) async fn confirm_leaders(&self) -> bool {
-        self.control.leader().is_some()
-            && matches!(
-                self.catch_up().await,
-                Ok(()) | Err(Unconfirmed::Refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED))
-            )
+        // The other partitions of a fetch must not wait for a controller that is known to be away.
+        if self.control.leader().is_none() || self.control.membership.is_unheard() {
+            return false;
+        }
+        match self.catch_up().await {
+            Err(Unconfirmed::Refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)) => {
+                let Some(end) = self.fetch_end().await else { return false };
+                self.apply_until(end).await.is_ok()
+            }
+            outcome => outcome.is_ok(),
+        }
+    }
+
+    /// Returns the active controller's high watermark, by a fetch behind its end. Every broker has the right to that.
+    async fn fetch_end(&self) -> Option<Offset> {
+        let epoch = self.control.quorum()?.status().epoch.0;
+        let partitions = vec![FetchPartition {
+            current_leader_epoch: epoch,
+            last_fetched_epoch: epoch,
+            fetch_offset: i64::MAX,
+            ..FetchPartition::default()
+        }];
+        let topics = vec![FetchTopic { topic: TOPIC.into(), topic_id: Uuid::METADATA_TOPIC, partitions }];
+        let request = FetchRequest { topics, ..FetchRequest::default() };
+        let reply = self.confirming.call(&request, self.host.clock.monotonic() + self.step_max()).await.ok()?;
+        let response = reply.body().ok()?;
+        let found = response.responses.first()?.partitions.first()?;
+        (found.error_code == 0 && found.high_watermark > 0).then_some(Offset(found.high_watermark))
+    }
+
+    async fn apply_until(&self, end: Offset) -> Result<(), Unconfirmed> {
+        let followed = self.host.within(self.step_max(), self.control.membership.until_followed(end.plus(-1))).await;
+        followed.and_then(Result::ok).ok_or(Unconfirmed::Behind)
+    }
+
+    /// A heartbeat has the same time, so every broker that keeps its session can succeed.
+    fn step_max(&self) -> Duration {
+        Duration::from_millis(self.config.quorum.session_timeout_ms / 2)
     }
 }
 

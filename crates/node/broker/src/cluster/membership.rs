@@ -17,6 +17,8 @@ pub(crate) struct Membership {
     is_astray: AtomicBool,
     /// The broker of this process has begun its controlled shutdown.
     is_leaving: AtomicBool,
+    /// The last heartbeat has failed.
+    is_unheard: AtomicBool,
     /// Incarnation id of the broker in this process.
     incarnation: OnceLock<Uuid>,
     /// Epoch of this broker's registration; -1 before it has one.
@@ -32,6 +34,7 @@ impl Membership {
         Membership {
             is_astray: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
+            is_unheard: AtomicBool::new(false),
             incarnation: OnceLock::new(),
             broker_epoch: AtomicI64::new(-1),
             followed: Watched::new(Offset(-1)),
@@ -50,6 +53,14 @@ impl Membership {
 
     pub(super) fn begin_leaving(&self) {
         self.is_leaving.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_unheard(&self) -> bool {
+        self.is_unheard.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_unheard(&self, is_unheard: bool) {
+        self.is_unheard.store(is_unheard, Ordering::Relaxed);
     }
 
     pub(super) fn set_astray(&self, is_astray: bool) {

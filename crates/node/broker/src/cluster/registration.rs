@@ -316,6 +316,7 @@ impl Registration {
         });
         let (now, term) = (self.host.clock.monotonic(), self.term());
         let is_answered = matches!(answer, Ok((ErrorCode::NONE, _)));
+        self.control.membership.set_unheard(!is_answered);
         let untold = self.untold.lock().note(now, failed_directories, is_answered);
         if untold >= Duration::from_millis(self.failure_timeout_ms()) {
             self.is_cut_off.change(|_| true);

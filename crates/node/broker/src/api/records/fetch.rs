@@ -11,7 +11,7 @@ pub(crate) use look::check_epoch;
 use crate::api::call::Call;
 use crate::api::context::{ReadLimit, RequestContext};
 use crate::api::records::leaders::{Leaders, Node};
-use crate::api::records::topic;
+use crate::api::records::{is_end_provisional, topic};
 use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
 use crate::partitions::region::Region;
@@ -99,7 +99,9 @@ async fn prevent_resets(cx: &RequestContext, request: &FetchRequest<'_>, looked:
         let (Ok(Place { partition, .. }), Some(read_in)) = (&one.place, read_in) else { continue };
         let present = cx.cluster.leader_of("", partition.topic_id(), partition.index().0).filter(|_| is_confirmed);
         let is_meant = |leader| leader == cx.config.node_id || !request.rack_id.is_empty();
-        if !present.is_some_and(|(leader, epoch)| is_meant(leader) && epoch == read_in) {
+        if !present.is_some_and(|(leader, epoch)| is_meant(leader) && epoch == read_in)
+            || is_end_provisional(cx, partition)
+        {
             one.look = Look::failed(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
     }

@@ -57,6 +57,12 @@ pub(crate) fn led(
     Ok(partition.clone())
 }
 
+/// Returns whether the log may yet skip ahead or be truncated in its present leader epoch. Its end must move no consumer.
+fn is_end_provisional(cx: &RequestContext, partition: &Partition) -> bool {
+    cx.partitions.remote.as_ref().is_some_and(|reader| reader.tier.may_skip_ahead(partition))
+        || cx.partitions.storage.copies.may_recover(partition)
+}
+
 /// Returns this broker's replica of the partition `index`, whether it leads or follows.
 pub(crate) fn replica<'a>(
     cx: &RequestContext,

@@ -1,8 +1,8 @@
 //! OffsetForLeaderEpoch: the end offset of a leader epoch in this log (KIP-101, KIP-320).
 
 use crate::api::call::Call;
-use crate::api::context::{Partition, RequestContext};
-use crate::api::records::led;
+use crate::api::context::RequestContext;
+use crate::api::records::{is_end_provisional, led};
 use ottla_messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderTopic,
     OffsetForLeaderTopicResult,
@@ -36,8 +36,9 @@ pub(crate) async fn handle<'a>(
                 if is_consumer && epoch > partition.leader_epoch() && !is_confirmed {
                     return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
                 }
-                if is_consumer {
-                    check_certain(cx, &partition)?;
+                // A consumer asks once in each leader epoch, and moves its position by the response.
+                if is_consumer && is_end_provisional(cx, &partition) {
+                    return Err(ErrorCode::OFFSET_NOT_AVAILABLE);
                 }
                 Ok(partition.epoch_end(epoch))
             });
@@ -59,14 +60,4 @@ fn names_later_epoch(cx: &RequestContext, topic: &OffsetForLeaderTopic<'_>) -> b
         let known = cx.cluster.leader_of(&topic.topic, Uuid::ZERO, asked.partition);
         known.is_some_and(|(_, epoch)| asked.leader_epoch > epoch.0)
     })
-}
-
-/// A consumer asks once in each leader epoch, and moves its position by the response. So it has to ask again as long as
-/// the response may turn out wrong.
-fn check_certain(cx: &RequestContext, partition: &Partition) -> Result<(), ErrorCode> {
-    let may_skip_ahead = cx.partitions.remote.as_ref().is_some_and(|reader| reader.tier.may_skip_ahead(partition));
-    if may_skip_ahead || cx.partitions.storage.copies.may_recover(partition) {
-        return Err(ErrorCode::OFFSET_NOT_AVAILABLE);
-    }
-    Ok(())
 }

@@ -3,13 +3,13 @@
 use super::SECOND;
 use super::near::fetch;
 use super::replicated::{produce, producer_id};
-use super::separate::Cluster;
-use ottla_client::admin::{At, LogOffsets};
+use super::separate::{Cluster, start_controller};
+use ottla_client::admin::{Acl, At, LogOffsets, Operation, ResourceKind};
 use ottla_client::{Client, Route, TopicPartition};
 use ottla_messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
-use ottla_sim::Sim;
+use ottla_sim::{Crash, Sim};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
@@ -41,7 +41,9 @@ fn deposed_leader_serves_its_records_but_resets_no_consumer() {
         let cluster = deposed(&sim).await;
         let code = async |broker, offset| fetch(&sim, &cluster.connect(broker).await, offset, "").await.code;
         assert_eq!(code(1, 0).await, ErrorCode::NONE);
+        let asked = sim.now();
         assert_eq!(code(1, 2).await, ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        assert!(sim.now().since(asked) < SECOND, "the fetch has waited for the controller");
         assert_eq!(code(2, 3).await, ErrorCode::OFFSET_OUT_OF_RANGE);
         assert_eq!(ask_epoch(&cluster, 1, 0).await, ErrorCode::NONE);
         assert_eq!(ask_epoch(&cluster, 1, 1).await, ErrorCode::NOT_LEADER_OR_FOLLOWER);
@@ -73,6 +75,25 @@ fn deposed_leader_resets_no_consumer_while_it_returns() {
             assert_ne!(fetch(&sim, &connection, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
             sim.sleep(SECOND / 20).await;
         }
+    });
+}
+
+#[test]
+fn leader_is_confirmed_with_no_other_right_than_cluster_action() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2, 3]]).await;
+        cluster.controller.crash(Crash::Process);
+        cluster.controller.restart();
+        let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+        start_controller(&cluster.controller, &[authorizer, ("allow.everyone.if.no.acl.found", "true")]);
+        sim.sleep(10 * SECOND).await;
+        let client =
+            Client::config().host(cluster.client.host()).bootstrap("a:9092").connect().await.expect("it serves");
+        let right = Acl::allow("User:*").to(Operation::ClusterAction).on(ResourceKind::Cluster, "kafka-cluster");
+        client.admin().create(right).await.expect("the cluster has no ACL yet");
+        sim.sleep(SECOND).await;
+        assert_eq!(fetch(&sim, &cluster.connect(1).await, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
     });
 }
 

@@ -25,7 +25,7 @@ fn recover(controller: &Node, from: &Remains) {
     let endpoints = vec![Endpoint { listener: "CONTROLLER".to_owned(), host: "d".to_owned(), port: 9093 }];
     let recovery = Recovery::plan(from, Voter { key, endpoints, kraft_versions: KRAFT_VERSIONS }, &[key.id]).unwrap();
     recovery.write(controller.disk(), DIR.as_ref(), controller.host().clock.wall()).unwrap();
-    start_controller(controller);
+    start_controller(controller, &[]);
 }
 
 #[test]

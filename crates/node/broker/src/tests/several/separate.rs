@@ -34,7 +34,7 @@ impl Cluster {
     pub(super) async fn start(sim: Sim, mut settings: Settings) -> Cluster {
         let controller = sim.node("d");
         format_disk(&controller, 4);
-        start_controller(&controller);
+        start_controller(&controller, &[]);
         settings.extend([
             ("process.roles", "broker"),
             ("listeners", "PLAINTEXT://:9092,BROKERS://:9094"),
@@ -132,11 +132,11 @@ impl Cluster {
     }
 }
 
-pub(super) fn start_controller(node: &Node) {
+pub(super) fn start_controller(node: &Node, settings: &[(&'static str, &'static str)]) {
     let listeners = ["listeners", "advertised.listeners"].map(|name| (name, "CONTROLLER://d:9093"));
     start_with(
         node,
         1,
-        [&[("process.roles", "controller"), ("node.id", "4"), VOTERS, PROTOCOLS], &listeners[..]].concat(),
+        [&[("process.roles", "controller"), ("node.id", "4"), VOTERS, PROTOCOLS], &listeners[..], settings].concat(),
     );
 }

@@ -66,11 +66,14 @@ impl Looked {
         }
     }
 
-    /// Returns whether the result says that the reader has records which this log lacks.
+    /// Returns whether the result says that the reader has records which this log lacks. The highest offset with an epoch
+    /// is no position: tools ask a replica that way where the epoch ends.
     pub(super) fn is_ahead(&self) -> bool {
-        let is_retained = |place: &Place| Offset(self.item.wanted.spec.offset) >= place.partition.view().start();
+        let spec = &self.item.wanted.spec;
+        let is_probe = spec.offset == i64::MAX && spec.last_fetched_epoch >= 0;
+        let is_retained = |place: &Place| Offset(spec.offset) >= place.partition.view().start();
         let is_refused = self.look.code == ErrorCode::OFFSET_OUT_OF_RANGE || self.look.diverging.is_some();
-        is_refused && self.place.as_ref().is_ok_and(is_retained)
+        is_refused && !is_probe && self.place.as_ref().is_ok_and(is_retained)
     }
 
     /// Returns the bytes that count towards `fetch.min.bytes`. They are capped at the partition's limit, because no
