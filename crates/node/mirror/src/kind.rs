@@ -66,7 +66,7 @@ kinds! {
     RevokedAcl, "revoked-acl", Obstacle, "ACLs that the source does not have would return with this failback", "Remove them here with `ottla acls --remove`, or add them to acls.exclude.";
     MissingQuota, "missing-quota", Obstacle, "Quotas of the source are missing here", "Set them here, remove them there, or add them to quotas.exclude.";
     MissingSchema, "missing-schema", Obstacle, "Schemas of the source are missing here", "Records with their ids cannot be decoded until they are imported.";
-    SchemaId, "schema-id", Obstacle, "Versions have other ids here", "Copy into an empty registry. Delete those versions here for good only if no record uses their ids.";
+    SchemaId, "schema-id", Obstacle, "Versions have other ids here", "Save their texts. Delete a version here for good only if no record uses its id, or the source has the same text for it.";
     SchemaSetting, "schema-setting", Obstacle, "Settings of the registries differ", "Set them with PUT /config.";
     UnknownEnd, "unknown-end", Lag, "It is unknown where partitions end", "";
     End, "end", Lag, "Partitions end at other offsets here", "";

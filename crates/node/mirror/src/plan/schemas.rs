@@ -35,8 +35,9 @@ pub(crate) fn changes<'a>(
             let cause =
                 format!("Version {version} of subject {subject} has the id {id} on the source and {} here.", own.id);
             let remedy = format!(
-                "Records may use the id {}. If the source lacks it, first import that schema there under its id and a new \
-                 subject. Then delete only this version here for good, or copy into an empty registry.",
+                "Records may use the id {}, so save its text first. If the source lacks that id, import the text there \
+                 under it and a new subject. Once the source has the same text for it, delete only this version here for \
+                 good. Before that, treat the versions that reference it in the same way.",
                 own.id
             );
             changes.conflicts.push(Trouble::new(cause, remedy));
@@ -80,8 +81,8 @@ pub(crate) fn remedy(refused: &Version, ours: &[Version]) -> String {
     let has_id = |own: &&Version| own.id == refused.id && context(&own.subject) == context(&refused.subject);
     match ours.iter().find(has_id) {
         Some(own) => format!(
-            "Subject {} has that id here. Copy into an empty registry. Delete its version {} here for good only if no \
-             record uses it, because such records would be decoded with the source's schema.",
+            "Subject {} has that id here, in version {}. Save its text, and delete that version here for good only if no \
+             record uses it. Such records would be decoded with the source's schema.",
             own.subject, own.version
         ),
         None => "Remove that cause in one of the registries.".to_owned(),
@@ -131,7 +132,10 @@ mod tests {
     fn version_with_another_id_is_a_conflict() {
         assert_eq!(plan("1:7:a", "1:8:a"), "[] [] 1");
         let conflicts = changes(&versions("1:7:a"), &versions("1:8:a"), |_| false).conflicts;
-        assert!(conflicts[0].remedy.starts_with("Records may use the id 8."), "this may be its only copy");
+        assert!(
+            conflicts[0].remedy.starts_with("Records may use the id 8, so save its text first."),
+            "this may be its only copy"
+        );
     }
 
     #[test]
