@@ -39,6 +39,11 @@ pub(super) enum Step<'a> {
     },
     /// Some offsets cannot be read.
     Gap(String),
+    /// The log has become shorter than the range, which was read up to this offset.
+    Shortened {
+        partition: i32,
+        offset: i64,
+    },
 }
 
 type Reader<'r> = &'r mut dyn FnMut(Step<'_>) -> Result<ControlFlow<()>, Failure>;
@@ -121,8 +126,8 @@ impl<'f> Merge<'f> {
                 return Ok(ControlFlow::Break(()));
             }
             let partition = &mut self.partitions[at];
-            while let Some(gap) = partition.open_next(self.fetcher, bytes_max).map_err(Failure::of)? {
-                let _ = reader(Step::Gap(gap))?;
+            while let Some(step) = partition.open_next(self.fetcher, bytes_max).map_err(Failure::of)? {
+                let _ = reader(step)?;
             }
             self.ready.extend(partition.next().map(|record| Reverse(Turn { timestamp: record.timestamp, at })));
         }
@@ -173,23 +178,23 @@ impl Partition {
         self.open_bytes = 0;
     }
 
-    /// Opens the next batch, if there is one. Returns early with a sentence about offsets that it has passed over.
-    fn open_next(&mut self, fetcher: &Fetcher, bytes_max: usize) -> Result<Option<String>, RequestError> {
+    /// Opens the next batch, if there is one. Returns early with a step about offsets that it has passed over.
+    fn open_next(&mut self, fetcher: &Fetcher, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
         while self.next().is_none() {
             self.close();
             match self.fetched.as_mut().and_then(Iterator::next) {
                 Some(Ok(batch)) => self.open(batch),
                 Some(Err(error)) => {
                     self.left.start = self.left.end;
-                    return Ok(Some(format!("The rest of {} is left out: {error}", self.place)));
+                    return Ok(Some(Step::Gap(format!("The rest of {} is left out: {error}", self.place))));
                 }
                 None => {
                     self.fetched = None;
                     if self.left.is_empty() {
                         break;
                     }
-                    if let Some(gap) = self.fetch(fetcher, bytes_max)? {
-                        return Ok(Some(gap));
+                    if let Some(step) = self.fetch(fetcher, bytes_max)? {
+                        return Ok(Some(step));
                     }
                 }
             }
@@ -209,7 +214,7 @@ impl Partition {
         }));
     }
 
-    fn fetch(&mut self, fetcher: &Fetcher, bytes_max: usize) -> Result<Option<String>, RequestError> {
+    fn fetch(&mut self, fetcher: &Fetcher, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
         let Fetcher { client, searches, runtime, is_committed } = fetcher;
         let bytes_max = i32::try_from(bytes_max).unwrap_or(i32::MAX);
         let range = ReadRange { offsets: self.left.clone(), bytes_max, is_committed: *is_committed };
@@ -221,13 +226,20 @@ impl Partition {
                     self.fetched = Some(fetched);
                     return Ok(None);
                 }
+                Ok(_) if self.offset(client, At::Latest)?.is_some_and(|end| end < self.left.end) => {
+                    return Ok(Some(self.give_up()));
+                }
                 Ok(_) => std::thread::sleep(EMPTY_FETCH_PAUSE),
                 Err(error) if error.code() == Some(ErrorCode::OFFSET_OUT_OF_RANGE) => {
-                    let mut starts =
-                        client.admin().describe(LogOffsets::of([self.place.clone()], At::Earliest)).wait()?;
-                    let start = starts.remove(&self.place).transpose()?.flatten().map(|found| found.offset);
-                    let start = start.filter(|start| *start > self.left.start).ok_or(error)?;
-                    return Ok(Some(self.pass_over(start, "were deleted before they were read")));
+                    return Ok(Some(
+                        match self.offset(client, At::Earliest)?.filter(|start| *start > self.left.start) {
+                            Some(start) => self.pass_over(start, "were deleted before they were read"),
+                            None if self.offset(client, At::Latest)?.is_some_and(|end| end < self.left.end) => {
+                                self.give_up()
+                            }
+                            None => return Err(error),
+                        },
+                    ));
                 }
                 Err(error) => return Err(error),
             }
@@ -235,8 +247,17 @@ impl Partition {
         Ok(Some(self.pass_over(self.left.end, "cannot be read now")))
     }
 
-    fn pass_over(&mut self, end: i64, why: &str) -> String {
+    fn offset(&self, client: &Client, at: At) -> Result<Option<i64>, RequestError> {
+        let mut found = client.admin().describe(LogOffsets::of([self.place.clone()], at)).wait()?;
+        Ok(found.remove(&self.place).transpose()?.flatten().map(|found| found.offset))
+    }
+
+    fn give_up(&mut self) -> Step<'static> {
+        Step::Shortened { partition: self.place.partition, offset: std::mem::take(&mut self.left).start }
+    }
+
+    fn pass_over(&mut self, end: i64, why: &str) -> Step<'static> {
         let first = std::mem::replace(&mut self.left.start, end);
-        format!("Offsets {first} to {} of {} {why}.", end.min(self.left.end) - 1, self.place)
+        Step::Gap(format!("Offsets {first} to {} of {} {why}.", end.min(self.left.end) - 1, self.place))
     }
 }

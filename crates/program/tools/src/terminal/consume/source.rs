@@ -98,17 +98,23 @@ impl<'a> Source<'a> {
     pub(super) fn first_offsets(&mut self) -> Result<Cursor, Failure> {
         self.query.hints().into_iter().for_each(|hint| self.remark(hint));
         let Spans { wanted, ends, .. } = self.spans(&self.query)?;
-        self.trails.get_mut().extend(ends.0.into_iter().map(|(partition, end)| (partition, Trail::at(end.end))));
         self.has_gaps.set(wanted.0.len() < self.partitions()?.len());
         if self.has_gaps.get() && self.arguments.follow {
             return Err(Failure::new(
                 "--follow needs a start in each partition; try again, or name one with --partition",
             ));
         }
-        match self.arguments.last {
-            Some(count) => self.newest(wanted, count),
-            None => Ok(wanted),
+        let wanted = match self.arguments.last {
+            Some(count) => self.newest(wanted, count)?,
+            None => wanted,
+        };
+        let read: BTreeSet<i32> = wanted.0.iter().filter(|(_, range)| !range.is_empty()).map(|(it, _)| *it).collect();
+        for (partition, log) in ends.0 {
+            let epoch = self.leader(partition).epoch;
+            let trail = if read.contains(&partition) { Trail::at(log.end) } else { Trail::unread(log.end, epoch) };
+            self.trails.get_mut().insert(partition, trail);
         }
+        Ok(wanted)
     }
 
     /// Returns the offsets that were written since the last call, also those of new partitions.
@@ -152,7 +158,8 @@ impl<'a> Source<'a> {
 
     fn spans(&self, query: &Query) -> Result<Spans, Failure> {
         let found = spans(&self.fetcher.client, query, &self.topic, self.partitions()?).wait().map_err(Failure::of)?;
-        found.remarks.iter().for_each(|remark| self.remark(remark.clone()));
+        let outlook = if query.since.is_some() { " Those records follow when a leader responds." } else { "" };
+        found.remarks.iter().for_each(|remark| self.remark(format!("{remark}{outlook}")));
         Ok(found)
     }
 
@@ -192,6 +199,14 @@ impl<'a> Source<'a> {
                 schemas = known();
                 self.show_progress(wanted, offsets_left);
                 reader(Event::Pause)
+            }
+            Step::Shortened { partition, offset } => {
+                if self.arguments.follow {
+                    self.trails.borrow_mut().entry(partition).or_default().take_back(offset);
+                } else {
+                    self.gap(format!("Partition {partition} was truncated before offset {offset} was read."));
+                }
+                Ok(ControlFlow::Continue(()))
             }
             Step::Gap(sentence) => {
                 self.gap(sentence);

@@ -19,7 +19,13 @@ pub(super) trait Leader {
     /// Returns the epoch in which it leads.
     fn epoch(&self) -> i32;
     /// Returns where an epoch ends in its log, or None if it does not know that epoch.
-    fn end_of(&self, epoch: i32) -> Result<Option<i64>, RequestError>;
+    fn end_of(&self, epoch: i32) -> Result<Option<EpochEnd>, RequestError>;
+}
+
+pub(super) struct EpochEnd {
+    /// The wanted epoch, or else the one before it in the log.
+    epoch: i32,
+    offset: i64,
 }
 
 /// The leader that the metadata names.
@@ -47,6 +53,16 @@ struct LastRecord {
     /// The offset after it.
     end: i64,
     epoch: i32,
+    /// Where the records of that epoch begin, as far as they were read.
+    epoch_start: i64,
+}
+
+impl LastRecord {
+    /// Returns up to where the leader's log can agree with what was read, if the leader knows.
+    fn common_end(self, leader: &impl Leader) -> Result<Option<i64>, RequestError> {
+        let common = |end: EpochEnd| if end.epoch < self.epoch { end.offset.min(self.epoch_start) } else { end.offset };
+        Ok(leader.end_of(self.epoch)?.map(common))
+    }
 }
 
 /// What a look at a partition has found.
@@ -61,16 +77,29 @@ impl Trail {
         Trail { end, ..Trail::default() }
     }
 
+    /// Begins at the end that the leader of an epoch has named, without a record before it.
+    pub(super) fn unread(end: i64, epoch: i32) -> Trail {
+        Trail { last: Some(LastRecord { end, epoch, epoch_start: end }), confirmed_in: Some(epoch), ..Trail::at(end) }
+    }
+
+    /// Notes that the offsets from this one on were not read, because the log has become shorter.
+    pub(super) fn take_back(&mut self, offset: i64) {
+        self.end = self.end.min(offset);
+        self.confirmed_in = None;
+    }
+
     /// Returns whether a record continues those before it. A sheet reads its first records twice.
     pub(super) fn admits(&mut self, offset: i64, epoch: i32, leader: &impl Leader) -> bool {
         if self.last.is_some_and(|last| offset < last.end) {
             return true;
         }
         if let Some(last) = self.last.filter(|last| last.epoch != epoch && !self.is_held) {
-            self.is_held = !leader.end_of(last.epoch).is_ok_and(|end| end.is_none_or(|end| end >= last.end));
+            self.is_held = !last.common_end(leader).is_ok_and(|end| end.is_none_or(|end| end >= last.end));
         }
         if !self.is_held {
-            self.last = Some(LastRecord { end: offset + 1, epoch });
+            let epoch_start =
+                self.last.map_or(offset, |last| if last.epoch == epoch { last.epoch_start } else { last.end });
+            self.last = Some(LastRecord { end: offset + 1, epoch, epoch_start });
         }
         !self.is_held
     }
@@ -81,7 +110,7 @@ impl Trail {
         let mut kept = log.end;
         let is_doubtful = self.is_held || log.end < self.end || self.confirmed_in != Some(leader.epoch());
         if let Some(last) = self.last.as_mut().filter(|_| is_doubtful) {
-            match leader.end_of(last.epoch) {
+            match last.common_end(leader) {
                 Ok(end) => kept = end.unwrap_or(log.end),
                 Err(error) => {
                     self.failures += 1;
@@ -107,7 +136,7 @@ impl Leader for NamedLeader<'_> {
         self.epoch
     }
 
-    fn end_of(&self, leader_epoch: i32) -> Result<Option<i64>, RequestError> {
+    fn end_of(&self, leader_epoch: i32) -> Result<Option<EpochEnd>, RequestError> {
         let NamedLeader { client, topic, partition, epoch } = *self;
         if leader_epoch < 0 || epoch < 0 {
             return Ok(None);
@@ -125,7 +154,9 @@ impl Leader for NamedLeader<'_> {
             reply.body().map_err(|error| RequestError::Unreadable { peer: subject.as_str().into(), api, error })?;
         let found = response.topics.first().and_then(|topic| topic.partitions.first());
         match found.map_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, |found| ErrorCode::from_code(found.error_code)) {
-            ErrorCode::NONE => Ok(found.map(|found| found.end_offset).filter(|end| *end >= 0)),
+            ErrorCode::NONE => Ok(found
+                .map(|it| EpochEnd { epoch: it.leader_epoch, offset: it.end_offset })
+                .filter(|end| end.offset >= 0)),
             // Kafka before 2.3 tells only brokers.
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED => Ok(None),
             code => Err(RequestError::Refused { subject, code, message: None }),
@@ -135,7 +166,7 @@ impl Leader for NamedLeader<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{ErrorCode, Leader, RequestError, Trail};
+    use super::{EpochEnd, ErrorCode, Leader, RequestError, Trail};
 
     /// The leader epoch, a colon, and the epoch of each record. A `?` in place of the colon refuses checks.
     struct Log(&'static str);
@@ -151,18 +182,24 @@ mod tests {
             self.0[..1].parse().unwrap()
         }
 
-        fn end_of(&self, epoch: i32) -> Result<Option<i64>, RequestError> {
+        fn end_of(&self, epoch: i32) -> Result<Option<EpochEnd>, RequestError> {
             if self.0.contains('?') {
                 let code = ErrorCode::OFFSET_NOT_AVAILABLE;
                 return Err(RequestError::Refused { subject: String::new(), code, message: None });
             }
-            Ok((epoch <= self.epoch()).then(|| self.records().map(|own| i64::from(own <= epoch)).sum()))
+            Ok((epoch <= self.epoch()).then(|| EpochEnd {
+                epoch: self.records().filter(|own| *own <= epoch).last().unwrap_or(epoch),
+                offset: self.records().map(|own| i64::from(own <= epoch)).sum(),
+            }))
         }
     }
 
     /// Returns the offsets that are printed from each state of a log. A `!` stands for a remark.
     fn follow(states: &'static str) -> String {
-        let mut trail = Trail::default();
+        follow_from(Trail::default(), states)
+    }
+
+    fn follow_from(mut trail: Trail, states: &'static str) -> String {
         let look = |log: Log| {
             let advance = trail.advance(&(0..i64::try_from(log.records().count()).unwrap()), &log);
             let mut printed = advance.remark.map_or("", |_| "!").to_owned();
@@ -182,6 +219,15 @@ mod tests {
         assert_eq!(follow("0:0000 1:0111"), "0123|!123");
         assert_eq!(follow("0:0000 1:01111 1:011111"), "0123|!1234|5");
         assert_eq!(follow("1:0011 0:000 0:0000"), "0123|!|3");
+        assert_eq!(follow("2:0022 3:001113"), "0123|!2345");
+        assert_eq!(follow_from(Trail::unread(3, 0), "0:000 1:0111"), "|!123");
+    }
+
+    #[test]
+    fn offsets_that_were_taken_back_are_handed_out_again() {
+        let mut trail = Trail::at(4);
+        trail.take_back(2);
+        assert_eq!(follow_from(trail, "1:00111"), "234");
     }
 
     #[test]
