@@ -64,7 +64,7 @@ fn survey(source: &Source<'_>, wanted: &Cursor) -> Result<Sheet, Failure> {
     let mut sheet = Sheet::default();
     sheet.has_whole_values = source.arguments.follow;
     let mut left = source.arguments.limit.unwrap_or(u64::MAX);
-    let _ = source.read(wanted, &mut |event| {
+    let _ = source.preview(wanted, &mut |event| {
         if let source::Event::Match { inspection, .. } = event {
             sheet.see(&inspection.hit());
             left -= 1;

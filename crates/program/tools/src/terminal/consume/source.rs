@@ -186,6 +186,14 @@ impl<'a> Source<'a> {
         Ok(Cursor(ends.collect()))
     }
 
+    /// Like [`Source::read`], but the records do not count as printed.
+    pub(super) fn preview(&self, wanted: &Cursor, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
+        let trails = self.trails.borrow().clone();
+        let outcome = self.read(wanted, reader);
+        self.trails.replace(trails);
+        outcome
+    }
+
     /// Hands the matches among some offsets to `reader`.
     pub(super) fn read(&self, wanted: &Cursor, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
         let known = || self.fetcher.searches.schemas().map(SchemaCache::known);

@@ -36,7 +36,7 @@ pub(super) struct NamedLeader<'a> {
     pub(super) epoch: i32,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Trail {
     /// Up to where the offsets have been handed out.
     end: i64,
@@ -88,11 +88,8 @@ impl Trail {
         self.confirmed_in = None;
     }
 
-    /// Returns whether a record continues those before it. A sheet reads its first records twice.
+    /// Returns whether a record continues those before it.
     pub(super) fn admits(&mut self, offset: i64, epoch: i32, leader: &impl Leader) -> bool {
-        if self.last.is_some_and(|last| offset < last.end) {
-            return true;
-        }
         if let Some(last) = self.last.filter(|last| last.epoch != epoch && !self.is_held) {
             self.is_held = !last.common_end(leader).is_ok_and(|end| end.is_none_or(|end| end >= last.end));
         }
