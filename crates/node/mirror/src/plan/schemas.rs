@@ -37,7 +37,8 @@ pub(crate) fn changes<'a>(
             let remedy = format!(
                 "Records may use the id {}, so save its text first. If the source lacks that id, import the text there \
                  under it and a new subject. Once the source has the same text for it, delete only this version here for \
-                 good. Before that, treat the versions that reference it in the same way.",
+                 good. Before that, move the versions that reference it in the same way, with references to the new \
+                 subject.",
                 own.id
             );
             changes.conflicts.push(Trouble::new(cause, remedy));
