@@ -35,14 +35,20 @@ class Rule:
         return check
 
 
-def _named(evidence: Evidence, lead_s: float) -> set[int]:
+def _named(evidence: Evidence, lead_s: float, before_stall_s: float = 0) -> set[int]:
     """Returns the orders in the times that the product has named."""
     named: set[int] = set()
     for loss in evidence.losses:
         written = loss.begin - lead_s
-        begin = written - _backlog_s(evidence, written)
+        backlog_s = _backlog_s(evidence, written)
+        begin = written - backlog_s - (before_stall_s if backlog_s else 0)
         named |= {order.id for order in evidence.orders if begin <= order.sold <= loss.end}
     return named
+
+
+def _repeatable(evidence: Evidence) -> set[int]:
+    """Returns the orders that may repeat. A group that stood still has not committed its last seconds before that."""
+    return _named(evidence, REPEATED_S, before_stall_s=REPEATED_S)
 
 
 def _backlog_s(evidence: Evidence, moment: float) -> float:
@@ -70,12 +76,12 @@ def _twice(ids: Iterable[int]) -> set[int]:
 def _compare(evidence: Evidence, name: str, entries: list[Entry]) -> Iterator[str]:
     amounts = {order.id: order.amount for order in evidence.orders}
     yield from _listed(f"{name} lacks orders", _owed(evidence) - {entry.id for entry in entries})
-    yield from _listed(f"{name} repeats orders", _twice(entry.id for entry in entries) - _named(evidence, REPEATED_S))
+    yield from _listed(f"{name} repeats orders", _twice(entry.id for entry in entries) - _repeatable(evidence))
     yield from _listed(f"{name} has wrong orders", (entry.id for entry in entries if amounts.get(entry.id) != entry.amount))
 
 
 def _topics(evidence: Evidence) -> Iterator[str]:
-    named = _named(evidence, REPEATED_S)
+    named = _repeatable(evidence)
     for name, region in evidence.regions.items():
         yield from _compare(evidence, f"the topic of {name}", region.topic)
         entries = sorted((entry for entry in region.topic if entry.id not in named), key=lambda entry: entry.partition)
@@ -94,7 +100,7 @@ def _tables(evidence: Evidence) -> Iterator[str]:
 
 def _sums(evidence: Evidence) -> Iterator[str]:
     owed = _owed(evidence)
-    named = _named(evidence, REPEATED_S)
+    named = _repeatable(evidence)
     least: collections.Counter[int] = collections.Counter()
     for order in evidence.orders:
         least[order.invoice] += order.amount * (order.id in owed)
