@@ -173,7 +173,8 @@ impl Assignor for Voter {
             }
             _ => {
                 tracing::error!(
-                    "the schema registry refuses writes, because two nodes have the same URL: give each its own host.name"
+                    "the schema registry refuses writes, because two nodes have the same URL. If a node was just killed and \
+                     restarted, that ends with its former session; otherwise give each node its own host.name"
                 );
                 Leader::Unknown
             }
