@@ -35,6 +35,7 @@ pub use groups::streams::{
 pub use groups::{Group, GroupDescription, GroupListing, Groups, MemberDescription};
 pub use hanging::HangingTransactions;
 pub use topics::elections::Election;
+pub use topics::epochs::{EpochEnd, LogEpoch};
 pub use topics::log_offsets::{At, LogOffset, LogOffsets};
 pub use topics::positions::{Correction, PlannedOffset, Positions};
 pub use topics::ranges::{RangeError, RangeReader};

@@ -1,6 +1,7 @@
 //! Topics: created, grown, described and deleted.
 
 pub(super) mod elections;
+pub(super) mod epochs;
 pub(super) mod log_offsets;
 pub(super) mod positions;
 pub(super) mod ranges;

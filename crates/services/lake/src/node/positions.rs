@@ -3,13 +3,10 @@
 use crate::error::TableError;
 use crate::format::progress::Next;
 use crate::table::{Job, Writer};
-use ottla_client::admin::{Brokers, LogOffsets};
+use ottla_client::admin::{Brokers, LogEpoch, LogOffsets};
 use ottla_client::{At, Client, Route, TopicPartition};
 use ottla_host::Host;
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use ottla_messages::offset_for_leader_epoch::{
-    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
-};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::time::Duration;
@@ -115,16 +112,9 @@ async fn epoch_end(
     next: Next,
     current_leader_epoch: i32,
 ) -> Result<i64, TableError> {
-    let partitions = vec![OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch: next.epoch }];
-    let topics = vec![OffsetForLeaderTopic { topic: job.topic.as_str().into(), partitions }];
-    let request = OffsetForLeaderEpochRequest { replica_id: -1, topics };
-    let reply = client.call(&Route::Leader(job.topic.clone(), partition), &request).await.map_err(unreadable)?;
-    let topics = reply.body().map_err(unreadable)?.topics;
-    let Some(found) = topics.iter().flat_map(|topic| &topic.partitions).find(|found| found.error_code == 0) else {
-        return Err(unreadable(format!("the leader of partition {partition} is changing")));
-    };
-    if next.epoch >= 0 && found.end_offset >= 0 {
-        return Ok(found.end_offset);
+    let wanted = LogEpoch::of(TopicPartition::new(&job.topic, partition), next.epoch).led_in(current_leader_epoch);
+    if let Some(end) = client.admin().describe(wanted).await.map_err(unreadable)? {
+        return Ok(end.offset);
     }
     Ok(offsets(client, job, At::Latest).await?.get(&partition).copied().unwrap_or(next.offset))
 }

@@ -226,17 +226,13 @@ impl Partition {
                     self.fetched = Some(fetched);
                     return Ok(None);
                 }
-                Ok(_) if self.offset(client, At::Latest)?.is_some_and(|end| end < self.left.end) => {
-                    return Ok(Some(self.give_up()));
-                }
+                Ok(_) if self.is_shortened(client)? => return Ok(Some(self.give_up())),
                 Ok(_) => std::thread::sleep(EMPTY_FETCH_PAUSE),
                 Err(error) if error.code() == Some(ErrorCode::OFFSET_OUT_OF_RANGE) => {
                     return Ok(Some(
                         match self.offset(client, At::Earliest)?.filter(|start| *start > self.left.start) {
                             Some(start) => self.pass_over(start, "were deleted before they were read"),
-                            None if self.offset(client, At::Latest)?.is_some_and(|end| end < self.left.end) => {
-                                self.give_up()
-                            }
+                            None if self.is_shortened(client)? => self.give_up(),
                             None => return Err(error),
                         },
                     ));
@@ -245,6 +241,10 @@ impl Partition {
             }
         }
         Ok(Some(self.pass_over(self.left.end, "cannot be read now")))
+    }
+
+    fn is_shortened(&self, client: &Client) -> Result<bool, RequestError> {
+        Ok(self.offset(client, At::Latest)?.is_some_and(|end| end < self.left.end))
     }
 
     fn offset(&self, client: &Client, at: At) -> Result<Option<i64>, RequestError> {

@@ -3,11 +3,8 @@
 //! The end of a log does not show a truncation, because the log may have grown again. But other records at the same
 //! offsets have another leader epoch. So no record of a new epoch is printed before the leader has confirmed the last one.
 
-use ottla_client::{Client, RequestError, Route, TopicPartition, Wait};
-use ottla_messages::api::ApiKey;
-use ottla_messages::offset_for_leader_epoch::{
-    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
-};
+use ottla_client::admin::{EpochEnd, LogEpoch};
+use ottla_client::{Client, RequestError, TopicPartition, Wait};
 use ottla_wire::ErrorCode;
 use std::ops::Range;
 
@@ -20,12 +17,6 @@ pub(super) trait Leader {
     fn epoch(&self) -> i32;
     /// Returns where an epoch ends in its log, or None if it does not know that epoch.
     fn end_of(&self, epoch: i32) -> Result<Option<EpochEnd>, RequestError>;
-}
-
-pub(super) struct EpochEnd {
-    /// The wanted epoch, or else the one before it in the log.
-    epoch: i32,
-    offset: i64,
 }
 
 /// The leader that the metadata names.
@@ -138,25 +129,12 @@ impl Leader for NamedLeader<'_> {
         if leader_epoch < 0 || epoch < 0 {
             return Ok(None);
         }
-        let partitions = vec![OffsetForLeaderPartition { partition, current_leader_epoch: epoch, leader_epoch }];
-        let topics = vec![OffsetForLeaderTopic { topic: topic.into(), partitions }];
-        let request = OffsetForLeaderEpochRequest { replica_id: -1, topics };
-        let reply = match client.call(&Route::Leader(topic.to_owned(), partition), &request).wait() {
-            Err(error) if ottla_mirror::query::is_unsupported(&error) => return Ok(None),
-            reply => reply?,
-        };
-        let subject = format!("partition {}", TopicPartition::new(topic, partition));
-        let api = ApiKey::OffsetForLeaderEpoch;
-        let response =
-            reply.body().map_err(|error| RequestError::Unreadable { peer: subject.as_str().into(), api, error })?;
-        let found = response.topics.first().and_then(|topic| topic.partitions.first());
-        match found.map_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, |found| ErrorCode::from_code(found.error_code)) {
-            ErrorCode::NONE => Ok(found
-                .map(|it| EpochEnd { epoch: it.leader_epoch, offset: it.end_offset })
-                .filter(|end| end.offset >= 0)),
+        let wanted = LogEpoch::of(TopicPartition::new(topic, partition), leader_epoch).led_in(epoch);
+        match client.admin().describe(wanted).wait() {
+            Err(error) if ottla_mirror::query::is_unsupported(&error) => Ok(None),
             // Kafka before 2.3 tells only brokers.
-            ErrorCode::CLUSTER_AUTHORIZATION_FAILED => Ok(None),
-            code => Err(RequestError::Refused { subject, code, message: None }),
+            Err(error) if error.code() == Some(ErrorCode::CLUSTER_AUTHORIZATION_FAILED) => Ok(None),
+            outcome => outcome,
         }
     }
 }
