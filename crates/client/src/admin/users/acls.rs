@@ -4,7 +4,7 @@ use crate::admin::boxed;
 use crate::admin::{Admin, Create, Delete, List, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
 use ottla_messages::create_acls::{AclCreation, CreateAclsRequest};
-use ottla_messages::delete_acls::{DeleteAclsFilter, DeleteAclsMatchingAcl, DeleteAclsRequest};
+use ottla_messages::delete_acls::{DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest};
 use ottla_messages::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -329,32 +329,47 @@ impl Create for Acl {
     }
 }
 
+impl Delete for Vec<AclFilter> {
+    /// The rules that each filter has deleted.
+    type Deleted = Vec<Result<Vec<Acl>, RequestError>>;
+
+    async fn delete(self, admin: &Admin) -> Result<Self::Deleted, RequestError> {
+        let filters = self.iter().map(|filter| DeleteAclsFilter {
+            resource_type_filter: filter.kind.map_or(ANY, |kind| kind as i8),
+            resource_name_filter: filter.name.as_deref().map(Into::into),
+            pattern_type_filter: filter.pattern.unwrap_or(ANY),
+            principal_filter: filter.principal.as_deref().map(Into::into),
+            host_filter: filter.host.as_deref().map(Into::into),
+            operation: filter.operation.map_or(ANY, |operation| operation as i8),
+            permission_type: filter.permission(),
+        });
+        let request = DeleteAclsRequest { filters: filters.collect() };
+        let reply = admin.ask(&Route::Controller, &request).await?;
+        let results = read(&reply)?.filter_results;
+        Ok((0..self.len()).map(|index| deleted(results.get(index))).collect())
+    }
+}
+
 impl Delete for AclFilter {
     /// The rules that were deleted.
     type Deleted = Vec<Acl>;
 
     async fn delete(self, admin: &Admin) -> Result<Vec<Acl>, RequestError> {
-        let filter = DeleteAclsFilter {
-            resource_type_filter: self.kind.map_or(ANY, |kind| kind as i8),
-            resource_name_filter: self.name.as_deref().map(Into::into),
-            pattern_type_filter: self.pattern.unwrap_or(ANY),
-            principal_filter: self.principal.as_deref().map(Into::into),
-            host_filter: self.host.as_deref().map(Into::into),
-            operation: self.operation.map_or(ANY, |operation| operation as i8),
-            permission_type: self.permission(),
-        };
-        let reply = admin.ask(&Route::Controller, &DeleteAclsRequest { filters: vec![filter] }).await?;
-        let mut deleted = Vec::new();
-        for result in &read(&reply)?.filter_results {
-            item("rules to delete", result.error_code, result.error_message.as_deref())?;
-            for acl in &result.matching_acls {
-                let rule = matching(acl);
-                item(&rule, acl.error_code, acl.error_message.as_deref())?;
-                deleted.push(rule);
-            }
-        }
-        Ok(deleted)
+        only(vec![self].delete(admin).await?)
     }
+}
+
+fn deleted(result: Option<&DeleteAclsFilterResult<'_>>) -> Result<Vec<Acl>, RequestError> {
+    let subject = "rules to delete";
+    let result = result.ok_or_else(|| missing(subject))?;
+    item(subject, result.error_code, result.error_message.as_deref())?;
+    let mut deleted = Vec::new();
+    for acl in &result.matching_acls {
+        let rule = matching(acl);
+        item(&rule, acl.error_code, acl.error_message.as_deref())?;
+        deleted.push(rule);
+    }
+    Ok(deleted)
 }
 
 fn rule(resource: &DescribeAclsResource<'_>, acl: &AclDescription<'_>) -> Acl {

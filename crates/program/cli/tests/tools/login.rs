@@ -169,3 +169,19 @@ fn refused_token_is_logged_with_peer_and_claim_but_not_shown() {
     }
     assert!(!server.log().contains("eyJ"));
 }
+
+#[test]
+fn removal_of_acls_is_whole_although_it_takes_the_right_to_remove() {
+    let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let server = start_with(&[authorizer, "super.users=User:ANONYMOUS", "allow.everyone.if.no.acl.found=true"]);
+    let file = login("secret");
+    let acls = |words: &str| {
+        let login = ["--command-config", file.path().to_str().unwrap(), "--cluster"];
+        said(&server, "acls", &words.split(' ').chain(login).collect::<Vec<_>>())
+    };
+    let users = "--allow-principal User:alice --allow-principal User:bob";
+    acls(&format!("--add {users} --operation Alter --operation Describe"));
+    acls(&format!("--remove --force {users} --operation Alter"));
+    let left = acls("--list");
+    assert!(left.contains("DESCRIBE") && !left.contains("ALTER"), "{left}");
+}

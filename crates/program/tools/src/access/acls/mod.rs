@@ -97,7 +97,9 @@ fn filter(pattern: &Pattern) -> AclFilter {
     }
 }
 
+/// Sends all filters in one request, because one of them may remove the caller's own right to do so.
 fn remove(admin: &Admin, wanted: &Bindings, is_sure: bool) -> Result<(), Trouble> {
+    let mut filters = Vec::new();
     for (pattern, entries) in wanted {
         let question = if entries.is_empty() {
             format!("Are you sure you want to delete all ACLs for resource filter `{pattern}`? (y/n)")
@@ -111,27 +113,30 @@ fn remove(admin: &Admin, wanted: &Bindings, is_sure: bool) -> Result<(), Trouble
             continue;
         }
         if entries.is_empty() {
-            delete(admin, filter(pattern))?;
+            filters.push(filter(pattern));
         }
         for entry in entries {
             let one = filter(pattern).principal(&entry.principal).host(&entry.host);
-            let one = one.operation(Operation::of(entry.operation)).allowing(is_allowed(entry));
-            delete(admin, one)?;
+            filters.push(one.operation(Operation::of(entry.operation)).allowing(is_allowed(entry)));
         }
     }
-    Ok(())
+    if filters.is_empty() {
+        return Ok(());
+    }
+    let results = admin.delete(filters).wait()?;
+    results.iter().flatten().cloned().for_each(name_removed);
+    Ok(results.into_iter().try_for_each(|result| result.map(drop))?)
 }
 
-/// Deletes the ACLs that a filter matches, and names them on standard error. A filter may match many resources.
-fn delete(admin: &Admin, filter: AclFilter) -> Result<(), Trouble> {
-    let removed = by_resource(admin.delete(filter).wait()?);
+/// Names on standard error the ACLs that one filter has removed. A filter may match many resources.
+fn name_removed(acls: Vec<Acl>) {
+    let removed = by_resource(acls);
     if removed.is_empty() {
         output::note("A filter matches no ACL, and has removed nothing.");
     }
     for (pattern, entries) in &removed {
         output::note(format_args!("Removed ACLs of resource `{pattern}`:\n{}", Lines(entries)));
     }
-    Ok(())
 }
 
 fn list(admin: &Admin, patterns: &BTreeSet<Pattern>, principals: &BTreeSet<String>) -> Result<(), Trouble> {
