@@ -70,11 +70,7 @@ impl WholeRounds {
         }
         let here = self.read_again(round, before).await?;
         let mut differences = differences(round, &here);
-        count(&round.source, &differences, &mut findings);
-        if round.source.schemas.is_none() || here.schemas.is_none() {
-            // A registry that cannot be read takes nothing away from what was copied.
-            findings.schemas = round.journal.last.schemas;
-        }
+        count(round, &here, &differences, &mut findings);
         // The error of a refused write says more than the difference that it leaves, and is an obstacle already.
         let troubled: BTreeSet<&String> =
             earlier.iter().chain(&findings.obstacles).flat_map(|it| &it.topic).collect_tree();
@@ -164,12 +160,16 @@ fn differences(round: &Round<'_>, here: &Inventory) -> BTreeSet<Difference> {
 }
 
 /// Counts what both clusters have.
-fn count(source: &Inventory, differences: &BTreeSet<Difference>, findings: &mut Findings) {
+fn count(round: &Round<'_>, here: &Inventory, differences: &BTreeSet<Difference>, findings: &mut Findings) {
+    let source = &round.source;
     let without = |all: usize, kinds: &[Kind]| {
         all.saturating_sub(differences.iter().filter(|it| kinds.contains(&it.kind)).count())
     };
     findings.acls = without(source.acls.len(), &[Kind::MissingAcl]);
     findings.quotas = without(source.quotas.len(), &[Kind::MissingQuota]);
-    let versions = source.schemas.as_ref().map_or(0, |schemas| schemas.versions.len());
-    findings.schemas = without(versions, &[Kind::MissingSchema, Kind::SchemaId]);
+    findings.schemas = match source.schemas.as_ref().filter(|_| here.schemas.is_some()) {
+        Some(schemas) => without(schemas.versions.len(), &[Kind::MissingSchema, Kind::SchemaId]),
+        // A registry that cannot be read takes nothing away from what was copied.
+        None => round.journal.last.schemas,
+    };
 }
