@@ -60,7 +60,7 @@ pub fn read<'a>(former: &'a Archive, new_cluster: &'a Archive) -> BoxFuture<'a, 
             let mut partitions = Vec::new();
             platform.notes.push(format!(
                 "Although it was not tiered, {name} comes back with its records as of {}.",
-                time_text(point.completed_ms)
+                time_text(point.positions_ms())
             ));
             for span in &topic.spans {
                 let mut records = entries::read(former, &catalog, name, span).await?;

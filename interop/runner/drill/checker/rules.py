@@ -46,11 +46,6 @@ def _named(evidence: Evidence, lead_s: float, before_stall_s: float = 0) -> set[
     return named
 
 
-def _repeatable(evidence: Evidence) -> set[int]:
-    """Returns the orders that may repeat. A group that stood still has not committed its last seconds before that."""
-    return _named(evidence, REPEATED_S, before_stall_s=REPEATED_S)
-
-
 def _backlog_s(evidence: Evidence, moment: float) -> float:
     """Returns the age of the oldest order that another fault was holding up at that moment."""
     look = [look for look in evidence.looks if look.time <= moment][-1]
@@ -73,15 +68,15 @@ def _twice(ids: Iterable[int]) -> set[int]:
     return {order for order, count in collections.Counter(ids).items() if count > 1}
 
 
-def _compare(evidence: Evidence, name: str, entries: list[Entry]) -> Iterator[str]:
+def _compare(evidence: Evidence, name: str, entries: list[Entry], before_stall_s: float = 0) -> Iterator[str]:
     amounts = {order.id: order.amount for order in evidence.orders}
     yield from _listed(f"{name} lacks orders", _owed(evidence) - {entry.id for entry in entries})
-    yield from _listed(f"{name} repeats orders", _twice(entry.id for entry in entries) - _repeatable(evidence))
+    yield from _listed(f"{name} repeats orders", _twice(entry.id for entry in entries) - _named(evidence, REPEATED_S, before_stall_s))
     yield from _listed(f"{name} has wrong orders", (entry.id for entry in entries if amounts.get(entry.id) != entry.amount))
 
 
 def _topics(evidence: Evidence) -> Iterator[str]:
-    named = _repeatable(evidence)
+    named = _named(evidence, REPEATED_S)
     for name, region in evidence.regions.items():
         yield from _compare(evidence, f"the topic of {name}", region.topic)
         entries = sorted((entry for entry in region.topic if entry.id not in named), key=lambda entry: entry.partition)
@@ -100,7 +95,7 @@ def _tables(evidence: Evidence) -> Iterator[str]:
 
 def _sums(evidence: Evidence) -> Iterator[str]:
     owed = _owed(evidence)
-    named = _repeatable(evidence)
+    named = _named(evidence, REPEATED_S)
     least: collections.Counter[int] = collections.Counter()
     for order in evidence.orders:
         least[order.invoice] += order.amount * (order.id in owed)
@@ -109,6 +104,11 @@ def _sums(evidence: Evidence) -> Iterator[str]:
         yield from _listed(f"invoices with too low a sum in {name}", (invoice for invoice in least if region.sums.get(invoice, 0) < least[invoice]))
         higher = {invoice for invoice, amount in region.sums.items() if amount > least[invoice]}
         yield from _listed(f"invoices with too high a sum in {name}", higher - may_be_higher)
+
+
+def _sink(evidence: Evidence) -> Iterator[str]:
+    """The sink writes before it commits. If it stood still, no copy has the commit of its last seconds before that."""
+    return _compare(evidence, "the sink", evidence.sink, before_stall_s=REPEATED_S)
 
 
 def _queue(evidence: Evidence) -> Iterator[str]:
@@ -151,7 +151,7 @@ RULES = [
     Rule("the topics agree with the database", _topics),
     Rule("the tables agree with the database", _tables),
     Rule("the job's sums agree with the database", _sums),
-    Rule("the sink agrees with the database", lambda evidence: _compare(evidence, "the sink", evidence.sink)),
+    Rule("the sink agrees with the database", _sink),
     Rule("the queue has delivered every order", _queue),
     Rule("the backup is intact", lambda evidence: filter(None, [evidence.backup_errors])),
     Rule(f"ottla health was never green for {GREEN_MAX_S} s of an outage", _health),

@@ -33,7 +33,7 @@ def deleted_topic(scene: Scene) -> None:
         east.insist("topics", "--delete", "--if-exists", "--topic", ORDERS)
         until("the job's group has no members", lambda: "Empty" in east.insist("consumer-groups", "--describe", "--state", "--group", JOB), pause_s=3)
         output = east.insist("restore", *store, "--topic", ORDERS, "--until", deleted.isoformat(timespec="milliseconds"))
-    point = datetime.datetime.fromisoformat(re.findall(r"The point of (\S+)", output)[-1])
+    point = datetime.datetime.fromisoformat(re.findall(r"committed after (\S+) may be missing", output)[-1])
     company.losses.append(Span("the time after the restored point", point.timestamp(), stopped))
     company.queue_copies.append(time.time())
     _renew_copies(company)

@@ -82,6 +82,9 @@ pub(crate) struct Fingerprint {
 pub(crate) struct Point {
     pub(crate) began_ms: i64,
     pub(crate) completed_ms: i64,
+    /// If positions of groups or connectors come from an earlier point: when that point began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) held_since_ms: Option<i64>,
     pub(crate) topics: BTreeMap<String, SavedTopic>,
     pub(crate) inventory: Inventory,
     /// A sentence for each thing that could not be read, and is missing or older.
@@ -137,6 +140,11 @@ pub struct Incident {
 }
 
 impl Point {
+    /// Returns the time before which all commits of groups and connectors are in this point.
+    pub(crate) fn positions_ms(&self) -> i64 {
+        self.held_since_ms.unwrap_or(self.began_ms)
+    }
+
     pub(crate) fn spans(&self) -> impl Iterator<Item = &Span> {
         self.topics.values().flat_map(|topic| &topic.spans)
     }

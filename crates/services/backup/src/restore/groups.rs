@@ -3,6 +3,7 @@
 use super::plan::{Restore, schemas_unusable};
 use crate::error::BackupError;
 use crate::format::role::Role;
+use crate::status::time_text;
 use ottla_client::NewRecord;
 use ottla_mirror::copy;
 use ottla_mirror::inventory::{Group, WithoutAcl};
@@ -37,8 +38,17 @@ impl Restore {
         groups
     }
 
+    /// Returns the time before which all commits come back. A point is named after its end, which an outage or a long copy
+    /// can put much later.
+    fn whole_until_ms(&self) -> i64 {
+        let spans = self.topics.values().flat_map(|topic| &topic.saved.spans);
+        spans.filter_map(|span| span.behind_since_ms).fold(self.point.positions_ms(), i64::min)
+    }
+
     /// Adds the notes on what does not come back.
     pub(super) fn note_omissions(&mut self) {
+        let time = time_text(self.whole_until_ms());
+        self.notes.insert(0, format!("Records and offsets that were committed after {time} may be missing."));
         self.notes.extend(self.point.lacks.iter().chain(&self.point.notes).cloned());
         for name in
             self.groups().keys().filter(|name| self.here.groups.get(*name).is_some_and(|group| group.has_members))

@@ -25,7 +25,8 @@ pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i
         notes.push("Retention or compaction ran throughout this point, so a few records may be newer than the groups' offsets.".to_owned());
     }
     let lacks = lacks(&inventory, &tasks);
-    let mut point = Point { began_ms, completed_ms, topics: BTreeMap::new(), inventory, lacks, notes };
+    let mut point =
+        Point { began_ms, completed_ms, held_since_ms: None, topics: BTreeMap::new(), inventory, lacks, notes };
     for tasks in tasks.chunk_by(|one, other| one.topic == other.topic) {
         let saved = saved_topic(&point, tasks, former);
         point.topics.extend(saved.map(|saved| (tasks[0].topic.clone(), saved)));
@@ -118,6 +119,7 @@ fn take_unseen(point: &mut Point, former: &Point) {
         let may_be_hidden = !now.has_seen(Part::Groups) && !now.groups.contains_key(name);
         if may_be_hidden || !now.has_seen_of(Part::Offsets, name) {
             take_group(point, former, name);
+            point.held_since_ms = Some(former.positions_ms());
         }
         if !point.inventory.has_seen_of(Part::GroupSettings, name) {
             point.inventory.groups.entry(name.clone()).or_default().settings =
@@ -142,6 +144,7 @@ fn take_unseen(point: &mut Point, former: &Point) {
 
 /// The unread records may be the output of any group or connector, so all keep their former positions and repeat their work.
 fn hold_positions(point: &mut Point, former: &Point) {
+    point.held_since_ms = Some(former.positions_ms());
     for name in point.inventory.groups.keys().cloned().collect::<Vec<_>>() {
         take_group(point, former, &name);
     }

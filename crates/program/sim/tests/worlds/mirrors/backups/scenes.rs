@@ -1,17 +1,19 @@
-//! One rule of backups in each scene, with the topic `t` on one node and the default settings.
+//! One rule of backups in each scene, with the topic `t` and the default settings.
 
 use super::vault::Vault;
 use crate::mirrors::batches;
 use crate::mirrors::site::{SECOND, Site};
 use ottla_backup::BackupError;
 use ottla_backup::restore::Wish;
+use ottla_backup::status::time_text;
 use ottla_backup::writer::Coverage;
 use ottla_client::admin::{At, Configs, Records};
 use ottla_client::{NewRecord, Offsets, Topic, TopicPartition};
 use ottla_objects::Store;
 use ottla_objects::testing::Rates;
-use ottla_sim::Sim;
+use ottla_sim::{Crash, Sim};
 use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
 
 const COMPACTED: &str = "cleanup.policy=compact segment.ms=1000 min.cleanable.dirty.ratio=0 delete.retention.ms=3000";
 
@@ -313,5 +315,38 @@ fn group_with_members_stays_as_it_is_and_the_restore_says_so() {
         drop(member.next_event_within(5 * SECOND).await);
         assert!(vault.restore(site, named("t")).await.unwrap_err().to_string().contains("groups lack their offsets"));
         assert_eq!(site.read("t").await.len(), 1);
+    });
+}
+
+#[test]
+fn restore_names_the_beginning_of_a_slow_point() {
+    play("", async |site, vault| {
+        site.write("t", "a").await;
+        vault.faults.set_rates(Rates { delay: SECOND, ..Rates::default() });
+        let point = vault.point(site).await;
+        assert!(point.current_ms < point.newest_ms);
+        let notes = vault.restore(site, named("u")).await.unwrap();
+        assert!(notes.contains(&format!("committed after {} may be missing", time_text(point.current_ms))), "{notes}");
+    });
+}
+
+#[test]
+fn restore_names_the_time_of_offsets_that_an_unreadable_partition_has_held_back() {
+    Sim::run(1, async |sim| {
+        let site = Site::start(&sim, "east", 3, "").await;
+        let vault = Vault::new(&sim);
+        site.create("t", "").await;
+        site.admin.admin().create(Topic::named("lone").placed([BrokerId(3)])).await.unwrap();
+        let whole_ms = vault.point(&site).await.current_ms;
+        site.nodes[2].crash(Crash::Process);
+        for value in ["a", "b"] {
+            sim.sleep(20 * SECOND).await;
+            site.write("t", value).await;
+            assert!(vault.point(&site).await.current_ms > whole_ms);
+        }
+        site.restart(2);
+        sim.sleep(20 * SECOND).await;
+        let notes = vault.restore(&site, named("u")).await.unwrap();
+        assert!(notes.contains(&format!("committed after {} may be missing", time_text(whole_ms))), "{notes}");
     });
 }
