@@ -63,7 +63,7 @@ pub(crate) fn hides(topic: &TopicReplicas, client_id: &str) -> bool {
     topic.mirror.as_ref().is_some_and(|mirror| mirror.state == State::Draining) && !is_observer(client_id)
 }
 
-fn is_observer(client_id: &str) -> bool {
+pub(super) fn is_observer(client_id: &str) -> bool {
     // Coordinators ask for ends as `NODE-metrics`, to show the lag of their groups.
     let is_coordinator = client_id.strip_suffix("-metrics").is_some_and(|node| node.parse::<i32>().is_ok());
     is_coordinator || OBSERVERS.iter().any(|observer| client_id.starts_with(observer))

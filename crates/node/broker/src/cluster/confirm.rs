@@ -1,5 +1,7 @@
 //! Confirms that this broker's metadata is current. A node that is cut off goes on with what it knew, also as the leader
-//! of the quorum, so it asks before it deletes objects or resets a consumer.
+//! of the quorum, so it asks before it deletes objects, resets a consumer or vouches for the end of a log.
+
+mod replicas;
 
 use super::channel::NoAnswer;
 use super::peers::TOPIC;
@@ -9,14 +11,18 @@ use ottla_messages::describe_quorum::{
     DescribeQuorumRequest, RequestPartitionData, RequestTopicData, ResponsePartitionData,
 };
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_replica::fetch::PartitionId;
 use ottla_wire::ids::{BrokerId, Offset};
 use ottla_wire::{DecodeError, ErrorCode, Uuid};
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// A node counts as alive if its last metadata fetch is at most this old. It sends one at least every 500 ms, and by
 /// default a voter bears a silent leader for 2 s.
 const FRESH_MS: i64 = 1_500;
+/// The time for other replicas to confirm a leader, including the connection. Then the controller is asked.
+const REPLICAS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why the active controller has confirmed nothing.
 #[derive(Debug, thiserror::Error)]
@@ -25,7 +31,9 @@ pub(crate) enum Unconfirmed {
     NoAnswer(#[from] NoAnswer),
     #[error("its response cannot be read: {0}")]
     Unreadable(#[from] DecodeError),
-    #[error("it refuses DescribeQuorum, which needs the right Describe on the cluster: {0}")]
+    #[error("it refuses DescribeQuorum, which needs the right Describe on the cluster")]
+    Denied,
+    #[error("it refuses: {0}")]
     Refused(ErrorCode),
     #[error("most voters do not follow it")]
     NoMajority,
@@ -49,6 +57,9 @@ impl QuorumView {
         let response = reply.body()?;
         let quorum = response.topics.first().and_then(|topic| topic.partitions.first());
         let code = ErrorCode::from_code(quorum.map_or(response.error_code, |quorum| quorum.error_code));
+        if code == ErrorCode::CLUSTER_AUTHORIZATION_FAILED {
+            return Err(Unconfirmed::Denied);
+        }
         quorum.filter(|_| !code.is_error()).map(QuorumView::of).ok_or(Unconfirmed::Refused(code))
     }
 
@@ -68,6 +79,33 @@ impl QuorumView {
 }
 
 impl Cluster {
+    /// Returns those of the partitions that this broker leads, and that had no other leader when the call began.
+    ///
+    /// Either the other replicas or the controller can confirm that, so clients go on while one of both is down.
+    pub(crate) async fn confirm_led(&self, mut partitions: BTreeSet<PartitionId>) -> BTreeSet<PartitionId> {
+        let image = self.image().clone();
+        let is_still_led = |id: &PartitionId| {
+            let known = image.topic_by_id(&id.topic).and_then(|topic| topic.partitions.get(&id.index));
+            let present = self.leader_of("", id.topic, id.index.0);
+            known.is_some_and(|known| present == Some((self.config.node_id, known.leader_epoch)))
+        };
+        partitions.retain(is_still_led);
+        if partitions.is_empty() {
+            return partitions;
+        }
+        let deadline = self.host.clock.monotonic() + REPLICAS_TIMEOUT;
+        let is_confirmed =
+            replicas::all_follow(&self.replicas, &image, &partitions, deadline).await || self.confirm_leaders().await;
+        if !self.is_doubted.swap(!is_confirmed, Ordering::Relaxed) && !is_confirmed {
+            tracing::warn!(
+                "neither the other replicas nor the controller confirm that this broker still leads, so clients that need \
+                 exact offsets are sent to find another leader or coordinator; check those nodes and the network"
+            );
+        }
+        partitions.retain(|id| is_confirmed && is_still_led(id));
+        partitions
+    }
+
     /// Returns when this broker has applied all that the quorum had committed before this call.
     pub(crate) async fn catch_up(&self) -> Result<(), Unconfirmed> {
         let quorum = QuorumView::ask(&self.confirming, self.host.clock.monotonic() + self.step_max()).await?;
@@ -81,18 +119,16 @@ impl Cluster {
         if self.control.leader().is_none() || self.control.membership.is_unheard() {
             return false;
         }
-        match self.catch_up().await {
-            Err(Unconfirmed::Refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)) => {
-                let Some(end) = self.fetch_end().await else { return false };
-                self.apply_until(end).await.is_ok()
-            }
-            outcome => outcome.is_ok(),
-        }
+        let outcome = match self.catch_up().await {
+            Err(Unconfirmed::Denied) => self.catch_up_by_fetch().await,
+            outcome => outcome,
+        };
+        outcome.inspect_err(|reason| tracing::debug!(%reason, "the controller does not confirm the leaders")).is_ok()
     }
 
-    /// Returns the active controller's high watermark, by a fetch behind its end. Every broker has the right to that.
-    async fn fetch_end(&self) -> Option<Offset> {
-        let epoch = self.control.quorum()?.status().epoch.0;
+    /// Learns the active controller's high watermark by a fetch behind its end. Every broker has the right to that.
+    async fn catch_up_by_fetch(&self) -> Result<(), Unconfirmed> {
+        let epoch = self.control.quorum().ok_or(Unconfirmed::Behind)?.status().epoch.0;
         let partitions = vec![FetchPartition {
             current_leader_epoch: epoch,
             last_fetched_epoch: epoch,
@@ -101,10 +137,14 @@ impl Cluster {
         }];
         let topics = vec![FetchTopic { topic: TOPIC.into(), topic_id: Uuid::METADATA_TOPIC, partitions }];
         let request = FetchRequest { topics, ..FetchRequest::default() };
-        let reply = self.confirming.call(&request, self.host.clock.monotonic() + self.step_max()).await.ok()?;
-        let response = reply.body().ok()?;
-        let found = response.responses.first()?.partitions.first()?;
-        (found.error_code == 0 && found.high_watermark > 0).then_some(Offset(found.high_watermark))
+        let reply = self.confirming.call(&request, self.host.clock.monotonic() + self.step_max()).await?;
+        let response = reply.body()?;
+        let found = response.responses.first().and_then(|topic| topic.partitions.first());
+        let code = ErrorCode::from_code(found.map_or(response.error_code, |found| found.error_code));
+        match found.filter(|_| !code.is_error()).ok_or(Unconfirmed::Refused(code))?.high_watermark {
+            ..=0 => Err(Unconfirmed::NoMajority),
+            end => self.apply_until(Offset(end)).await,
+        }
     }
 
     async fn apply_until(&self, end: Offset) -> Result<(), Unconfirmed> {
@@ -114,7 +154,7 @@ impl Cluster {
 
     /// A heartbeat has the same time, so every broker that keeps its session can succeed.
     fn step_max(&self) -> Duration {
-        Duration::from_millis(self.config.quorum.session_timeout_ms / 2)
+        self.config.quorum.heartbeat_timeout()
     }
 }
 

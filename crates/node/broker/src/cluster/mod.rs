@@ -19,6 +19,7 @@ mod producer_ids;
 mod registration;
 pub(crate) mod voters;
 
+use crate::peers::brokers::Brokers;
 use arc_swap::ArcSwap;
 use internal::Creating;
 use news::Newsstand;
@@ -29,6 +30,7 @@ use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId}
 use ottla_wire::{ErrorCode, Uuid};
 use producer_ids::ProducerIds;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use tokio::sync::watch;
 
 pub(crate) use channel::{ActiveController, Handlers};
@@ -57,6 +59,10 @@ pub(crate) struct Cluster {
     pub(crate) forwarding: ActiveController,
     /// The controller channel for confirmations, which must not wait behind changes.
     confirming: ActiveController,
+    /// The connections to other brokers for confirmations.
+    replicas: Brokers,
+    /// The last confirmation of this broker's leadership has failed, and that is logged.
+    is_doubted: AtomicBool,
     producer_ids: ProducerIds,
     creating: Creating,
 }
@@ -69,6 +75,8 @@ impl Cluster {
             host: host.clone(),
             config: config.clone(),
             image_cell: Arc::default(),
+            replicas: Brokers::new(host, config, control.outgoing(), "confirmations"),
+            is_doubted: AtomicBool::new(false),
             control,
             forwarding: controller.another("forwarding"),
             confirming: controller.another("confirmations"),
@@ -99,6 +107,13 @@ impl Cluster {
         let topic = if id.is_zero() { image.topic(name) } else { image.topic_by_id(&id) }?;
         let partition = topic.partitions.get(&PartitionIndex(index))?;
         Some((partition.leader, partition.leader_epoch))
+    }
+
+    /// Returns which of the listed brokers a client takes for the controller, or -1. Every broker forwards (KIP-590). All
+    /// name the first, so that a client reads its own changes, but none names itself while its heartbeats fail.
+    pub(crate) fn forwarder(&self, listed: impl Iterator<Item = i32>) -> i32 {
+        let is_unheard = self.control.membership.is_unheard();
+        listed.min_by_key(|id| is_unheard && *id == self.config.node_id.0).unwrap_or(-1)
     }
 
     /// Returns whether this node is the only voter and the only broker.

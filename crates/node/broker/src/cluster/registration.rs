@@ -205,7 +205,7 @@ impl Registration {
 
     /// Returns the deadline after which a request is retried.
     fn deadline(&self) -> Monotonic {
-        self.host.clock.monotonic() + Duration::from_millis(self.config.quorum.session_timeout_ms / 2)
+        self.host.clock.monotonic() + self.config.quorum.heartbeat_timeout()
     }
 
     /// Returns the epoch of the quorum: a higher one than before means another controller.

@@ -30,7 +30,7 @@ pub(crate) async fn handle<'a>(
     }
     let nodes = if kind == BROKERS { brokers(cx, &call) } else { controllers(cx, &call) };
     let wanted = if kind == BROKERS {
-        nodes.iter().find(|node| !node.is_fenced).map_or(-1, |node| node.broker_id)
+        cx.cluster.forwarder(nodes.iter().filter(|node| !node.is_fenced).map(|node| node.broker_id))
     } else {
         cx.cluster.control.quorum().and_then(|quorum| quorum.status().leader).map_or(-1, |leader| leader.0)
     };

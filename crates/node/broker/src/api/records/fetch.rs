@@ -316,6 +316,10 @@ fn respond<'a>(
 }
 
 fn count_fetched(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, one: &Looked) {
+    // For a node's question about a leader epoch, OFFSET_OUT_OF_RANGE is a result and no failure.
+    if call.request.replica_id == DEBUGGING_REPLICA && one.look.code == ErrorCode::OFFSET_OUT_OF_RANGE {
+        return;
+    }
     if one.look.code != ErrorCode::NONE {
         call.count_error(cx, "Fetch", one.look.code);
     }

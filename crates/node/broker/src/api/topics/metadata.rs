@@ -39,7 +39,7 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Asking<'a>) -> Metadat
     let brokers = brokers(cx, &call, &image);
     let asked = request.include_cluster_authorized_operations;
     MetadataResponse {
-        controller_id: brokers.first().map_or(-1, |broker| broker.node_id),
+        controller_id: cx.cluster.forwarder(brokers.iter().map(|broker| broker.node_id)),
         brokers,
         cluster_id: Some(cx.cluster.control.cluster_id().to_owned().into())
             .filter(|id: &std::borrow::Cow<'_, str>| !id.is_empty()),

@@ -34,9 +34,14 @@ async fn configure(cluster: &Cluster, name: &str, value: &str) {
 }
 
 async fn commit(cluster: &Cluster, group: &str, committed_offset: i64) -> ErrorCode {
+    commit_at(cluster, 1, group, committed_offset).await
+}
+
+pub(super) async fn commit_at(cluster: &Cluster, broker: usize, group: &str, committed_offset: i64) -> ErrorCode {
     let partitions = vec![OffsetCommitRequestPartition { committed_offset, ..Default::default() }];
     let topics = vec![OffsetCommitRequestTopic { name: "t".into(), partitions, ..Default::default() }];
-    let reply = cluster.call(1, 8, &OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() }).await;
+    let reply =
+        cluster.call(broker, 8, &OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() }).await;
     ErrorCode::from_code(reply.body().expect("a whole response").topics[0].partitions[0].error_code)
 }
 
@@ -91,23 +96,42 @@ fn coordinator_follows_max_message_bytes() {
 
 /// Commits the transaction `x` over partitions of `t`.
 async fn transact(cluster: &Cluster, partitions: Vec<i32>) {
+    let producer = init(cluster, 1).await;
+    begin(cluster, 1, &producer, partitions).await;
+    assert_eq!(end(cluster, 1, &producer).await, ErrorCode::NONE);
+}
+
+pub(super) async fn init(cluster: &Cluster, broker: usize) -> InitProducerIdResponse {
     let init = InitProducerIdRequest {
         transactional_id: Some("x".into()),
         transaction_timeout_ms: 60_000,
         ..Default::default()
     };
-    let reply = cluster.call(1, 4, &init).await;
-    let InitProducerIdResponse { producer_id, producer_epoch, .. } = reply.body().expect("a whole response");
+    cluster.call(broker, 4, &init).await.body().expect("a whole response")
+}
+
+pub(super) async fn begin(
+    cluster: &Cluster,
+    broker: usize,
+    producer: &InitProducerIdResponse,
+    partitions: Vec<i32>,
+) -> ErrorCode {
     let add = AddPartitionsToTxnRequest {
         v3_and_below_transactional_id: "x".into(),
-        v3_and_below_producer_id: producer_id,
-        v3_and_below_producer_epoch: producer_epoch,
+        v3_and_below_producer_id: producer.producer_id,
+        v3_and_below_producer_epoch: producer.producer_epoch,
         v3_and_below_topics: vec![AddPartitionsToTxnTopic { name: "t".into(), partitions }],
         ..Default::default()
     };
-    cluster.call(1, 3, &add).await;
+    let reply = cluster.call(broker, 3, &add).await;
+    let topics = reply.body().expect("a whole response").results_by_topic_v3_and_below;
+    ErrorCode::from_code(topics[0].results_by_partition[0].partition_error_code)
+}
+
+pub(super) async fn end(cluster: &Cluster, broker: usize, producer: &InitProducerIdResponse) -> ErrorCode {
+    let InitProducerIdResponse { producer_id, producer_epoch, .. } = *producer;
     let end = EndTxnRequest { transactional_id: "x".into(), producer_id, producer_epoch, committed: true };
-    assert_eq!(cluster.call(1, 3, &end).await.body().expect("a whole response").error_code, 0);
+    ErrorCode::from_code(cluster.call(broker, 3, &end).await.body().expect("a whole response").error_code)
 }
 
 async fn transaction_state(cluster: &Cluster) -> String {

@@ -1,31 +1,39 @@
 //! A broker that reaches only clients still leads, as far as it knows. Its shorter log must mislead no reader.
 
+mod coordinators;
+
 use super::SECOND;
 use super::near::fetch;
 use super::replicated::{produce, producer_id};
 use super::separate::{Cluster, start_controller};
 use ottla_client::admin::{Acl, At, LogOffsets, Operation, ResourceKind};
 use ottla_client::{Client, Route, TopicPartition};
+use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use ottla_messages::metadata::MetadataRequest;
 use ottla_messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
+use ottla_metadata::ConfigResource;
 use ottla_sim::{Crash, Sim};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+
+const TOPICS: [&str; 3] = ["plain", "compacted", "join-changelog"];
 
 /// Broker 1 has one record, and its successor 2 has two.
 async fn deposed(sim: &Sim) -> Cluster {
     let cluster = Cluster::start(sim.clone(), Vec::new()).await;
     cluster.create("t", &[&[1, 2, 3]]).await;
+    depose(sim, &cluster).await;
+    cluster
+}
+
+async fn depose(sim: &Sim, cluster: &Cluster) {
     let id = producer_id(sim, &cluster.client).await;
     assert_eq!(produce(sim, &cluster.connect(1).await, 0, id, 0).await, Some(0));
-    for other in [cluster.broker(2), cluster.broker(3), &cluster.controller] {
-        sim.network().block(cluster.broker(1), other);
-        sim.network().block(other, cluster.broker(1));
-    }
+    cluster.cut_off(1);
     sim.sleep(12 * SECOND).await;
     assert_eq!(produce(sim, &cluster.connect(2).await, 0, id, 1).await, Some(1));
-    cluster
 }
 
 async fn ask_epoch(cluster: &Cluster, broker: usize, leader_epoch: i32) -> ErrorCode {
@@ -63,19 +71,20 @@ fn leader_resets_no_consumer_from_the_first_moment_of_a_cut() {
     });
 }
 
+async fn return_without_reset(sim: &Sim, cluster: &Cluster) {
+    let connection = cluster.connect(1).await;
+    sim.network().heal();
+    // Its log stays short, also when it has learned that it follows.
+    sim.network().block(cluster.broker(1), cluster.broker(2));
+    for _ in 0..300 {
+        assert_ne!(fetch(sim, &connection, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
+        sim.sleep(SECOND / 20).await;
+    }
+}
+
 #[test]
 fn deposed_leader_resets_no_consumer_while_it_returns() {
-    Sim::run(1, async |sim: Sim| {
-        let cluster = deposed(&sim).await;
-        let connection = cluster.connect(1).await;
-        sim.network().heal();
-        // Its log stays short, also when it has learned that it follows.
-        sim.network().block(cluster.broker(1), cluster.broker(2));
-        for _ in 0..300 {
-            assert_ne!(fetch(&sim, &connection, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
-            sim.sleep(SECOND / 20).await;
-        }
-    });
+    Sim::run(1, async |sim: Sim| return_without_reset(&sim, &deposed(&sim).await).await);
 }
 
 #[test]
@@ -94,6 +103,8 @@ fn leader_is_confirmed_with_no_other_right_than_cluster_action() {
         client.admin().create(right).await.expect("the cluster has no ACL yet");
         sim.sleep(SECOND).await;
         assert_eq!(fetch(&sim, &cluster.connect(1).await, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
+        depose(&sim, &cluster).await;
+        return_without_reset(&sim, &cluster).await;
     });
 }
 
@@ -109,5 +120,49 @@ fn end_of_a_log_comes_from_the_leader_that_the_chosen_broker_names() {
             let found = client.admin().describe(wanted).await.expect("brokers respond");
             assert_eq!(found[&place].as_ref().expect("a leader responds").map(|found| found.offset), Some(end));
         }
+    });
+}
+
+#[test]
+fn broker_without_a_controller_sends_admin_clients_to_another() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        let named_by = async |broker| {
+            let reply = cluster.call(broker, 12, &MetadataRequest::default()).await;
+            reply.body().expect("a whole response").controller_id
+        };
+        assert_eq!([named_by(1).await, named_by(3).await], [1, 1]);
+        cluster.cut_off(1);
+        sim.sleep(7 * SECOND).await;
+        assert_eq!(named_by(1).await, 2);
+    });
+}
+
+/// Returns those of [`TOPICS`] whose end broker 1 gives to a client.
+async fn ends_for(cluster: &Cluster, client_id: &str) -> String {
+    let config = Client::config().host(cluster.client.host()).bootstrap("a:9092").set("client.id", client_id);
+    let client = config.connect().await.expect("it serves");
+    let partitions = vec![ListOffsetsPartition { timestamp: -1, ..Default::default() }];
+    let topics = TOPICS.map(|name| ListOffsetsTopic { name: name.into(), partitions: partitions.clone() });
+    let request = ListOffsetsRequest { replica_id: -1, topics: topics.into(), ..Default::default() };
+    let reply = client.call(&Route::Broker(BrokerId(1)), &request).await.expect("it responds");
+    let topics = reply.body().expect("a whole response").topics;
+    let given = topics.iter().filter(|topic| topic.partitions[0].error_code == 0);
+    given.map(|topic| &*topic.name).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn leader_that_is_cut_off_gives_no_end_for_a_state_or_a_copy() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        for topic in TOPICS {
+            cluster.create(topic, &[&[1, 2, 3]]).await;
+        }
+        cluster.set(&ConfigResource::topic("compacted"), "cleanup.policy", "compact").await;
+        assert_eq!(ends_for(&cluster, "ottla-backup").await, TOPICS.join(" "));
+        cluster.cut_off(1);
+        assert_eq!(ends_for(&cluster, "application").await, "plain");
+        assert_eq!(ends_for(&cluster, "ottla-backup").await, "");
+        assert_eq!(ends_for(&cluster, "ottla-health").await, TOPICS.join(" "));
     });
 }

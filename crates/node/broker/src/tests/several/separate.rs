@@ -74,6 +74,15 @@ impl Cluster {
         self.broker(id).restart();
     }
 
+    /// Cuts a broker from all other nodes. Clients still reach it.
+    pub(super) fn cut_off(&self, id: usize) {
+        let others = (1..=NAMES.len()).filter(|other| *other != id).map(|other| self.broker(other));
+        for other in others.chain([&self.controller]) {
+            self.sim.network().block(self.broker(id), other);
+            self.sim.network().block(other, self.broker(id));
+        }
+    }
+
     /// Starts a broker on another machine, with one more setting.
     pub(super) fn start_broker_on(&self, node: &Node, id: usize, setting: (&'static str, &'static str)) {
         start_with(node, id, [&self.settings[..], &[setting]].concat());

@@ -118,10 +118,13 @@ impl Work {
 
     /// Like [`Work::confirm_image`], with the reason of a failure.
     pub(super) async fn catch_up_image(&self) -> Result<(), LedgerError> {
-        self.cluster
-            .catch_up()
-            .await
-            .map_err(|why| if let Unconfirmed::Refused(code) = why { refused(code) } else { unanswered(why) })
+        self.cluster.catch_up().await.map_err(|why| {
+            if let Unconfirmed::Denied = why {
+                refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
+            } else {
+                unanswered(why)
+            }
+        })
     }
 
     /// Commits one of this broker's [`ottla_metadata::tier_notes`].

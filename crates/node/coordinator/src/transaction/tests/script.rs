@@ -197,7 +197,7 @@ fn refused(fault: &Fault) -> String {
 fn answered(answer: &Answer) -> String {
     match answer {
         Answer::Done => "done".to_owned(),
-        Answer::Producer(producer) => format!("goes on as {}", shown(*producer)),
+        Answer::Producer(producer) | Answer::Repeated(producer) => format!("goes on as {}", shown(*producer)),
         Answer::NeedsProducerId => "needs a producer id".to_owned(),
         Answer::Verified(partitions) => {
             let one = |(partition, result): &(TopicPartition, Result<(), Fault>)| {

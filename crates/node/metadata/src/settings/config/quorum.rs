@@ -1,6 +1,7 @@
 //! Settings of the metadata quorum, and the part that this process takes in the cluster.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use ottla_wire::ids::BrokerId;
 
@@ -58,4 +59,12 @@ pub struct QuorumConfig {
     pub session_timeout_ms: u64,
     /// `initial.broker.registration.timeout.ms`.
     pub registration_timeout_ms: u64,
+}
+
+impl QuorumConfig {
+    /// Returns how long a broker waits for the response to a heartbeat. A second attempt still fits into its session.
+    #[must_use]
+    pub fn heartbeat_timeout(&self) -> Duration {
+        Duration::from_millis(self.session_timeout_ms / 2)
+    }
 }
