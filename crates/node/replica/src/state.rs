@@ -124,6 +124,8 @@ pub enum Event {
     },
     /// A follower has fetched from the leader.
     Fetched(FollowerFetch),
+    /// A follower has sent no fetch at all for as long as it may lag. It lags from the first record that it lacks.
+    Absent(BrokerId),
     /// Time has passed: followers that lag leave the ISR.
     Tick,
     /// What the controller made of the proposal with this number.
@@ -233,6 +235,7 @@ impl Replica {
                 leader.fetched(moment, &fetch);
                 self.hand_over.fetched(moment.now);
             }
+            (Event::Absent(follower), Role::Leader(leader)) => leader.absent(follower),
             (Event::Tick, Role::Leader(_)) if self.hand_over.is_yielding(|| moment.now) => {}
             (Event::Tick, Role::Leader(leader)) => {
                 out.extend(leader.tick(moment, self.partition_epoch).map(Effect::ProposeIsr));
@@ -251,7 +254,7 @@ impl Replica {
                 out.push(Effect::RaiseStart(log_start.min(self.watermark)));
             }
             (Event::Truncated(end), _) => self.truncated(end, out),
-            (Event::Fetched(_) | Event::Tick | Event::IsrAnswered(..), Role::Follower { .. })
+            (Event::Fetched(_) | Event::Absent(_) | Event::Tick | Event::IsrAnswered(..), Role::Follower { .. })
             | (Event::Copied { .. }, Role::Leader(_)) => {}
         }
         self.settle(moment, out);

@@ -19,12 +19,16 @@ const COPIERS: [&str; 3] = ["ottla-backup", "ottla-migrate", "ottla-mirror"];
 /// The client id of Ottla's tools.
 const TOOLS: &str = "ottla";
 
+/// Returns false for Ottla's tools, and for its services that only copy or watch logs.
+pub(crate) fn is_application(client_id: &str) -> bool {
+    client_id != TOOLS && !is_observer(client_id)
+}
+
 /// Returns whether a client gets the end of a topic only from a confirmed leader. Applications load their state from
 /// compacted topics and changelogs. Other reads are not confirmed, so that the last broker of a cluster stays readable.
 pub(super) fn needs_true_end(topic: &TopicReplicas, client_id: &str) -> bool {
     let holds_state = topic.is_compacted || topic.name.ends_with("-changelog");
-    let only_looks = client_id == TOOLS || is_observer(client_id);
-    (holds_state && !only_looks) || COPIERS.iter().any(|copier| client_id.starts_with(copier))
+    (holds_state && is_application(client_id)) || COPIERS.iter().any(|copier| client_id.starts_with(copier))
 }
 
 /// Returns those groups or transactional ids whose coordinator on this broker had no successor when the call began.

@@ -3,7 +3,7 @@
 mod audit;
 pub(crate) mod call;
 mod cluster;
-mod confirmed;
+pub(crate) mod confirmed;
 pub(crate) mod context;
 mod draining;
 mod forwarded;

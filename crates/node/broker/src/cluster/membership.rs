@@ -55,7 +55,8 @@ impl Membership {
         self.is_leaving.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn is_unheard(&self) -> bool {
+    /// Returns whether the last heartbeat has failed.
+    pub(crate) fn is_unheard(&self) -> bool {
         self.is_unheard.load(Ordering::Relaxed)
     }
 

@@ -11,10 +11,12 @@
 mod closing;
 mod flight;
 mod intake;
+mod parting;
 mod stall;
 mod watches;
 
 use crate::api::call::{Outcome, Work};
+use crate::api::confirmed;
 use crate::api::session::{ClientSession, REQUESTS_MAX, Stage};
 use crate::api::table::{self, Traffic};
 use crate::net::end::End;
@@ -32,7 +34,6 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use std::time::Duration;
 use watches::Watches;
 
 /// Number of turns after which the connection yields to other tasks.
@@ -40,10 +41,6 @@ const TURNS_MAX: usize = 32;
 /// Requests of at least this size are written immediately. An extra system call costs less than losing the bytes from
 /// the CPU cache while other connections run.
 const LARGE_REQUEST: usize = 32 << 10;
-/// Maximum time that a connection of a stopping broker waits for the other end to close.
-const PARTING_MAX: Duration = Duration::from_millis(200);
-/// Bytes dropped at once while it waits.
-const PARTING_READ: usize = 16 << 10;
 /// Unsent responses in bytes (regions of files included) beyond which no further request is begun.
 const OUTBOX_BYTES_MAX: usize = 64 << 20;
 
@@ -77,13 +74,15 @@ pub(crate) struct Connection {
     is_guest: bool,
     /// Whether a request has named the client.
     is_introduced: bool,
+    /// The time of the first request, unless the client is one of Ottla's tools or services.
+    application_since: Option<Monotonic>,
     /// Timer for the end of the client's throttle time.
     pause: Option<BoxFuture<'static, ()>>,
     /// The connection has yielded since it queued batches that are still unwritten.
     has_gathered: bool,
     /// Set when no more requests are accepted. The connection closes once those in flight are complete.
     ending: Option<End>,
-    /// Set once the write side is closed at shutdown. Expires when the peer has had time to close too.
+    /// Set once the write side is closed. Expires when the peer has had time to close too.
     parting: Option<BoxFuture<'static, ()>>,
     stop: Pin<Box<tokio::sync::futures::OwnedNotified>>,
     /// The waker registered with `stop` and `idle`. They are polled again only if the waker changes, or if nothing else
@@ -121,6 +120,7 @@ impl Connection {
             is_unwritable: false,
             is_guest: false,
             is_introduced: false,
+            application_since: None,
             pause: None,
             has_gathered: false,
             ending: None,
@@ -154,7 +154,7 @@ impl Connection {
         if (sent && self.flights.is_empty()) || self.is_abandoned() {
             match self.ending.take() {
                 None => {}
-                Some(End::Stopping) => return self.part(task),
+                Some(end @ (End::Stopping | End::CutOff)) => return self.part(task, end),
                 Some(end) => return Turn::End(end),
             }
         }
@@ -170,31 +170,6 @@ impl Connection {
         }
         let ended = self.ending.is_some() && self.flights.is_empty() && self.outbox.is_empty();
         if read || served || ended || self.is_abandoned() { Turn::Again } else { Turn::Wait }
-    }
-
-    /// Closes the write side after the last response, then discards input until the peer closes too. Unread bytes would
-    /// make the kernel reset the connection, which would lose the last responses.
-    fn part(&mut self, task: &mut Context<'_>) -> Turn {
-        self.ending = Some(End::Stopping);
-        if self.parting.is_none() {
-            match self.stream.poll_close(task) {
-                Poll::Ready(Ok(())) => {}
-                Poll::Ready(Err(error)) => return Turn::End(error.into()),
-                Poll::Pending => return Turn::Wait,
-            }
-        }
-        let until = self.server.host.clock.monotonic() + PARTING_MAX;
-        let tasks = &self.server.host.tasks;
-        let parting = self.parting.get_or_insert_with(|| tasks.sleep_until(until));
-        if parting.as_mut().poll(task).is_ready() {
-            return Turn::End(End::Stopping);
-        }
-        let mut dropped = BytesMut::with_capacity(PARTING_READ);
-        match self.stream.poll_read(task, &mut dropped) {
-            Poll::Ready(Ok(0) | Err(_)) => Turn::End(End::Stopping),
-            Poll::Ready(Ok(_)) => Turn::Again,
-            Poll::Pending => Turn::Wait,
-        }
     }
 
     /// Reads once if more requests are allowed. Returns whether bytes or their end arrived.
@@ -364,6 +339,7 @@ impl Connection {
             return;
         }
         let client_id = watches::client_id(frame);
+        self.application_since = confirmed::is_application(&client_id).then_some(self.last_read);
         peer.presence.introduce(peer.identity.principal.clone(), client_id, peer.address.ip(), self.last_read);
         peer.cx.partitions.clients.connect(peer.connection, peer.presence.clone());
     }
@@ -408,6 +384,9 @@ impl Connection {
             if let Some(stopwatch) = stopwatch {
                 self.watches.queued(stopwatch, now, self.outbox.queued_count());
             }
+        }
+        if self.ending.is_none() && self.is_dismissed(now) {
+            self.ending = Some(End::CutOff);
         }
         true
     }

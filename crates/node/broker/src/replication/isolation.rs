@@ -1,4 +1,5 @@
-//! Hands over the partitions of a leader that reaches the controller, but none of their in-sync followers.
+//! Hands over the partitions of a leader that reaches the controller, but none of their in-sync followers. Where the
+//! leader stays, absent followers leave the ISR.
 //!
 //! Both requests are Kafka's, so its controllers take part too. DescribeQuorum shows when each broker last fetched
 //! metadata. AssignReplicasToDirs with `DirectoryId.LOST` makes the controller elect another member of the ISR, as for a
@@ -13,6 +14,8 @@ use ottla_host::{CollectTree, Monotonic};
 use ottla_messages::assign_replicas_to_dirs::AssignReplicasToDirsRequest;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::image::partition::DIRECTORY_LOST;
+use ottla_replica::Partition;
+use ottla_replica::fetch::PartitionId;
 use ottla_replica::state::{Cut, Patience, Signs, Stays};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::{DecodeError, ErrorCode};
@@ -40,6 +43,7 @@ pub(super) fn patience(config: &BrokerConfig) -> Patience {
         silence: time("replica.fetch.wait.max.ms") + time("replica.fetch.backoff.ms") + LOOK_INTERVAL,
         confirmation: (time("replica.lag.time.max.ms") / 5).clamp(LOOK_INTERVAL, CONFIRMATION_MAX),
         session: Duration::from_millis(config.quorum.session_timeout_ms) + FENCING_DELAY,
+        lag: time("replica.lag.time.max.ms"),
     }
 }
 
@@ -96,12 +100,30 @@ impl Isolation {
                      the network"
                 );
             }
+            self.drop_absent().await;
             self.around.host.tasks.sleep_until(began + LOOK_INTERVAL).await;
         }
     }
 
     fn now(&self) -> Monotonic {
         self.around.host.clock.monotonic()
+    }
+
+    /// A partition does not notice that its follower is gone while it is idle. Without this, each would wait for
+    /// `replica.lag.time.max.ms` from its own next write, and a transaction for several of them in turn.
+    async fn drop_absent(&self) {
+        let absent = self.around.contacts.lock().absent(self.now());
+        for (follower, ids) in absent {
+            for partition in ids.into_iter().filter_map(|id| self.partition(id)) {
+                if partition.watermark() < partition.view().end() {
+                    partition.drop_absent(follower).await;
+                }
+            }
+        }
+    }
+
+    fn partition(&self, id: PartitionId) -> Option<Arc<Partition>> {
+        self.storage.registry().by_id(id.topic)?.partition(id.index.0).cloned()
     }
 
     async fn look(&mut self, suspects: &BTreeSet<BrokerId>) -> Result<(), Failure> {
@@ -181,8 +203,7 @@ impl Isolation {
         let stranded: Vec<_> = self.around.contacts.lock().followed_only_by(&cut.followers).collect();
         let mut yielded = Vec::new();
         for id in stranded {
-            let hosted = self.storage.registry().by_id(id.topic);
-            let Some(partition) = hosted.as_ref().and_then(|hosted| hosted.partition(id.index.0)) else { continue };
+            let Some(partition) = self.partition(id) else { continue };
             match partition.yield_to(cut).await {
                 Ok(()) => yielded.push((id.topic, id.index, DIRECTORY_LOST)),
                 Err(reason) if reason != Stays::Changing && self.told.insert(Some(reason)) => tracing::warn!(

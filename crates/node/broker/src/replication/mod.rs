@@ -333,6 +333,11 @@ impl Replication for Replicator {
         self.around.contacts.lock().fetched(now, follower);
     }
 
+    fn is_deserted(&self) -> bool {
+        let now = self.around.host.clock.monotonic();
+        self.around.contacts.lock().is_deserted(now)
+    }
+
     fn ask_successor(&self, partition: &Arc<Partition>, written: Written, confirmation: oneshot::Sender<()>) {
         let heard_at = self.around.host.clock.monotonic();
         self.open_batches.put(OpenBatch { partition: partition.clone(), written, confirmation, heard_at });

@@ -206,6 +206,12 @@ impl Partition {
         self.write_queued();
     }
 
+    /// Proposes an ISR without a follower that has sent no fetch for as long as it may lag, if it lacks a record.
+    pub async fn drop_absent(&self, follower: BrokerId) {
+        self.queue.when_free(self, |writer| self.step(writer, Event::Absent(follower))).await;
+        self.look();
+    }
+
     /// Decides whether the controller is asked for another leader: see [`crate::state::Replica::yield_to`].
     ///
     /// # Errors

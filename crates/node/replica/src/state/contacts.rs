@@ -27,6 +27,8 @@ pub struct Patience {
     pub confirmation: Duration,
     /// After this silence, the controller has fenced a process that has ended.
     pub session: Duration,
+    /// After this silence, a follower lags wherever it lacks a record (`replica.lag.time.max.ms`).
+    pub lag: Duration,
 }
 
 /// What was found out about the silent followers.
@@ -104,11 +106,28 @@ impl Contacts {
         self.fetched_at.is_some_and(|at| now.since(at) < self.patience.silence)
     }
 
+    /// Returns whether there are in-sync followers, and all of them are silent.
+    #[must_use]
+    pub fn is_deserted(&self, now: Monotonic) -> bool {
+        !self.followers.is_empty() && self.silent_for(now, self.patience.silence).count() == self.followers.len()
+    }
+
+    /// Returns each follower that has been silent for longer than it may lag, with the partitions in whose ISR it is.
+    #[must_use]
+    pub fn absent(&self, now: Monotonic) -> BTreeMap<BrokerId, Vec<PartitionId>> {
+        let followed = |id| self.led.iter().filter(move |(_, followers)| followers.contains(&id)).map(|(led, _)| *led);
+        let time = self.patience.lag.max(self.patience.silence);
+        self.silent_for(now, time).map(|id| (id, followed(id).collect())).collect_tree()
+    }
+
+    fn silent_for(&self, now: Monotonic, time: Duration) -> impl Iterator<Item = BrokerId> {
+        self.followers.iter().filter(move |(_, contact)| now.since(contact.heard_at) >= time).map(|(id, _)| *id)
+    }
+
     /// Returns the followers of the partitions in which all followers are silent.
     #[must_use]
     pub fn suspects(&self, now: Monotonic) -> BTreeSet<BrokerId> {
-        let silent = self.followers.iter().filter(|(_, contact)| now.since(contact.heard_at) >= self.patience.silence);
-        let silent: BTreeSet<BrokerId> = silent.map(|(id, _)| *id).collect_tree();
+        let silent: BTreeSet<BrokerId> = self.silent_for(now, self.patience.silence).collect_tree();
         if silent.is_empty() {
             return silent;
         }

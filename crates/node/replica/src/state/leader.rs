@@ -270,6 +270,11 @@ impl Leader {
         self.end = end;
     }
 
+    /// Takes back the time that [`Leader::counted`] has granted to a follower that turns out not to fetch.
+    pub(super) fn absent(&mut self, follower: BrokerId) {
+        self.followers.entry(follower).and_modify(|progress| progress.caught_up_at = None);
+    }
+
     /// Lets the epoch begin at `end`, because the records before it were found in remote storage.
     pub(super) fn resume_at(&mut self, end: Offset) {
         self.epoch_start = end;

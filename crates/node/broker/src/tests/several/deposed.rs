@@ -7,7 +7,7 @@ use super::near::fetch;
 use super::replicated::{produce, producer_id};
 use super::separate::{Cluster, start_controller};
 use ottla_client::admin::{Acl, At, LogOffsets, Operation, ResourceKind};
-use ottla_client::{Client, Route, TopicPartition};
+use ottla_client::{Client, Connection, Identity, Route, TopicPartition};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ottla_messages::metadata::MetadataRequest;
 use ottla_messages::offset_for_leader_epoch::{
@@ -72,12 +72,11 @@ fn leader_resets_no_consumer_from_the_first_moment_of_a_cut() {
 }
 
 async fn return_without_reset(sim: &Sim, cluster: &Cluster) {
-    let connection = cluster.connect(1).await;
     sim.network().heal();
     // Its log stays short, also when it has learned that it follows.
     sim.network().block(cluster.broker(1), cluster.broker(2));
     for _ in 0..300 {
-        assert_ne!(fetch(sim, &connection, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
+        assert_ne!(fetch(sim, &cluster.connect(1).await, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
         sim.sleep(SECOND / 20).await;
     }
 }
@@ -164,5 +163,29 @@ fn leader_that_is_cut_off_gives_no_end_for_a_state_or_a_copy() {
         assert_eq!(ends_for(&cluster, "application").await, "plain");
         assert_eq!(ends_for(&cluster, "ottla-backup").await, "");
         assert_eq!(ends_for(&cluster, "ottla-health").await, TOPICS.join(" "));
+    });
+}
+
+#[test]
+fn broker_ends_the_connections_of_applications_only_without_controller_and_followers() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2, 3]]).await;
+        let stays_open = async |connection: &Connection| {
+            assert_eq!(fetch(&sim, connection, 0, "").await.code, ErrorCode::NONE);
+            sim.sleep(SECOND).await;
+            connection.is_open()
+        };
+        let application = cluster.connect(1).await;
+        let identity = Identity::new("ottla");
+        let tool = Connection::open(&cluster.client.host(), ("a", 9092), &identity, sim.now() + SECOND).await;
+        cluster.controller.crash(Crash::Power);
+        sim.sleep(20 * SECOND).await;
+        assert!(stays_open(&application).await);
+        cluster.cut_off(1);
+        sim.sleep(3 * SECOND).await;
+        assert!(!stays_open(&application).await);
+        assert!(stays_open(&cluster.connect(1).await).await, "a client can come back");
+        assert!(stays_open(&tool.expect("it serves")).await);
     });
 }

@@ -124,3 +124,19 @@ fn isolated_leader_keeps_a_partition_with_records_that_only_it_has_acknowledged(
         assert_eq!(heard::lines("acknowledged with acks=1").len(), 1);
     });
 }
+
+#[test]
+fn follower_that_is_absent_for_the_lag_time_holds_up_no_first_write() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2, 3], &[1, 2, 3]]).await;
+        let id = producer_id(&sim, &cluster.client).await;
+        cut(&cluster, &[[1, 3]]);
+        sim.sleep(20 * SECOND).await;
+        assert_eq!(produce(&sim, &cluster.connect(1).await, 0, id, 0).await, None);
+        sim.sleep(10 * SECOND).await;
+        for partition in [0, 1] {
+            assert_eq!(produce(&sim, &cluster.connect(1).await, partition, id, 0).await, Some(0));
+        }
+    });
+}

@@ -15,8 +15,8 @@ fn at(second: u64) -> Monotonic {
 }
 
 fn leading() -> Contacts {
-    let [silence, confirmation, session] = [2, 3, 11].map(Duration::from_secs);
-    let mut contacts = Contacts::new(Patience { silence, confirmation, session });
+    let [silence, confirmation, session, lag] = [2, 3, 11, 30].map(Duration::from_secs);
+    let mut contacts = Contacts::new(Patience { silence, confirmation, session, lag });
     contacts.assigned(at(0), PARTITION, FOLLOWERS.to_vec());
     contacts
 }
