@@ -72,10 +72,10 @@ impl End {
     /// Logs that the connection to `peer` ends. [`Server::log_end`] keeps the number of lines small.
     pub(super) fn log(&self, peer: SocketAddr) {
         match self {
-            End::Closed | End::Crowded | End::Stopping | End::CutOff => {
-                tracing::debug!(%peer, reason = %self, "connection ends")
+            End::Closed | End::Crowded | End::Stopping => tracing::debug!(%peer, reason = %self, "connection ends"),
+            End::Idle | End::Stalled | End::CutOff | End::Socket(_) => {
+                tracing::info!(%peer, reason = %self, "connection ends");
             }
-            End::Idle | End::Stalled | End::Socket(_) => tracing::info!(%peer, reason = %self, "connection ends"),
             End::Unauthenticated { .. } | End::Slow(_) => {
                 tracing::info!(%peer, reason = %self, "connection closed by us")
             }
