@@ -1,4 +1,5 @@
 """The rules of the drill. Each is a pure function from the evidence to its objections."""
+import bisect
 import collections
 import dataclasses
 import itertools
@@ -47,10 +48,14 @@ def _named(evidence: Evidence, lead_s: float, before_stall_s: float = 0) -> set[
 
 
 def _backlog_s(evidence: Evidence, moment: float) -> float:
-    """Returns the age of the oldest order that another fault was holding up at that moment."""
-    look = [look for look in evidence.looks if look.time <= moment][-1]
-    oldest = next(order.sold for order in evidence.orders if order.id > look.shipped)
-    return moment - oldest if look.time - oldest > TRANSIT_S else 0
+    """Returns the age of the oldest order that another fault was holding up at that moment. Only the next look shows a stall that has just begun."""
+    following = bisect.bisect(evidence.looks, moment, key=lambda look: look.time)
+    held_since = moment
+    for look in evidence.looks[following - 1:following + 1]:
+        oldest = next(order.sold for order in evidence.orders if order.id > look.shipped)
+        if look.time - oldest > TRANSIT_S:
+            held_since = min(held_since, oldest)
+    return moment - held_since
 
 
 def _owed(evidence: Evidence) -> set[int]:
