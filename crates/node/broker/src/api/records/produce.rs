@@ -4,37 +4,30 @@
 //! requests it has read with one call per partition. A request with transactional batches blocks later requests of its
 //! connection until those batches are in the log (KIP-890).
 
+mod admission;
+mod conditions;
 mod detached;
 mod restore;
 mod schemas;
 mod waits;
 
-use crate::api::audit::seal;
 use crate::api::call::{Call, Outcome};
-use crate::api::context::{
-    AppendError, Origin, Partition, Refusal, RequestContext, RequiredAcks, Ticket, Unavailable, Written,
-};
-use crate::api::draining;
-use crate::api::records;
+use crate::api::context::{AppendError, Origin, Partition, Refusal, RequestContext, Ticket, Unavailable, Written};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::open_transaction::{self, Opening};
 use crate::api::records::outcome::{self, Rejected};
-use crate::api::serving::schemas::{Claim, Claims};
 use crate::api::session::Stage;
-use crate::partitions::{TopicReplicas, count};
-use crate::tier::Tier;
 use crate::timings::clients::Volume;
-use bytes::Bytes;
+use admission::Admitted;
+use conditions::TopicConditions;
 use ottla_host::Monotonic;
 use ottla_messages::produce::{
     self, BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData, PartitionProduceResponse,
     ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse,
 };
-use ottla_metadata::acl::{Operation, Resource};
 use ottla_metadata::quota::Limited;
 use ottla_wire::ErrorCode;
-use ottla_wire::batch::{BatchError, BatchHeader, DoorRules, SharedBatch, ValidBatch};
-use ottla_wire::codec::Compression;
+use ottla_wire::batch::BatchHeader;
 use std::fmt::Display;
 use std::sync::Arc;
 use waits::{await_commits, await_flushes};
@@ -149,31 +142,21 @@ async fn submit_topic<'a>(
     topic: &TopicProduceData<'a>,
     request: &mut Request<'a>,
 ) {
-    let found = admit_topic(cx, call, topic);
-    if let Some(hosted) = found.as_ref().ok().filter(|hosted| hosted.mirror.is_some()) {
-        Box::pin(draining::hold(cx, call, &hosted.name, topic)).await;
-    }
-    if let Ok(found) = &found
-        && let Some(tier) = tier_of(cx, found)
-    {
-        let partitions = topic.partition_data.iter().filter_map(|data| found.partition(data.index));
-        let undecided: Vec<_> = partitions.filter(|partition| tier.is_undecided(partition)).collect();
-        if !undecided.is_empty() {
-            Box::pin(tier.until_decided(&undecided)).await;
-        }
+    let found = admission::find_topic(cx, call, topic);
+    let conditions = found.as_ref().ok().and_then(|hosted| TopicConditions::of(cx, hosted));
+    if let Some(conditions) = &conditions {
+        conditions.hold(cx, call, topic).await;
     }
     let place = request.response.responses.len();
     let mut answers = Vec::with_capacity(topic.partition_data.len());
     for data in &topic.partition_data {
         let admitted = match &found {
-            Ok(found) => {
-                let mut checked = check(cx, call, found, data);
-                if let Some(unconfirmed) = checked.as_ref().ok().filter(|batch| !schemas::passes(cx, found, batch)) {
-                    let since = *request.asking_since.get_or_insert_with(|| cx.host.clock.monotonic());
-                    let confirmed = Box::pin(schemas::confirm(cx, found, unconfirmed, since)).await;
-                    checked = confirmed.and(checked);
-                }
-                count_batch(found, data, checked.as_ref().ok());
+            Ok(hosted) => {
+                let checked = match &conditions {
+                    None => admission::check(cx, call, hosted, data),
+                    Some(conditions) => conditions.check(cx, call, data, &mut request.asking_since).await,
+                };
+                admission::count_batch(hosted, data, checked.as_ref().ok());
                 checked
             }
             Err(code) => Err(Rejected::Code(*code)),
@@ -224,109 +207,6 @@ fn first_answer(
         }
     }
     answer
-}
-
-/// Returns the tier if the topic is tiered.
-fn tier_of<'c>(cx: &'c RequestContext, topic: &TopicReplicas) -> Option<&'c Tier> {
-    topic.tier_rules.tiering.and(cx.partitions.remote.as_ref()).map(|reader| &*reader.tier)
-}
-
-/// Returns the topic if the caller may write to it. An unauthorized caller cannot learn whether it exists.
-fn admit_topic(
-    cx: &RequestContext,
-    call: &Call<'_, ProduceRequest<'_>>,
-    topic: &TopicProduceData<'_>,
-) -> Result<Arc<TopicReplicas>, ErrorCode> {
-    let found = records::topic(cx, &topic.name, topic.topic_id, |name| seal::may_produce(cx, call, name))?;
-    if found.is_internal && call.client_id != "__admin_client" && !seal::has_events(call, &found.name) {
-        return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
-    }
-    if !(-1..=1).contains(&call.request.acks) {
-        return Err(ErrorCode::INVALID_REQUIRED_ACKS);
-    }
-    count(&found.meters.produce_requests, 1);
-    Ok(found)
-}
-
-/// A batch that may go into its partition's queue.
-struct Admitted<'t> {
-    partition: &'t Arc<Partition>,
-    batch: SharedBatch,
-    acks: RequiredAcks,
-    volume: Volume,
-    /// The schemas that it names, if its topic checks them.
-    claims: Vec<Claim>,
-}
-
-/// Counts a batch as taken or rejected.
-fn count_batch(topic: &TopicReplicas, data: &PartitionProduceData<'_>, admitted: Option<&Admitted<'_>>) {
-    if let Some(admitted) = admitted {
-        count(&topic.meters.records_in, admitted.volume.records_written);
-        count(&topic.meters.bytes_in, admitted.volume.bytes_written);
-    } else {
-        count(&topic.meters.produce_failures, 1);
-        count(&topic.meters.bytes_rejected, data.records.map_or(0, |records| records.len()) as u64);
-    }
-}
-
-/// Validates the batch for one partition.
-fn check<'t>(
-    cx: &RequestContext,
-    call: &Call<'_, ProduceRequest<'_>>,
-    topic: &'t TopicReplicas,
-    data: &PartitionProduceData<'_>,
-) -> Result<Admitted<'t>, Rejected> {
-    let partition = topic.find(data.index).map_err(Rejected::Code)?;
-    partition.leads().map_err(|why| Rejected::Code(outcome::unavailable(why)))?;
-    let records = data.records.map(|records| records.bytes()).unwrap_or_default();
-    if let Some(why) = tier_of(cx, topic).and_then(|tier| tier.refusal(partition)) {
-        return Err(Rejected::Text(ErrorCode::KAFKA_STORAGE_ERROR, why.into()));
-    }
-    let rules = topic.rules.for_version(call.version);
-    let now_ms = cx.host.clock.wall().0;
-    let mut claims = topic.rules.schema_validation.map(|validation| Claims::new(topic.id, validation));
-    let checked = match &mut claims {
-        None => ValidBatch::check(records, &rules, now_ms),
-        Some(claims) => ValidBatch::inspect(records, &rules, now_ms, |record| claims.add(&record)),
-    };
-    let batch = checked.map_err(Rejected::Batch)?;
-    if batch.is_transactional() {
-        check_transactional_id(cx, call).map_err(Rejected::Code)?;
-    }
-    let acks = match call.request.acks {
-        -1 => RequiredAcks::InSync(topic.min_insync),
-        0 => RequiredAcks::Nothing,
-        _ => RequiredAcks::Leader,
-    };
-    let shared = match topic.rules.recompression(batch.codec()) {
-        None => SharedBatch::new(call.frame, &batch),
-        Some(compression) => recompressed(&batch, compression, &rules).map_err(Rejected::Batch)?,
-    };
-    let records_written = u64::from(batch.record_count().unsigned_abs());
-    let volume = Volume { records_written, bytes_written: batch.size() as u64, bytes_read: 0 };
-    Ok(Admitted {
-        partition,
-        batch: shared,
-        acks,
-        volume,
-        claims: claims.map(|claims| claims.found).unwrap_or_default(),
-    })
-}
-
-/// Checks that a transactional write has a transactional id that the caller is authorized for.
-fn check_transactional_id(cx: &RequestContext, call: &Call<'_, ProduceRequest<'_>>) -> Result<(), ErrorCode> {
-    let id = call.request.transactional_id.as_deref();
-    let may = |id: &str| cx.access.allows(call.peer, Operation::Write, Resource::TransactionalId(id));
-    if id.is_some_and(may) { Ok(()) } else { Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
-}
-
-/// Recompresses the batch with the topic's codec.
-fn recompressed(batch: &ValidBatch<'_>, to: Compression, rules: &DoorRules) -> Result<SharedBatch, BatchError> {
-    let bytes = Bytes::from(batch.recompressed(to, rules.inflated_bytes_max)?);
-    if bytes.len() > rules.message_bytes_max {
-        return Err(BatchError::TooLarge { size: bytes.len(), limit: rules.message_bytes_max });
-    }
-    Ok(SharedBatch::new(&bytes, &ValidBatch::trusted(&bytes)?))
 }
 
 fn reject(answer: &mut PartitionProduceResponse<'_>, rejected: Rejected) {

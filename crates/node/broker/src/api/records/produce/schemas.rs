@@ -3,7 +3,7 @@
 //! The wait comes before the batch is submitted, while the request is still at `Stage::Working`. The connection begins no further
 //! request at that stage, so no later batch can overtake this one.
 
-use super::Admitted;
+use super::admission::Admitted;
 use crate::api::context::RequestContext;
 use crate::api::records::outcome::Rejected;
 use crate::api::serving::schemas::{CLAIMS_MAX, Candidate, Claim, Objection, Position, Writer};
