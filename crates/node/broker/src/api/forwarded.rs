@@ -1,6 +1,7 @@
 //! Client requests that need the active controller. They are served locally if this node is active, and forwarded
 //! otherwise.
 
+pub(super) mod groups;
 mod settings;
 
 use crate::api::call::{Answer, Outcome, Work};
@@ -19,6 +20,7 @@ use ottla_messages::frame::{Head, read_response};
 use ottla_wire::frame::PREFIX;
 use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ApiVersion, ErrorCode, Uuid};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum time that a controller is looked for (`request.timeout.ms` of Kafka's brokers).
@@ -31,6 +33,10 @@ const SHOWN_MAX: Duration = Duration::from_millis(100);
 
 /// Serves a request of a client of this broker.
 pub(crate) fn serve(work: Work, row: &'static Row, version: ApiVersion) -> BoxFuture<'static, Outcome> {
+    if groups::is_denied(&work, row) {
+        // The handler refuses each part, in the API's own response format.
+        return row.serve(Work { peer: Arc::new(work.peer.barred()), ..work }, version);
+    }
     if work.peer.cx.cluster.control.quorum().is_none() {
         return row.serve(work, version);
     }

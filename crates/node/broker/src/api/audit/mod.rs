@@ -20,10 +20,8 @@ use bytes::Bytes;
 use change::{Audited, Change, Exchange};
 use ottla_auth::audit::{self, Activity, Event, Object};
 use ottla_host::BoxFuture;
-use ottla_messages::api::ApiKey;
 use ottla_messages::frame::{Head, read_response};
 use ottla_metadata::Image;
-use ottla_metadata::acl::Resource;
 use ottla_metadata::controller::{NewTopic, Refusal};
 use ottla_wire::frame::PREFIX;
 use ottla_wire::{ApiVersion, ErrorCode};
@@ -49,8 +47,9 @@ pub(super) fn around(work: Work, row: &'static Row, version: ApiVersion, serve: 
     let Some(mut pending) = row.audited.and_then(|audited| Pending::of(&work, row, audited)) else {
         return serve(work);
     };
-    if let Some(reason) = pending.bar() {
-        pending.changes.iter_mut().for_each(|change| change.outcome = audit::Outcome::Denied(reason.to_owned()));
+    // A controller of Apache Kafka knows nothing of the seal.
+    if pending.changes.iter().any(|change| change.breaks_seal) {
+        pending.changes.iter_mut().for_each(|change| change.outcome = audit::Outcome::Denied(seal::REASON.to_owned()));
         // The handler refuses each part, in the API's own response format.
         return row.serve(Work { peer: Arc::new(work.peer.barred()), ..work }, version);
     }
@@ -62,12 +61,22 @@ pub(super) fn around(work: Work, row: &'static Row, version: ApiVersion, serve: 
     })
 }
 
+/// Returns None if the request is malformed.
+fn requested_changes(work: &Work, image: &Image, audited: Audited) -> Option<Vec<Change>> {
+    let (head, request) = Head::read(&work.frame).ok()?;
+    (audited.describe)(&Exchange { peer: &work.peer, image, head, has_response: false }, request, None)
+}
+
+/// Returns the objects that a request would change.
+pub(super) fn objects(work: &Work, audited: Audited) -> Vec<Object> {
+    let changes = requested_changes(work, &work.peer.cx.cluster.image(), audited);
+    changes.into_iter().flatten().map(|change| change.object).collect()
+}
+
 impl Pending {
     fn of(work: &Work, row: &'static Row, audited: Audited) -> Option<Pending> {
         let image = work.peer.cx.cluster.image();
-        let (head, request) = Head::read(&work.frame).ok()?;
-        let exchange = Exchange { peer: &work.peer, image: &image, head, has_response: false };
-        let mut changes = (audited.describe)(&exchange, request, None).filter(|changes| !changes.is_empty())?;
+        let mut changes = requested_changes(work, &image, audited).filter(|changes| !changes.is_empty())?;
         for change in &mut changes {
             change.outcome = audit::Outcome::Unknown("the request has ended without a response".to_owned());
         }
@@ -79,37 +88,6 @@ impl Pending {
             image: image.clone(),
             changes,
         })
-    }
-
-    /// Returns why the whole request is refused here. A controller of Apache Kafka knows neither reason.
-    fn bar(&self) -> Option<&'static str> {
-        if self.changes.iter().any(|change| change.breaks_seal) {
-            return Some(seal::REASON);
-        }
-        let is_forwarded = self.row.is_forwarded() && self.peer.kind == ListenerKind::Broker;
-        let is_denied =
-            |change| self.peer.cx.access.is_denied_by_group(&self.peer, self.row.operation, &self.resources(change));
-        (is_forwarded && self.changes.iter().any(is_denied))
-            .then_some("an ACL denies this request to a group of the principal")
-    }
-
-    /// Returns the resources on one of which a forwarded change needs the operation of its API.
-    fn resources<'c>(&self, change: &'c Change) -> Vec<Resource<'c>> {
-        let Object { kind, name } = &change.object;
-        match (self.row.key, kind.as_str()) {
-            (ApiKey::CreateTopics | ApiKey::DeleteTopics, _) => vec![Resource::Topic(name), Resource::Cluster],
-            (ApiKey::CreatePartitions | ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs, "topic") => {
-                vec![Resource::Topic(name)]
-            }
-            (ApiKey::AlterConfigs | ApiKey::IncrementalAlterConfigs, "group") => vec![Resource::Group(name)],
-            (ApiKey::CreateDelegationToken, _) if name != self.peer.identity.principal.as_str() => {
-                vec![Resource::User(name)]
-            }
-            (ApiKey::CreateDelegationToken | ApiKey::RenewDelegationToken | ApiKey::ExpireDelegationToken, _) => {
-                Vec::new()
-            }
-            _ => vec![Resource::Cluster],
-        }
     }
 
     fn settle(&mut self, outcome: &Outcome) {

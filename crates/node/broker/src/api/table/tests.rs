@@ -1,6 +1,7 @@
 //! Tests the table's order, and calls every row in every version as an unauthorized client.
 
 mod audit;
+mod groups;
 mod questions;
 mod share_questions;
 
