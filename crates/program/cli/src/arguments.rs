@@ -186,7 +186,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arg
         ErrorKind::DisplayVersion if is_tool => Unparsed::ToolVersion,
         _ => Unparsed::Usage(error),
     })?;
-    let common = Common::read(&matches, chosen).map_err(Unparsed::Common)?;
+    let common = Common::read(&matches, chosen, caller).map_err(Unparsed::Common)?;
     Ok(Arguments { common, ..Arguments::from_arg_matches(&matches).map_err(Unparsed::Usage)? })
 }
 

@@ -8,6 +8,8 @@ use std::fmt;
 pub struct Failure {
     text: String,
     code: u8,
+    /// Whether Kafka's tool exits with 0 after this failure.
+    pub(crate) is_ignored_by_kafka: bool,
     /// The request that has failed, for a tool that judges it.
     pub(crate) cause: Option<Box<RequestError>>,
 }
@@ -15,7 +17,7 @@ pub struct Failure {
 impl Failure {
     /// A failure with its text: what happened, to which thing, and what to do.
     pub fn new(text: impl Into<String>) -> Failure {
-        Failure { text: text.into(), code: 1, cause: None }
+        Failure { text: text.into(), code: 1, is_ignored_by_kafka: false, cause: None }
     }
 
     /// A failure with the text of an error.
@@ -25,12 +27,18 @@ impl Failure {
 
     /// A failure that keeps the error of a request.
     pub(crate) fn of_request(error: RequestError) -> Failure {
-        Failure { text: error.to_string(), code: 1, cause: Some(Box::new(error)) }
+        let failure = Failure::of(&error);
+        Failure { cause: Some(Box::new(error)), ..failure }
     }
 
     /// A failure that has been told already.
     pub fn silent() -> Failure {
         Failure::new("")
+    }
+
+    /// A failure that has been printed already, and after which Kafka's tool exits with 0.
+    pub(crate) fn ignored_by_kafka() -> Failure {
+        Failure { is_ignored_by_kafka: true, ..Failure::silent() }
     }
 
     /// Returns the same failure with another exit code.

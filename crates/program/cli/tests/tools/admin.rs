@@ -48,6 +48,21 @@ fn a_link_with_the_name_of_a_script_is_that_tool() {
 }
 
 #[test]
+fn skipped_partition_fails_get_offsets_except_under_the_name_of_the_script() {
+    let server = Server::start_with(&[]);
+    said(&server, "topics", &["--create", "--topic", "orders", "--partitions", "1"]);
+    // The broker refuses this position, because Kafka has not defined it.
+    let arguments = ["--topic", "orders", "--time", "-9"];
+    let own = tool(&server, "get-offsets", &arguments).output().unwrap();
+    assert!(String::from_utf8_lossy(&own.stderr).starts_with("Skip getting offsets for topic-partition orders-0"));
+    let folder = tempfile::tempdir().unwrap();
+    let link = folder.path().join("kafka-get-offsets.sh");
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_ottla"), &link).unwrap();
+    let script = Command::new(link).args(["--bootstrap-server", &server.address.to_string()]).args(arguments).output();
+    assert_eq!([own.status.code(), script.unwrap().status.code()], [Some(1), Some(0)]);
+}
+
+#[test]
 fn records_are_deleted_below_the_offset_of_a_file() {
     let server = Server::start_with(&[]);
     said(&server, "topics", &["--create", "--topic", "orders", "--partitions", "1"]);

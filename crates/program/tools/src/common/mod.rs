@@ -15,25 +15,31 @@ use clap::ArgMatches;
 #[derive(Debug, Default)]
 pub struct Common {
     is_json: bool,
+    /// Whether the program was called by the name of one of Kafka's scripts, whose exit codes then apply.
+    is_script: bool,
     /// The profile, if the command may change something.
     announced: Option<Chosen>,
 }
 
 impl Common {
     /// Refuses `--json` for an action that prints none, before that action can change anything.
-    pub fn read(program: &ArgMatches, chosen: Option<Chosen>) -> Result<Common, Failure> {
+    pub fn read(program: &ArgMatches, chosen: Option<Chosen>, caller: Caller) -> Result<Common, Failure> {
         let Some((tool, matches)) = program.subcommand() else { return Ok(Common::default()) };
         let is_json = readings::given(matches, readings::JSON);
         let is_reading = readings::is_reading(tool, matches);
         if is_json && !is_reading {
             return Err(Failure::new(format!("--json needs {}", readings::actions(tool).join(" or "))));
         }
-        Ok(Common { is_json, announced: chosen.filter(|_| !is_reading && tool != "consume") })
+        let announced = chosen.filter(|_| !is_reading && tool != "consume");
+        Ok(Common { is_json, is_script: caller == Caller::Script, announced })
     }
 
     /// Runs a command.
     pub fn around(&self, command: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
         self.announced.iter().for_each(output::note);
-        if self.is_json { json::print(command) } else { command() }
+        if self.is_json {
+            return json::print(command);
+        }
+        command().or_else(|failure| if self.is_script && failure.is_ignored_by_kafka { Ok(()) } else { Err(failure) })
     }
 }

@@ -53,7 +53,7 @@ pub fn whole(whole: impl FnOnce() -> Value) {
 }
 
 /// Lets the command fail at its end, because the list lacks something.
-pub(crate) fn mark_incomplete() {
+pub(super) fn mark_incomplete() {
     if let Some(document) = document().as_mut() {
         document.is_incomplete = true;
     }

@@ -46,10 +46,12 @@ const SPECIAL: [(&str, i64, At); 6] = [
 
 /// Prints `topic:partition:offset` for each partition that has an offset at the time.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    print(arguments).map_err(|failure| Failure::new(format!("Error occurred: {failure}")))
+    let skipped = print(arguments).map_err(|failure| Failure::new(format!("Error occurred: {failure}")))?;
+    if skipped == 0 { Ok(()) } else { Err(Failure::ignored_by_kafka()) }
 }
 
-fn print(arguments: &Arguments) -> Result<(), Failure> {
+/// Returns the number of partitions that were skipped after an error.
+fn print(arguments: &Arguments) -> Result<usize, Failure> {
     if arguments.topic_partitions.is_some() && (arguments.topic.is_some() || arguments.partitions.is_some()) {
         return Err(Failure::new("--topic-partitions cannot be used with --topic or --partitions"));
     }
@@ -77,6 +79,7 @@ fn print(arguments: &Arguments) -> Result<(), Failure> {
     }
     // Sorted as text, as Kafka's tool sorts them: orders-10 before orders-2.
     let mut lines = BTreeMap::new();
+    let mut skipped = 0;
     for (place, offset) in admin.describe(LogOffsets::of(places, time)).wait()? {
         match offset {
             Ok(None) => {}
@@ -85,14 +88,14 @@ fn print(arguments: &Arguments) -> Result<(), Failure> {
                 lines.insert(place.to_string(), format!("{}:{}:{}", place.topic, place.partition, found.offset));
             }
             Err(error) => {
-                json::mark_incomplete();
+                skipped += 1;
                 let text = Trouble::from(error);
                 output::note(format_args!("Skip getting offsets for topic-partition {place} due to error: {text}"));
             }
         }
     }
     lines.values().for_each(output::line);
-    Ok(())
+    Ok(skipped)
 }
 
 fn time(text: &str) -> Result<At, Failure> {
