@@ -20,7 +20,7 @@ pub use apply::ImageFault;
 pub use delta::Delta;
 pub use kept::Entity as QuotaEntity;
 pub use node::{Broker, Controller, NodeEndpoint};
-pub use partition::{Brokers, Directories, NO_LEADER, Partition};
+pub use partition::{Brokers, Directories, Leadership, NO_LEADER, Partition};
 
 use crate::acl::Rules;
 use crate::features::{METADATA_VERSION, MetadataVersion};

@@ -12,6 +12,7 @@ pub mod lifecycle;
 pub mod mirror;
 mod mirror_names;
 mod new_topic;
+pub mod own_names;
 pub mod quota;
 mod random;
 pub mod settings;

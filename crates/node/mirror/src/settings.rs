@@ -6,6 +6,8 @@ use ottla_host::CollectTree;
 use ottla_host::setting::{Fault, Kind, Setting, Settings, nearest};
 use ottla_java::pattern::Pattern;
 use ottla_metadata::mirror::{SOURCE_CLUSTER_ID, TOPIC_PROPERTIES_EXCLUDE};
+pub use ottla_metadata::own_names::SCHEMAS_TOPIC;
+use ottla_metadata::own_names::{PROGRESS_GROUPS, is_reserved_topic};
 use ottla_metadata::settings::describe::Configs;
 use ottla_metadata::settings::mirror::KEY_ROWS;
 use std::collections::BTreeSet;
@@ -33,12 +35,6 @@ pub const ENDS: &str = "migrate.ends.";
 /// The value of [`ENDS`] for a topic that was stopped without a switch.
 pub const NO_ENDS: &str = "unknown";
 
-/// Beginnings of the names of topics that belong to a server, and that only their whole name selects.
-const OF_SERVERS: [&str; 4] = ["__", "_ottla", "_confluent", "_redpanda"];
-/// The groups in which a cluster's own lake and backup keep their progress. A copy would overwrite the target's.
-const GROUPS_OF_SERVERS: &str = "ottla-(lake|backup)([-.].*)?";
-/// The topic of a schema registry, which only its whole name selects.
-pub const SCHEMAS_TOPIC: &str = "_schemas";
 /// Beginnings of keys that have no row of their own.
 const FAMILIES: [&str; 6] =
     ["schema.registry.ssl.", "target.schema.registry.ssl.", "sync.", FENCE, ENDS, "basic.auth.credentials.source"];
@@ -224,7 +220,7 @@ impl Rules {
             groups: Filter::parse(
                 "groups",
                 &keys.groups_include,
-                &format!("{GROUPS_OF_SERVERS},{}", keys.groups_exclude),
+                &format!("{PROGRESS_GROUPS},{}", keys.groups_exclude),
             )?,
             acls: Filter::parse("acls", &keys.acls_include, &keys.acls_exclude)?,
             quotas: Filter::parse("quotas", &keys.quotas_include, &keys.quotas_exclude)?,
@@ -244,13 +240,13 @@ impl Rules {
     #[must_use]
     pub fn copies_topic(&self, name: &str) -> bool {
         let is_named = self.topics.include.texts.iter().any(|text| text == name);
-        self.topics.admits(name) && (is_named || !is_of_a_server(name)) && name != crate::status::TOPIC
+        self.topics.admits(name) && (is_named || !is_reserved_topic(name)) && name != crate::status::TOPIC
     }
 
     /// Returns whether a topic of the source would be copied if all were included.
     #[must_use]
     pub fn could_copy_topic(&self, name: &str) -> bool {
-        !self.topics.exclude.matches(name) && !is_of_a_server(name)
+        !self.topics.exclude.matches(name) && !is_reserved_topic(name)
     }
 }
 
@@ -260,10 +256,6 @@ fn obstacle_kind(name: &str) -> Result<kind::Kind, Fault> {
         let names: Vec<&str> = kinds().map(|kind| kind.row().name).collect();
         Fault(format!("{ACCEPT}: {name:?} is none of {}", names.join(", ")))
     })
-}
-
-fn is_of_a_server(topic: &str) -> bool {
-    topic == SCHEMAS_TOPIC || OF_SERVERS.iter().any(|prefix| topic.starts_with(prefix))
 }
 
 impl Keys {

@@ -30,6 +30,7 @@ pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
 pub use watch::{Change, ChangeSignal, Watcher, Watching};
 
+use crate::fetch::PartitionId;
 use crate::state::Replica;
 use durability::Durability;
 use ottla_host::{Clock, Host, Tasks};
@@ -140,6 +141,12 @@ impl Partition {
     #[must_use]
     pub fn topic_id(&self) -> Uuid {
         self.identity.topic_id
+    }
+
+    /// Returns the id of its topic together with its index.
+    #[must_use]
+    pub fn id(&self) -> PartitionId {
+        PartitionId { topic: self.topic_id(), index: self.index() }
     }
 
     /// Index in its topic.

@@ -304,13 +304,14 @@ impl Replica {
     }
 
     /// Metadata with an *equal* partition epoch counts: the answer to AlterPartition has raised the epoch before, and does
-    /// not name the replicas that a finished reassignment has removed.
+    /// not name the replicas that a finished reassignment has removed. A higher leader epoch counts with any partition epoch,
+    /// because a leader that another broker has reported comes without one.
     fn assign(&mut self, moment: &Moment, assignment: &Assignment, ends: Ends, out: &mut Vec<Effect>) {
-        if assignment.partition_epoch < self.partition_epoch {
+        if assignment.partition_epoch < self.partition_epoch && assignment.leader_epoch <= self.leader_epoch() {
             return;
         }
         let is_newer = assignment.partition_epoch > self.partition_epoch;
-        self.partition_epoch = assignment.partition_epoch;
+        self.partition_epoch = self.partition_epoch.max(assignment.partition_epoch);
         let epoch_ends = self.leader_epoch() != assignment.leader_epoch || assignment.leader != Some(self.me);
         if self.leader().is_some() && epoch_ends {
             self.paused_until = None;

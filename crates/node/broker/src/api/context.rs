@@ -1,7 +1,6 @@
 //! The handles that request handlers use, and the types of lower crates that these handles take and return.
 
 pub(crate) use ottla_log::{FirstBatch, Guard, Origin, ReadError, Refusal, Rest, Slice, TimestampOffset};
-pub(crate) use ottla_replica::fetch::PartitionId;
 pub(crate) use ottla_replica::{
     AppendError, FetchError, Partition, ReadLimit, ReadOptions, RequiredAcks, Ticket, Unavailable, Written,
 };

@@ -8,15 +8,13 @@ use crate::api::context::RequestContext;
 use crate::partitions::TopicReplicas;
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_metadata::mirror::{MirrorTopic, State};
+use ottla_metadata::own_names::is_observer;
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::BatchHeader;
 use std::borrow::Cow;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Beginnings of the client ids that copy or watch a log, and derive no state from its end. They grant no right.
-const OBSERVERS: [&str; 7] =
-    ["ottla-mirror", "ottla-migrate", "ottla-backup", "ottla-restore", "ottla-lake", "ottla-health", "ottla-console"];
 /// The longest hold of a request that gets a response. Clients wait about 30 s for one.
 const HOLD_MAX: Duration = Duration::from_secs(20);
 /// The longest hold of a request with `acks=0`, whose records are lost after it.
@@ -61,12 +59,6 @@ fn longest_hold(timeout_ms: i32) -> Duration {
 /// Returns whether a client gets neither the records nor the end of a topic.
 pub(crate) fn hides(topic: &TopicReplicas, client_id: &str) -> bool {
     topic.mirror.as_ref().is_some_and(|mirror| mirror.state == State::Draining) && !is_observer(client_id)
-}
-
-pub(super) fn is_observer(client_id: &str) -> bool {
-    // Coordinators ask for ends as `NODE-metrics`, to show the lag of their groups.
-    let is_coordinator = client_id.strip_suffix("-metrics").is_some_and(|node| node.parse::<i32>().is_ok());
-    is_coordinator || OBSERVERS.iter().any(|observer| client_id.starts_with(observer))
 }
 
 /// Holds a produce request until the switch has ended, for producers that retry only a few times or never.

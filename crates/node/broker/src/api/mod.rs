@@ -3,7 +3,6 @@
 mod audit;
 pub(crate) mod call;
 mod cluster;
-pub(crate) mod confirmed;
 pub(crate) mod context;
 mod draining;
 mod forwarded;

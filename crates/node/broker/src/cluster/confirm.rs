@@ -1,7 +1,5 @@
 //! Confirms that this broker's metadata is current. A node that is cut off goes on with what it knew, also as the leader
-//! of the quorum, so it asks before it deletes objects, resets a consumer or vouches for the end of a log.
-
-mod replicas;
+//! of the quorum, so it checks with the controller before it changes an object store.
 
 use super::channel::NoAnswer;
 use super::peers::TOPIC;
@@ -10,19 +8,13 @@ use ottla_host::Monotonic;
 use ottla_messages::describe_quorum::{
     DescribeQuorumRequest, RequestPartitionData, RequestTopicData, ResponsePartitionData,
 };
-use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use ottla_replica::fetch::PartitionId;
 use ottla_wire::ids::{BrokerId, Offset};
-use ottla_wire::{DecodeError, ErrorCode, Uuid};
+use ottla_wire::{DecodeError, ErrorCode};
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 /// A node counts as alive if its last metadata fetch is at most this old. It sends one at least every 500 ms, and by
 /// default a voter bears a silent leader for 2 s.
 const FRESH_MS: i64 = 1_500;
-/// The time for other replicas to confirm a leader, including the connection. Then the controller is asked.
-const REPLICAS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why the active controller has confirmed nothing.
 #[derive(Debug, thiserror::Error)]
@@ -79,82 +71,14 @@ impl QuorumView {
 }
 
 impl Cluster {
-    /// Returns those of the partitions that this broker leads, and that had no other leader when the call began.
-    ///
-    /// Either the other replicas or the controller can confirm that, so clients go on while one of both is down.
-    pub(crate) async fn confirm_led(&self, mut partitions: BTreeSet<PartitionId>) -> BTreeSet<PartitionId> {
-        let image = self.image().clone();
-        let is_still_led = |id: &PartitionId| {
-            let known = image.topic_by_id(&id.topic).and_then(|topic| topic.partitions.get(&id.index));
-            let present = self.leader_of("", id.topic, id.index.0);
-            known.is_some_and(|known| present == Some((self.config.node_id, known.leader_epoch)))
-        };
-        partitions.retain(is_still_led);
-        if partitions.is_empty() {
-            return partitions;
-        }
-        let deadline = self.host.clock.monotonic() + REPLICAS_TIMEOUT;
-        let is_confirmed =
-            replicas::all_follow(&self.replicas, &image, &partitions, deadline).await || self.confirm_leaders().await;
-        if !self.is_doubted.swap(!is_confirmed, Ordering::Relaxed) && !is_confirmed {
-            tracing::warn!(
-                "neither the other replicas nor the controller confirm that this broker still leads, so clients that need \
-                 exact offsets are sent to find another leader or coordinator; check those nodes and the network"
-            );
-        }
-        partitions.retain(|id| is_confirmed && is_still_led(id));
-        partitions
-    }
-
     /// Returns when this broker has applied all that the quorum had committed before this call.
     pub(crate) async fn catch_up(&self) -> Result<(), Unconfirmed> {
-        let quorum = QuorumView::ask(&self.confirming, self.host.clock.monotonic() + self.step_max()).await?;
-        self.apply_until(quorum.end.ok_or(Unconfirmed::NoMajority)?).await
-    }
-
-    /// Returns true once the image names the present leaders. Until then, another broker may lead with a longer log, so a
-    /// consumer beyond the end here must keep its position.
-    pub(crate) async fn confirm_leaders(&self) -> bool {
-        // The other partitions of a fetch must not wait for a controller that is known to be away.
-        if self.control.leader().is_none() || self.control.membership.is_unheard() {
-            return false;
-        }
-        let outcome = match self.catch_up().await {
-            Err(Unconfirmed::Denied) => self.catch_up_by_fetch().await,
-            outcome => outcome,
-        };
-        outcome.inspect_err(|reason| tracing::debug!(%reason, "the controller does not confirm the leaders")).is_ok()
-    }
-
-    /// Learns the active controller's high watermark by a fetch behind its end. Every broker has the right to that.
-    async fn catch_up_by_fetch(&self) -> Result<(), Unconfirmed> {
-        let epoch = self.control.quorum().ok_or(Unconfirmed::Behind)?.status().epoch.0;
-        let partitions = vec![FetchPartition {
-            current_leader_epoch: epoch,
-            last_fetched_epoch: epoch,
-            fetch_offset: i64::MAX,
-            ..FetchPartition::default()
-        }];
-        let topics = vec![FetchTopic { topic: TOPIC.into(), topic_id: Uuid::METADATA_TOPIC, partitions }];
-        let request = FetchRequest { topics, ..FetchRequest::default() };
-        let reply = self.confirming.call(&request, self.host.clock.monotonic() + self.step_max()).await?;
-        let response = reply.body()?;
-        let found = response.responses.first().and_then(|topic| topic.partitions.first());
-        let code = ErrorCode::from_code(found.map_or(response.error_code, |found| found.error_code));
-        match found.filter(|_| !code.is_error()).ok_or(Unconfirmed::Refused(code))?.high_watermark {
-            ..=0 => Err(Unconfirmed::NoMajority),
-            end => self.apply_until(Offset(end)).await,
-        }
-    }
-
-    async fn apply_until(&self, end: Offset) -> Result<(), Unconfirmed> {
-        let followed = self.host.within(self.step_max(), self.control.membership.until_followed(end.plus(-1))).await;
+        // A heartbeat has the same time, so every broker that keeps its session can succeed.
+        let timeout = self.config.quorum.heartbeat_timeout();
+        let quorum = QuorumView::ask(&self.confirming, self.host.clock.monotonic() + timeout).await?;
+        let end = quorum.end.ok_or(Unconfirmed::NoMajority)?;
+        let followed = self.host.within(timeout, self.control.membership.until_followed(end.plus(-1))).await;
         followed.and_then(Result::ok).ok_or(Unconfirmed::Behind)
-    }
-
-    /// A heartbeat has the same time, so every broker that keeps its session can succeed.
-    fn step_max(&self) -> Duration {
-        self.config.quorum.heartbeat_timeout()
     }
 }
 

@@ -1,11 +1,13 @@
 //! This node as a member of its cluster: the registration of its broker, and how far that broker has applied the metadata.
 
-use ottla_host::Watched;
+use ottla_host::{Monotonic, Watched};
 use ottla_metadata::controller::Refusal;
 use ottla_wire::ids::Offset;
 use ottla_wire::{ErrorCode, Uuid};
+use parking_lot::Mutex;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::time::Duration;
 use tokio::sync::Notify;
 
 /// Sentinel above every offset, set when the broker stops applying metadata.
@@ -17,8 +19,8 @@ pub(crate) struct Membership {
     is_astray: AtomicBool,
     /// The broker of this process has begun its controlled shutdown.
     is_leaving: AtomicBool,
-    /// The last heartbeat has failed.
-    is_unheard: AtomicBool,
+    /// When the first heartbeat after the last successful one was sent. Lock order: a leaf.
+    unanswered_since: Mutex<Option<Monotonic>>,
     /// Incarnation id of the broker in this process.
     incarnation: OnceLock<Uuid>,
     /// Epoch of this broker's registration; -1 before it has one.
@@ -34,7 +36,7 @@ impl Membership {
         Membership {
             is_astray: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
-            is_unheard: AtomicBool::new(false),
+            unanswered_since: Mutex::default(),
             incarnation: OnceLock::new(),
             broker_epoch: AtomicI64::new(-1),
             followed: Watched::new(Offset(-1)),
@@ -55,13 +57,17 @@ impl Membership {
         self.is_leaving.store(true, Ordering::Relaxed);
     }
 
-    /// Returns whether the last heartbeat has failed.
-    pub(crate) fn is_unheard(&self) -> bool {
-        self.is_unheard.load(Ordering::Relaxed)
+    /// Returns how long this broker has been waiting for a successful heartbeat.
+    pub(super) fn controller_silence(&self, now: Monotonic) -> Duration {
+        self.unanswered_since.lock().map_or(Duration::ZERO, |since| now.since(since))
     }
 
-    pub(super) fn set_unheard(&self, is_unheard: bool) {
-        self.is_unheard.store(is_unheard, Ordering::Relaxed);
+    pub(super) fn heartbeat_sent(&self, now: Monotonic) {
+        self.unanswered_since.lock().get_or_insert(now);
+    }
+
+    pub(super) fn heartbeat_succeeded(&self) {
+        *self.unanswered_since.lock() = None;
     }
 
     pub(super) fn set_astray(&self, is_astray: bool) {

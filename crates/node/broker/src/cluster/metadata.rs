@@ -2,15 +2,16 @@
 
 use super::control::Control;
 use super::news::{News, Newsstand};
+use super::peer_leaders::{LaterLeaders, LeaderProbe};
 use super::{MetadataError, refuse_unknown};
 use crate::coordinators::{Coordinators, warn_of_bounds};
 use crate::storage::{Abandoned, Storage};
 use arc_swap::ArcSwap;
 use ottla_host::Host;
-use ottla_metadata::{ConfigResource, Image, concerns};
+use ottla_metadata::{ConfigResource, Delta, Image, concerns};
 use ottla_wire::ids::BrokerId;
 use std::sync::Arc;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 /// Components that apply an image before clients see it.
 #[derive(Clone)]
@@ -28,7 +29,10 @@ struct Follower {
     control: Arc<Control>,
     followers: Followers,
     newsstand: Arc<Newsstand>,
+    /// The committed metadata, with `later_leaders` applied.
     image: Image,
+    /// The leaders that other brokers have reported. Each is kept until the committed metadata reaches its epoch.
+    later_leaders: LaterLeaders,
     stage: Stage,
 }
 
@@ -54,9 +58,24 @@ pub(super) fn follow(
     newsstand: Arc<Newsstand>,
 ) -> HostOrder {
     let (order, hosting) = oneshot::channel();
-    let follower =
-        Follower { control: control.clone(), followers, newsstand, image: Image::default(), stage: Stage::Starting };
-    host.tasks.spawn("metadata follower", Box::pin(follower.run(hosting)));
+    let (found, reported) = mpsc::channel(1);
+    let probe = LeaderProbe::new(host, &followers.storage.settings(), control, &followers.shown, found);
+    let follower = Follower {
+        control: control.clone(),
+        followers,
+        newsstand,
+        image: Image::default(),
+        later_leaders: LaterLeaders::new(),
+        stage: Stage::Starting,
+    };
+    let both = async move {
+        tokio::select! {
+            biased;
+            () = follower.run(hosting, reported) => {}
+            () = probe.run() => {}
+        }
+    };
+    host.tasks.spawn("metadata follower", Box::pin(both));
     HostOrder(order)
 }
 
@@ -79,7 +98,7 @@ impl HostOrder {
 }
 
 impl Follower {
-    async fn run(mut self, mut hosting: oneshot::Receiver<Done>) {
+    async fn run(mut self, mut hosting: oneshot::Receiver<Done>, mut reported: mpsc::Receiver<LaterLeaders>) {
         let newsstand = self.newsstand.clone();
         let storage = self.followers.storage.clone();
         loop {
@@ -105,6 +124,11 @@ impl Follower {
                     }
                     Err(_) => return self.control.end_following(),
                 },
+                Some(leaders) = reported.recv(), if self.stage == Stage::Hosting => {
+                    if self.take_leaders(leaders).await.is_err() {
+                        return self.control.end_following();
+                    }
+                }
                 delta = storage.next_postponed() => match storage.apply(&self.image, &delta).await {
                     Ok(()) => self.show(),
                     Err(Abandoned) => return self.control.end_following(),
@@ -136,6 +160,7 @@ impl Follower {
     /// Applies the delta to the partitions, and publishes the image.
     async fn take(&mut self, News { image, delta, last }: News) -> Result<(), Abandoned> {
         self.image = image;
+        self.later_leaders.retain(|(topic, index), later| self.image.advance_leader(*topic, *index, later).is_some());
         if !delta.is_empty() {
             if self.stage == Stage::Hosting {
                 self.followers.storage.apply(&self.image, &delta).await?;
@@ -160,6 +185,30 @@ impl Follower {
         if changes_settings || delta.brokers.iter().any(leaves) {
             self.control.membership.want_report();
         }
+        Ok(())
+    }
+
+    /// Applies leaders that another broker has reported, and publishes the image.
+    async fn take_leaders(&mut self, leaders: LaterLeaders) -> Result<(), Abandoned> {
+        let node = self.followers.storage.settings().node_id;
+        let mut delta = Delta::default();
+        let mut resigned = 0;
+        for ((topic, index), later) in leaders {
+            if let Some(former) = self.image.advance_leader(topic, index, &later) {
+                resigned += usize::from(former == node);
+                delta.partitions.insert((topic, index));
+                self.later_leaders.insert((topic, index), later);
+            }
+        }
+        if resigned > 0 {
+            tracing::warn!(
+                partitions = resigned,
+                "other brokers have taken over partitions of this broker, which reaches no controller and now sends \
+                 clients to them; check the network to the controllers"
+            );
+        }
+        self.followers.storage.apply(&self.image, &delta).await?;
+        self.show();
         Ok(())
     }
 

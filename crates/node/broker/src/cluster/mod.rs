@@ -13,13 +13,13 @@ mod metadata;
 mod meters;
 mod news;
 mod open;
+mod peer_leaders;
 pub(crate) mod peers;
 mod previous;
 mod producer_ids;
 mod registration;
 pub(crate) mod voters;
 
-use crate::peers::brokers::Brokers;
 use arc_swap::ArcSwap;
 use internal::Creating;
 use news::Newsstand;
@@ -30,7 +30,6 @@ use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId}
 use ottla_wire::{ErrorCode, Uuid};
 use producer_ids::ProducerIds;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use tokio::sync::watch;
 
 pub(crate) use channel::{ActiveController, Handlers};
@@ -59,10 +58,6 @@ pub(crate) struct Cluster {
     pub(crate) forwarding: ActiveController,
     /// The controller channel for confirmations, which must not wait behind changes.
     confirming: ActiveController,
-    /// The connections to other brokers for confirmations.
-    replicas: Brokers,
-    /// The last confirmation of this broker's leadership has failed, and that is logged.
-    is_doubted: AtomicBool,
     producer_ids: ProducerIds,
     creating: Creating,
 }
@@ -75,8 +70,6 @@ impl Cluster {
             host: host.clone(),
             config: config.clone(),
             image_cell: Arc::default(),
-            replicas: Brokers::new(host, config, control.outgoing(), "confirmations"),
-            is_doubted: AtomicBool::new(false),
             control,
             forwarding: controller.another("forwarding"),
             confirming: controller.another("confirmations"),
@@ -112,7 +105,8 @@ impl Cluster {
     /// Returns which of the listed brokers a client takes for the controller, or -1. Every broker forwards (KIP-590). All
     /// name the first, so that a client reads its own changes, but none names itself while its heartbeats fail.
     pub(crate) fn forwarder(&self, listed: impl Iterator<Item = i32>) -> i32 {
-        let is_unheard = self.control.membership.is_unheard();
+        let silence = self.control.membership.controller_silence(self.host.clock.monotonic());
+        let is_unheard = silence >= self.config.quorum.heartbeat_timeout();
         listed.min_by_key(|id| is_unheard && *id == self.config.node_id.0).unwrap_or(-1)
     }
 

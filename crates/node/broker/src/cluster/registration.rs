@@ -304,6 +304,7 @@ impl Registration {
             offline_log_dirs: failed_directories.clone(),
             cordoned_log_dirs: (self.own.cordoned_directories)(),
         };
+        self.control.membership.heartbeat_sent(self.host.clock.monotonic());
         let answer = self.controller.call(&request, self.deadline()).await;
         let answer = answer.map_err(|error| error.to_string()).and_then(|reply| {
             let response = reply.body().map_err(|error| error.to_string())?;
@@ -316,13 +317,13 @@ impl Registration {
         });
         let (now, term) = (self.host.clock.monotonic(), self.term());
         let is_answered = matches!(answer, Ok((ErrorCode::NONE, _)));
-        self.control.membership.set_unheard(!is_answered);
         let untold = self.untold.lock().note(now, failed_directories, is_answered);
         if untold >= Duration::from_millis(self.failure_timeout_ms()) {
             self.is_cut_off.change(|_| true);
         }
         match answer {
             Ok((ErrorCode::NONE, beaten)) => {
+                self.control.membership.heartbeat_succeeded();
                 *self.heard.lock() = now;
                 self.lifecycle.lock().beaten(now, beaten, term);
                 *self.trouble.lock() = None;

@@ -16,7 +16,6 @@ mod stall;
 mod watches;
 
 use crate::api::call::{Outcome, Work};
-use crate::api::confirmed;
 use crate::api::session::{ClientSession, REQUESTS_MAX, Stage};
 use crate::api::table::{self, Traffic};
 use crate::net::end::End;
@@ -74,8 +73,6 @@ pub(crate) struct Connection {
     is_guest: bool,
     /// Whether a request has named the client.
     is_introduced: bool,
-    /// The time of the first request, unless the client is one of Ottla's tools or services.
-    application_since: Option<Monotonic>,
     /// Timer for the end of the client's throttle time.
     pause: Option<BoxFuture<'static, ()>>,
     /// The connection has yielded since it queued batches that are still unwritten.
@@ -120,7 +117,6 @@ impl Connection {
             is_unwritable: false,
             is_guest: false,
             is_introduced: false,
-            application_since: None,
             pause: None,
             has_gathered: false,
             ending: None,
@@ -154,7 +150,7 @@ impl Connection {
         if (sent && self.flights.is_empty()) || self.is_abandoned() {
             match self.ending.take() {
                 None => {}
-                Some(end @ (End::Stopping | End::CutOff)) => return self.part(task, end),
+                Some(End::Stopping) => return self.part(task),
                 Some(end) => return Turn::End(end),
             }
         }
@@ -339,7 +335,6 @@ impl Connection {
             return;
         }
         let client_id = watches::client_id(frame);
-        self.application_since = confirmed::is_application(&client_id).then_some(self.last_read);
         peer.presence.introduce(peer.identity.principal.clone(), client_id, peer.address.ip(), self.last_read);
         peer.cx.partitions.clients.connect(peer.connection, peer.presence.clone());
     }
@@ -384,9 +379,6 @@ impl Connection {
             if let Some(stopwatch) = stopwatch {
                 self.watches.queued(stopwatch, now, self.outbox.queued_count());
             }
-        }
-        if self.ending.is_none() && self.is_dismissed(now) {
-            self.ending = Some(End::CutOff);
         }
         true
     }

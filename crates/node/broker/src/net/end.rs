@@ -19,8 +19,6 @@ pub(crate) enum End {
     Crowded,
     #[error("the broker stops")]
     Stopping,
-    #[error("the broker reaches no other node, so the client should ask another one")]
-    CutOff,
     #[error(transparent)]
     Frame(#[from] FrameError),
     #[error(transparent)]
@@ -62,9 +60,7 @@ impl End {
     /// Returns whether the client was rejected. Any client that reaches the port can cause this at will.
     pub(crate) fn is_refusal(&self) -> bool {
         match self {
-            End::Closed | End::Idle | End::Stalled | End::Crowded | End::Stopping | End::CutOff | End::Socket(_) => {
-                false
-            }
+            End::Closed | End::Idle | End::Stalled | End::Crowded | End::Stopping | End::Socket(_) => false,
             End::Frame(_) | End::Request(_) | End::Unauthenticated { .. } | End::Handshake(_) | End::Slow(_) => true,
         }
     }
@@ -73,9 +69,7 @@ impl End {
     pub(super) fn log(&self, peer: SocketAddr) {
         match self {
             End::Closed | End::Crowded | End::Stopping => tracing::debug!(%peer, reason = %self, "connection ends"),
-            End::Idle | End::Stalled | End::CutOff | End::Socket(_) => {
-                tracing::info!(%peer, reason = %self, "connection ends");
-            }
+            End::Idle | End::Stalled | End::Socket(_) => tracing::info!(%peer, reason = %self, "connection ends"),
             End::Unauthenticated { .. } | End::Slow(_) => {
                 tracing::info!(%peer, reason = %self, "connection closed by us")
             }

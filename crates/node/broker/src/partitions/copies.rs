@@ -29,7 +29,7 @@ pub(crate) struct Copied {
 
 impl Copied {
     pub(crate) fn id(&self) -> PartitionId {
-        id_of(&self.partition)
+        self.partition.id()
     }
 
     /// Returns the present offsets of the log.
@@ -44,10 +44,6 @@ impl Copied {
             last_epoch: view.latest_epoch(),
         }
     }
-}
-
-fn id_of(partition: &Partition) -> PartitionId {
-    PartitionId { topic: partition.topic_id(), index: partition.index() }
 }
 
 /// All of them.
@@ -71,7 +67,7 @@ impl Copies {
     /// Returns whether a recovery may still truncate the log in its present leader epoch. The entry for a new epoch
     /// appears a moment after that epoch has begun.
     pub(crate) fn may_recover(&self, partition: &Partition) -> bool {
-        let copy = self.by_id.lock().get(&id_of(partition)).cloned();
+        let copy = self.by_id.lock().get(&partition.id()).cloned();
         copy.filter(|copy| copy.state.fetches())
             .is_some_and(|copy| copy.epoch < partition.leader_epoch() || copy.follower.lock().is_recovering())
     }

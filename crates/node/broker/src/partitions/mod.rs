@@ -119,7 +119,6 @@ pub(crate) struct TopicReplicas {
     pub(crate) rules: Rules,
     /// Whether records may be deleted on request. That depends on `cleanup.policy`, and a mirror follows its source.
     pub(crate) deletes: bool,
-    pub(crate) is_compacted: bool,
     /// None unless it is a mirror topic that has not stopped.
     pub(crate) mirror: Option<Box<MirrorTopic>>,
     /// `min.insync.replicas`.

@@ -3,7 +3,7 @@
 
 use super::behind::{Behind, skips_copied};
 use super::inbox::Inbox;
-use super::operations::{Done, ask_bounds, carry_out, follow, id_of};
+use super::operations::{Done, ask_bounds, carry_out, follow};
 use super::wait::Wait;
 use super::works::Works;
 use super::{Around, Lags, request};
@@ -133,7 +133,7 @@ impl Fetcher {
         for order in self.inbox.take() {
             match order {
                 Order::Follow(partition, epoch) => {
-                    let id = id_of(&partition);
+                    let id = partition.id();
                     self.copied.insert(id, Copied { partition: partition.clone(), epoch });
                     self.wait.partition_added(self.now());
                     self.works.begin(Box::pin(follow(partition, epoch)));

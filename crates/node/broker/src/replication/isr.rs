@@ -4,7 +4,6 @@
 //! nothing is kept here once a response was passed on.
 
 use super::Around;
-use super::operations::id_of;
 use crate::cluster::ActiveController;
 use ottla_messages::alter_partition::{
     AlterPartitionRequest, AlterPartitionResponse, BrokerState, RequestPartitionData, RequestTopicData,
@@ -44,7 +43,7 @@ pub(super) struct IsrChanges {
 impl IsrChanges {
     /// Queues a proposal, replacing any unsent proposal of the same partition.
     pub(super) fn put(&self, partition: &Arc<Partition>, proposal: Proposal) {
-        self.waiting.lock().insert(id_of(partition), (partition.clone(), proposal));
+        self.waiting.lock().insert(partition.id(), (partition.clone(), proposal));
         self.arrived.notify_one();
     }
 

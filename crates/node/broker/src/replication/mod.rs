@@ -27,7 +27,6 @@ use fetcher::{Fetcher, Order};
 use inbox::Inbox;
 use isolation::Isolation;
 use isr::IsrChanges;
-use operations::id_of;
 use ottla_client::Identity;
 use ottla_host::Host;
 use ottla_host::metric::{Scrape, SharedCounter};
@@ -266,7 +265,7 @@ impl Replicator {
     /// Sets the brokers that have to fetch a partition from this one.
     fn expect_fetches(&self, partition: &Partition, followers: Vec<BrokerId>) {
         let now = self.around.host.clock.monotonic();
-        self.around.contacts.lock().assigned(now, id_of(partition), followers);
+        self.around.contacts.lock().assigned(now, partition.id(), followers);
     }
 
     fn source(&self, id: PartitionId, leader: BrokerId) -> Source {
@@ -294,7 +293,7 @@ impl Replicator {
 
     /// Replicates the partition from a leader in an epoch. None stops its replication.
     fn copy(&self, partition: &Arc<Partition>, from: Option<(Source, LeaderEpoch)>) {
-        let id = id_of(partition);
+        let id = partition.id();
         let mut state = self.state.lock();
         let former = match from {
             Some(from) => state.copied.insert(id, from),
@@ -316,7 +315,7 @@ impl Replication for Replicator {
     fn assigned(&self, partition: &Arc<Partition>, assignment: &Assignment) {
         let leader = assignment.leader.filter(|leader| *leader != self.around.node);
         let follows = leader.filter(|_| assignment.replicas.contains(&self.around.node));
-        let from = follows.map(|leader| (self.source(id_of(partition), leader), assignment.leader_epoch));
+        let from = follows.map(|leader| (self.source(partition.id(), leader), assignment.leader_epoch));
         self.copy(partition, from);
         let leads = assignment.leader == Some(self.around.node);
         let in_sync = assignment.isr.iter().copied().filter(|id| leads && *id != self.around.node);
@@ -331,11 +330,6 @@ impl Replication for Replicator {
     fn fetched_by(&self, follower: BrokerId) {
         let now = self.around.host.clock.monotonic();
         self.around.contacts.lock().fetched(now, follower);
-    }
-
-    fn is_deserted(&self) -> bool {
-        let now = self.around.host.clock.monotonic();
-        self.around.contacts.lock().is_deserted(now)
     }
 
     fn ask_successor(&self, partition: &Arc<Partition>, written: Written, confirmation: oneshot::Sender<()>) {

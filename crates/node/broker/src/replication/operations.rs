@@ -33,10 +33,6 @@ pub(super) struct Listed {
     pub(super) epoch: LeaderEpoch,
 }
 
-pub(super) fn id_of(partition: &Partition) -> PartitionId {
-    PartitionId { topic: partition.topic_id(), index: partition.index() }
-}
-
 /// Returns [`Partition::promised`]. A sync that fails while the partition stays online has met a shortage, and is repeated.
 async fn promised(partition: &Arc<Partition>) -> Result<Position, Unavailable> {
     loop {
@@ -51,7 +47,7 @@ async fn promised(partition: &Arc<Partition>) -> Result<Position, Unavailable> {
 
 /// Reads the log position of a partition that becomes a follower.
 pub(super) async fn follow(partition: Arc<Partition>, epoch: LeaderEpoch) -> Done {
-    let id = id_of(&partition);
+    let id = partition.id();
     let event = match promised(&partition).await {
         Ok(at) => Event::Follow { epoch, at, watermark: partition.watermark() },
         // Its directory has failed, or its topic was deleted.
@@ -118,7 +114,7 @@ pub(super) async fn finish(partition: &Arc<Partition>, epoch: LeaderEpoch, code:
         (None, Ok(at)) => Event::Moved { epoch, at },
         (Some(code), Ok(at)) => Event::Failed { epoch, at, code },
     };
-    Done { id: id_of(partition), epoch, event }
+    Done { id: partition.id(), epoch, event }
 }
 
 /// Queries the leader's log start and end offsets.
@@ -128,7 +124,7 @@ pub(super) async fn ask_bounds(
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
 ) -> Done {
-    let id = id_of(&partition);
+    let id = partition.id();
     let bounds = async {
         let end = ask_offset(&around, &connection, &partition, (epoch, LATEST)).await?;
         let start = ask_offset(&around, &connection, &partition, (epoch, EARLIEST)).await?;

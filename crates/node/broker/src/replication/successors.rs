@@ -7,7 +7,6 @@
 
 use super::Around;
 use super::inbox::Inbox;
-use super::operations::id_of;
 use crate::peers::brokers::Brokers;
 use crate::peers::epoch_ends;
 use futures_util::future::join_all;
@@ -92,7 +91,7 @@ fn questions(image: &Image, open: &[OpenBatch]) -> BTreeMap<BrokerId, BTreeMap<P
     for batch in open {
         let epoch = batch.written.leader_epoch;
         let Some(fact) = led_partition(image, batch).filter(|fact| fact.leader_epoch > epoch) else { continue };
-        let id = id_of(&batch.partition);
+        let id = batch.partition.id();
         let question = Question { topic_id: id.topic, index: id.index, current_epoch: fact.leader_epoch, epoch };
         by_leader.entry(fact.leader).or_default().entry(id).or_insert(question);
     }
@@ -127,7 +126,7 @@ fn settle(open: Vec<OpenBatch>, logs: &BTreeMap<PartitionId, SuccessorLog>, now:
     let mut left = Vec::new();
     let mut unknown = Vec::new();
     for batch in open {
-        match logs.get(&id_of(&batch.partition)).filter(|log| log.asked == batch.written.leader_epoch) {
+        match logs.get(&batch.partition.id()).filter(|log| log.asked == batch.written.leader_epoch) {
             Some(log) if !log.holds(&batch.written) => {}
             Some(log) if log.watermark >= batch.written.next_offset => {
                 // The request may have timed out.

@@ -287,7 +287,6 @@ fn hosted(
         is_internal: is_internal_topic(&topic.name),
         rules,
         deletes: (settings.delete || !settings.compact) && mirror.is_none(),
-        is_compacted: settings.compact,
         mirror: mirror.map(Box::new),
         min_insync: min_insync(settings),
         throttled: Throttled {

@@ -129,9 +129,6 @@ pub(crate) trait Replication: Proposals {
     /// Called when a follower's fetch arrives.
     fn fetched_by(&self, follower: BrokerId);
 
-    /// See [`Storage::is_deserted`].
-    fn is_deserted(&self) -> bool;
-
     /// See [`Storage::ask_successor`].
     fn ask_successor(&self, partition: &Arc<Partition>, written: Written, confirmation: oneshot::Sender<()>);
 
@@ -295,11 +292,6 @@ impl Storage {
     /// Exports the replication metrics.
     pub(crate) fn collect_replication(&self, scrape: &mut Scrape<'_>) {
         self.replication.get().iter().for_each(|replication| replication.collect(scrape));
-    }
-
-    /// Returns whether this broker has in-sync followers, and none of them fetches.
-    pub(crate) fn is_deserted(&self) -> bool {
-        self.replication.get().is_some_and(|replication| replication.is_deserted())
     }
 
     /// Notes that a follower reaches this broker.

@@ -143,8 +143,6 @@ pub enum Answer {
     Done,
     /// Producer id and epoch to go on with: of Init, and of End.
     Producer(Producer),
-    /// Like `Producer`, for a command that looks like a repeat of the last one. Nothing was written.
-    Repeated(Producer),
     /// The command has changed nothing. It needs a fresh producer id: send it again with one.
     NeedsProducerId,
     /// The result of Verify for each partition.

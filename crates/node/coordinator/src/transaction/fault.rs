@@ -57,6 +57,14 @@ impl Fault {
         }
     }
 
+    /// Returns whether the producer cannot go on. Older producers get `Abortable` as INVALID_TXN_STATE.
+    pub(super) fn ends_producer(&self) -> bool {
+        matches!(
+            self,
+            Fault::ProducerFenced | Fault::InvalidProducerIdMapping | Fault::InvalidTxnState | Fault::Abortable
+        )
+    }
+
     /// Returns the fault for a code from a coordinator on another broker. An unexpected code becomes a retriable fault.
     #[must_use]
     pub fn of_code(code: ErrorCode) -> Fault {

@@ -9,7 +9,7 @@ use ottla_messages::records::metadata::{
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
-use super::{Broker, ConfigResource, Controller, Delta, Image, Partition, ProducerIds, Topic};
+use super::{Broker, ConfigResource, Controller, Delta, Image, Leadership, Partition, ProducerIds, Topic};
 
 /// A record that does not fit what the image says: the log is not what it claims to be.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -199,6 +199,16 @@ impl Image {
         partition.change(record);
         delta.partitions.insert((id, index));
         Ok(())
+    }
+
+    /// Sets a leader whose record has not arrived, and returns the former leader. Returns None, without side effects,
+    /// unless the partition exists and has a lower leader epoch. No record may be applied to the image afterwards.
+    pub fn advance_leader(&mut self, topic: Uuid, index: PartitionIndex, later: &Leadership) -> Option<BrokerId> {
+        self.topic_by_id(&topic)?.partitions.get(&index).filter(|known| known.leader_epoch < later.epoch)?;
+        let partition = self.topic_mut("Metadata", topic).ok()?.partitions.get_mut(&index)?;
+        partition.leader_epoch = later.epoch;
+        partition.isr = later.isr.clone();
+        Some(std::mem::replace(&mut partition.leader, later.leader))
     }
 
     fn remove_topic(&mut self, id: Uuid, delta: &mut Delta) -> Result<(), ImageFault> {

@@ -90,6 +90,17 @@ pub struct Partition {
     pub rare: Option<Box<Rare>>,
 }
 
+/// The leader of a partition in one epoch, as a Metadata response has it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Leadership {
+    /// The broker that leads.
+    pub leader: BrokerId,
+    /// Its leader epoch.
+    pub epoch: LeaderEpoch,
+    /// The replicas that are in sync with the leader.
+    pub isr: Brokers,
+}
+
 /// Directory of each replica; one takes no memory of its own.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Directories {

@@ -7,10 +7,8 @@ use crate::plan::settings::{self, is_fence};
 use crate::query::Settings;
 use crate::settings::SCHEMAS_TOPIC;
 use ottla_metadata::mirror::{PREFIX, State};
+use ottla_metadata::own_names::describes_its_cluster;
 use ottla_metadata::settings::topic::Travel;
-
-/// Beginnings of the topics that only describe their own cluster.
-const OF_THE_CLUSTER: [&str; 3] = ["_ottla", "__ottla_audit", "__remote_log_metadata"];
 
 pub(super) fn compare(comparison: &mut Comparison<'_>) {
     let Comparison { source, here, rules, .. } = *comparison;
@@ -24,7 +22,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>) {
     for name in here.topics.keys().filter(|name| !has_topic(source, name)) {
         comparison.add_in(name, Kind::ExtraTopic, "");
     }
-    for name in source.other_topics.iter().filter(|name| !OF_THE_CLUSTER.iter().any(|own| name.starts_with(own))) {
+    for name in source.other_topics.iter().filter(|name| !describes_its_cluster(name)) {
         if name != SCHEMAS_TOPIC {
             comparison.add_in(name, Kind::LeftOutTopic, "");
         } else if rules.registries.is_none() && source.schemas.is_none() {

@@ -106,12 +106,6 @@ impl Contacts {
         self.fetched_at.is_some_and(|at| now.since(at) < self.patience.silence)
     }
 
-    /// Returns whether there are in-sync followers, and all of them are silent.
-    #[must_use]
-    pub fn is_deserted(&self, now: Monotonic) -> bool {
-        !self.followers.is_empty() && self.silent_for(now, self.patience.silence).count() == self.followers.len()
-    }
-
     /// Returns each follower that has been silent for longer than it may lag, with the partitions in whose ISR it is.
     #[must_use]
     pub fn absent(&self, now: Monotonic) -> BTreeMap<BrokerId, Vec<PartitionId>> {

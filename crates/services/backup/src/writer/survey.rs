@@ -14,6 +14,7 @@ use ottla_client::admin::{At, LogOffsets, TopicDescription, Topics};
 use ottla_client::{Admin, TopicPartition};
 use ottla_host::{CollectTree, Host};
 use ottla_metadata::mirror::{self, RESTORE_PREFIX};
+use ottla_metadata::own_names::describes_its_cluster;
 use ottla_metadata::settings::describe::Configs;
 use ottla_mirror::inventory::{self, Inventory, Scope};
 use ottla_mirror::settings::{Patterns, Rules, SCHEMAS_TOPIC};
@@ -23,9 +24,6 @@ use std::time::Duration;
 /// How long a point waits for open transactions. One that was committed has its markers long before.
 const TRANSACTIONS_WAIT: Duration = Duration::from_secs(15);
 const TRANSACTIONS_PAUSE: Duration = Duration::from_millis(100);
-/// Beginnings of the topics that describe one cluster's own state.
-const OF_THE_CLUSTER: [&str; 5] =
-    ["_ottla", "__ottla_audit", "__remote_log_metadata", "__share_group_state", "__cluster_metadata"];
 
 /// A cluster at the beginning of a point.
 pub(super) struct Survey {
@@ -44,9 +42,7 @@ pub(super) async fn survey(
     let began_ms = host.clock.wall().0;
     let refused = |fault: ottla_host::setting::Fault| BackupError::Refused(fault.0);
     let selection = Patterns::parse(TOPICS, state.selection.as_deref().unwrap_or(".*")).map_err(refused)?;
-    let is_selected = |name: &str| {
-        (selection.matches(name) || name == SCHEMAS_TOPIC) && !OF_THE_CLUSTER.iter().any(|own| name.starts_with(own))
-    };
+    let is_selected = |name: &str| (selection.matches(name) || name == SCHEMAS_TOPIC) && !describes_its_cluster(name);
     let rules = Rules::read(&exclusions(schedule)).map_err(refused)?;
     let role = |topic: &str| state.copies.get(topic).map_or(Role::Records, |copy| copy.role());
     let position_topics: Vec<String> =

@@ -2,7 +2,6 @@
 //! TxnOffsetCommit (KIP-890).
 
 use crate::api::call::Call;
-use crate::api::confirmed;
 use crate::api::context::RequestContext;
 use crate::api::context::transactions::{Add, Command, Producer};
 use crate::coordinators::partition_of;
@@ -47,5 +46,5 @@ async fn add(cx: &RequestContext, call: &Asking<'_>) -> Result<(), ErrorCode> {
         client_version: 0,
         connection: call.peer.connection,
     });
-    confirmed::transaction(cx, &request.transactional_id, command).await.map(drop).map_err(|fault| fault.code())
+    cx.coordinators.transaction(&request.transactional_id, command).await.map(drop).map_err(|fault| fault.code())
 }

@@ -4,16 +4,14 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::offsets::{self, Fetch, FetchTopic, Fetched, FetchedTopic};
 use crate::api::context::groups::{Answer, Command, Fault};
-use crate::api::{confirmed, draining};
+use crate::api::draining;
 use ottla_messages::offset_fetch::{
     self, OffsetFetchRequest, OffsetFetchResponse, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 use ottla_metadata::acl::{Operation, Resource};
-use ottla_metadata::internal::OFFSETS;
 use ottla_wire::{ErrorCode, Uuid};
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 type Asking<'a> = Call<'a, OffsetFetchRequest<'a>>;
@@ -33,7 +31,6 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Asking<'a>) -> OffsetF
     if !call.version.can(offset_fetch::BATCHED) {
         return one(cx, &call).await;
     }
-    let confirmed = confirm(cx, &call, call.request.groups.iter().map(|asked| &*asked.group_id).collect()).await;
     let mut groups = Vec::with_capacity(call.request.groups.len());
     for asked in &call.request.groups {
         let topics = asked.topics.as_ref().map(|topics| {
@@ -46,7 +43,7 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Asking<'a>) -> OffsetF
         wanted.fetch.member = asked.member_id.as_deref().map(Arc::from);
         wanted.fetch.epoch = asked.member_epoch;
         let group_id = Cow::Owned(asked.group_id.clone().into_owned());
-        groups.push(match told(cx, &call, wanted, &confirmed).await {
+        groups.push(match told(cx, &call, wanted).await {
             Ok(told) => {
                 OffsetFetchResponseGroup { group_id, topics: told.into_iter().map(shown).collect(), error_code: 0 }
             }
@@ -68,8 +65,7 @@ async fn one<'a>(cx: &RequestContext, call: &Asking<'a>) -> OffsetFetchResponse<
     let wanted = wanted(cx, call, &request.group_id, topics);
     let has_top_code = call.version.can(offset_fetch::ALL_TOPICS);
     let drained = draining::has_any(cx, wanted.fetch.topics.iter().flatten().map(|topic| &*topic.name));
-    let confirmed = confirm(cx, call, vec![&*request.group_id]).await;
-    match told(cx, call, wanted, &confirmed).await {
+    match told(cx, call, wanted).await {
         Ok(told) => {
             OffsetFetchResponse { topics: told.into_iter().map(shown_old).collect(), ..OffsetFetchResponse::default() }
         }
@@ -129,26 +125,11 @@ fn wanted(
     Wanted { fetch: Fetch { group: group.into(), member: None, epoch: -1, topics, require_stable }, refused }
 }
 
-/// Returns the groups whose stable offsets this broker may give. Other reads are not confirmed, so that an operator can
-/// still read the offsets from the last broker of a cluster.
-async fn confirm<'a>(cx: &RequestContext, call: &Asking<'_>, mut groups: Vec<&'a str>) -> BTreeSet<&'a str> {
-    groups.retain(|group| call.request.require_stable && call.sees(cx, Resource::Group(group)));
-    confirmed::coordinated(cx, &OFFSETS, groups).await
-}
-
-async fn told(
-    cx: &RequestContext,
-    call: &Asking<'_>,
-    wanted: Wanted,
-    confirmed: &BTreeSet<&str>,
-) -> Result<Vec<Told>, ErrorCode> {
+async fn told(cx: &RequestContext, call: &Asking<'_>, wanted: Wanted) -> Result<Vec<Told>, ErrorCode> {
     let Wanted { fetch, refused } = wanted;
     let group = fetch.group.clone();
     if !call.may(cx, Resource::Group(&group)) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
-    }
-    if fetch.require_stable && !confirmed.contains(&*group) {
-        return Err(ErrorCode::NOT_COORDINATOR);
     }
     let all = fetch.topics.is_none();
     let command = Command::Offsets(offsets::Command::Fetch(Box::new(fetch)));

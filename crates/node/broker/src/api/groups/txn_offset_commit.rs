@@ -3,7 +3,6 @@
 use super::admission::identity;
 use super::commits::{Codes, Commits, Named};
 use crate::api::call::Call;
-use crate::api::confirmed;
 use crate::api::context::RequestContext;
 use crate::api::context::groups::offsets::{self, Commit, CommitPartition, CommitTopic, Transaction};
 use crate::api::context::groups::{Answer, Command, Fault, Refused};
@@ -92,7 +91,7 @@ async fn commit_in_transaction(
         client_version: if call.version.can(txn_offset_commit::TRANSACTION_V2) { 2 } else { 0 },
         connection: 0,
     };
-    confirmed::in_transaction(cx, add).await.map_err(|fault| code_of(call, fault))?;
+    cx.coordinators.confirm_in_transaction(add).await.map_err(|fault| code_of(call, fault))?;
     let (producer_id, producer_epoch, connection) = (producer.id, producer.epoch, call.peer.connection);
     let transaction = Transaction { producer_id, producer_epoch, claim, connection };
     let command = Commit {

@@ -64,11 +64,10 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     call.set_stage(Stage::Settled);
     let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower).await;
     call.note(|timeline| timeline.resumed = Some(cx.host.clock.monotonic()));
-    if audience == Audience::Consumers
-        && call.request.replica_id != DEBUGGING_REPLICA
-        && looked.iter().any(Looked::is_ahead)
-    {
-        Box::pin(prevent_resets(cx, &call.request, &mut looked)).await;
+    if audience == Audience::Consumers && call.request.replica_id != DEBUGGING_REPLICA {
+        for one in looked.iter_mut().filter(|one| one.is_ahead() && !has_final_end(cx, &call.request, one)) {
+            one.look = Look::failed(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        }
     }
     if audience == Audience::Consumers
         && let Some(wait) = hold(cx, &call, &looked)
@@ -89,22 +88,12 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     respond(cx, &call, turn.id(), looked)
 }
 
-/// Sends a consumer that is ahead of a log to look for the leader, unless that log is confirmed to be the leader's. A
-/// consumer with a rack may read from a follower on purpose, and then asks the leader before it resets (KIP-392).
-async fn prevent_resets(cx: &RequestContext, request: &FetchRequest<'_>, looked: &mut [Looked]) {
-    let epoch = |one: &Looked| one.place.as_ref().ok().filter(|_| one.is_ahead()).map(|it| it.partition.leader_epoch());
-    let epochs: Vec<_> = looked.iter().map(epoch).collect();
-    let is_confirmed = cx.cluster.confirm_leaders().await;
-    for (one, read_in) in looked.iter_mut().zip(epochs) {
-        let (Ok(Place { partition, .. }), Some(read_in)) = (&one.place, read_in) else { continue };
-        let present = cx.cluster.leader_of("", partition.topic_id(), partition.index().0).filter(|_| is_confirmed);
-        let is_meant = |leader| leader == cx.config.node_id || !request.rack_id.is_empty();
-        if !present.is_some_and(|(leader, epoch)| is_meant(leader) && epoch == read_in)
-            || is_end_provisional(cx, partition)
-        {
-            one.look = Look::failed(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-        }
-    }
+/// Returns whether a consumer may be reset by the end of this log. A follower knows that the leader's log may be longer.
+/// A consumer with a rack reads from a follower on purpose, and checks with the leader before it resets (KIP-392).
+fn has_final_end(cx: &RequestContext, request: &FetchRequest<'_>, one: &Looked) -> bool {
+    one.place.as_ref().is_ok_and(|Place { partition, .. }| {
+        (partition.leads().is_ok() || !request.rack_id.is_empty()) && !is_end_provisional(cx, partition)
+    })
 }
 
 /// Records the bytes sent to followers for throttled partitions.

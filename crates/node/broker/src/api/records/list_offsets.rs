@@ -2,9 +2,9 @@
 //! KIP-1023). Ottla's controllers also use it to announce a change of leader.
 
 use crate::api::call::Call;
-use crate::api::context::{Partition, PartitionId, RequestContext, TimestampOffset};
+use crate::api::context::{Partition, RequestContext, TimestampOffset};
+use crate::api::draining;
 use crate::api::records::{fetch, led, outcome, replica};
-use crate::api::{confirmed, draining};
 use crate::partitions::TopicReplicas;
 use crate::partitions::hand_over::{self, ANNOUNCEMENT};
 use crate::storage::threads::on_directory_thread;
@@ -12,10 +12,10 @@ use crate::tier::fetch::{RemoteFault, RemoteReader};
 use futures_util::future::join_all;
 use ottla_messages::list_offsets::{
     self, ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
-    ListOffsetsTopic, ListOffsetsTopicResponse,
+    ListOffsetsTopicResponse,
 };
 use ottla_metadata::acl::{Operation, Resource};
-use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex};
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use ottla_wire::version::Capability;
 use ottla_wire::{ApiVersion, ErrorCode};
 use std::collections::BTreeSet;
@@ -70,7 +70,6 @@ pub(crate) async fn handle<'a>(
     let call = &call;
     let mut response =
         ListOffsetsResponse { topics: Vec::with_capacity(topics.len()), ..ListOffsetsResponse::default() };
-    let doubted = doubted_ends(cx, call, &topics).await;
     let mut seen = BTreeSet::new();
     let mut remote_searches = Vec::new();
     let mut announced = Vec::new();
@@ -90,8 +89,6 @@ pub(crate) async fn handle<'a>(
                 Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
             } else if !seen.insert((topic.name.clone(), index)) {
                 Err(ErrorCode::INVALID_REQUEST)
-            } else if hosted.as_ref().is_some_and(|hosted| doubted.contains(&id_of(hosted, index))) {
-                Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)
             } else if let Some(hosted) = searched_remotely(hosted.as_ref(), &asked) {
                 let place = (response.topics.len(), partitions.len());
                 remote_searches.push(Box::pin(async move {
@@ -110,32 +107,6 @@ pub(crate) async fn handle<'a>(
     }
     hand_over::prepare(&cx.host, announced, CHANGE_MAX).await;
     response
-}
-
-/// Returns the partitions whose true end the client needs, and which another broker may have taken over.
-async fn doubted_ends(
-    cx: &RequestContext,
-    call: &Call<'_, ListOffsetsRequest<'_>>,
-    topics: &[ListOffsetsTopic<'_>],
-) -> BTreeSet<PartitionId> {
-    let mut wanted = BTreeSet::new();
-    for topic in topics.iter().filter(|_| call.request.replica_id == CLIENT) {
-        let Some(hosted) = cx.partitions.topic(&topic.name) else { continue };
-        if confirmed::needs_true_end(&hosted, call.client_id) && call.sees(cx, Resource::Topic(&topic.name)) {
-            let ends = topic.partitions.iter().filter(|asked| {
-                Mark::of(asked.timestamp, call.version) == Some(Mark::Latest)
-                    && led(cx, Some(&hosted), &topic.name, asked.partition_index, asked.current_leader_epoch).is_ok()
-            });
-            wanted.extend(ends.map(|asked| id_of(&hosted, asked.partition_index)));
-        }
-    }
-    let confirmed = Box::pin(cx.cluster.confirm_led(wanted.clone())).await;
-    wanted.retain(|id| !confirmed.contains(id));
-    wanted
-}
-
-fn id_of(topic: &TopicReplicas, index: i32) -> PartitionId {
-    PartitionId { topic: topic.id, index: PartitionIndex(index) }
 }
 
 /// Returns the topic if the lookup may have to wait for remote storage.

@@ -4,12 +4,11 @@ use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::records::{is_end_provisional, led};
 use ottla_messages::offset_for_leader_epoch::{
-    EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderTopic,
-    OffsetForLeaderTopicResult,
+    EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
 };
 use ottla_metadata::acl::{Operation, Resource};
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::LeaderEpoch;
-use ottla_wire::{ErrorCode, Uuid};
 
 /// Returns one result per partition.
 pub(crate) async fn handle<'a>(
@@ -20,8 +19,6 @@ pub(crate) async fn handle<'a>(
     // Both followers and consumers send this request (KIP-320).
     let is_broker = cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
     let is_consumer = call.request.replica_id < 0;
-    let is_ahead = is_consumer && topics.iter().any(|topic| names_later_epoch(cx, topic));
-    let is_confirmed = is_ahead && Box::pin(cx.cluster.confirm_leaders()).await;
     let answered = topics.into_iter().map(|topic| {
         let may = is_broker || call.may(cx, Resource::Topic(&topic.topic));
         let hosted = cx.partitions.topic(&topic.topic);
@@ -33,9 +30,6 @@ pub(crate) async fn handle<'a>(
             };
             let epoch = LeaderEpoch(asked.leader_epoch);
             let end = partition.and_then(|partition| {
-                if is_consumer && epoch > partition.leader_epoch() && !is_confirmed {
-                    return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-                }
                 // A consumer asks once in each leader epoch, and moves its position by the response.
                 if is_consumer && is_end_provisional(cx, &partition) {
                     return Err(ErrorCode::OFFSET_NOT_AVAILABLE);
@@ -52,12 +46,4 @@ pub(crate) async fn handle<'a>(
         OffsetForLeaderTopicResult { partitions: partitions.collect(), topic: topic.topic.clone() }
     });
     OffsetForLeaderEpochResponse { topics: answered.collect(), ..OffsetForLeaderEpochResponse::default() }
-}
-
-/// Returns whether the consumer has read from a leader that this broker has not heard of.
-fn names_later_epoch(cx: &RequestContext, topic: &OffsetForLeaderTopic<'_>) -> bool {
-    topic.partitions.iter().any(|asked| {
-        let known = cx.cluster.leader_of(&topic.topic, Uuid::ZERO, asked.partition);
-        known.is_some_and(|(_, epoch)| asked.leader_epoch > epoch.0)
-    })
 }

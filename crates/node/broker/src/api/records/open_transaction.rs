@@ -7,7 +7,6 @@
 
 use super::outcome::Rejected;
 use crate::api::call::Call;
-use crate::api::confirmed;
 use crate::api::context::transactions::{Add, Fault, Producer, TopicPartition};
 use crate::api::context::{FirstBatch, Guard, Origin, Partition, RequestContext, RequiredAcks};
 use ottla_messages::produce::{self, ProduceRequest};
@@ -58,7 +57,7 @@ pub(super) async fn confirm(
     // Create the guards before the confirmation, so that a marker written in between invalidates them.
     let mut confirmed = begin_all(cx, call, openings).await;
     let Some(add) = question(call, openings, &confirmed) else { return confirmed };
-    if let Err(fault) = confirmed::in_transaction(cx, add).await {
+    if let Err(fault) = cx.coordinators.confirm_in_transaction(add).await {
         for outcome in confirmed.iter_mut().filter(|outcome| matches!(outcome, Ok(Origin::Verified(_)))) {
             *outcome = Err(rejected(fault, call));
         }

@@ -92,8 +92,10 @@ fn all<'a>(cx: &RequestContext, call: &Asking<'_>) -> Vec<ResponseTopic<'a>> {
 
 fn identified<'a>(cx: &RequestContext, call: &Asking<'_>, ids: &BTreeSet<Uuid>) -> Vec<ResponseTopic<'a>> {
     let image = cx.cluster.image();
+    // A broker without a controller reads the leaders this way. The same right lets it fetch all records.
+    let is_node = cx.access.shows(call.peer, Operation::ClusterAction, Resource::Cluster);
     let answer = |id: &Uuid| match image.topic_by_id(id) {
-        Some(topic) if call.may(cx, Resource::Topic(&topic.name)) => shown(cx, call, &image, topic),
+        Some(topic) if is_node || call.may(cx, Resource::Topic(&topic.name)) => shown(cx, call, &image, topic),
         Some(_) => by_id(*id, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
         None => by_id(*id, ErrorCode::UNKNOWN_TOPIC_ID),
     };

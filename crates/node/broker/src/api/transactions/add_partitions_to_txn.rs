@@ -2,7 +2,6 @@
 //! do, for several transactions at once, or only to verify that partitions belong to them (KIP-890).
 
 use crate::api::call::Call;
-use crate::api::confirmed;
 use crate::api::context::RequestContext;
 use crate::api::context::transactions::{Add, Answer, Command, Fault, Producer, TopicPartition};
 use crate::api::session::Stage;
@@ -141,13 +140,13 @@ fn all(add: &Add, code: ErrorCode) -> Codes {
 
 async fn add_all(cx: &RequestContext, add: Add) -> Codes {
     let id = add.transactional_id.clone();
-    let added = confirmed::transaction(cx, &id, Command::Add(add.clone())).await;
+    let added = cx.coordinators.transaction(&id, Command::Add(add.clone())).await;
     all(&add, added.map_or_else(|fault| fault.code(), |_| ErrorCode::NONE))
 }
 
 async fn verify(cx: &RequestContext, add: Add) -> Codes {
     let id = add.transactional_id.clone();
-    match confirmed::transaction(cx, &id, Command::Verify(add.clone())).await {
+    match cx.coordinators.transaction(&id, Command::Verify(add.clone())).await {
         Ok(Answer::Verified(verified)) => {
             let code = |found: Result<(), Fault>| found.map_or_else(|fault| fault.code(), |()| ErrorCode::NONE);
             verified.into_iter().map(|(partition, found)| (partition, code(found))).collect_tree()

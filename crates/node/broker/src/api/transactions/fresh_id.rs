@@ -1,6 +1,5 @@
 //! Commands that may need an unused producer id.
 
-use crate::api::confirmed;
 use crate::api::context::RequestContext;
 use crate::api::context::transactions::{Answer, Command, Producer};
 use ottla_wire::ErrorCode;
@@ -16,9 +15,9 @@ pub(crate) async fn producer_of(
     let mut fresh = None;
     loop {
         let answer =
-            confirmed::transaction(cx, transactional_id, command(fresh)).await.map_err(|fault| fault.code())?;
+            cx.coordinators.transaction(transactional_id, command(fresh)).await.map_err(|fault| fault.code())?;
         match answer {
-            Answer::Producer(producer) | Answer::Repeated(producer) => return Ok(producer),
+            Answer::Producer(producer) => return Ok(producer),
             Answer::NeedsProducerId if fresh.is_none() => fresh = Some(cx.cluster.producer_id().await?),
             _ => return Err(ErrorCode::UNKNOWN_SERVER_ERROR),
         }

@@ -72,7 +72,7 @@ impl Coordinators {
     }
 
     /// Returns the broker that coordinates a transactional id, if it is another one.
-    pub(crate) fn coordinator_elsewhere(&self, transactional_id: &str) -> Option<BrokerId> {
+    fn coordinator_elsewhere(&self, transactional_id: &str) -> Option<BrokerId> {
         let image = self.image.load();
         let index = partition_of(&image, &TRANSACTIONS, transactional_id)?;
         let leader = image.partition(TRANSACTIONS.name, PartitionIndex(index))?.leader;

@@ -1,9 +1,8 @@
-//! The orderly end of a connection whose broker stops or is cut off. Each request that has begun gets its response.
+//! The orderly end of a connection whose broker stops. Each request that has begun gets its response.
 
 use super::{Connection, Turn};
 use crate::net::end::End;
 use bytes::BytesMut;
-use ottla_host::Monotonic;
 use std::io;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -12,32 +11,18 @@ use std::time::Duration;
 const PARTING_MAX: Duration = Duration::from_millis(200);
 /// Bytes dropped at once while it waits.
 const PARTING_READ: usize = 16 << 10;
-/// The age up to which a broker that is cut off keeps a connection. If it is the last broker, its clients come back.
-const CUT_OFF_AGE: Duration = Duration::from_secs(5);
 
 impl Connection {
-    /// Returns whether the client has to connect anew, because neither a controller nor a follower hears this broker.
-    ///
-    /// Others probably lead by now. But a client asks for metadata and coordinators on a connection that it has, and gets
-    /// no error that makes it ask elsewhere. After a disconnection it tries another broker.
-    pub(super) fn is_dismissed(&self, now: Monotonic) -> bool {
-        let cx = &self.server.cx;
-        cx.cluster.control.membership.is_unheard()
-            && self.application_since.is_some_and(|since| now.since(since) >= CUT_OFF_AGE)
-            && !self.peer.is_node()
-            && cx.partitions.storage.is_deserted()
-    }
-
     /// Closes the write side after the last response, then discards input until the peer closes too. Unread bytes would
     /// make the kernel reset the connection, which would lose the last responses.
-    pub(super) fn part(&mut self, task: &mut Context<'_>, end: End) -> Turn {
+    pub(super) fn part(&mut self, task: &mut Context<'_>) -> Turn {
         let turn = match self.drain(task) {
-            Poll::Ready(Ok(0)) => return Turn::End(end),
+            Poll::Ready(Ok(0)) => return Turn::End(End::Stopping),
             Poll::Ready(Err(error)) => return Turn::End(error.into()),
             Poll::Ready(Ok(_)) => Turn::Again,
             Poll::Pending => Turn::Wait,
         };
-        self.ending = Some(end);
+        self.ending = Some(End::Stopping);
         turn
     }
 

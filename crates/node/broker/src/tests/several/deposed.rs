@@ -1,109 +1,138 @@
-//! A broker that reaches only clients still leads, as far as it knows. Its shorter log must mislead no reader.
+//! A broker without a controller serves until another broker shows it a successor.
 
 mod coordinators;
 
 use super::SECOND;
+use super::isolated::send;
 use super::near::fetch;
-use super::replicated::{produce, producer_id};
+use super::replicated::{log_of, partitions, produce, producer_id};
 use super::separate::{Cluster, start_controller};
 use ottla_client::admin::{Acl, At, LogOffsets, Operation, ResourceKind};
-use ottla_client::{Client, Connection, Identity, Route, TopicPartition};
+use ottla_client::{Client, Route, TopicPartition};
+use ottla_messages::elect_leaders::ElectLeadersRequest;
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
-use ottla_messages::metadata::MetadataRequest;
-use ottla_messages::offset_for_leader_epoch::{
-    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
-};
+use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use ottla_metadata::ConfigResource;
-use ottla_sim::{Crash, Sim};
+use ottla_sim::{Crash, Sim, seeds};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-const TOPICS: [&str; 3] = ["plain", "compacted", "join-changelog"];
+const TOPICS: [&str; 3] = ["t", "compacted", "join-changelog"];
+const AUTHORIZER: (&str, &str) = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+const OPEN_WITHOUT_ACLS: (&str, &str) = ("allow.everyone.if.no.acl.found", "true");
 
-/// Broker 1 has one record, and its successor 2 has two.
+/// Broker 1 reaches only clients and has one record. Its successor 2 has two.
 async fn deposed(sim: &Sim) -> Cluster {
     let cluster = Cluster::start(sim.clone(), Vec::new()).await;
     cluster.create("t", &[&[1, 2, 3]]).await;
-    depose(sim, &cluster).await;
-    cluster
-}
-
-async fn depose(sim: &Sim, cluster: &Cluster) {
     let id = producer_id(sim, &cluster.client).await;
     assert_eq!(produce(sim, &cluster.connect(1).await, 0, id, 0).await, Some(0));
     cluster.cut_off(1);
     sim.sleep(12 * SECOND).await;
     assert_eq!(produce(sim, &cluster.connect(2).await, 0, id, 1).await, Some(1));
+    cluster
 }
 
-async fn ask_epoch(cluster: &Cluster, broker: usize, leader_epoch: i32) -> ErrorCode {
-    let partitions = vec![OffsetForLeaderPartition { partition: 0, current_leader_epoch: -1, leader_epoch }];
-    let topics = vec![OffsetForLeaderTopic { topic: "t".into(), partitions }];
-    let reply = cluster.call(broker, 4, &OffsetForLeaderEpochRequest { replica_id: -1, topics }).await;
-    ErrorCode::from_code(reply.body().expect("a whole response").topics[0].partitions[0].error_code)
+/// Returns the leader of `t` that a broker names.
+async fn leader_at(cluster: &Cluster, broker: usize) -> usize {
+    partitions(&cluster.sim, &cluster.connect(broker).await).await.expect("the broker responds")[0].0
 }
 
-#[test]
-fn deposed_leader_serves_its_records_but_resets_no_consumer() {
-    Sim::run(1, async |sim: Sim| {
-        let cluster = deposed(&sim).await;
-        let code = async |broker, offset| fetch(&sim, &cluster.connect(broker).await, offset, "").await.code;
-        assert_eq!(code(1, 0).await, ErrorCode::NONE);
-        let asked = sim.now();
-        assert_eq!(code(1, 2).await, ErrorCode::NOT_LEADER_OR_FOLLOWER);
-        assert!(sim.now().since(asked) < SECOND, "the fetch has waited for the controller");
-        assert_eq!(code(2, 3).await, ErrorCode::OFFSET_OUT_OF_RANGE);
-        assert_eq!(ask_epoch(&cluster, 1, 0).await, ErrorCode::NONE);
-        assert_eq!(ask_epoch(&cluster, 1, 1).await, ErrorCode::NOT_LEADER_OR_FOLLOWER);
-        assert_eq!(ask_epoch(&cluster, 2, 9).await, ErrorCode::NONE);
-    });
+/// Waits until broker 3 names broker 2 as the leader, and demands that broker 1 gives way within two seconds.
+async fn first_gives_way(cluster: &Cluster) {
+    while leader_at(cluster, 3).await != 2 {
+        cluster.sim.sleep(SECOND / 20).await;
+    }
+    cluster.sim.sleep(2 * SECOND).await;
+    assert_eq!(send(cluster, 1).await, ErrorCode::NOT_LEADER_OR_FOLLOWER);
+    assert_eq!(leader_at(cluster, 1).await, 2);
 }
 
 #[test]
-fn leader_resets_no_consumer_from_the_first_moment_of_a_cut() {
-    Sim::run(1, async |sim: Sim| {
-        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
-        cluster.create("t", &[&[1, 2, 3]]).await;
-        let connection = cluster.connect(1).await;
-        assert_eq!(fetch(&sim, &connection, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
-        sim.network().block(cluster.broker(1), &cluster.controller);
-        assert_eq!(fetch(&sim, &connection, 2, "").await.code, ErrorCode::NOT_LEADER_OR_FOLLOWER);
-    });
-}
-
-async fn return_without_reset(sim: &Sim, cluster: &Cluster) {
-    sim.network().heal();
-    // Its log stays short, also when it has learned that it follows.
-    sim.network().block(cluster.broker(1), cluster.broker(2));
-    for _ in 0..300 {
-        assert_ne!(fetch(sim, &cluster.connect(1).await, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
-        sim.sleep(SECOND / 20).await;
+fn leader_without_a_controller_follows_its_successor_and_leads_again_later() {
+    for seed in seeds(2) {
+        Sim::run(seed, async |sim: Sim| {
+            let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+            cluster.create("t", &[&[1, 2, 3]]).await;
+            let id = producer_id(&sim, &cluster.client).await;
+            sim.network().block(cluster.broker(1), &cluster.controller);
+            sim.sleep(5 * SECOND).await;
+            assert_eq!(produce(&sim, &cluster.connect(1).await, 0, id, 0).await, Some(0));
+            first_gives_way(&cluster).await;
+            assert_eq!(produce(&sim, &cluster.connect(2).await, 0, id, 1).await, Some(1));
+            sim.sleep(SECOND).await;
+            assert_eq!(log_of(cluster.broker(1), 0), log_of(cluster.broker(2), 0));
+            sim.network().heal();
+            sim.sleep(15 * SECOND).await;
+            cluster.call(3, 2, &ElectLeadersRequest { topic_partitions: None, ..Default::default() }).await;
+            sim.sleep(SECOND).await;
+            assert_eq!(produce(&sim, &cluster.connect(1).await, 0, id, 2).await, Some(2));
+        });
     }
 }
 
 #[test]
-fn deposed_leader_resets_no_consumer_while_it_returns() {
-    Sim::run(1, async |sim: Sim| return_without_reset(&sim, &deposed(&sim).await).await);
+fn broker_without_a_replica_is_proof_enough() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1, 2]]).await;
+        for node in [cluster.broker(2), &cluster.controller] {
+            sim.network().block(cluster.broker(1), node);
+            sim.network().block(node, cluster.broker(1));
+        }
+        first_gives_way(&cluster).await;
+    });
 }
 
 #[test]
-fn leader_is_confirmed_with_no_other_right_than_cluster_action() {
+fn proof_needs_no_right_on_the_topic() {
     Sim::run(1, async |sim: Sim| {
-        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        let cluster = Cluster::start(sim.clone(), vec![AUTHORIZER, OPEN_WITHOUT_ACLS]).await;
         cluster.create("t", &[&[1, 2, 3]]).await;
         cluster.controller.crash(Crash::Process);
         cluster.controller.restart();
-        let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
-        start_controller(&cluster.controller, &[authorizer, ("allow.everyone.if.no.acl.found", "true")]);
+        start_controller(&cluster.controller, &[AUTHORIZER, OPEN_WITHOUT_ACLS]);
         sim.sleep(10 * SECOND).await;
         let client =
             Client::config().host(cluster.client.host()).bootstrap("a:9092").connect().await.expect("it serves");
-        let right = Acl::allow("User:*").to(Operation::ClusterAction).on(ResourceKind::Cluster, "kafka-cluster");
+        let reply = cluster.call(1, 12, &MetadataRequest { topics: None, ..Default::default() }).await;
+        let topic_id = reply.body().expect("a whole response").topics[0].topic_id;
+        let right = Acl::allow("User:other").to(Operation::Read).on(ResourceKind::Topic, "t");
         client.admin().create(right).await.expect("the cluster has no ACL yet");
         sim.sleep(SECOND).await;
-        assert_eq!(fetch(&sim, &cluster.connect(1).await, 2, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
-        depose(&sim, &cluster).await;
-        return_without_reset(&sim, &cluster).await;
+        assert_eq!(send(&cluster, 1).await, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+        sim.network().block(cluster.broker(1), &cluster.controller);
+        sim.sleep(13 * SECOND).await;
+        let topics = Some(vec![MetadataRequestTopic { topic_id, name: None }]);
+        let reply = cluster.call(1, 12, &MetadataRequest { topics, ..Default::default() }).await;
+        assert_eq!(reply.body().expect("a whole response").topics[0].partitions[0].leader_id, 2);
+    });
+}
+
+#[test]
+fn partition_without_a_successor_stays_served() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+        cluster.create("t", &[&[1]]).await;
+        sim.network().block(cluster.broker(1), &cluster.controller);
+        sim.sleep(15 * SECOND).await;
+        assert_eq!([leader_at(&cluster, 1).await, leader_at(&cluster, 2).await], [1, 0]);
+        assert_eq!(send(&cluster, -1).await, ErrorCode::NONE);
+    });
+}
+
+#[test]
+fn isolated_leader_serves_until_it_reaches_one_broker() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = deposed(&sim).await;
+        assert_eq!(send(&cluster, 1).await, ErrorCode::NONE);
+        sim.network().heal();
+        // Its log stays short, also when it has learned that it follows.
+        for node in [cluster.broker(2), &cluster.controller] {
+            sim.network().block(cluster.broker(1), node);
+        }
+        first_gives_way(&cluster).await;
+        assert_eq!(fetch(&sim, &cluster.connect(1).await, 3, "").await.code, ErrorCode::NOT_LEADER_OR_FOLLOWER);
     });
 }
 
@@ -151,41 +180,28 @@ async fn ends_for(cluster: &Cluster, client_id: &str) -> String {
 }
 
 #[test]
-fn leader_that_is_cut_off_gives_no_end_for_a_state_or_a_copy() {
-    Sim::run(1, async |sim: Sim| {
-        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
-        for topic in TOPICS {
-            cluster.create(topic, &[&[1, 2, 3]]).await;
-        }
-        cluster.set(&ConfigResource::topic("compacted"), "cleanup.policy", "compact").await;
-        assert_eq!(ends_for(&cluster, "ottla-backup").await, TOPICS.join(" "));
-        cluster.cut_off(1);
-        assert_eq!(ends_for(&cluster, "application").await, "plain");
-        assert_eq!(ends_for(&cluster, "ottla-backup").await, "");
-        assert_eq!(ends_for(&cluster, "ottla-health").await, TOPICS.join(" "));
-    });
-}
-
-#[test]
-fn broker_ends_the_connections_of_applications_only_without_controller_and_followers() {
-    Sim::run(1, async |sim: Sim| {
-        let cluster = Cluster::start(sim.clone(), Vec::new()).await;
-        cluster.create("t", &[&[1, 2, 3]]).await;
-        let stays_open = async |connection: &Connection| {
-            assert_eq!(fetch(&sim, connection, 0, "").await.code, ErrorCode::NONE);
-            sim.sleep(SECOND).await;
-            connection.is_open()
-        };
-        let application = cluster.connect(1).await;
-        let identity = Identity::new("ottla");
-        let tool = Connection::open(&cluster.client.host(), ("a", 9092), &identity, sim.now() + SECOND).await;
-        cluster.controller.crash(Crash::Power);
-        sim.sleep(20 * SECOND).await;
-        assert!(stays_open(&application).await);
-        cluster.cut_off(1);
-        sim.sleep(3 * SECOND).await;
-        assert!(!stays_open(&application).await);
-        assert!(stays_open(&cluster.connect(1).await).await, "a client can come back");
-        assert!(stays_open(&tool.expect("it serves")).await);
-    });
+fn healthy_broker_serves_every_client_at_once_in_each_outage() {
+    // Node 4 is the controller.
+    for dead in [&[4][..], &[3], &[3, 4], &[2, 3, 4]] {
+        Sim::run(1, async |sim: Sim| {
+            let cluster = Cluster::start(sim.clone(), Vec::new()).await;
+            for topic in TOPICS {
+                cluster.create(topic, &[&[1, 2, 3]]).await;
+            }
+            cluster.set(&ConfigResource::topic("compacted"), "cleanup.policy", "compact").await;
+            let connection = cluster.connect(1).await;
+            dead.iter()
+                .for_each(|id| if *id == 4 { &cluster.controller } else { cluster.broker(*id) }.crash(Crash::Power));
+            for _ in 0..8 {
+                let began = sim.now();
+                for client_id in ["application", "ottla-backup"] {
+                    assert_eq!(ends_for(&cluster, client_id).await, TOPICS.join(" "), "without {dead:?}");
+                }
+                assert_eq!(fetch(&sim, &connection, 500, "").await.code, ErrorCode::OFFSET_OUT_OF_RANGE);
+                assert!(sim.now().since(began) < SECOND / 2, "a request has waited without {dead:?}");
+                sim.sleep(3 * SECOND).await;
+            }
+            assert!(connection.is_open());
+        });
+    }
 }

@@ -38,7 +38,7 @@ async fn leaders(cluster: &Cluster, seconds: u32) -> Vec<usize> {
 }
 
 /// Sends one record to broker 1.
-async fn send(cluster: &Cluster, acks: i16) -> ErrorCode {
+pub(super) async fn send(cluster: &Cluster, acks: i16) -> ErrorCode {
     let mut builder = BatchBuilder::new(Offset(0));
     builder.append(&NewRecord { timestamp: 1, value: Some(b"v"), ..NewRecord::default() }).expect("it fits");
     let reply = cluster.call(1, 9, &produce_request(acks, 0, &builder.finish())).await;

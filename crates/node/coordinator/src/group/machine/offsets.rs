@@ -40,9 +40,7 @@ impl Groups {
                     (changes, answer)
                 })
             }
-            Command::Fetch(fetch) => {
-                offsets::fetch(&self.image, &self.offsets, group, fetch).map(|answer| (Vec::new(), answer))
-            }
+            Command::Fetch(fetch) => offsets::fetch(&self.image, &self.offsets, group, fetch),
             Command::Delete(delete) => offsets::delete(&self.offsets, group, delete),
         };
         let (mut changes, answer) = match decided {

@@ -24,10 +24,12 @@ pub struct Committed {
     pub expire_timestamp: i64,
     /// Id of its topic; zero in records of old releases.
     pub topic_id: Uuid,
+    /// Whether a transaction has committed it.
+    pub is_transactional: bool,
 }
 
 impl Committed {
-    fn of(value: &OffsetCommitValue<'_>) -> Committed {
+    fn of(value: &OffsetCommitValue<'_>, origin: Origin) -> Committed {
         Committed {
             offset: value.offset,
             leader_epoch: value.leader_epoch,
@@ -35,6 +37,7 @@ impl Committed {
             commit_timestamp: value.commit_timestamp,
             expire_timestamp: value.expire_timestamp,
             topic_id: value.topic_id,
+            is_transactional: origin != Origin::Plain,
         }
     }
 
@@ -87,6 +90,12 @@ impl Offsets {
         self.names.number(topic).is_some_and(|topic| self.pending.is_open(group, (topic, partition)))
     }
 
+    /// Returns whether a transaction has committed one of the group's offsets, or is about to.
+    #[must_use]
+    pub fn has_transactional(&self, group: &str) -> bool {
+        self.pending.of_group(group).next().is_some() || self.of_group(group).any(|(.., one)| one.is_transactional)
+    }
+
     /// Whether a group has offsets, or would get some from a transaction.
     #[must_use]
     pub fn has_some(&self, group: &str) -> bool {
@@ -120,13 +129,13 @@ impl Offsets {
     ) {
         match (value, origin) {
             (Some(value), Origin::Plain) => {
-                let topic = self.put(group, (&key.topic, key.partition), Committed::of(value));
+                let topic = self.put(group, (&key.topic, key.partition), Committed::of(value, origin));
                 self.pending.supersede(group, (topic, key.partition));
             }
             (Some(value), Origin::Transaction(producer, _)) => {
                 let topic = self.names.take(&key.topic, value.topic_id);
                 let place = (topic, key.partition);
-                if self.pending.put(producer, group, place, Committed::of(value)) {
+                if self.pending.put(producer, group, place, Committed::of(value, origin)) {
                     self.names.give_back(topic);
                 }
             }

@@ -296,6 +296,20 @@ fn commit_is_refused_if_its_transaction_may_have_ended_since_it_was_verified() {
 }
 
 #[test]
+fn stable_fetch_writes_a_record_only_for_a_group_with_transactions() {
+    let mut desk = Desk::new();
+    desk.commit("plain", "ant", 0, 5).expect("a commit");
+    desk.offer(7, "exact", ("ant", 0), 5).expect("a commit");
+    desk.load(Entry::Marker(ProducerId(7), true));
+    desk.groups = desk.reloaded();
+    for (group, partition, offset, records) in [("plain", 0, 5, 0), ("exact", 0, 5, 1), ("exact", 1, -1, 1)] {
+        let before = desk.log.len();
+        assert_eq!(desk.fetch(group, "ant", partition), (offset, false));
+        assert_eq!(desk.log.len() - before, records, "{group}");
+    }
+}
+
+#[test]
 fn delayed_commit_replaces_no_offset_of_the_next_transaction() {
     let mut desk = Desk::new();
     let mut commit = |epoch: i16, connection: u64, offset: i64, ends: bool| {

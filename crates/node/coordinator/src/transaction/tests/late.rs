@@ -116,9 +116,7 @@ impl World {
         let request = |world: &World| {
             Command::Init(Init { transactional_id: ID.into(), timeout_ms: 1000, expected, fresh: world.fresh() })
         };
-        let (Answer::Producer(producer) | Answer::Repeated(producer)) = self.send(fate, request) else {
-            panic!("the client gets a producer")
-        };
+        let Answer::Producer(producer) = self.send(fate, request) else { panic!("the client gets a producer") };
         self.producer = Some(producer);
     }
 
@@ -137,9 +135,7 @@ impl World {
             let (fresh, connection) = (world.fresh(), world.connection);
             Command::End(End { transactional_id: ID.into(), producer, commit, client_version, fresh, connection })
         };
-        let (Answer::Producer(producer) | Answer::Repeated(producer)) = self.send(fate, request) else {
-            panic!("the client gets a producer")
-        };
+        let Answer::Producer(producer) = self.send(fate, request) else { panic!("the client gets a producer") };
         self.producer = Some(producer);
     }
 

@@ -89,7 +89,8 @@ impl Scene {
         for change in decision.changes {
             if let Change::Transaction(id, transaction) = &change {
                 let text = transaction.as_ref().map_or_else(|| "nothing".to_owned(), |one| written(one));
-                writeln!(out, "write {id} {text}").unwrap();
+                if id.is_empty() { writeln!(out, "write barrier") } else { writeln!(out, "write {id} {text}") }
+                    .unwrap();
             }
             if let Change::Given(ticket, _) = &change {
                 self.given = *ticket;
@@ -197,7 +198,7 @@ fn refused(fault: &Fault) -> String {
 fn answered(answer: &Answer) -> String {
     match answer {
         Answer::Done => "done".to_owned(),
-        Answer::Producer(producer) | Answer::Repeated(producer) => format!("goes on as {}", shown(*producer)),
+        Answer::Producer(producer) => format!("goes on as {}", shown(*producer)),
         Answer::NeedsProducerId => "needs a producer id".to_owned(),
         Answer::Verified(partitions) => {
             let one = |(partition, result): &(TopicPartition, Result<(), Fault>)| {

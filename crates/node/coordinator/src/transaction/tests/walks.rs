@@ -172,9 +172,7 @@ impl Walk {
         for (_, answer) in decision.answers {
             match answer {
                 Ok(Answer::Markers(markers)) => self.given.extend(markers),
-                Ok(Answer::Producer(producer) | Answer::Repeated(producer)) => {
-                    assert!(producer.epoch.0 < i16::MAX, "no client has the last epoch")
-                }
+                Ok(Answer::Producer(producer)) => assert!(producer.epoch.0 < i16::MAX, "no client has the last epoch"),
                 _ => {}
             }
         }

@@ -43,7 +43,7 @@ fn end_without_bump(end: &End, known: &Transaction, now: Now) -> Outcome {
     if known.producer.epoch != end.producer.epoch {
         return Err(Fault::ProducerFenced);
     }
-    let done = Ok((None, Ok(Answer::Repeated(known.producer))));
+    let done = Ok((None, Ok(Answer::Producer(known.producer))));
     match (known.state, end.commit) {
         (State::PrepareCommit | State::PrepareAbort, _) => Err(Fault::ConcurrentTransactions),
         (State::CompleteCommit, true) | (State::CompleteAbort, false) => done,
@@ -99,7 +99,7 @@ fn end_now(end: &End, known: &Transaction, commit: bool, now: Now) -> Outcome {
 /// Answers a client that has not received the answer to its request.
 fn repeat(end: &End, known: &Transaction, now: Now) -> Outcome {
     if !known.is_at_last_epoch() {
-        return Ok((None, Ok(Answer::Repeated(known.producer))));
+        return Ok((None, Ok(Answer::Producer(known.producer))));
     }
     // The coordinator aborted the transaction with the last epoch, which no client may have.
     let Some(fresh) = end.fresh else { return Ok((None, Ok(Answer::NeedsProducerId))) };

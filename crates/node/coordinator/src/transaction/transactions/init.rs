@@ -58,7 +58,7 @@ fn next_producer(init: &Init, known: &Transaction, now: Now) -> Outcome {
             // The client has not received the answer to its former request. Another bump would be harmless, but a delayed
             // copy of that request would fence the client.
             if !known.is_at_last_epoch() {
-                return Ok((None, Ok(Answer::Repeated(known.producer))));
+                return Ok((None, Ok(Answer::Producer(known.producer))));
             }
             Some(epoch)
         }
@@ -69,7 +69,7 @@ fn next_producer(init: &Init, known: &Transaction, now: Now) -> Outcome {
     }
     let fresh = init.fresh.filter(|_| known.is_exhausted());
     if planted::active(Bug::SharedEpoch) {
-        return Ok((None, Ok(Answer::Repeated(known.producer))));
+        return Ok((None, Ok(Answer::Producer(known.producer))));
     }
     let next = known.initialized(fresh, init.timeout_ms, now.wall.0);
     Ok(initialized(Transaction { last_epoch, ..next }))

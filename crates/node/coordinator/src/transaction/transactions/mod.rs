@@ -2,6 +2,9 @@
 //!
 //! A decision changes the state at once, and the runtime holds its answers back until its records are committed. So a
 //! driver learns of a transaction's end, and writes markers, only after the end can no longer be lost.
+//!
+//! A coordinator that was replaced without its knowledge decides on an old state. It would take a new commit for a repeat,
+//! or fence the rightful producer. So these answers wait for a [`barrier`], although they change nothing.
 
 mod add;
 mod due;
@@ -124,13 +127,31 @@ impl Transactions {
             Ok((next, answer)) => (next, answer),
             Err(fault) => (None, Err(fault)),
         };
+        let needs_commit = answer.as_ref().map_or_else(Fault::ends_producer, is_final);
         let mut decision = Decision::answer(ticket, answer);
         if let Some(next) = next {
             self.wake_driver(id, &next, &mut decision);
             decision.changes.insert(0, Change::Transaction(Arc::clone(id), Some(Box::new(next))));
+        } else if needs_commit {
+            decision.changes.push(barrier());
         }
         decision
     }
+}
+
+/// Returns whether a producer takes the answer for the end of its transaction, or for its own end.
+fn is_final(answer: &Answer) -> bool {
+    match answer {
+        Answer::Producer(_) => true,
+        Answer::Verified(partitions) => partitions.iter().any(|(_, found)| found.is_err_and(|it| it.ends_producer())),
+        Answer::Done | Answer::NeedsProducerId | Answer::Markers(_) | Answer::Described(_) | Answer::Listed(_) => false,
+    }
+}
+
+/// Returns a record that changes nothing: the tombstone of the empty transactional id, which no producer can have. Its
+/// commit proves that this coordinator had no successor when it decided, because a successor does not fetch from it.
+fn barrier() -> Change {
+    Change::Transaction("".into(), None)
 }
 
 impl Machine for Transactions {
@@ -167,7 +188,7 @@ impl Machine for Transactions {
                 decision.changes.extend(self.arrived(&Arrival::from(&end)));
                 decision
             }
-            Command::Verify(add) => Decision::answer(ticket, Ok(self.verify(&add))),
+            Command::Verify(add) => self.decision(&add.transactional_id, ticket, Ok((None, Ok(self.verify(&add))))),
             Command::NextMarkers(received) => self.next_markers(received, ticket),
             Command::Marked(marked) => self.marked(marked, ticket, now),
             Command::Describe(id) => Decision::answer(ticket, self.describe(&id)),

@@ -10,25 +10,14 @@ use ottla_wire::error::ErrorCode;
 
 use super::Refusal;
 use crate::image::Image;
-use crate::internal::may_tier;
 use crate::mirror::{Mirror, MirrorTopic};
+use crate::own_names::is_own_topic;
 use crate::settings::broker::rules::{
     self, DELETE_ENABLE, EXEMPT_PATTERN, INSYNC_MIN, NAME_PATTERN, PARTITIONS_MAX, REPLICAS_MIN, RETENTION_BYTES_MAX,
     RETENTION_BYTES_MIN, RETENTION_MS_MAX, RETENTION_MS_MIN,
 };
 use crate::settings::describe::Configs;
 use crate::settings::{Layers, TopicConfig};
-
-/// The topics that Ottla's servers create for themselves as clients.
-const OF_SERVERS: [&str; 7] = [
-    "_schemas",
-    "_ottla_backups",
-    "_ottla_mirrors",
-    "__ottla_console",
-    "__ottla_connect_configs",
-    "__ottla_connect_offsets",
-    "__ottla_connect_status",
-];
 
 /// The rules that hold for one command.
 pub(super) struct Policy<'a> {
@@ -138,7 +127,7 @@ impl<'a> Policy<'a> {
     /// The cluster needs its own topics, and a mirror or a restore must be like its source. Whoever may make such a copy may
     /// also change the rules.
     fn applies(&self, topic: &str, mirror: Option<MirrorTopic>) -> bool {
-        !(is_own(topic) || mirror.is_some_and(|own| own.state.is_copy()) || self.is_exempt(topic))
+        !(is_own_topic(topic) || mirror.is_some_and(|own| own.state.is_copy()) || self.is_exempt(topic))
     }
 
     fn is_exempt(&self, topic: &str) -> bool {
@@ -200,13 +189,9 @@ impl Shape {
     }
 }
 
-fn is_own(topic: &str) -> bool {
-    !may_tier(topic) || OF_SERVERS.contains(&topic)
-}
-
 fn check_schema_validation(topic: &str, shape: &Shape) -> Result<(), Refusal> {
     let checked = shape.config.as_ref().filter(|config| config.schema_validation.is_some());
-    if checked.is_some_and(|config| is_own(topic) || config.accepts_dead_letters) {
+    if checked.is_some_and(|config| is_own_topic(topic) || config.accepts_dead_letters) {
         let text = format!(
             "Topic {topic} cannot have schema validation, because the cluster writes its own records or dead letters to it."
         );

@@ -27,14 +27,13 @@ use encodings::Encodings;
 use input::Input;
 use ottla_client::{Client, Topic, Wait};
 use ottla_health::words::{bytes, exact};
+use ottla_metadata::own_names::SCHEMAS_TOPIC;
 use sender::Sender;
 use sheet::Sheet;
 use std::io::IsTerminal;
 
 /// The check ends when it has named this many lines.
 const FAULTS_MAX: usize = 10;
-/// The topic in which a schema registry keeps its schemas by default.
-const SCHEMAS_TOPIC: &str = "_schemas";
 
 /// An input with all that turns it into records.
 struct Job<'a> {

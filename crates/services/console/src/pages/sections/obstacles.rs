@@ -4,14 +4,12 @@ use crate::cluster::facts::{Facts, GroupFacts, GroupKind, TopicFacts};
 use crate::parts::number::counted;
 use maud::{Markup, html};
 use ottla_client::admin::Setting;
-use ottla_metadata::internal::may_tier;
+use ottla_metadata::internal::{is_internal_topic, may_tier};
 use ottla_metadata::mirror::{MirrorTopic, State};
 use ottla_metadata::settings::describe::Configs;
 use ottla_metadata::settings::topic::{DELETE_PROTECTION, is_protected};
 
 const KEEPS_RECORDS: &str = "Brokers delete records only from a topic whose cleanup.policy includes delete.";
-/// Brokers refuse the records of clients in these topics.
-const BROKERS_OWN: [&str; 4] = ["__consumer_offsets", "__ottla_audit", "__share_group_state", "__transaction_state"];
 
 /// Renders `form` unless there is an obstacle.
 pub(crate) fn unless(obstacle: Option<&str>, form: Markup) -> Markup {
@@ -34,7 +32,7 @@ pub(crate) fn of_topic(facts: &Facts, topic: &TopicFacts, path: &str) -> Option<
         )
     };
     match path {
-        "/write" if BROKERS_OWN.contains(&&*topic.name) => Some("Only brokers write to this topic.".to_owned()),
+        "/write" if is_internal_topic(&topic.name) => Some("Only brokers write to this topic.".to_owned()),
         "/empty" | "/grow" if &*topic.name == ottla_web::audit::TOPIC => {
             Some("No client may change the audit topic.".to_owned())
         }

@@ -1,8 +1,10 @@
-//! A coordinator that has a successor gives no stable offsets, and no verdict on a transaction.
+//! A coordinator that has a successor gives no offsets of transactions, and no final response about a transaction.
 
 use crate::tests::several::SECOND;
 use crate::tests::several::coordinated::{begin, commit_at, end, init};
 use crate::tests::several::separate::Cluster;
+use ottla_messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
+use ottla_messages::find_coordinator::FindCoordinatorRequest;
 use ottla_messages::init_producer_id::InitProducerIdResponse;
 use ottla_messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
 use ottla_messages::txn_offset_commit::{
@@ -34,45 +36,75 @@ async fn stable_offset(cluster: &Cluster, broker: usize) -> Result<i64, ErrorCod
     group.topics.first().map(|topic| topic.partitions[0].committed_offset).ok_or(ErrorCode::from_code(code))
 }
 
+/// Commits an offset of `g` in a transaction.
+async fn transact(cluster: &Cluster, broker: usize, offset: i64) {
+    let producer = init(cluster, broker).await;
+    let InitProducerIdResponse { producer_id, producer_epoch, .. } = producer;
+    let add =
+        AddOffsetsToTxnRequest { transactional_id: "x".into(), producer_id, producer_epoch, group_id: "g".into() };
+    assert_eq!(cluster.call(broker, 3, &add).await.body().expect("a whole response").error_code, 0);
+    assert_eq!(send_offset(cluster, broker, &producer, offset).await, ErrorCode::NONE);
+    assert_eq!(end(cluster, broker, &producer).await, ErrorCode::NONE);
+    cluster.sim.sleep(SECOND).await;
+}
+
 #[test]
-fn coordinator_that_is_cut_off_gives_no_stable_offset() {
+fn isolated_coordinator_gives_no_old_offset_of_a_transaction() {
     Sim::run(1, async |sim: Sim| {
         let cluster = coordinating(&sim).await;
-        assert_eq!(stable_offset(&cluster, 1).await, Ok(1));
+        transact(&cluster, 1, 5).await;
+        assert_eq!(stable_offset(&cluster, 1).await, Ok(5));
         cluster.cut_off(1);
-        assert_eq!(stable_offset(&cluster, 1).await, Err(ErrorCode::NOT_COORDINATOR));
         sim.sleep(12 * SECOND).await;
-        assert_eq!(commit_at(&cluster, 2, "g", 2).await, ErrorCode::NONE);
+        transact(&cluster, 2, 6).await;
         assert_eq!(stable_offset(&cluster, 1).await, Err(ErrorCode::NOT_COORDINATOR));
-        assert_eq!(stable_offset(&cluster, 2).await, Ok(2));
+        assert_eq!(stable_offset(&cluster, 2).await, Ok(6));
     });
 }
 
 #[test]
-fn coordinator_without_a_controller_serves_until_a_replica_has_taken_over() {
+fn coordinator_without_a_controller_serves_until_it_can_name_its_successor() {
     Sim::run(1, async |sim: Sim| {
         let cluster = coordinating(&sim).await;
-        // Broker 3 stays in the former epoch too, so its word alone proves nothing.
+        // Broker 3 stays in the former epoch too.
         for id in [1, 3] {
             sim.network().block(cluster.broker(id), &cluster.controller);
         }
         assert_eq!(stable_offset(&cluster, 1).await, Ok(1));
         sim.sleep(12 * SECOND).await;
-        assert_eq!(commit_at(&cluster, 2, "g", 2).await, ErrorCode::NONE);
         assert_eq!(stable_offset(&cluster, 1).await, Err(ErrorCode::NOT_COORDINATOR));
+        let reply = cluster.call(1, 3, &FindCoordinatorRequest { key: "g".into(), ..Default::default() }).await;
+        assert_eq!(reply.body().expect("a whole response").node_id, 2);
     });
 }
 
 #[test]
-fn stable_offsets_outlast_the_loss_of_a_follower_and_then_of_the_controller() {
+fn plain_offsets_outlast_the_loss_of_all_other_nodes() {
     Sim::run(1, async |sim: Sim| {
         let cluster = coordinating(&sim).await;
-        for node in [cluster.broker(3), &cluster.controller] {
+        for node in [&cluster.controller, cluster.broker(3), cluster.broker(2)] {
             node.crash(Crash::Power);
-            for _ in 0..15 {
+            for _ in 0..12 {
                 assert_eq!(stable_offset(&cluster, 1).await, Ok(1));
                 sim.sleep(SECOND).await;
             }
+        }
+    });
+}
+
+#[test]
+fn offsets_of_transactions_and_repeats_need_no_controller() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = coordinating(&sim).await;
+        transact(&cluster, 1, 5).await;
+        let producer = init(&cluster, 1).await;
+        cluster.controller.crash(Crash::Power);
+        sim.sleep(20 * SECOND).await;
+        assert_eq!(stable_offset(&cluster, 1).await, Ok(5));
+        assert_eq!(begin(&cluster, 1, &producer, vec![0]).await, ErrorCode::NONE);
+        for _ in ["commit", "repeat"] {
+            assert_eq!(end(&cluster, 1, &producer).await, ErrorCode::NONE);
+            sim.sleep(SECOND).await;
         }
     });
 }
@@ -90,13 +122,13 @@ fn deposed_coordinator_takes_no_new_commit_for_a_repeat() {
         cluster.cut_off(1);
         sim.sleep(12 * SECOND).await;
         assert_eq!(begin(&cluster, 2, &producer, vec![0]).await, ErrorCode::NONE);
-        assert_eq!(end(&cluster, 1, &producer).await, ErrorCode::NOT_COORDINATOR);
+        assert_eq!(end(&cluster, 1, &producer).await, ErrorCode::COORDINATOR_NOT_AVAILABLE);
         assert_eq!(end(&cluster, 2, &producer).await, ErrorCode::NONE);
     });
 }
 
-async fn send_offsets(cluster: &Cluster, broker: usize, producer: &InitProducerIdResponse) -> ErrorCode {
-    let partitions = vec![TxnOffsetCommitRequestPartition::default()];
+async fn send_offset(cluster: &Cluster, broker: usize, producer: &InitProducerIdResponse, offset: i64) -> ErrorCode {
+    let partitions = vec![TxnOffsetCommitRequestPartition { committed_offset: offset, ..Default::default() }];
     let request = TxnOffsetCommitRequest {
         transactional_id: "x".into(),
         group_id: "g".into(),
@@ -117,10 +149,10 @@ fn only_the_present_coordinator_fences_a_producer() {
         cluster.cut_off(1);
         sim.sleep(12 * SECOND).await;
         let present = init(&cluster, 2).await;
-        assert_eq!(begin(&cluster, 1, &present, vec![0]).await, ErrorCode::NOT_COORDINATOR);
-        assert_eq!(end(&cluster, 1, &present).await, ErrorCode::NOT_COORDINATOR);
+        assert_eq!(begin(&cluster, 1, &present, vec![0]).await, ErrorCode::COORDINATOR_NOT_AVAILABLE);
+        assert_eq!(end(&cluster, 1, &present).await, ErrorCode::COORDINATOR_NOT_AVAILABLE);
         assert_eq!(end(&cluster, 2, &former).await, ErrorCode::PRODUCER_FENCED);
-        assert_eq!(send_offsets(&cluster, 1, &present).await, ErrorCode::COORDINATOR_NOT_AVAILABLE);
-        assert_eq!(send_offsets(&cluster, 2, &former).await, ErrorCode::INVALID_PRODUCER_EPOCH);
+        assert_eq!(send_offset(&cluster, 1, &present, 2).await, ErrorCode::COORDINATOR_NOT_AVAILABLE);
+        assert_eq!(send_offset(&cluster, 2, &former, 2).await, ErrorCode::INVALID_PRODUCER_EPOCH);
     });
 }
