@@ -13,6 +13,8 @@ use std::time::Duration;
 const RENEWAL_MIN: Duration = Duration::from_secs(10);
 /// Longest time for which issued keys are used without a renewal.
 const RENEWAL_MAX: Duration = Duration::from_secs(1800);
+/// Longest time for which a request with valid keys waits for their renewal.
+const RENEWAL_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// The keys of one identity.
 pub struct KeySource {
@@ -77,12 +79,18 @@ impl KeySource {
         if let Some(kept) = self.valid().filter(|kept| clock.monotonic() < kept.renew_at) {
             return Ok(kept.keys);
         }
-        let kept = match (Box::pin(self.renew(&mut credentials)).await, self.valid()) {
-            (Ok(renewed), _) => renewed,
-            (Err(error), None) => return Err(error),
-            (Err(error), Some(former)) => {
+        let renewal = Box::pin(self.renew(&mut credentials));
+        let Some(former) = self.valid() else {
+            let renewed = renewal.await?;
+            return Ok(self.kept.lock().insert(renewed).keys.clone());
+        };
+        let kept = match self.services.host.within(RENEWAL_WAIT_MAX, renewal).await {
+            Some(Ok(renewed)) => renewed,
+            failed => {
                 if !former.has_warned {
-                    tracing::warn!("{error}; the former keys stay in use");
+                    let why = failed.and_then(Result::err).map(|error| error.to_string());
+                    let why = why.unwrap_or_else(|| format!("no keys were issued within {RENEWAL_WAIT_MAX:?}"));
+                    tracing::warn!("{why}; the former keys stay in use");
                 }
                 Kept { renew_at: clock.monotonic() + RENEWAL_MIN, has_warned: true, ..former }
             }

@@ -15,12 +15,16 @@ struct Service {
     host: Host,
     url: String,
     is_down: AtomicBool,
+    is_silent: AtomicBool,
     /// The authorization and the body of each request.
     seen: Mutex<Vec<String>>,
 }
 
 impl Handler for Service {
     async fn respond(&self, request: Request) -> Response {
+        if self.is_silent.load(Ordering::Relaxed) {
+            std::future::pending::<()>().await;
+        }
         let body = String::from_utf8_lossy(request.body());
         self.seen.lock().push(format!("{:?} {body}", request.headers().get("authorization")));
         let end = jiff::Timestamp::from_millisecond(self.host.clock.wall().0 + 3_600_000).unwrap();
@@ -39,7 +43,13 @@ impl Service {
     fn start(host: &Host, ip: IpAddr) -> Arc<Service> {
         let socket = host.net.listen((ip, 0).into(), 16).unwrap();
         let url = format!("http://{}", socket.local_addr().unwrap());
-        let service = Arc::new(Service { host: host.clone(), url, is_down: false.into(), seen: Mutex::default() });
+        let service = Arc::new(Service {
+            host: host.clone(),
+            url,
+            is_down: false.into(),
+            is_silent: false.into(),
+            seen: Mutex::default(),
+        });
         host.tasks.spawn("service", Box::pin(Server::new(host).serve(socket, service.clone())));
         service
     }
@@ -136,6 +146,21 @@ fn keys_outlast_a_failed_renewal_until_they_expire() {
             sim.sleep(Duration::from_secs(60 * minutes)).await;
             assert_eq!(source.keys().await.is_ok(), has_keys);
         }
+    });
+}
+
+#[test]
+fn silent_issuer_delays_a_request_with_valid_keys_by_three_seconds_at_most() {
+    Sim::run(1, async |sim: Sim| {
+        let node = sim.node("a");
+        let service = Service::start(&node.host(), node.ip());
+        let source = service.source("").unwrap();
+        source.keys().await.unwrap();
+        service.is_silent.store(true, Ordering::Relaxed);
+        sim.sleep(Duration::from_secs(40 * 60)).await;
+        let began = sim.now();
+        source.keys().await.unwrap();
+        assert!(sim.now().since(began) <= Duration::from_secs(3));
     });
 }
 
