@@ -31,6 +31,8 @@ const LOCK_RETRY: Duration = Duration::from_millis(10);
 const WRITER: &str = "objects-write";
 /// The threads of reads. A file system on the network needs several requests in flight.
 const READERS: [&str; 4] = ["objects-read-0", "objects-read-1", "objects-read-2", "objects-read-3"];
+/// Each page of a listing reads the whole folder, so a large folder has this many pages at most.
+const PAGES_MAX: usize = 4;
 /// Bytes that a copy holds in memory.
 const COPY_BYTES: u64 = 4 << 20;
 /// Written bytes after which a put syncs, so that dirty pages never pile up.
@@ -294,13 +296,21 @@ impl Root {
             .map(|entry| format!("{folder}{}{}", entry.name, if entry.is_dir { "/" } else { "" }))
             .collect();
         names.sort();
+        let page_max = LISTED_MAX.max(names.len().div_ceil(PAGES_MAX));
         for name in names {
             let is_folder = name.ends_with('/');
-            if found.len() == LISTED_MAX || name.as_str() <= after && !(is_folder && after.starts_with(&name)) {
+            if found.len() >= page_max {
+                break;
+            }
+            if name.as_str() <= after && !(is_folder && after.starts_with(&name)) {
                 continue;
             }
             if is_folder {
                 self.walk(&name, after, found)?;
+                // The page may have ended inside that folder.
+                if found.len() >= LISTED_MAX {
+                    break;
+                }
             } else if let (Some(stat), Some(key)) = (self.disk.stat(&self.path.join(&name))?, Key::new(name)) {
                 found.push(Listed { key, size: stat.len });
             }

@@ -5,6 +5,7 @@ pub mod blocking;
 mod bucket;
 pub mod buffers;
 pub mod cipher;
+mod conditions;
 mod directory;
 mod location;
 pub mod s3;
@@ -13,6 +14,7 @@ mod store;
 pub mod testing;
 
 pub use bucket::{Bucket, PARTS_IN_FLIGHT};
+pub use conditions::Conditions;
 pub use directory::Directory;
 pub use location::{Location, Opened};
 pub use settings::{PART_BYTES, STALL_TIMEOUT, StoreSettings};

@@ -10,6 +10,9 @@ use ottla_host::setting::Fault;
 use std::fmt;
 use std::sync::Arc;
 
+/// How the hosts of storage accounts end in each cloud of Azure.
+const AZURE_CLOUDS: [&str; 3] = ["core.windows.net", "core.chinacloudapi.cn", "core.usgovcloudapi.net"];
+
 /// A folder in a bucket, or a directory. `Display` gives its URL or absolute path, without a slash at the end.
 #[derive(Clone)]
 pub struct Location {
@@ -70,7 +73,7 @@ impl Location {
             ("gs", None) => Kind::Gcs(bucket.to_owned()),
             ("az", None) => Kind::Azure(bucket.to_owned()),
             ("abfss", Some((container, host))) => {
-                settings = settings.with("azure.account.name", host.split('.').next());
+                settings = azure_account(settings, host)?;
                 Kind::Azure(container.to_owned())
             }
             _ => return Err(unusable()),
@@ -96,9 +99,44 @@ impl Location {
     }
 }
 
+/// Returns the settings for the host of an `abfss` URL. Credentials go only to a cloud of Azure or to a configured endpoint.
+fn azure_account(settings: StoreSettings, host: &str) -> Result<StoreSettings, Fault> {
+    const ENDPOINT: &str = "azure.endpoint.url";
+    let account = host.split('.').next().unwrap_or_default();
+    let is_configured = [ENDPOINT, "azure.connection.string"].iter().any(|name| settings.get(name).is_some());
+    let settings = settings.with("azure.account.name", Some(account));
+    if is_configured || host == account {
+        return Ok(settings);
+    }
+    let cloud = AZURE_CLOUDS.iter().find(|cloud| host.strip_suffix(*cloud).is_some_and(|rest| rest.ends_with('.')));
+    let cloud =
+        cloud.ok_or_else(|| Fault(format!("{host} is in no cloud of Azure; set {}", settings.name(ENDPOINT))))?;
+    Ok(settings.with(ENDPOINT, Some(&format!("https://{account}.blob.{cloud}"))))
+}
+
 impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.root)?;
         self.folder.iter().try_for_each(|folder| write!(f, "/{folder}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Location, StoreSettings};
+    use ottla_host::setting::Setting;
+
+    const ROWS: &[Setting] = crate::store_rows!("a.");
+
+    #[test]
+    fn abfss_stays_in_the_cloud_of_its_host() {
+        let settings = StoreSettings::read(ROWS, "a.location", &Default::default()).unwrap();
+        let endpoint = |host| {
+            let location = Location::parse(&format!("abfss://c@{host}/p"), &settings).ok()?;
+            location.settings.get("azure.endpoint.url").map(str::to_owned)
+        };
+        assert_eq!(endpoint("one.dfs.core.chinacloudapi.cn").unwrap(), "https://one.blob.core.chinacloudapi.cn");
+        assert_eq!(endpoint("one.dfs.core.windows.net").unwrap(), "https://one.blob.core.windows.net");
+        assert_eq!(endpoint("one.dfs.example.com"), None);
     }
 }

@@ -6,7 +6,7 @@ use ottla_host::BoxFuture;
 use std::fmt;
 use std::ops::Range;
 
-/// Most objects that one call of [`Store::list`] returns.
+/// A call of [`Store::list`] that returns fewer objects has returned the last ones.
 pub const LISTED_MAX: usize = 1000;
 /// S3's limit on the length of a key.
 const KEY_BYTES_MAX: usize = 1024;
@@ -90,7 +90,7 @@ pub trait Store: Send + Sync + fmt::Display {
     /// Copies an object inside of the store, and replaces the target.
     fn copy<'a>(&'a self, from: &'a Key, to: &'a Key) -> BoxFuture<'a, Result<(), StoreError>>;
 
-    /// Returns the first [`LISTED_MAX`] objects below a folder (None: all) that follow `after`, the last key of
+    /// Returns the first [`LISTED_MAX`] or more objects below a folder (None: all) that follow `after`, the last key of
     /// the page before. Most stores sort by key, but SeaweedFS sorts folder by folder.
     fn list<'a>(
         &'a self,

@@ -16,6 +16,18 @@ use std::time::Duration;
 #[derive(Default)]
 pub struct MemoryStore {
     objects: Mutex<BTreeMap<Key, Bytes>>,
+    quirk: Mutex<Option<StoreQuirk>>,
+}
+
+/// A way in which real stores differ from the usual one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum StoreQuirk {
+    /// No object can be replaced.
+    Locked,
+    /// [`Put::Create`] replaces an object.
+    IgnoresConditions,
+    /// [`Put::Create`] is refused.
+    RefusesConditions,
 }
 
 /// How often each fault hits a request, in thousandths.
@@ -70,6 +82,11 @@ impl MemoryStore {
         self.objects.lock().keys().cloned().collect()
     }
 
+    /// Makes the store behave in that way from now on.
+    pub fn set_quirk(&self, quirk: StoreQuirk) {
+        *self.quirk.lock() = Some(quirk);
+    }
+
     fn object(&self, key: &Key) -> Result<Bytes, StoreError> {
         self.objects.lock().get(key).cloned().ok_or(StoreError::Missing)
     }
@@ -80,10 +97,14 @@ impl Store for MemoryStore {
         Box::pin(async move {
             let bytes = collect(parts).await?;
             let mut objects = self.objects.lock();
-            if how == Put::Create && objects.contains_key(key) {
-                return Err(StoreError::Exists);
-            }
-            objects.insert(key.clone(), bytes);
+            match (*self.quirk.lock(), how, objects.contains_key(key)) {
+                (Some(StoreQuirk::RefusesConditions), Put::Create, _)
+                | (Some(StoreQuirk::Locked), Put::Replace, true) => {
+                    return Err(StoreError::Refused("the store does not allow this put".to_owned()));
+                }
+                (None | Some(StoreQuirk::Locked), Put::Create, true) => return Err(StoreError::Exists),
+                _ => objects.insert(key.clone(), bytes),
+            };
             Ok(())
         })
     }

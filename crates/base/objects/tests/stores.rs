@@ -87,6 +87,25 @@ fn server(host: &Host) -> Option<Bucket> {
 }
 
 #[test]
+fn large_folder_is_listed_whole_in_few_pages() {
+    let runtime = Runtime::start(1).unwrap();
+    let root = tempfile::tempdir().unwrap();
+    let mut paths: Vec<String> = (0..6000).map(|number| format!("r/b/{number:04}")).collect();
+    paths.extend(["r/a", "r/c/1", "r/d"].map(str::to_owned));
+    paths.sort();
+    for path in paths.iter().map(|path| root.path().join(path)) {
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, "").unwrap();
+    }
+    let store = Directory::new(&runtime.host(), root.path().into());
+    let mut listed: Vec<Key> = Vec::new();
+    for _ in 0..5 {
+        listed.extend(runtime.block_on(store.list(None, listed.last())).unwrap().into_iter().map(|one| one.key));
+    }
+    assert!(listed.iter().map(Key::as_str).eq(&paths));
+}
+
+#[test]
 fn every_store_follows_the_rules() {
     let runtime = Runtime::start(1).unwrap();
     let host = runtime.host();

@@ -5,7 +5,7 @@ use crate::{configuration, output};
 use ottla_host::Host;
 use ottla_host::real::Runtime;
 use ottla_metadata::random_uuid;
-use ottla_objects::{Key, Put, Store, StoreError, whole};
+use ottla_objects::{Conditions, Key, Put, Store, StoreError, whole};
 use ottla_tier::storage::{RemoteStorage, Resources, StorageSettings};
 use ottla_tools::{TierArguments, print_tiers};
 use std::path::{Path, PathBuf};
@@ -116,22 +116,18 @@ impl Trial<'_> {
         result.is_ok()
     }
 
-    async fn put(&self, how: Put) -> Result<(), StoreError> {
-        self.store.put(&self.key, whole(CONTENT.into()), how).await
-    }
-
     async fn put_first(&self) -> Result<(), StoreError> {
-        self.put(Put::Replace).await.map_err(|error| match error {
+        self.store.put(&self.key, whole(CONTENT.into()), Put::Replace).await.map_err(|error| match error {
             StoreError::Failed(why) => failed(&format!("{why}; check that the store is up, and its address")),
             other => other,
         })
     }
 
     async fn put_again(&self) -> Result<(), StoreError> {
-        let why = match self.put(Put::Create).await {
-            Err(StoreError::Exists) => return Ok(()),
-            Err(error) => error.to_string(),
-            Ok(()) => "the store has replaced an object in spite of If-None-Match".to_owned(),
+        let why = match Conditions::probe(&*self.store, &self.key, CONTENT.into()).await? {
+            Conditions::Honoured => return Ok(()),
+            Conditions::Refused(why) => why,
+            Conditions::Ignored => "the store has replaced an object in spite of If-None-Match".to_owned(),
         };
         Err(failed(&format!("{why}. Only a restore from the bucket needs this; use a server that supports it")))
     }
