@@ -1,4 +1,4 @@
-//! Checkpoints a follower's log start before its leader hears of it.
+//! Checkpoints a raised log start. A follower does that before its leader hears of the start.
 //!
 //! DeleteRecords is acknowledged once the followers report the new start. Without the checkpoint, a follower that is killed and
 //! then elected would serve the deleted records again.
@@ -37,7 +37,7 @@ impl RaisedStarts {
 
 impl Partition {
     /// Waits until the checkpoint has `start`. A full disk is no reason to wait, because the deletion frees space.
-    pub(super) async fn checkpoint_start(&self, start: Offset) {
+    pub async fn checkpoint_start(&self, start: Offset) {
         if start.0 <= self.checkpointed_start.load(Ordering::SeqCst) {
             return;
         }

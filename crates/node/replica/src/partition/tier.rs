@@ -28,8 +28,8 @@ impl Partition {
         self.when_free(|log| log.set_copied(copied_end(&self.view))).await;
     }
 
-    /// Raises the log start of the leader in `epoch`, at most to the high watermark. Afterwards the remote segments before
-    /// the log start may be deleted.
+    /// Raises the log start of the leader in `epoch`, at most to the high watermark, and checkpoints it. Afterwards the
+    /// remote segments before the log start may be deleted.
     ///
     /// # Errors
     /// Returns why this replica does not lead in that epoch.
@@ -44,6 +44,7 @@ impl Partition {
         });
         if raised.await? {
             self.ring();
+            self.checkpoint_start(self.view.start()).await;
         }
         Ok(())
     }

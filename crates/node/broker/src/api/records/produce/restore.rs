@@ -118,6 +118,8 @@ async fn append(partition: &Arc<Partition>, restored: RestoredBatches, batches: 
     let end = partition.view().end();
     partition.committed_to(end, epoch).await?;
     partition.expire_to(epoch, start).await?;
+    // The start may lie inside the first batch, whose earlier records a kill must not bring back.
+    partition.checkpoint_start(partition.view().start()).await;
     Ok(end)
 }
 
