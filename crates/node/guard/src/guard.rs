@@ -171,6 +171,9 @@ impl Shared {
         // S3 refuses the read of a missing object to a user who may not list the bucket.
         let how = if found.is_ok() { Put::Replace } else { Put::Create };
         let mut token = found.clone().unwrap_or_default();
+        if self.judge.lock().is_blank(&noted) && self.home.has_foreign_data().await? {
+            self.judge.lock().disown(token.as_ref());
+        }
         let verdict = self.judge.lock().judge(self.host.clock.monotonic(), token.as_ref(), &noted);
         if verdict == Verdict::Advance {
             let next = self.judge.lock().advance(token.clone());

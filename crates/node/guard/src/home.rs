@@ -15,6 +15,12 @@ pub trait TokenHome: Send + Sync + fmt::Display + 'static {
 
     /// Writes the text. [`Put::Create`] is used only after a read was refused.
     fn write(&self, text: String, how: Put) -> BoxFuture<'_, Result<(), StoreError>>;
+
+    /// Returns true if the guarded data proves that another cluster has written it. The guard calls this while the cluster
+    /// has no notes, which it may have lost or never had.
+    fn has_foreign_data(&self) -> BoxFuture<'_, Result<bool, StoreError>> {
+        Box::pin(std::future::ready(Ok(false)))
+    }
 }
 
 /// A token in an object. Its key must name the cluster's id, so that different clusters can share a store.

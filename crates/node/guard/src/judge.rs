@@ -88,6 +88,17 @@ impl Judge {
         if token.is_some_and(is_current) { Verdict::Own } else { Verdict::Advance }
     }
 
+    /// Returns whether neither the ledger nor this process knows a token or a rival.
+    pub(crate) fn is_blank(&self, noted: &Notes) -> bool {
+        [&self.notes, noted].iter().all(|notes| notes.writers.is_empty() && !notes.had_rival())
+    }
+
+    /// Notes that another cluster has written the data, so that only an operator can give the store to this one.
+    pub(crate) fn disown(&mut self, token: Option<&Token>) {
+        let rival = Some(Rank { generation: token.map_or(0, |token| token.rank.generation), number: 0 });
+        self.notes.merge(&Notes { rival, running_rival: rival, ..Notes::default() });
+    }
+
     fn judge_unknown(&mut self, now: Monotonic, token: &Token, unchanged: Duration) -> Verdict {
         let since = *self.unknown_since.get_or_insert(now);
         if self.may_have_lost(token) {

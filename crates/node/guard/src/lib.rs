@@ -5,6 +5,7 @@
 //!
 //! ```text
 //! the ledger lacks the store's token                    stale, until an operator takes the store over
+//! it has no notes, and the data is another cluster's    stale likewise
 //! it has the token, and this very directory wrote it    owner
 //! it has the token, and gets a later one too            owner: a running process of this cluster advances it
 //! it has the token, and nobody advances it for a while  owner

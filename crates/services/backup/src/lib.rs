@@ -15,4 +15,5 @@ pub mod writer;
 
 pub use archive::{Archive, Backups};
 pub use error::BackupError;
+pub use format::keys::KeyNeed;
 pub use format::state::{DeletedTopic, Incident};

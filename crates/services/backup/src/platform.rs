@@ -56,6 +56,7 @@ pub fn read<'a>(former: &'a Archive, new_cluster: &'a Archive) -> BoxFuture<'a, 
         let Some(point) = point else { return Ok(platform) };
         let packs = former.newest().await?.state.packs;
         let catalog = Catalog::load(former, &packs, &point.spans().map(|span| span.history).collect_tree()).await?;
+        catalog.require_keys(point.spans())?;
         for (name, topic) in point.topics.iter().filter(|(_, topic)| topic.role != Role::Records) {
             let mut partitions = Vec::new();
             platform.notes.push(format!(

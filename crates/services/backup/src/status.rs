@@ -2,11 +2,14 @@
 
 use crate::archive::Archive;
 use crate::error::BackupError;
+use crate::format::keys::KeyNeed;
 use crate::format::state::{DeletedTopic, Incident, State};
 use crate::settings::RETENTION_MS;
 use ottla_client::{Client, TableError};
 use ottla_host::BoxFuture;
+use ottla_objects::Conditions;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The compacted topic through which the writers report and share their work. A backup does not depend on its content.
@@ -17,6 +20,9 @@ pub(crate) const REPORT: &str = "report ";
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 /// A writer that has not reported for so long is gone.
 pub const SILENCE_MAX: Duration = Duration::from_secs(15);
+/// What [`ConditionSupport::Ignored`] means for an operator.
+pub const UNCONDITIONAL: &str = "The store ignores conditional writes (If-None-Match), so two writers could replace each \
+    other's points. Run one writer only, or use a server that supports them.";
 /// The items of each list that a report has.
 const LISTED_MAX: usize = 50;
 
@@ -57,6 +63,33 @@ pub struct Report {
     pub is_of_tier: bool,
     /// The pair for which it encrypts.
     pub key_pair: Option<String>,
+    /// What its store does with a conditional put.
+    pub conditions: ConditionSupport,
+}
+
+/// What a store does with the conditional put that commits a state.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ConditionSupport {
+    /// The writer has not probed the store.
+    #[default]
+    Unknown,
+    /// Only one of two writers succeeds.
+    Honoured,
+    /// Both writers succeed.
+    Ignored,
+    /// No writer succeeds.
+    Refused,
+}
+
+impl From<Conditions> for ConditionSupport {
+    fn from(conditions: Conditions) -> ConditionSupport {
+        match conditions {
+            Conditions::Honoured => ConditionSupport::Honoured,
+            Conditions::Ignored => ConditionSupport::Ignored,
+            Conditions::Refused(_) => ConditionSupport::Refused,
+        }
+    }
 }
 
 /// A failure of a writer.
@@ -92,6 +125,10 @@ pub struct Summary {
     pub deleted: Vec<DeletedTopic>,
     /// The breaks in the copy, oldest first.
     pub incidents: Vec<Incident>,
+    /// The key pairs that the backup has used.
+    pub key_pairs: BTreeMap<String, KeyNeed>,
+    /// Those that a kept point needs, and that the writer's settings lack.
+    pub missing_key_pairs: Vec<String>,
 }
 
 /// A backup as `ottla backup --list` shows it.
@@ -128,6 +165,8 @@ impl Summary {
             lacks: point.lacks.clone(),
             deleted: state.deleted.clone(),
             incidents: state.incidents.clone(),
+            key_pairs: state.key_needs(),
+            missing_key_pairs: Vec::new(),
         })
     }
 

@@ -55,16 +55,17 @@ impl Verdict {
     }
 
     async fn check(&mut self, archive: &Archive, newest: &State, progress: OnProgress<'_>) -> Result<(), BackupError> {
-        if newest.point.is_none() {
+        let Some(point) = &newest.point else {
             self.faults.push("No point is complete yet.".to_owned());
             return Ok(());
-        }
+        };
+        self.faults.extend(point.lacks.iter().map(|lack| format!("The newest point is incomplete. {lack}")));
         let mut catalog = Catalog::load(archive, &newest.packs, &newest.needs(None).into_keys().collect_tree()).await?;
+        catalog.locked.take().map_or(Ok(()), Err)?;
         catalog.damage.iter().try_for_each(|error| self.note(error))?;
         self.check_states(archive, newest).await?;
         self.check_chunks(archive, &mut catalog, progress).await?;
-        self.is_newest_whole =
-            newest.point.iter().flat_map(|point| point.spans()).all(|span| catalog.holes(span).is_empty());
+        self.is_newest_whole = point.lacks.is_empty() && point.spans().all(|span| catalog.holes(span).is_empty());
         // Between them, these states name every history.
         let numbers: BTreeSet<u64> =
             newest.retired.values().copied().chain([newest.oldest, newest.number]).collect_tree();

@@ -6,11 +6,11 @@ use crate::failure::{Failure, While};
 use crate::output::json;
 use crate::output::progress::{Amount, Progress};
 use crate::{output, when};
-use ottla_backup::Archive;
-use ottla_backup::settings::{LOCATION, TOPICS};
-use ottla_backup::status::{Listing, Report, listing, time_text};
+use ottla_backup::settings::{LOCATION, Schedule, TOPICS};
+use ottla_backup::status::{ConditionSupport, Listing, Report, Summary, UNCONDITIONAL, listing, time_text};
 use ottla_backup::verify::verify;
 use ottla_backup::writer::{Board, Coverage, Writer};
+use ottla_backup::{Archive, KeyNeed};
 use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
 use ottla_guard::Place;
 use ottla_health::words::{count, counted, span_ms};
@@ -27,7 +27,8 @@ pub struct Arguments {
     /// Where to write: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or a directory.
     #[arg(long, value_name = "LOCATION")]
     to: Option<String>,
-    /// End after one complete point; with 1 if it lacks something.
+    /// End after one complete point; with 1 if it lacks something. It changes neither the topics nor the retention of an
+    /// existing backup.
     #[arg(long)]
     once: bool,
     /// With --once, copy all records again, so that later points need no damaged object.
@@ -113,7 +114,7 @@ fn write(arguments: &Arguments, opened: &Opened) -> Result<(), Failure> {
             let report = writer.board.report();
             display.show(&report)?;
             if let Some(ended) = ended {
-                return ended.map_err(Failure::of).and_then(|()| conclude(&report));
+                return ended.map_err(Failure::of).and_then(|()| conclude(&report, &writer.schedule));
             }
             if host.within(Duration::ZERO, &mut stop).await.is_some() {
                 return if arguments.once {
@@ -141,6 +142,7 @@ impl Display {
             let incidents = summary.incidents.iter().filter(|incident| incident.time_ms >= self.began_ms);
             lines.extend(incidents.map(|incident| &incident.sentence).chain(&summary.lacks).cloned());
         }
+        lines.extend((report.conditions == ConditionSupport::Ignored).then(|| UNCONDITIONAL.to_owned()));
         lines.extend(report.undeleted.iter().map(|why| format!("Expired objects stay: {why}")));
         lines.extend(report.unreported.iter().map(|why| format!("`ottla health` does not watch this backup: {why}")));
         lines.iter().filter(|line| !self.shown.contains(line)).for_each(|line| self.progress.line(line));
@@ -150,7 +152,7 @@ impl Display {
     }
 }
 
-fn conclude(report: &Report) -> Result<(), Failure> {
+fn conclude(report: &Report, schedule: &Schedule) -> Result<(), Failure> {
     let summary = report.summary.clone().unwrap_or_default();
     let topics = counted(summary.topics, "topic");
     output::line(format_args!(
@@ -158,16 +160,31 @@ fn conclude(report: &Report) -> Result<(), Failure> {
         bytes(report.copied_bytes),
         time_text(summary.newest_ms)
     ));
+    if schedule.selection.is_some() && schedule.selection != summary.selection {
+        let stored = summary.selection.as_deref().unwrap_or(".*");
+        output::line(format_args!(
+            "The backup goes on with the topics {stored}. Only a writer without --once changes that."
+        ));
+    }
+    if schedule.retention_ms.is_some_and(|given| given != summary.retention_ms) {
+        output::line(format_args!(
+            "The backup keeps its points {}. Only a writer without --once changes that.",
+            kept(&summary)
+        ));
+    }
     if summary.lacks.is_empty() { Ok(()) } else { Err(Failure::new("the point lacks what is named above")) }
 }
 
+fn kept(summary: &Summary) -> String {
+    if summary.retention_ms < 0 { "for ever".to_owned() } else { format!("for {}", span_ms(summary.retention_ms)) }
+}
+
 fn print_listing(Listing { summary, topics, damage }: &Listing) {
-    let kept =
-        if summary.retention_ms < 0 { "for ever".to_owned() } else { format!("for {}", span_ms(summary.retention_ms)) };
     output::line(format_args!(
-        "Points from {} to {}, kept {kept}; {}.",
+        "Points from {} to {}, kept {}; {}.",
         time_text(summary.oldest_ms),
         time_text(summary.newest_ms),
+        kept(summary),
         bytes(summary.bytes)
     ));
     summary
@@ -184,6 +201,13 @@ fn print_listing(Listing { summary, topics, damage }: &Listing) {
         .collect();
     if !rows.is_empty() {
         output::table(&["DELETED TOPIC", "LAST POINT", "GONE BY"], &rows);
+    }
+    for (pair, need) in &summary.key_pairs {
+        output::line(match need {
+            KeyNeed::NewestPoint => format!("The newest point needs the key pair {pair}."),
+            KeyNeed::EarlierPoints => format!("Only earlier points need the key pair {pair}."),
+            KeyNeed::Free => format!("No point needs the key pair {pair} any more."),
+        });
     }
     summary.lacks.iter().for_each(output::line);
     summary.incidents.iter().for_each(|it| output::line(format_args!("{}: {}", time_text(it.time_ms), it.sentence)));
@@ -219,6 +243,7 @@ fn as_json(Listing { summary, topics, damage }: &Listing) -> Value {
         "selection": summary.selection,
         "topics": topics.collect::<Value>(),
         "deleted_topics": deleted.collect::<Value>(),
+        "key_pairs": summary.key_pairs,
         "lacks": summary.lacks,
         "incidents": incidents.collect::<Value>(),
         "damage": damage.iter().map(ToString::to_string).collect::<Value>(),

@@ -31,7 +31,7 @@ pub struct Arguments {
     /// Print what would come back, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// The id of the cluster that was backed up, if the location has several.
+    /// The id of the cluster that was backed up, if the location has several with topics to restore.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     cluster: Option<String>,
     /// Leave out the records of damaged objects, and name them.
@@ -72,7 +72,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let outline = restore.outline();
     print_outline(&outline);
     restore.notes.iter().for_each(output::line);
-    if arguments.dry_run || outline.topics.is_empty() {
+    if arguments.dry_run {
         output::line("Nothing was changed.");
         return Ok(());
     }
@@ -82,7 +82,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         Event::Note(sentence) => progress.line(sentence),
     };
     opened.runtime.block_on(restore.run(&report)).map_err(explained)?;
-    progress.line(format_args!("Restored {}. Clients can start.", counted(outline.topics.len(), "topic")));
+    progress.line(match (outline.topics.len(), outline.groups) {
+        (0, 0) => "Nothing was changed.".to_owned(),
+        (0, groups) => format!("Restored the offsets of {}. Clients can start.", counted(groups, "group")),
+        (topics, _) => format!("Restored {}. Clients can start.", counted(topics, "topic")),
+    });
     Ok(())
 }
 

@@ -20,6 +20,8 @@ pub(crate) struct Catalog {
     pub(crate) pieces: BTreeMap<History, Vec<Piece>>,
     /// Why the other packs have no index.
     pub(crate) damage: Vec<BackupError>,
+    /// Why a pack cannot be opened with these settings, as for want of its key pair. Such a pack is not damaged.
+    pub(crate) locked: Option<BackupError>,
 }
 
 /// A chunk in the store.
@@ -37,13 +39,16 @@ pub(crate) struct Read {
 }
 
 impl Catalog {
+    /// Reads the indexes of those packs that may hold the wanted histories.
     pub(crate) async fn load(
         archive: &Archive,
         packs: &[Pack],
         wanted: &BTreeSet<History>,
     ) -> Result<Catalog, BackupError> {
         let mut catalog = Catalog::default();
-        let mut indexes = stream::iter(packs.to_vec()).map(|pack| archive.index(pack)).buffered(REQUESTS_MAX);
+        let packs: Vec<Pack> = packs.iter().filter(|pack| pack.may_hold(wanted)).cloned().collect();
+        let mut indexes =
+            stream::iter(packs).map(|pack| async move { archive.index(&pack).await }).buffered(REQUESTS_MAX);
         while let Some(index) = indexes.next().await {
             match index {
                 Ok(index) => {
@@ -52,10 +57,16 @@ impl Catalog {
                     catalog.packs.push(index.pack);
                 }
                 Err(error @ BackupError::Damaged { .. }) => catalog.damage.push(error),
+                Err(error @ BackupError::Refused(_)) => catalog.locked = Some(error),
                 Err(error) => return Err(error),
             }
         }
         Ok(catalog)
+    }
+
+    /// Fails if a span lacks records that a locked pack may hold.
+    pub(crate) fn require_keys<'s>(&self, mut spans: impl Iterator<Item = &'s Span>) -> Result<(), BackupError> {
+        self.locked.clone().filter(|_| spans.any(|span| !self.holes(span).is_empty())).map_or(Ok(()), Err)
     }
 
     fn add(&mut self, piece: Piece) {

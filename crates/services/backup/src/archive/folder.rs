@@ -6,11 +6,11 @@ use crate::format::pack::ObjectId;
 use crate::settings::BackupConfig;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use ottla_guard::{Guard, TokenObject};
+use ottla_guard::Guard;
 use ottla_host::setting::Fault;
 use ottla_host::{Backoff, Host};
 use ottla_objects::cipher::KeyPair;
-use ottla_objects::{Key, LISTED_MAX, Opened, Put, Store, StoreError, whole};
+use ottla_objects::{Conditions, Key, LISTED_MAX, Opened, Put, Store, StoreError, whole};
 use std::fmt::Display;
 use std::ops::Range;
 use std::sync::Arc;
@@ -112,9 +112,9 @@ impl Backups {
         }
     }
 
-    /// Lets [`Backups::find`] return a backup.
-    pub(crate) async fn announce(&self, archive: &Archive) -> Result<(), BackupError> {
-        self.0.create_once(&self.0.key(CLUSTERS, &archive.cluster), Bytes::new()).await
+    /// Lets [`Backups::find`] return a backup, and returns what the store has done with the conditional put.
+    pub(crate) async fn announce(&self, archive: &Archive) -> Result<Conditions, BackupError> {
+        Ok(Conditions::probe(&*self.0.store, &self.0.key(CLUSTERS, &archive.cluster), Bytes::new()).await?)
     }
 }
 
@@ -133,11 +133,6 @@ impl Archive {
         &self.host
     }
 
-    /// Returns the guard's object, which is the only one that is ever replaced.
-    pub(crate) fn token(&self) -> TokenObject {
-        TokenObject { store: self.store.clone(), key: self.path("owner") }
-    }
-
     /// Returns this backup for a writer. A stale copy of the cluster can then change nothing.
     pub(crate) fn guarded(self, guard: &Guard) -> Archive {
         Archive { store: guard.protect(self.store), ..self }
@@ -147,7 +142,7 @@ impl Archive {
         self.path(format_args!("{folder}/{name}"))
     }
 
-    fn path(&self, path: impl Display) -> Key {
+    pub(super) fn path(&self, path: impl Display) -> Key {
         Key::new(format!("{}{path}", self.prefix)).expect("the prefix is checked, and names are ours or were listed")
     }
 

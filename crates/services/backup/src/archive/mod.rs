@@ -3,6 +3,7 @@
 pub(crate) mod catalog;
 pub(crate) mod entries;
 mod folder;
+pub(crate) mod owner;
 pub(crate) mod packs;
 pub(crate) mod states;
 

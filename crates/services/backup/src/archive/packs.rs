@@ -3,7 +3,7 @@
 use super::folder::{Archive, PACKS};
 use crate::error::BackupError;
 use crate::format::envelope::{Envelope, Header, Opener, from_json, to_json};
-use crate::format::pack::{Chunk, Extent, Pack};
+use crate::format::pack::{Chunk, Extent, Pack, covering};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
@@ -37,10 +37,11 @@ impl Archive {
         mut chunks: BoxStream<'_, Chunk>,
     ) -> Result<Option<Pack>, BackupError> {
         let Some(first) = chunks.next().await else { return Ok(None) };
-        let mut pack = Pack { id: self.new_id(number), index_at: 0, size: 0 };
+        let key_pair = self.keyring.active_id().map(str::to_owned);
+        let mut pack = Pack { id: self.new_id(number), index_at: 0, size: 0, histories: Vec::new(), key_pair };
         let key = self.key(PACKS, pack.id);
         let mut sealer = self.keyring.sealer();
-        let mut extents = Vec::new();
+        let mut extents: Vec<Extent> = Vec::new();
         let part = |chunk: Option<Chunk>| {
             let Some(Chunk { stretch, batches }) = chunk else {
                 let index = sealer.envelope(Header::default(), &to_json(&extents), &[]);
@@ -54,22 +55,23 @@ impl Archive {
         };
         let parts = stream::iter([first]).chain(chunks).map(Some).chain(stream::iter([None])).map(part).boxed();
         self.store.put(&key, parts, Put::Replace).await?;
+        pack.histories = covering(&extents.iter().map(|extent| extent.stretch.history).collect());
         Ok(Some(pack))
     }
 
     /// Returns whether this process finds a pack that another one has written.
-    pub(crate) async fn has_pack(&self, pack: Option<Pack>) -> bool {
+    pub(crate) async fn has_pack(&self, pack: Option<&Pack>) -> bool {
         let Some(pack) = pack else { return true };
         self.store.head(&self.key(PACKS, pack.id)).await.is_ok_and(|head| head.size == pack.size)
     }
 
-    pub(crate) async fn index(&self, pack: Pack) -> Result<Index, BackupError> {
+    pub(crate) async fn index(&self, pack: &Pack) -> Result<Index, BackupError> {
         let key = self.key(PACKS, pack.id);
         self.read(&key, pack.index_at..pack.size, &|bytes| self.parse_index(&key, &bytes)).await
     }
 
     /// Like [`Archive::index`], for a caller that reads the chunks next. A small pack then takes one request.
-    pub(crate) async fn index_for_reading(&self, pack: Pack) -> Result<Index, BackupError> {
+    pub(crate) async fn index_for_reading(&self, pack: &Pack) -> Result<Index, BackupError> {
         if pack.size > READ_BYTES {
             return self.index(pack).await;
         }

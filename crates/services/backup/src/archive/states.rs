@@ -6,6 +6,7 @@ use crate::format::envelope::{Envelope, Header, from_json, to_json};
 use crate::format::pack::ObjectId;
 use crate::format::state::State;
 use ottla_objects::{Key, Put, StoreError, whole};
+use std::ops::Range;
 
 /// The endings of the two copies of a base.
 pub(crate) const COPIES: [&str; 2] = [".a", ".b"];
@@ -70,17 +71,16 @@ impl Archive {
         Err(damage.into_iter().next().unwrap_or_else(|| BackupError::damaged(self.state_key(number), "has expired")))
     }
 
-    /// Returns the number of the last kept state that was written at or before a time.
-    pub(crate) async fn number_at(&self, newest: &State, time_ms: i64) -> Result<Option<u64>, BackupError> {
-        // The point of the oldest state may have been complete long before that state was written.
-        let mut found = (newest.oldest_ms <= time_ms).then_some(newest.oldest);
-        let mut open = newest.oldest + 1..newest.number + 1;
+    /// Returns the number of the last state of a run that was written at or before a time, as its first one was.
+    pub(crate) async fn number_at(&self, run: Range<u64>, time_ms: i64) -> Result<u64, BackupError> {
+        let mut found = run.start;
+        let mut open = run.start + 1..run.end;
         let mut probe = open.start.midpoint(open.end);
-        while found.is_some() && !open.is_empty() {
+        while !open.is_empty() {
             let middle = open.start.midpoint(open.end);
             match self.envelope(&self.state_key(probe)).await {
                 Ok(envelope) if envelope.header.time_ms <= time_ms => {
-                    found = Some(probe);
+                    found = probe;
                     open.start = probe + 1;
                 }
                 Err(BackupError::Damaged { .. }) if probe + 1 < open.end => {

@@ -96,6 +96,10 @@ impl Keyring {
         self.active.as_deref().map(KeyPair::id)
     }
 
+    pub(crate) fn has(&self, id: &str) -> bool {
+        self.pairs.iter().any(|pair| pair.id() == id)
+    }
+
     pub(crate) fn sealer(&self) -> Sealer {
         let Some(pair) = &self.active else { return Sealer(None) };
         let mut present = self.present.lock();

@@ -1,7 +1,9 @@
 //! A state of a backup: how far each partition is copied, which packs count, and the last complete point.
 
+use super::clock::ClockStep;
 use super::pack::{History, Pack};
 use super::role::Role;
+use crate::settings::RETENTION_MS;
 use ottla_host::CollectTree;
 use ottla_mirror::inventory::Inventory;
 use serde::{Deserialize, Serialize};
@@ -15,8 +17,13 @@ const INCIDENTS_MAX: usize = 100;
 pub(crate) struct State {
     /// States count from 1, without a gap.
     pub(crate) number: u64,
-    /// It never falls, so that states can be searched by time.
+    /// It rises between two of `clock_steps`, so that states can be searched by time.
     pub(crate) time_ms: i64,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) clock_steps: Vec<ClockStep>,
+    /// The last state that was encrypted for each key pair.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) key_uses: BTreeMap<String, u64>,
     /// The first state whose point is still whole.
     pub(crate) oldest: u64,
     /// When the first point that is kept was complete.
@@ -85,6 +92,9 @@ pub(crate) struct Point {
     /// If positions of groups or connectors come from an earlier point: when that point began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) held_since_ms: Option<i64>,
+    /// The id of `__consumer_offsets`, which tells the cluster from a new one with the same cluster id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) offsets_topic_id: Option<String>,
     pub(crate) topics: BTreeMap<String, SavedTopic>,
     pub(crate) inventory: Inventory,
     /// A sentence for each thing that could not be read, and is missing or older.
@@ -157,6 +167,11 @@ impl TopicCopy {
 }
 
 impl State {
+    /// Returns the retention, or None if nothing is ever deleted.
+    pub(crate) fn kept_ms(&self) -> Option<i64> {
+        Some(self.retention_ms.unwrap_or(RETENTION_MS)).filter(|ms| *ms >= 0)
+    }
+
     /// Returns a cursor that has copied nothing.
     pub(crate) fn new_cursor(&mut self) -> Cursor {
         self.last_history.0 += 1;
@@ -167,6 +182,11 @@ impl State {
         tracing::warn!("backup: {sentence}");
         self.incidents.drain(..(self.incidents.len() + 1).saturating_sub(INCIDENTS_MAX));
         self.incidents.push(Incident { time_ms, sentence });
+    }
+
+    pub(crate) fn remove_pack(&mut self, pack: &Pack) {
+        self.damaged.remove(&pack.id.to_string());
+        self.packs.retain(|other| other.id != pack.id);
     }
 
     /// Replaces the point. `number` is still that of the last state with the former one.
@@ -196,6 +216,7 @@ impl State {
     pub(crate) fn expire_before(&mut self, oldest: &State) {
         self.oldest = oldest.number;
         self.oldest_ms = oldest.point.as_ref().map_or(oldest.time_ms, |point| point.completed_ms);
+        self.clock_steps.retain(|step| step.number > oldest.number);
         self.retired.retain(|_, last| *last >= oldest.number);
         self.deleted.retain(|topic| topic.last_state >= oldest.number);
         self.incidents.retain(|incident| incident.time_ms >= self.oldest_ms);

@@ -1,23 +1,40 @@
 //! Restores what belongs to the records: schemas, the offsets and settings of groups, quotas and ACLs.
 
+use super::offsets::offset_lines;
 use super::plan::{Restore, schemas_unusable};
 use crate::error::BackupError;
 use crate::format::role::Role;
 use crate::status::time_text;
-use ottla_client::NewRecord;
+use ottla_client::{NewRecord, Topic};
+use ottla_metadata::internal::OFFSETS;
 use ottla_mirror::copy;
 use ottla_mirror::inventory::{Group, WithoutAcl};
 use ottla_mirror::plan::offsets::limited;
 use ottla_mirror::plan::settings::Changes;
 use ottla_mirror::status::listed;
+use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
 impl Restore {
     /// ACLs and quotas go only to a cluster that takes the place of the original. There they would undo revocations.
     pub(super) fn replaces_cluster(&self) -> bool {
-        self.wish.topic.is_none()
-            && !self.topics.is_empty()
-            && !self.point.topics.keys().any(|name| self.is_original(name))
+        self.wish.topic.is_none() && !self.topics.is_empty() && !self.is_same_cluster
+    }
+
+    /// Returns whether the target has one of the original topics. Brokers never delete `__consumer_offsets`, so its id
+    /// remains if an operator has deleted all others.
+    pub(super) async fn find_same_cluster(&self) -> Result<bool, BackupError> {
+        if self.point.topics.keys().any(|name| self.is_original(name)) {
+            return Ok(true);
+        }
+        let has_same_id = self.here.cluster_id == self.point.inventory.cluster_id;
+        let Some(saved) = self.point.offsets_topic_id.as_ref().filter(|_| has_same_id) else { return Ok(false) };
+        match self.client.admin().describe(Topic::named(OFFSETS.name)).await {
+            Ok(found) => Ok(found.id.to_string() == *saved),
+            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(false),
+            Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => Ok(true),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Returns the groups with their offsets in the topics that come back under their own names.
@@ -35,6 +52,7 @@ impl Restore {
         }
         let replaces = self.replaces_cluster();
         groups.retain(|_, group| !group.offsets.is_empty() || (replaces && !group.settings.overrides.is_empty()));
+        groups.extend(self.missed_groups.clone());
         groups
     }
 
@@ -54,6 +72,10 @@ impl Restore {
             self.groups().keys().filter(|name| self.here.groups.get(*name).is_some_and(|group| group.has_members))
         {
             self.notes.push(format!("The group {name} has members. It gets its offsets only if they are stopped before the records are back."));
+        }
+        self.notes.extend(self.advanced_readers());
+        if self.is_same_cluster && self.wish.topic.is_none() && !self.point.inventory.acls.is_subset(&self.here.acls) {
+            self.notes.push("ACLs that were removed since this point stay removed.".to_owned());
         }
         if !self.replaces_cluster() {
             return;
@@ -116,14 +138,9 @@ impl Restore {
                 Ok(()) => {}
                 Err(error) if error.is_retriable() => return Err(error),
                 Err(error) => {
-                    let offsets: Vec<String> = group
-                        .offsets
-                        .iter()
-                        .map(|(place, it)| format!("{},{},{}", place.topic, place.partition, it.offset))
-                        .collect();
                     let has_members = self.here.groups.get(&name).is_some_and(|group| group.has_members);
                     let why = if has_members { "it has members".to_owned() } else { error.to_string() };
-                    notes.push(format!("The group {name} is not restored ({why}). It had:\n{}", offsets.join("\n")));
+                    notes.push(format!("The group {name} is not restored ({why}). It had:\n{}", offset_lines(&group)));
                 }
             }
         }

@@ -2,8 +2,10 @@
 //!
 //! The brokers need neither the store nor its keys: this process reads the batches, and sends them to their leaders.
 
+mod choice;
 mod groups;
 mod lane;
+mod offsets;
 mod plan;
 mod records;
 mod schemas;
@@ -18,6 +20,7 @@ use crate::archive::Backups;
 use crate::error::BackupError;
 use ottla_client::Client;
 use ottla_host::{Backoff, BoxFuture};
+use ottla_metadata::own_names::is_reserved_topic;
 use ottla_wire::ErrorCode;
 use records::Pass;
 use std::collections::BTreeSet;
@@ -26,9 +29,11 @@ use std::time::Duration;
 
 /// The client id with which a restore can see its own topics before they open.
 pub const CLIENT_ID: &str = "ottla-restore";
-const GROUPS_LEFT: &str = "the topics are back and take writes, but groups lack their offsets. Stop their members, save each \
-    group's lines in a file, and run `ottla consumer-groups --group GROUP --reset-offsets --from-file FILE --execute`, or \
-    the same with share-groups";
+const GROUPS_LEFT: &str = "the topics are back and take writes, but groups lack their offsets. Stop their members, and \
+    repeat this command. A group that has committed since needs its lines in a file, and `ottla consumer-groups --group \
+    GROUP --reset-offsets --from-file FILE --execute`, or the same with share-groups";
+const NOTHING_SAVED: &str = "the point has no topic to restore. `ottla backup --list` shows the deleted topics, which --until \
+    or --topic brings back";
 const PAUSE: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(2));
 /// The time without progress after which its cause is shown, and after which the restore gives up.
 const QUIET: Duration = Duration::from_secs(3);
@@ -131,12 +136,17 @@ impl Restore {
     /// are deleted again.
     pub fn run(mut self, report: &(dyn Fn(Event) + Sync)) -> BoxFuture<'_, Result<(), BackupError>> {
         Box::pin(async move {
-            if self.topics.is_empty() {
-                return Ok(());
+            if self.topics.is_empty()
+                && self.wish.topic.is_none()
+                && self.point.topics.keys().all(|name| is_reserved_topic(name))
+            {
+                return Err(BackupError::Refused(NOTHING_SAVED.to_owned()));
             }
+            let steps = [Step::Create, Step::Records, Step::Schemas, Step::Groups, Step::Access, Step::Open];
+            let steps = if self.topics.is_empty() { &[Step::Groups][..] } else { &steps };
             let is_new = self.topics.values().all(|topic| topic.state.is_none());
             let mut course = Course::default();
-            for step in [Step::Create, Step::Records, Step::Schemas, Step::Groups, Step::Access, Step::Open] {
+            for &step in steps {
                 let result = self.persist(step, &mut course, report).await;
                 std::mem::take(&mut course.notes).into_iter().for_each(|note| report(Event::Note(note)));
                 let Err(error) = result else { continue };

@@ -1,26 +1,25 @@
 //! Decides all that a restore will do. It changes nothing, so a dry run and every refusal leave the cluster as it was.
 
+use super::choice::{chosen, resumed, unfinished};
 use super::schemas;
 use super::settings::{self, Content, Restored};
 use super::wish::Wish;
 use crate::archive::catalog::{Catalog, offsets_of};
 use crate::archive::entries::{self, Entry};
-use crate::archive::states::Loaded;
 use crate::archive::{Archive, Backups};
 use crate::error::BackupError;
 use crate::format::role::Role;
-use crate::format::state::{Point, SavedTopic, State};
-use crate::status::time_text;
+use crate::format::state::{Point, SavedTopic, Span};
 use ottla_client::admin::{Authorized, Brokers, Operation};
 use ottla_client::{Client, RequestError, Topic};
 use ottla_host::CollectTree;
 use ottla_metadata::mirror::{self, RESTORE_PREFIX};
 use ottla_metadata::settings::describe::Configs;
-use ottla_mirror::inventory::{self, Inventory, Scope};
+use ottla_mirror::inventory::{self, Group, Inventory, Scope};
 use ottla_mirror::settings::Rules;
 use ottla_mirror::status::listed;
 use ottla_wire::ErrorCode;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 const SCHEMA_RIGHTS: &str = "Read and Write on the topic of the schema registry";
 
@@ -39,6 +38,10 @@ pub struct Restore {
     pub(super) topics: BTreeMap<String, NewTopic>,
     /// The content of each registry's topic that the target has too.
     pub(super) schemas: BTreeMap<String, Vec<Entry>>,
+    /// Whether the target is the very cluster that was backed up.
+    pub(super) is_same_cluster: bool,
+    /// The offsets that an earlier run has not given to their groups, although it has brought their topics back.
+    pub(super) missed_groups: BTreeMap<String, Group>,
     /// What differs from the original, and what does not come back.
     pub notes: Vec<String>,
 }
@@ -63,15 +66,12 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
     }
     let rules = Rules::read(&Configs::new()).expect("the defaults are valid");
     let here = inventory::take(&admin, None, Scope { rules: &rules, topics: &|_| true, position_topics: &[] }).await?;
-    let archive = wish.archive(backups, &here.cluster_id).await?;
+    let archive = wish.archive(backups, &|family| unfinished(&here, family).is_some()).await?;
     let newest = archive.newest().await?;
     let incomplete =
         || BackupError::Refused(format!("the first point of the backup in {} is not complete", archive.location()));
     newest.state.point.as_ref().ok_or_else(incomplete)?;
-    let family = format!(
-        "{RESTORE_PREFIX}{:08x}-",
-        ottla_wire::batch::crc(format!("{} {:?} {:?}", archive.cluster_id(), wish.topic, wish.new_name).as_bytes())
-    );
+    let family = wish.family(&archive);
     let mut notes = Vec::new();
     let state = match unfinished(&here, &family) {
         Some(number) => resumed(&archive, &newest.state, number, &wish, &mut notes).await?,
@@ -89,10 +89,15 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
         catalog: Catalog::default(),
         topics: BTreeMap::new(),
         schemas: BTreeMap::new(),
+        is_same_cluster: false,
+        missed_groups: BTreeMap::new(),
         notes,
     };
     restore.choose_topics(&family)?;
-    if !restore.topics.is_empty() {
+    if restore.topics.is_empty() {
+        restore.missed_groups = restore.find_missed_groups(&family).await?;
+    } else {
+        restore.is_same_cluster = restore.find_same_cluster().await?;
         restore.check_visible().await?;
         restore.load_catalog().await?;
         restore.check_holes()?;
@@ -101,82 +106,6 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
         restore.schema_additions().await?;
     }
     Ok(restore)
-}
-
-/// Returns the state that an interrupted run of the same command has begun with.
-fn unfinished(here: &Inventory, family: &str) -> Option<u64> {
-    let mut copies =
-        here.topics.values().filter_map(inventory::Topic::mirror).filter(|own| own.state != mirror::State::Stopped);
-    copies.find_map(|own| own.mirror.strip_prefix(family)?.parse().ok())
-}
-
-async fn resumed(
-    archive: &Archive,
-    newest: &State,
-    number: u64,
-    wish: &Wish,
-    notes: &mut Vec<String>,
-) -> Result<State, BackupError> {
-    const REMEDY: &str = "delete its topics, which `ottla health` names, to restore another point";
-    if number < newest.oldest {
-        return Err(BackupError::Refused(format!(
-            "an interrupted restore has begun with a point that has expired since; {REMEDY}"
-        )));
-    }
-    let state = archive.state(number).await?;
-    let completed_ms = state.point.as_ref().map_or(0, |point| point.completed_ms);
-    if wish.until_ms.is_some_and(|until| until < completed_ms) {
-        return Err(BackupError::Refused(format!(
-            "an interrupted restore has begun with the point of {}; {REMEDY}",
-            time_text(completed_ms)
-        )));
-    }
-    notes.push("This continues an interrupted restore, with its point.".to_owned());
-    Ok(state)
-}
-
-async fn chosen(
-    archive: &Archive,
-    newest: &Loaded,
-    wish: &Wish,
-    notes: &mut Vec<String>,
-) -> Result<State, BackupError> {
-    let Loaded { state, damage } = wish.state(archive, newest).await?;
-    match damage.into_iter().next() {
-        Some(error) if wish.skips_damage => notes.push(format!("A later point is passed over, because {error}.")),
-        Some(error) => return Err(error),
-        None => {}
-    }
-    notes.extend(hints(&newest.state, &state, wish));
-    Ok(state)
-}
-
-/// Returns sentences on what only other points have.
-fn hints(newest: &State, chosen: &State, wish: &Wish) -> Vec<String> {
-    let saved = |name: &str| chosen.point.as_ref().and_then(|point| point.topics.get(name));
-    let mut earlier = newest.deleted.iter().filter(|topic| topic.last_state < chosen.number);
-    let hints = if let Some(name) = &wish.topic {
-        let time = earlier.rfind(|topic| topic.name == *name).map(|topic| time_text(topic.last_point_ms));
-        let is_cut =
-            wish.until_ms.is_none() && saved(name).is_some_and(|topic| topic.spans.iter().any(|span| span.start > 0));
-        [
-            time.map(|time| format!("An earlier topic {name} was deleted. --until {time} restores that one.")),
-            is_cut.then(|| format!("The first records of {name} were deleted before this point. --until restores those that it had earlier.")),
-        ]
-    } else {
-        let names: BTreeSet<&String> =
-            earlier.map(|topic| &topic.name).filter(|name| saved(name).is_none()).collect_tree();
-        [
-            chosen
-                .selection
-                .as_ref()
-                .map(|selection| format!("The backup has only the topics that match {selection}.")),
-            (!names.is_empty()).then(|| {
-                format!("Topics that were deleted before this point need --topic or --until: {}.", listed(names))
-            }),
-        ]
-    };
-    hints.into_iter().flatten().collect()
 }
 
 impl Restore {
@@ -252,10 +181,12 @@ impl Restore {
     pub(super) async fn load_catalog(&mut self) -> Result<(), BackupError> {
         let registries = self.schemas.keys().map(|name| &self.point.topics[name]);
         let spans = self.topics.values().map(|topic| &topic.saved).chain(registries).flat_map(|topic| &topic.spans);
-        let histories = spans.map(|span| span.history).collect_tree();
+        let spans: Vec<Span> = spans.copied().collect();
+        let histories = spans.iter().map(|span| span.history).collect_tree();
         let mut packs = self.archive.newest().await?.state.packs;
         loop {
             self.catalog = Catalog::load(&self.archive, &packs, &histories).await?;
+            self.catalog.require_keys(spans.iter())?;
             if self.catalog.damage.is_empty() {
                 return Ok(());
             }

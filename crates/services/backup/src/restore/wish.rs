@@ -5,6 +5,8 @@ use crate::archive::{Archive, Backups};
 use crate::error::BackupError;
 use crate::format::state::State;
 use crate::status::time_text;
+use ottla_metadata::mirror::RESTORE_PREFIX;
+use ottla_metadata::own_names::is_reserved_topic;
 
 /// The options of a restore.
 #[derive(Clone, Default, Debug)]
@@ -31,13 +33,23 @@ impl Wish {
         self.new_name.as_ref().or(self.topic.as_ref())
     }
 
-    /// Chooses among the backups of a location. A new cluster with the settings of the lost one has begun its own by now.
-    pub(super) async fn archive(&self, backups: &Backups, target_id: &str) -> Result<Archive, BackupError> {
+    /// Returns how the names of the mirrors begin that restore this from a backup.
+    pub(super) fn family(&self, archive: &Archive) -> String {
+        let text = format!("{} {:?} {:?}", archive.cluster_id(), self.topic, self.new_name);
+        format!("{RESTORE_PREFIX}{:08x}-", ottla_wire::batch::crc(text.as_bytes()))
+    }
+
+    /// Returns the only backup of a location that has something to restore. `is_unfinished` tells by a family whether the
+    /// operator has chosen that backup for an interrupted run.
+    pub(super) async fn archive(
+        &self,
+        backups: &Backups,
+        is_unfinished: &(dyn Fn(&str) -> bool + Sync),
+    ) -> Result<Archive, BackupError> {
         let mut all = backups.find(self.cluster_id.as_deref()).await?;
-        if all.len() == 1 {
-            return Ok(all.remove(0));
+        if let Some(at) = all.iter().position(|archive| all.len() == 1 || is_unfinished(&self.family(archive))) {
+            return Ok(all.remove(at));
         }
-        let own = backups.of(target_id);
         let mut fitting = Vec::new();
         let mut choices = Vec::new();
         for archive in all {
@@ -49,16 +61,9 @@ impl Wish {
                 point.topics.len(),
                 time_text(point.completed_ms)
             ));
-            let has_topic =
-                |name: &String| point.topics.contains_key(name) || state.deleted.iter().any(|it| it.name == *name);
-            let is_own = archive.cluster_id() == own.cluster_id();
-            // The backup of the target itself has something to restore only if it knows the topic, or a deleted one.
-            if is_own && self.topic.as_ref().map_or(!state.deleted.is_empty(), has_topic) {
-                if self.topic.is_some() {
-                    return Ok(archive);
-                }
-                fitting.push(archive);
-            } else if !is_own && self.topic.as_ref().map_or(!point.topics.is_empty(), has_topic) {
+            // A new cluster with the settings of the lost one has begun its own backup, with the topics of its servers.
+            let is_wanted = |name: &String| self.topic.as_ref().map_or(!is_reserved_topic(name), |topic| topic == name);
+            if point.topics.keys().chain(state.deleted.iter().map(|topic| &topic.name)).any(is_wanted) {
                 fitting.push(archive);
             }
         }
@@ -74,10 +79,11 @@ impl Wish {
     /// Returns the state with the last point that was complete at the time; for one topic, the last that has it.
     pub(super) async fn state(&self, archive: &Archive, newest: &Loaded) -> Result<Loaded, BackupError> {
         let State { oldest, oldest_ms, deleted, .. } = &newest.state;
-        let number = archive.number_at(&newest.state, self.until_ms.unwrap_or(i64::MAX)).await?;
-        let number = number.ok_or_else(|| {
+        let until_ms = self.until_ms.unwrap_or(i64::MAX);
+        let run = newest.state.run_at(until_ms).ok_or_else(|| {
             BackupError::Refused(format!("no point is that old; the oldest is from {}", time_text(*oldest_ms)))
         })?;
+        let number = archive.number_at(run, until_ms).await?;
         let mut loaded = archive.at_or_before(number, *oldest).await?;
         // The next state may have been the one that is meant.
         if number == newest.state.number {

@@ -163,7 +163,7 @@ fn setting<'a>(topic: &'a Topic, name: &str) -> Option<&'a String> {
 /// twice within the retention, because the former base stays for that long.
 fn task(state: &mut State, name: &str, topic: &Topic, index: usize, now_ms: i64) -> Task {
     let is_compacted = setting(topic, "cleanup.policy").is_some_and(|policy| policy.contains("compact"));
-    let retention_ms = state.retention_ms.filter(|ms| *ms >= 0).unwrap_or(RETENTION_MS);
+    let retention_ms = state.kept_ms().unwrap_or(RETENTION_MS);
     let is_worn = |cursor: &Cursor| {
         is_compacted
             && cursor.base.is_some_and(|base| cursor.bytes > 2 * base.bytes && now_ms - base.time_ms > retention_ms / 2)

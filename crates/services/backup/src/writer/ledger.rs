@@ -3,9 +3,8 @@
 use crate::archive::states::{Loaded, Reference};
 use crate::archive::{Archive, PACKS};
 use crate::error::BackupError;
-use crate::format::pack::ObjectId;
+use crate::format::pack::{ObjectId, Pack};
 use crate::format::state::State;
-use crate::settings::RETENTION_MS;
 use crate::status::time_text;
 use ottla_host::CollectTree;
 use std::collections::BTreeSet;
@@ -14,6 +13,8 @@ use std::collections::BTreeSet;
 pub(super) struct Ledger {
     pub(super) archive: Archive,
     pub(super) state: State,
+    /// The retention of a single run. It only keeps more than the stored one.
+    pub(super) own_retention_ms: Option<i64>,
     reference: Option<Reference>,
 }
 
@@ -22,11 +23,11 @@ impl Ledger {
     pub(super) async fn load(archive: &Archive, reported_ms: Option<i64>) -> Result<Ledger, BackupError> {
         let Loaded { mut state, damage } = archive.newest().await?;
         state.number += damage.len() as u64;
-        let stored_ms = state.time_ms;
+        let stored_ms = state.latest_ms();
         for cursor in state.copies.values_mut().flat_map(|copy| &mut copy.cursors) {
             cursor.checked_epoch = None;
         }
-        let mut ledger = Ledger { archive: archive.clone(), state, reference: None };
+        let mut ledger = Ledger { archive: archive.clone(), state, own_retention_ms: None, reference: None };
         ledger.check_packs().await?;
         let is_older = |reported: &i64| *reported > stored_ms;
         if let Some(error) = damage.first() {
@@ -80,16 +81,44 @@ impl Ledger {
 
     /// Returns None if nothing is ever deleted.
     pub(super) fn retention_ms(&self) -> Option<i64> {
-        Some(self.state.retention_ms.unwrap_or(RETENTION_MS)).filter(|ms| *ms >= 0)
+        let own_ms = Some(self.own_retention_ms.unwrap_or(0)).filter(|ms| *ms >= 0);
+        self.state.kept_ms().zip(own_ms).map(|(stored_ms, own_ms)| stored_ms.max(own_ms))
+    }
+
+    /// Returns false if the settings lack the key pair of a pack.
+    pub(super) fn can_open(&self, pack: &Pack) -> bool {
+        pack.key_pair.as_ref().is_none_or(|pair| self.archive.keyring.has(pair))
+    }
+
+    /// Reads the newest point from the store alone, as a restore does. If that fails, the point is written anew.
+    pub(super) async fn rehearse(&mut self) -> Result<(), BackupError> {
+        let damage = match self.archive.newest().await {
+            Ok(Loaded { damage, .. }) => damage.into_iter().next(),
+            Err(error @ BackupError::Damaged { .. }) => Some(error),
+            Err(error) => return Err(error),
+        };
+        let Some(error) = damage else { return Ok(()) };
+        self.reference = None;
+        self.record(format!("The newest point is written anew, because {error}. Earlier points may be lost."));
+        self.commit().await
     }
 
     pub(super) fn record(&mut self, sentence: String) {
         self.state.record(self.now_ms(), sentence);
     }
 
-    /// Returns a time for the next state. No two states have the same.
     pub(super) fn next_time_ms(&self) -> i64 {
-        self.now_ms().max(self.state.time_ms + 1)
+        self.state.next_time_ms(self.now_ms())
+    }
+
+    pub(super) fn set_time(&mut self, time_ms: i64) {
+        let former = time_text(self.state.time_ms);
+        if self.state.set_time(time_ms) {
+            self.record(format!(
+                "A writer's clock is or was wrong, because an earlier point has the time {former}. Check the clocks, and \
+                 check with --dry-run which point --until takes."
+            ));
+        }
     }
 
     pub(super) async fn commit(&mut self) -> Result<(), BackupError> {
@@ -97,8 +126,9 @@ impl Ledger {
     }
 
     pub(super) async fn commit_at(&mut self, time_ms: i64) -> Result<(), BackupError> {
+        self.set_time(time_ms);
         self.state.number += 1;
-        self.state.time_ms = time_ms;
+        self.state.key_uses.extend(self.archive.keyring.active_id().map(|pair| (pair.to_owned(), self.state.number)));
         self.archive.create_state(&self.state, &mut self.reference).await
     }
 }

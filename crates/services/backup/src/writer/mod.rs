@@ -19,6 +19,7 @@ pub use board::Board;
 pub use shares::broker_name;
 
 use crate::archive::Backups;
+use crate::archive::owner::BackupToken;
 use crate::error::BackupError;
 use crate::settings::Schedule;
 use crate::status::{Problem, Report, newest_summary};
@@ -86,18 +87,19 @@ impl Writer {
         })
     }
 
-    /// Returns when the backup has a point that began after this call. It reports nothing to the cluster.
+    /// Returns when the backup has a point that began after this call. It reports nothing to the cluster, and stores its
+    /// retention and its topics only in a new backup.
     pub fn once(&self, mut coverage: Coverage) -> BoxFuture<'_, Result<(), BackupError>> {
         Box::pin(async move {
-            let site = self.connect().await?;
+            let site = Site { is_single: true, ..self.connect().await? };
             let clock = &site.archive.host().clock;
             let work = async {
-                let mut wanted_ms = clock.wall().0;
+                let mut seen = Vec::new();
                 let mut pauses = PAUSE.pauses();
                 let mut failing_since = None;
                 loop {
                     let began = clock.monotonic();
-                    let Err(error) = Box::pin(self.one_point(&site, &mut coverage, &mut wanted_ms)).await else {
+                    let Err(error) = Box::pin(self.one_point(&site, &mut coverage, &mut seen)).await else {
                         return Ok(());
                     };
                     let has_advanced =
@@ -118,16 +120,19 @@ impl Writer {
         })
     }
 
-    async fn one_point(&self, site: &Site, coverage: &mut Coverage, wanted_ms: &mut i64) -> Result<(), BackupError> {
+    /// `seen` has the time of each different point that this run has loaded.
+    async fn one_point(&self, site: &Site, coverage: &mut Coverage, seen: &mut Vec<i64>) -> Result<(), BackupError> {
         let mut session = Session::load(site, &self.backups).await?;
         if *coverage == Coverage::Everything {
             session.ledger.state.copies.clear();
             session.ledger.commit().await?;
             *coverage = Coverage::NewRecords;
-            *wanted_ms = session.ledger.state.time_ms;
+            seen.clear();
         }
-        // Another writer may have taken the point meanwhile.
-        if session.current_ms >= *wanted_ms {
+        seen.push(session.ledger.state.point.as_ref().map_or(0, |point| point.completed_ms));
+        seen.dedup();
+        // Another writer may win each commit. Its second point began after its first, which came after this call.
+        if seen.len() > 2 && session.selection() == session.ledger.state.selection {
             return Ok(());
         }
         session.take_point().await?;
@@ -151,7 +156,7 @@ impl Writer {
         let guard = Guard::new(
             host,
             "the backup",
-            archive.token(),
+            BackupToken::new(&archive, &client),
             Box::new(GroupLedger::new(&client, &group)),
             self.place.clone(),
         );
@@ -176,6 +181,7 @@ impl Writer {
             schedule,
             team,
             is_in_broker: self.is_in_broker,
+            is_single: false,
         })
     }
 
@@ -210,6 +216,7 @@ impl Writer {
         while site.team.takes_points() {
             let next = host.clock.monotonic() + self.schedule.interval;
             session.take_point().await?;
+            session.rehearse().await?;
             session.tidy(Some(next)).await?;
             *pauses = PAUSE.pauses();
             host.tasks.sleep_until(next).await;

@@ -25,8 +25,16 @@ pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i
         notes.push("Retention or compaction ran throughout this point, so a few records may be newer than the groups' offsets.".to_owned());
     }
     let lacks = lacks(&inventory, &tasks);
-    let mut point =
-        Point { began_ms, completed_ms, held_since_ms: None, topics: BTreeMap::new(), inventory, lacks, notes };
+    let mut point = Point {
+        began_ms,
+        completed_ms,
+        held_since_ms: None,
+        offsets_topic_id: None,
+        topics: BTreeMap::new(),
+        inventory,
+        lacks,
+        notes,
+    };
     for tasks in tasks.chunk_by(|one, other| one.topic == other.topic) {
         let saved = saved_topic(&point, tasks, former);
         point.topics.extend(saved.map(|saved| (tasks[0].topic.clone(), saved)));
@@ -177,7 +185,10 @@ fn reduce(point: &mut Point) {
     }
 }
 
-/// Returns whether a restore of both points gives the same.
-pub(super) fn is_same(one: &Point, other: &Point) -> bool {
-    one.topics == other.topics && one.inventory == other.inventory && one.lacks == other.lacks
+/// Returns whether a restore of both points gives the same. A former point with a time in the future stands for no other.
+pub(super) fn is_same(former: &Point, next: &Point) -> bool {
+    former.completed_ms <= next.completed_ms
+        && former.topics == next.topics
+        && former.inventory == next.inventory
+        && former.lacks == next.lacks
 }

@@ -10,14 +10,17 @@ use super::team::Team;
 use super::upkeep::Upkeep;
 use crate::archive::{Archive, Backups};
 use crate::error::BackupError;
+use crate::format::keys::KeyNeed;
 use crate::settings::{RETENTION_MS, Schedule};
-use crate::status::Summary;
+use crate::status::{ConditionSupport, Summary, UNCONDITIONAL};
 use ottla_client::Client;
 use ottla_client::admin::{At, Brokers, LogOffsets};
 use ottla_guard::Guard;
 use ottla_host::Monotonic;
+use ottla_metadata::internal::OFFSETS;
 use ottla_metadata::mirror::RESTORE_PREFIX;
 use ottla_mirror::overview::mirror_topics;
+use ottla_objects::Conditions;
 use std::time::Duration;
 
 /// Attempts at one point. The last one counts, and names its flaws.
@@ -25,6 +28,8 @@ const ATTEMPTS: u32 = 3;
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
 /// A long copy is committed this often, so that an interruption costs little.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// How often the newest point is read as a restore would read it.
+const REHEARSAL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What the sessions of a writer share.
 pub(super) struct Site {
@@ -35,37 +40,68 @@ pub(super) struct Site {
     pub(super) schedule: Schedule,
     pub(super) team: Team,
     pub(super) is_in_broker: bool,
+    /// Whether the writer takes one point. It cannot see the other writers, so it changes no stored rule.
+    pub(super) is_single: bool,
 }
 
 pub(super) struct Session<'a> {
     site: &'a Site,
+    backups: &'a Backups,
     pub(super) ledger: Ledger,
     shares: Shares,
     upkeep: Upkeep,
     /// The last point has all that was committed before this time.
-    pub(super) current_ms: i64,
+    current_ms: i64,
+    rehearsed_at: Monotonic,
 }
 
 impl<'a> Session<'a> {
-    pub(super) async fn load(site: &'a Site, backups: &Backups) -> Result<Session<'a>, BackupError> {
+    pub(super) async fn load(site: &'a Site, backups: &'a Backups) -> Result<Session<'a>, BackupError> {
         site.guard.confirm().await?;
-        backups.announce(&site.archive).await?;
-        let ledger = Ledger::load(&site.archive, site.team.newest_point_ms()).await?;
+        announce(site, backups).await?;
+        let mut ledger = Ledger::load(&site.archive, site.team.newest_point_ms()).await?;
+        ledger.own_retention_ms = site.schedule.retention_ms.filter(|_| site.is_single);
         let current_ms = ledger.state.point.as_ref().map_or(0, |point| point.began_ms);
         let session = Session {
             site,
+            backups,
             ledger,
             shares: Shares::new(&site.archive, &site.client),
             upkeep: Upkeep::default(),
             current_ms,
+            rehearsed_at: site.archive.host().clock.monotonic(),
         };
         session.show();
         Ok(session)
     }
 
+    /// Checks, if that is due, that a restore finds the backup and reads its newest point. It repairs what is missing.
+    pub(super) async fn rehearse(&mut self) -> Result<(), BackupError> {
+        let now = self.site.archive.host().clock.monotonic();
+        if now.since(self.rehearsed_at) < REHEARSAL_INTERVAL {
+            return Ok(());
+        }
+        self.rehearsed_at = now;
+        announce(self.site, self.backups).await?;
+        Box::pin(self.ledger.rehearse()).await
+    }
+
+    /// Returns the patterns of the topics to copy, or None for all. A single run adds its own to the stored ones.
+    pub(super) fn selection(&self) -> Option<String> {
+        let stored = self.ledger.state.selection.as_ref()?;
+        let own = self.site.schedule.selection.as_ref().filter(|own| self.site.is_single && *own != stored);
+        Some(own.map_or_else(|| stored.clone(), |own| format!("{stored},{own}")))
+    }
+
     fn show(&self) {
+        let keyring = &self.site.archive.keyring;
         let summary =
             Summary::of(&self.ledger.state).map(|it| Summary { current_ms: self.current_ms, ..it.shortened() });
+        let summary = summary.map(|mut summary| {
+            let is_missing = |(pair, need): &(&String, &KeyNeed)| **need != KeyNeed::Free && !keyring.has(pair);
+            summary.missing_key_pairs = summary.key_pairs.iter().filter(is_missing).map(|it| it.0.clone()).collect();
+            summary
+        });
         let mut own = self.site.team.own.lock();
         own.summary = summary;
         own.undeleted.clone_from(&self.upkeep.undeleted);
@@ -83,20 +119,25 @@ impl<'a> Session<'a> {
     async fn attempt_point(&mut self) -> Result<(), BackupError> {
         let Site { archive, client, schedule, .. } = self.site;
         self.adopt_settings().await?;
+        let selection = self.selection();
         for left in (0..ATTEMPTS).rev() {
-            let survey = Box::pin(survey(archive.host(), &client.admin(), &self.ledger.state, schedule)).await?;
+            let state = &self.ledger.state;
+            let survey =
+                Box::pin(survey(archive.host(), &client.admin(), state, schedule, selection.as_deref())).await?;
             if survey.inventory.cluster_id != self.site.cluster_id {
                 let other = survey.inventory.cluster_id;
                 return Err(BackupError::Refused(format!(
                     "the address now leads to the cluster {other}; start the writer again to back that up"
                 )));
             }
+            let offsets_topic_id = survey.leaders.get(OFFSETS.name).map(|topic| topic.id.to_string());
             let mut attempt = Attempt::plan(&mut self.ledger.state, survey, self.current_ms);
             Box::pin(self.copy(&mut attempt)).await?;
             let is_disturbed = attempt.is_disturbed;
             let former = self.ledger.state.point.as_ref();
             let mut point = assemble(attempt, former, self.ledger.next_time_ms());
-            if let Some(selection) = self.ledger.state.selection.as_ref().filter(|_| !schedule.is_of_tier) {
+            point.offsets_topic_id = offsets_topic_id;
+            if let Some(selection) = selection.as_ref().filter(|_| !schedule.is_of_tier) {
                 name_unmatched(&mut point, selection);
             }
             let lacks_more = point.lacks.iter().any(|lack| former.is_none_or(|former| !former.lacks.contains(lack)));
@@ -125,10 +166,12 @@ impl<'a> Session<'a> {
     /// Applies the retention after a point has failed, because the store may be full. The failure of the point is reported.
     async fn make_room(&mut self) {
         self.upkeep = Upkeep::default();
+        let own_retention_ms = self.ledger.own_retention_ms;
         if self.upkeep.is_review_due(&self.ledger)
             && let Ok(stored) = Ledger::load(&self.site.archive, None).await
         {
             self.ledger = stored;
+            self.ledger.own_retention_ms = own_retention_ms;
             drop(self.tidy(None).await);
         }
     }
@@ -153,8 +196,11 @@ impl<'a> Session<'a> {
     /// A longer retention holds as soon as one writer has it. A shorter one and other topics hold only once all brokers have them,
     /// so that one wrong file deletes nothing.
     async fn adopt_settings(&mut self) -> Result<(), BackupError> {
-        let Site { client, schedule, team, is_in_broker, .. } = self.site;
+        let Site { client, schedule, team, is_in_broker, is_single, .. } = self.site;
         let state = &mut self.ledger.state;
+        if *is_single && state.point.is_some() {
+            return Ok(());
+        }
         let others = team.others();
         let stored_ms = state.retention_ms.unwrap_or(RETENTION_MS);
         // As an unsigned number, -1 is the longest.
@@ -197,5 +243,23 @@ impl<'a> Session<'a> {
             let starts = client.admin().describe(LogOffsets::of(attempt.broken(), At::Earliest)).await?;
             attempt.mend(&mut self.ledger.state, &|place| Some((*starts.get(place)?.as_ref().ok()?)?.offset));
         }
+    }
+}
+
+/// Lets a restore find the backup, and notes whether the store keeps two writers apart.
+async fn announce(site: &Site, backups: &Backups) -> Result<(), BackupError> {
+    let conditions = backups.announce(&site.archive).await?;
+    let former = std::mem::replace(&mut site.team.own.lock().conditions, conditions.clone().into());
+    match conditions {
+        Conditions::Honoured => Ok(()),
+        Conditions::Ignored => {
+            if former != ConditionSupport::Ignored {
+                tracing::warn!("the backup in {}: {UNCONDITIONAL}", backups.location());
+            }
+            Ok(())
+        }
+        Conditions::Refused(why) => Err(BackupError::Refused(format!(
+            "the store lacks conditional writes (If-None-Match), which a backup needs; use a server that supports them: {why}"
+        ))),
     }
 }

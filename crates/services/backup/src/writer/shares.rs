@@ -64,7 +64,7 @@ impl Shares {
         let mut bytes = take_over(ledger, tasks, &own_share, own_job);
         for ((writer, indexes), result) in shares.into_iter().zip(results) {
             let error = match result {
-                Ok(job) if ledger.archive.has_pack(job.pack).await => {
+                Ok(job) if ledger.archive.has_pack(job.pack.as_ref()).await => {
                     bytes += take_over(ledger, tasks, &indexes, job);
                     continue;
                 }
@@ -100,13 +100,14 @@ pub fn broker_name(id: i32) -> String {
 /// Returns the bytes of the job's pack.
 fn take_over(ledger: &mut Ledger, tasks: &mut [Task], indexes: &[usize], job: Job) -> u64 {
     indexes.iter().zip(job.tasks).for_each(|(index, task)| tasks[*index] = task);
+    let bytes = job.pack.as_ref().map_or(0, |pack| pack.size);
     ledger.state.packs.extend(job.pack);
-    job.pack.map_or(0, |pack| pack.size)
+    bytes
 }
 
 async fn work(copier: &mut Copier, team: &Team, job: &mut Job) -> Result<(), BackupError> {
     job.pack = Box::pin(copier.fill_pack(job.number, &mut job.tasks)).await?;
-    team.own.lock().copied_bytes += job.pack.map_or(0, |pack| pack.size);
+    team.own.lock().copied_bytes += job.pack.as_ref().map_or(0, |pack| pack.size);
     Ok(())
 }
 

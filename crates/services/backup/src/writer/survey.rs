@@ -38,10 +38,11 @@ pub(super) async fn survey(
     admin: &Admin,
     state: &State,
     schedule: &Schedule,
+    selection: Option<&str>,
 ) -> Result<Survey, BackupError> {
     let began_ms = host.clock.wall().0;
     let refused = |fault: ottla_host::setting::Fault| BackupError::Refused(fault.0);
-    let selection = Patterns::parse(TOPICS, state.selection.as_deref().unwrap_or(".*")).map_err(refused)?;
+    let selection = Patterns::parse(TOPICS, selection.unwrap_or(".*")).map_err(refused)?;
     let is_selected = |name: &str| (selection.matches(name) || name == SCHEMAS_TOPIC) && !describes_its_cluster(name);
     let rules = Rules::read(&exclusions(schedule)).map_err(refused)?;
     let role = |topic: &str| state.copies.get(topic).map_or(Role::Records, |copy| copy.role());

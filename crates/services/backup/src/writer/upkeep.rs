@@ -21,7 +21,7 @@ const REWRITTEN_BYTES: usize = 16 << 20;
 const REVIEWS: i64 = 16;
 /// States after which replaced packs are deleted, also without a review.
 const SWEEP_STATES: u64 = 256;
-const CHECK_MS: i64 = 600_000;
+const CHECK_MS: u64 = 600_000;
 
 /// The work between two points.
 #[derive(Default)]
@@ -49,7 +49,7 @@ struct Rewrite {
 impl Upkeep {
     /// Does at least one step of what is due, and further ones until `deadline`.
     pub(super) async fn work(&mut self, ledger: &mut Ledger, deadline: Option<Monotonic>) -> Result<(), BackupError> {
-        if ledger.now_ms() - *self.checked_ms.get_or_insert(ledger.now_ms()) >= CHECK_MS {
+        if ledger.now_ms().abs_diff(*self.checked_ms.get_or_insert(ledger.now_ms())) >= CHECK_MS {
             self.checked_ms = None;
             ledger.check_packs().await?;
         }
@@ -59,7 +59,7 @@ impl Upkeep {
     }
 
     pub(super) fn is_review_due(&self, ledger: &Ledger) -> bool {
-        let is_due = |retention_ms: i64| ledger.now_ms() - ledger.state.reviewed_ms >= retention_ms / REVIEWS;
+        let is_due = |retention_ms: i64| (ledger.now_ms() - ledger.state.reviewed_ms).abs() >= retention_ms / REVIEWS;
         self.unreviewed.is_empty() && ledger.retention_ms().is_some_and(is_due)
     }
 
@@ -84,12 +84,13 @@ impl Upkeep {
 
     /// Keeps the point that was the newest one a retention ago, those of unfinished restores, and all later ones.
     async fn expire(&mut self, ledger: &mut Ledger, retention_ms: i64, restoring: &[u64]) -> Result<(), BackupError> {
-        let cutoff_ms = ledger.now_ms().saturating_sub(retention_ms);
-        let Some(number) = ledger.archive.number_at(&ledger.state, cutoff_ms).await? else { return Ok(()) };
+        ledger.set_time(ledger.next_time_ms());
+        let Some((run, cutoff_ms)) = ledger.state.expiry(retention_ms) else { return Ok(()) };
+        let number = ledger.archive.number_at(run, cutoff_ms).await?;
         let number = restoring.iter().copied().filter(|state| *state >= ledger.state.oldest).fold(number, u64::min);
         let oldest = match ledger.archive.at_or_before(number, ledger.state.oldest).await {
-            // The next review finds a later state, and `--verify` names this one.
-            Err(BackupError::Damaged { .. }) => return Ok(()),
+            // The state is damaged or needs a retired key pair. The next review finds a later one.
+            Err(BackupError::Damaged { .. } | BackupError::Refused(_)) => return Ok(()),
             oldest => oldest?.state,
         };
         ledger.state.expire_before(&oldest);
@@ -103,18 +104,22 @@ impl Upkeep {
         let mut rewrite = Rewrite::default();
         let is_needed =
             |extent: &Extent| self.needs.get(&extent.stretch.history).is_some_and(|from| extent.stretch.end > *from);
+        let needed: BTreeSet<History> = self.needs.keys().copied().collect_tree();
         while let Some(pack) = self.unreviewed.pop() {
-            if !ledger.state.packs.contains(&pack) {
+            if !pack.may_hold(&needed) {
+                ledger.state.remove_pack(&pack);
+            }
+            if !ledger.state.packs.contains(&pack) || !ledger.can_open(&pack) {
                 continue;
             }
-            match ledger.archive.index(pack).await {
+            match ledger.archive.index(&pack).await {
                 Ok(mut index) => {
                     index.extents.retain(is_needed);
                     if index.extents.iter().map(|extent| u64::from(extent.size)).sum::<u64>() * 2 < pack.index_at {
-                        rewrite.take(ledger, pack, &index).await?;
+                        rewrite.take(ledger, &pack, &index).await?;
                     }
                 }
-                Err(error) => heal(ledger, pack, error, &self.needs)?,
+                Err(error) => heal(ledger, &pack, error, &self.needs)?,
             }
             if deadline.is_some_and(|deadline| ledger.archive.host().clock.monotonic() >= deadline) {
                 break;
@@ -157,19 +162,16 @@ impl Upkeep {
 /// Merges the small packs of one size class, so that the number of packs follows the bytes and not the points.
 async fn merge(ledger: &mut Ledger) -> Result<(), BackupError> {
     let mut classes: BTreeMap<u32, Vec<Pack>> = BTreeMap::new();
-    for pack in
-        ledger.state.packs.iter().filter(|pack| {
-            (1..READ_BYTES).contains(&pack.size) && !ledger.state.damaged.contains_key(&pack.id.to_string())
-        })
-    {
-        classes.entry((READ_BYTES / pack.size).ilog(MERGED as u64)).or_default().push(*pack);
+    let is_sound = |pack: &&Pack| !ledger.state.damaged.contains_key(&pack.id.to_string()) && ledger.can_open(pack);
+    for pack in ledger.state.packs.iter().filter(|pack| (1..READ_BYTES).contains(&pack.size)).filter(is_sound) {
+        classes.entry((READ_BYTES / pack.size).ilog(MERGED as u64)).or_default().push(pack.clone());
     }
     let Some(packs) = classes.into_values().find(|packs| packs.len() >= MERGED) else { return Ok(()) };
     let mut rewrite = Rewrite::default();
     for pack in packs {
-        match ledger.archive.index_for_reading(pack).await {
-            Ok(index) => rewrite.take(ledger, pack, &index).await?,
-            Err(error) => heal(ledger, pack, error, &ledger.state.needs(None))?,
+        match ledger.archive.index_for_reading(&pack).await {
+            Ok(index) => rewrite.take(ledger, &pack, &index).await?,
+            Err(error) => heal(ledger, &pack, error, &ledger.state.needs(None))?,
         }
     }
     rewrite.flush(ledger).await?;
@@ -179,18 +181,13 @@ async fn merge(ledger: &mut Ledger) -> Result<(), BackupError> {
 /// Gives up a pack without an index. It stays in the state while a history from before is needed.
 fn heal(
     ledger: &mut Ledger,
-    pack: Pack,
+    pack: &Pack,
     error: BackupError,
     needs: &BTreeMap<History, i64>,
 ) -> Result<(), BackupError> {
     let BackupError::Damaged { .. } = error else { return Err(error) };
-    let state = &mut ledger.state;
-    let name = pack.id.to_string();
-    match state.damaged.get(&name) {
-        Some(last) if needs.range(..=last).next().is_none() => {
-            state.damaged.remove(&name);
-            state.packs.retain(|other| *other != pack);
-        }
+    match ledger.state.damaged.get(&pack.id.to_string()) {
+        Some(last) if needs.range(..=last).next().is_none() => ledger.state.remove_pack(pack),
         Some(_) => {}
         None => ledger.give_up(&[pack.id], &error),
     }
@@ -199,7 +196,7 @@ fn heal(
 
 impl Rewrite {
     /// Takes the extents of an index over, and removes their pack from the state. No state is committed before the flush.
-    async fn take(&mut self, ledger: &mut Ledger, pack: Pack, index: &Index) -> Result<(), BackupError> {
+    async fn take(&mut self, ledger: &mut Ledger, pack: &Pack, index: &Index) -> Result<(), BackupError> {
         let mut damage = None;
         for extents in reads(&index.extents) {
             let chunks = ledger.archive.chunks(&index.pack, extents).await?;
@@ -231,7 +228,7 @@ impl Rewrite {
             }
             ledger.record(format!("Topics are copied anew, because {error}. Earlier points lack those records."));
         }
-        ledger.state.packs.retain(|other| *other != pack);
+        ledger.state.remove_pack(pack);
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Job, JobKind, JobState, Trouble};
 use crate::words::{named, quoted, span_ms};
-use ottla_backup::status::{Report, SILENCE_MAX, Summary, TOPIC, newest_summary};
+use ottla_backup::status::{ConditionSupport, Report, SILENCE_MAX, Summary, TOPIC, UNCONDITIONAL, newest_summary};
 use ottla_host::WallClock;
 use ottla_metadata::mirror::{BACKUP, State};
 use ottla_mirror::overview::MirrorView;
@@ -22,15 +22,32 @@ pub fn backup(reports: &[Report], now: WallClock) -> Job {
     let since = summary.map(|summary| WallClock(summary.current_ms));
     let mut troubles = Vec::from_iter(delay(reports, now, &trouble).map(|delay| Trouble { since, ..delay }));
     if let Some(Summary { lacks, incidents, .. }) = summary {
-        let recent = incidents.iter().rev().filter(|it| now.0 - it.time_ms < INCIDENT_MS).map(|it| &it.sentence);
+        let recent =
+            incidents.iter().rev().filter(|it| (now.0 - it.time_ms).abs() < INCIDENT_MS).map(|it| &it.sentence);
         let causes: Vec<&str> = lacks.iter().chain(recent).take(CAUSES_MAX).map(String::as_str).collect();
         troubles.extend(
             (!causes.is_empty()).then(|| trouble(JobState::Differs, "differs from the cluster", causes.join(" "))),
         );
     }
+    if let Some(missing) = summary.map(|summary| &summary.missing_key_pairs).filter(|missing| !missing.is_empty()) {
+        let reason = format!(
+            "The writer's settings lack the {}. Keep each pair until the listing says that no point needs it.",
+            named("key pair", missing)
+        );
+        troubles.push(trouble(JobState::Differs, "has points that cannot be restored", reason));
+    }
+    if reports.iter().filter(|it| is_alive(it, now)).count() > 1
+        && reports.iter().any(|report| report.conditions == ConditionSupport::Ignored)
+    {
+        troubles.push(trouble(JobState::Differs, "is not safe from its own writers", UNCONDITIONAL.to_owned()));
+    }
     if let Some(why) = reports.iter().filter(|it| is_alive(it, now)).find_map(|report| report.undeleted.as_ref()) {
         let reason = format!("It grows without limit: {why}. If that is intended, set ottla.backup.retention.ms=-1.");
         troubles.push(trouble(JobState::Waiting, "cannot delete expired objects", reason));
+    }
+    // Tiering needs no conditional puts. Only a restore from the tier needs them, and would read this backup.
+    if reports.iter().any(|report| report.is_of_tier && report.conditions == ConditionSupport::Refused) {
+        troubles.clear();
     }
     let command = format!("ottla backup --list --from {}", quoted(location));
     Job { kind: JobKind::Backup, name: location.clone(), is_paused: false, troubles, command }
@@ -92,7 +109,7 @@ pub(super) fn restore(view: &MirrorView) -> Option<Job> {
 
 #[cfg(test)]
 mod tests {
-    use super::{JobState, backup};
+    use super::{ConditionSupport, JobState, backup};
     use ottla_backup::Incident;
     use ottla_backup::status::{Problem, Report, Summary};
     use ottla_host::WallClock;
@@ -129,6 +146,22 @@ mod tests {
         };
         assert_eq!(state(&[failed.clone(), writer(9000)]), JobState::Stopped);
         assert_eq!(state(&[failed, writer(1000)]), JobState::Running);
+    }
+
+    #[test]
+    fn missing_key_pair_is_a_finding() {
+        let summary = Summary { current_ms: NOW, missing_key_pairs: vec!["old".into()], ..Summary::default() };
+        assert_eq!(state(&[Report { summary: Some(summary), ..writer(0) }]), JobState::Differs);
+    }
+
+    #[test]
+    fn store_without_conditions_matters_to_several_writers_and_not_to_a_tier() {
+        let ignored = Report { conditions: ConditionSupport::Ignored, ..writer(0) };
+        assert_eq!(state(std::slice::from_ref(&ignored)), JobState::Running);
+        assert_eq!(state(&[ignored, writer(0)]), JobState::Differs);
+        let refused = Report { conditions: ConditionSupport::Refused, summary: None, ..writer(0) };
+        assert_eq!(state(std::slice::from_ref(&refused)), JobState::Waiting);
+        assert_eq!(state(&[Report { is_of_tier: true, ..refused }]), JobState::Running);
     }
 
     #[test]

@@ -4,6 +4,8 @@
 //! 3. No group stands behind input whose output is missing.
 //! 4. Retention deletes nothing that a kept point needs.
 
+mod mistakes;
 mod scenes;
+mod stores;
 mod story;
 mod vault;

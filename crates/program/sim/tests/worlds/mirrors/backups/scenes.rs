@@ -17,7 +17,7 @@ use ottla_wire::ids::BrokerId;
 
 const COMPACTED: &str = "cleanup.policy=compact segment.ms=1000 min.cleanable.dirty.ratio=0 delete.retention.ms=3000";
 
-fn play(settings: &str, scene: impl AsyncFnOnce(&Site, &mut Vault)) {
+pub(super) fn play(settings: &str, scene: impl AsyncFnOnce(&Site, &mut Vault)) {
     Sim::run(1, async |sim| {
         let site = Site::start(&sim, "east", 1, "").await;
         site.create("t", settings).await;
@@ -25,18 +25,18 @@ fn play(settings: &str, scene: impl AsyncFnOnce(&Site, &mut Vault)) {
     });
 }
 
-fn named(name: &str) -> Wish {
+pub(super) fn named(name: &str) -> Wish {
     Wish { topic: Some("t".into()), new_name: Some(name.into()), ..Wish::default() }
 }
 
 /// Restores `t` under another name, and returns its committed records as `offset:value`.
-async fn restored(site: &Site, vault: &Vault, wish: Wish) -> String {
+pub(super) async fn restored(site: &Site, vault: &Vault, wish: Wish) -> String {
     let name = wish.new_name.clone().unwrap();
     vault.restore(site, wish).await.unwrap();
     site.read(&name).await.iter().map(|(offset, value)| format!("{offset}:{value}")).collect::<Vec<_>>().join(" ")
 }
 
-async fn delete_records(site: &Site, below: i64) -> Option<ErrorCode> {
+pub(super) async fn delete_records(site: &Site, below: i64) -> Option<ErrorCode> {
     let results = site.admin.admin().delete(Records::before(TopicPartition::new("t", 0), below)).await.unwrap();
     results.into_values().next()?.err()?.code()
 }

@@ -51,8 +51,9 @@ async fn story(sim: Sim) {
     let original = east.batches(PLAIN).await;
     east.nodes.iter().for_each(ottla_sim::Node::restart);
     vault.faults.set_rates(Rates::default());
-    assert_eq!(vault.verify().await, [""; 0]);
     let summary = vault.summary().await;
+    let lacks: Vec<_> = summary.lacks.iter().map(|lack| format!("The newest point is incomplete. {lack}")).collect();
+    assert_eq!(vault.verify().await, lacks);
     assert_eq!(summary.incidents, []);
 
     let west = Site::start(&sim, "west", 3, "").await;

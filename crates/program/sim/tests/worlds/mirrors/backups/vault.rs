@@ -7,23 +7,29 @@ use ottla_backup::status::{Summary, listing};
 use ottla_backup::writer::{Board, Coverage, Writer};
 use ottla_backup::{BackupError, Backups};
 use ottla_guard::Place;
+use ottla_objects::cipher::KeyPair;
 use ottla_objects::testing::{Faults, FaultyStore, MemoryStore};
 use ottla_objects::{Key, Opened, Put, Store, whole};
 use ottla_sim::Sim;
 use parking_lot::Mutex;
 use std::sync::Arc;
 
+const PUBLIC_KEY: &str = include_str!("../../../../../../node/tier/tests/data/plugin/public.pem");
+const PRIVATE_KEY: &str = include_str!("../../../../../../node/tier/tests/data/plugin/private.pem");
+
 pub(super) struct Vault {
     sim: Sim,
     pub(super) store: Arc<MemoryStore>,
     pub(super) faults: Faults,
     pub(super) schedule: Schedule,
+    /// The ids of the key pairs in the settings. New objects are encrypted for the first one.
+    pub(super) pairs: &'static [&'static str],
 }
 
 impl Vault {
     pub(super) fn new(sim: &Sim) -> Vault {
         let schedule = Schedule { interval: 10 * SECOND, retention_ms: None, selection: None, is_of_tier: false };
-        Vault { sim: sim.clone(), store: Arc::default(), faults: Faults::default(), schedule }
+        Vault { sim: sim.clone(), store: Arc::default(), faults: Faults::default(), schedule, pairs: &[] }
     }
 
     fn open(&self, node: &str) -> Backups {
@@ -31,8 +37,8 @@ impl Vault {
         Backups::new(
             &self.sim.node(node).host(),
             Opened { store, root: "memory".into(), prefix: String::new() },
-            Vec::new(),
-            None,
+            self.pairs.iter().map(|id| KeyPair::read(id, PUBLIC_KEY, PRIVATE_KEY).unwrap()).collect(),
+            self.pairs.first().copied(),
         )
         .unwrap()
     }
