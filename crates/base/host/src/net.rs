@@ -18,7 +18,8 @@ pub trait Net: Send + Sync {
     /// Returns the addresses of a host name with the given port, in the resolver's order. An IP address stands for itself.
     fn resolve<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>>;
 
-    /// Binds an address; port 0 picks a free one. The unspecified IPv6 address takes IPv4 connections too.
+    /// Binds an address; port 0 picks a free one. As in Java, `0.0.0.0` and `::` both take connections of both families.
+    /// `0.0.0.0` takes only IPv4 if the port cannot be had for IPv6.
     fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn BoundPort>>;
 
     /// Binds an address and listens on it at once.

@@ -8,7 +8,7 @@ use crate::net::{BoundPort, Listener, Net, Stream};
 use crate::tasks::BoxFuture;
 use bytes::BytesMut;
 use std::io::{self, IoSlice};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -43,20 +43,13 @@ impl Net for RealNet {
         Box::pin(inside(self.runtime.clone(), lookup))
     }
 
-    fn bind(&self, address: SocketAddr) -> io::Result<Box<dyn BoundPort>> {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        if address.is_ipv6() {
-            // The system's default is a sysctl (net.ipv6.bindv6only); only the unspecified address can serve both families.
-            rustix::net::sockopt::set_ipv6_v6only(&socket, !address.ip().is_unspecified())?;
-        }
-        // Sockets with SO_REUSEADDR may share an address until one listens. So the option is set only for a moment, and only
-        // if connections of a former process linger. The second attempt also fails if the port is really taken.
-        if socket.bind(address).is_err() {
-            socket.set_reuseaddr(true)?;
-            socket.bind(address)?;
-            socket.set_reuseaddr(false)?;
-        }
-        Ok(Box::new(RealPort { socket, runtime: self.runtime.clone(), shards: self.shards.clone() }))
+    fn bind(&self, mut address: SocketAddr) -> io::Result<Box<dyn BoundPort>> {
+        let both =
+            (address.ip() == Ipv4Addr::UNSPECIFIED).then(|| bound((Ipv6Addr::UNSPECIFIED, address.port()).into()));
+        // The machine may have no IPv6, or another socket may have the port on an IPv6 address.
+        let socket = both.and_then(Result::ok).map_or_else(|| bound(address), Ok)?;
+        address.set_port(socket.local_addr()?.port());
+        Ok(Box::new(RealPort { socket, address, runtime: self.runtime.clone(), shards: self.shards.clone() }))
     }
 
     fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
@@ -70,6 +63,22 @@ impl Net for RealNet {
     }
 }
 
+fn bound(address: SocketAddr) -> io::Result<TcpSocket> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    if address.is_ipv6() {
+        // The system's default is a sysctl (net.ipv6.bindv6only); only the unspecified address can serve both families.
+        rustix::net::sockopt::set_ipv6_v6only(&socket, !address.ip().is_unspecified())?;
+    }
+    // Sockets with SO_REUSEADDR may share an address until one listens. So the option is set only for a moment, and only
+    // if connections of a former process linger. The second attempt also fails if the port is really taken.
+    if socket.bind(address).is_err() {
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        socket.set_reuseaddr(false)?;
+    }
+    Ok(socket)
+}
+
 /// Returns an IPv4 address as such if it came in by a socket of both families.
 fn canonical(address: SocketAddr) -> SocketAddr {
     match address.ip().to_canonical() {
@@ -80,32 +89,35 @@ fn canonical(address: SocketAddr) -> SocketAddr {
 
 struct RealPort {
     socket: TcpSocket,
+    /// The requested IP address, with the port that the socket has.
+    address: SocketAddr,
     runtime: Handle,
     shards: Option<Arc<Crews>>,
 }
 
 impl BoundPort for RealPort {
     fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.socket.local_addr()
+        Ok(self.address)
     }
 
     fn listen(self: Box<Self>, backlog: u32) -> io::Result<Box<dyn Listener>> {
-        let RealPort { socket, runtime, shards } = *self;
+        let RealPort { socket, address, runtime, shards } = *self;
         let _inside = runtime.enter();
         // Linux checks for lingering connections again. Accepted connections inherit the option, which the next process needs.
         socket.set_reuseaddr(true)?;
-        Ok(Box::new(RealListener { listener: socket.listen(backlog)?, shards }))
+        Ok(Box::new(RealListener { listener: socket.listen(backlog)?, address, shards }))
     }
 }
 
 struct RealListener {
     listener: TcpListener,
+    address: SocketAddr,
     shards: Option<Arc<Crews>>,
 }
 
 impl Listener for RealListener {
     fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
+        Ok(self.address)
     }
 
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Box<dyn Stream>>> {

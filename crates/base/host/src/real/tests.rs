@@ -250,6 +250,30 @@ fn unspecified_address_takes_both_families_and_names_are_resolved() {
 }
 
 #[test]
+fn ipv4_wildcard_takes_both_families_unless_ipv6_cannot_be_had() {
+    let runtime = Runtime::start(2).unwrap();
+    let host = runtime.host();
+    runtime.block_on(async {
+        let has_ipv6 = host.net.bind("[::1]:0".parse().unwrap()).is_ok();
+        let mut listener = host.net.listen("0.0.0.0:0".parse().unwrap(), 16).unwrap();
+        let address = listener.local_addr().unwrap();
+        assert_eq!(address.ip().to_string(), "0.0.0.0");
+        for ip in ["127.0.0.1"].into_iter().chain(has_ipv6.then_some("::1")) {
+            let _client = host.net.connect(ip, address.port()).await.unwrap();
+            let server = poll_fn(|cx| listener.poll_accept(cx)).await.unwrap();
+            assert_eq!(server.peer_addr().unwrap().ip().to_string(), ip);
+        }
+        assert_eq!(host.net.bind(address).err().unwrap().kind(), io::ErrorKind::AddrInUse);
+        drop(listener);
+        let other =
+            has_ipv6.then(|| host.net.listen(format!("[::1]:{}", address.port()).parse().unwrap(), 16).unwrap());
+        let _only_ipv4 = host.net.listen(address, 16).unwrap();
+        host.net.connect("127.0.0.1", address.port()).await.unwrap();
+        drop(other);
+    });
+}
+
+#[test]
 fn bound_port_refuses_connections_and_other_sockets_until_it_listens() {
     let runtime = Runtime::start(2).unwrap();
     let host = runtime.host();

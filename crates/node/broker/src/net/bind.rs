@@ -40,15 +40,18 @@ pub(crate) async fn bind_all(
     config: &BrokerConfig,
     demands: Vec<Demand>,
 ) -> Result<Vec<Bound>, BindError> {
-    let mut sockets = Vec::new();
-    for (listener, demand) in config.listeners.iter().zip(demands) {
+    let mut wanted: Vec<_> = config.listeners.iter().zip(demands).enumerate().collect();
+    // A wildcard takes IPv6 too, unless a listener on an IPv6 address has its port already (KIP-797).
+    wanted.sort_by_key(|(_, (listener, _))| listener.bind.host == "0.0.0.0");
+    let mut sockets = BTreeMap::new();
+    for (at, (listener, demand)) in wanted {
         let failed = |error| BindError { name: listener.name.clone(), address: listener.bind.to_string(), error };
         let socket = bind(host, &listener.bind).await.map_err(failed)?;
         let (kind, share) = (kind_of(listener), share_of(listener, config));
         let address = socket.local_addr().map_err(failed)?;
-        sockets.push(Bound { name: listener.name.as_str().into(), kind, share, demand, address, socket });
+        sockets.insert(at, Bound { name: listener.name.as_str().into(), kind, share, demand, address, socket });
     }
-    Ok(sockets)
+    Ok(sockets.into_values().collect())
 }
 
 /// Binds an address of the settings.
