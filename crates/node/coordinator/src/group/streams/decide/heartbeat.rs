@@ -246,7 +246,10 @@ impl Turn<'_> {
     /// Returns whether the member may not know its tasks: it joins, or reports other tasks after a lost response. Kafka
     /// does not repeat an assignment, which leaves such a member without its tasks until they change again.
     fn has_missed_tasks(&self, after: &Member) -> bool {
-        self.beat.epoch == JOIN_EPOCH || self.beat.owned.as_ref().is_some_and(|owned| *owned != after.assigned)
+        // A member that sends the epoch which came with its latest tasks has received those tasks.
+        let has_received = self.beat.epoch == after.epoch && after.previous_epoch != after.epoch;
+        let differs = self.beat.owned.as_ref().is_some_and(|owned| *owned != after.assigned);
+        self.beat.epoch == JOIN_EPOCH || (differs && !has_received)
     }
 
     fn add_endpoints(&self, answer: &mut Beat, after: &Member, has_moved: bool, out: &mut ChangeList<StreamsGroup>) {
