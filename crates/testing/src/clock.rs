@@ -34,6 +34,10 @@ impl Clock for Moved {
         self.clock.monotonic() + *self.ahead.0.borrow()
     }
 
+    fn uptime(&self) -> Monotonic {
+        self.clock.uptime() + *self.ahead.0.borrow()
+    }
+
     fn wall(&self) -> WallClock {
         let ahead = i64::try_from(self.ahead.0.borrow().as_millis()).unwrap_or(i64::MAX);
         WallClock(self.clock.wall().0.saturating_add(ahead))

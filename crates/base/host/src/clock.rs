@@ -11,6 +11,11 @@ pub struct Monotonic(pub u64);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Hash)]
 pub struct WallClock(pub i64);
 
+impl WallClock {
+    /// A time at which nothing has expired.
+    pub const EARLIEST: WallClock = WallClock(i64::MIN);
+}
+
 impl Monotonic {
     /// Time passed since `earlier`, zero if that lies ahead.
     #[must_use]
@@ -42,4 +47,9 @@ pub trait Clock: Send + Sync {
 
     /// Now, for records.
     fn wall(&self) -> WallClock;
+
+    /// Now, on a clock that never jumps and also counts the time in which the machine was suspended. It has its own zero.
+    fn uptime(&self) -> Monotonic {
+        self.monotonic()
+    }
 }

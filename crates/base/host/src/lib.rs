@@ -3,6 +3,7 @@
 mod backoff;
 pub mod chance;
 pub mod clock;
+mod clock_watch;
 pub mod disk;
 pub mod java;
 pub mod loggers;
@@ -30,6 +31,7 @@ use std::time::Duration;
 pub use backoff::{Backoff, Pauses};
 pub use chance::Chance;
 pub use clock::{Clock, Monotonic, WallClock};
+pub use clock_watch::{ClockDoubt, ClockWatch};
 pub use disk::{Disk, File};
 pub use loggers::Loggers;
 pub use net::Net;
@@ -43,6 +45,8 @@ pub use watched::Watched;
 pub struct Host {
     /// Both clocks.
     pub clock: Arc<dyn Clock>,
+    /// Whether the wall clock is trusted.
+    pub clock_watch: Arc<ClockWatch>,
     /// Files and directories.
     pub disk: Arc<dyn Disk>,
     /// Sockets.

@@ -10,6 +10,15 @@ pub struct Now {
     pub monotonic: Monotonic,
     /// For timestamps in records.
     pub wall: WallClock,
+    /// Whether the wall clock has jumped, or differs from the cluster's.
+    pub is_wall_doubted: bool,
+}
+
+impl Now {
+    /// Returns the time that decides what has expired. Nothing expires by a doubted clock.
+    pub(crate) fn expiry_time(self) -> WallClock {
+        if self.is_wall_doubted { WallClock::EARLIEST } else { self.wall }
+    }
 }
 
 /// Identifies a caller that waits for an answer. Numbers are not reused while the shard is loaded.

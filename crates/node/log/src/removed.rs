@@ -140,7 +140,7 @@ fn create_copy(view: &View, from: Offset, standing: Standing, now: WallClock, wa
 /// # Errors
 /// Returns the error of the disk.
 pub fn expire(dir: &LogDir, now: WallClock) -> io::Result<()> {
-    let written_min = now.0.saturating_sub(DAYS_KEPT * 86_400_000);
+    let written_min = dir.expiry_time(now).0.saturating_sub(DAYS_KEPT * 86_400_000);
     for copy in copies(dir)?.iter().filter(|copy| copy.written.0 < written_min) {
         dir.disk().remove_file(&copy.path)?;
         tracing::info!(file = %copy.path.display(), "copy of removed records deleted after {DAYS_KEPT} days");

@@ -174,6 +174,7 @@ impl Node {
         let tasks = Arc::new(SimTasks::new(exec, clock, machine.id, machine.disk.stalls()));
         let host = Host {
             clock: Arc::new(machine.clock.clone()),
+            clock_watch: Arc::default(),
             disk: Arc::new(machine.disk.clone()),
             net: Arc::new(SimNet::new(Arc::clone(&machine.network), machine.id, machine.disk.limits().clone())),
             tasks: Arc::clone(&tasks) as _,

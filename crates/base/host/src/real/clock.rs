@@ -1,5 +1,6 @@
 //! The machine's clocks, and its source of randomness.
 
+use super::platform;
 use crate::chance::Chance;
 use crate::clock::{Clock, Monotonic, WallClock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -29,6 +30,10 @@ impl Clock for RealClock {
     fn wall(&self) -> WallClock {
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
         WallClock(i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX))
+    }
+
+    fn uptime(&self) -> Monotonic {
+        Monotonic(0) + Duration::try_from(rustix::time::clock_gettime(platform::UPTIME)).unwrap_or_default()
     }
 }
 

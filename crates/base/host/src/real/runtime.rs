@@ -110,6 +110,7 @@ pub fn host_of_caller() -> Option<Host> {
 fn host_on(runtime: &Handle, shards: Option<Arc<Crews>>, clock: RealClock) -> Host {
     Host {
         clock: Arc::new(clock),
+        clock_watch: Arc::default(),
         disk: Arc::new(RealDisk::new()),
         net: Arc::new(RealNet::new(runtime.clone(), shards.clone())),
         tasks: Arc::new(RealTasks::new(runtime.clone(), shards, clock)),

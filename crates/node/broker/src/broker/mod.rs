@@ -167,6 +167,7 @@ impl Broker {
     ) -> Result<Broker, StartError> {
         add_system_properties(&mut config, &SystemProperties::of_environment()).map_err(SecurityError::Java)?;
         let config = Arc::new(config);
+        let host = host.with_watched_clock();
         let Opened { dirs, has_failed, metadata: metadata_dir } = dirs::open(&host, &config)?;
         let home = Home::of(&host, &config, &dirs, &metadata_dir)?;
         outgoing::check(&host, &config)?;
@@ -197,6 +198,7 @@ impl Broker {
         }
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
         tasks.extend(storage.dirs().iter().chain(&metadata_dir).map(tasks::keep_reserves));
+        tasks.extend(storage.dirs().into_iter().filter(|_| config.roles.broker).map(tasks::watch_for_hangs));
         tasks.extend(clients::start_tasks(&server.cx));
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));

@@ -7,7 +7,7 @@ use super::control::Control;
 use super::news::Newsstand;
 use super::{Following, MetadataError, Progress, refuse_unknown};
 use clocks::Clocks;
-use ottla_host::Host;
+use ottla_host::{Host, WallClock};
 use ottla_messages::records::metadata::MetadataRecord;
 use ottla_metadata::features::METADATA_VERSION;
 use ottla_metadata::{Delta, Image};
@@ -87,8 +87,8 @@ impl Reader {
                 self.apply(&records, id.offset.plus(-1))?;
                 self.tell(Delta::between(&former, &self.image));
             }
-            Committed::Batch { last, timestamp_ms, records, .. } => {
-                self.compare_clocks(timestamp_ms);
+            Committed::Batch { last, epoch, timestamp_ms, records, .. } => {
+                self.compare_clocks(epoch, timestamp_ms);
                 let delta = self.apply(&records, last)?;
                 self.tell(delta);
             }
@@ -113,7 +113,12 @@ impl Reader {
         Ok(())
     }
 
-    fn compare_clocks(&mut self, appended_ms: i64) {
+    fn compare_clocks(&mut self, epoch: LeaderEpoch, appended_ms: i64) {
+        let status = self.quorum.status();
+        // A batch of an earlier epoch may be this node's own, or have waited for a majority for long.
+        if status.epoch == epoch && status.leader.is_some_and(|leader| leader != self.node) {
+            self.host.note_controller_time(WallClock(appended_ms));
+        }
         let clock = &self.host.clock;
         if let Some(ahead_ms) = self.clocks.note(clock.monotonic(), clock.wall(), appended_ms) {
             let (seconds, direction) =

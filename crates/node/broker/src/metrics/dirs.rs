@@ -42,7 +42,7 @@ impl Dirs {
     pub(crate) async fn refresh(&self, cx: &RequestContext) {
         let reports = cx.partitions.storage.report_log_dirs(&cx.cluster.image_cell, |_, _| false);
         let Some(reports) = cx.host.within(REFRESH_TIME_MAX, reports).await else { return };
-        *self.spaces.lock() = reports.into_iter().filter_map(|dir| Some((dir.path, dir.content?.space))).collect();
+        *self.spaces.lock() = reports.into_iter().filter_map(|dir| Some((dir.path, dir.content?.space?))).collect();
     }
 
     /// Exports the current state of the directories, and their space at the last refresh.

@@ -1,7 +1,7 @@
 //! Assigns replicas to log directories (KIP-858). If the directory in the image differs from the one on disk, the
 //! broker reports it to the controller.
 
-use super::Storage;
+use super::{Dir, Storage};
 use crate::partitions::PartitionSlot;
 use ottla_log::{LogDir, PartitionName};
 use ottla_metadata::image::Partition as Fact;
@@ -71,7 +71,9 @@ impl Storage {
         // A cordoned directory is the last resort: the controller may have placed the replica before it knew of the cordon.
         let settings = self.settings();
         let emptiest = || {
-            online().min_by_key(|(_, dir)| (settings.is_cordoned(dir.dir.path()), dir.dir.lacks_room(), dir.partitions))
+            online().min_by_key(|(_, Dir { dir, partitions })| {
+                (dir.is_hung(), settings.is_cordoned(dir.path()), dir.lacks_room(), *partitions)
+            })
         };
         let chosen = assigned.or(preferred).or_else(emptiest);
         if chosen.is_none() {
@@ -92,8 +94,8 @@ impl Storage {
     pub(super) fn compare_directory(&self, partition: &Partition, told: Option<Uuid>) {
         let key = (partition.topic_id(), partition.index());
         let dir = partition.view().log_dir();
-        // Other brokers have taken over until disk space is free.
-        let is_given_up = told == Some(DIRECTORY_LOST) && dir.lacks_room();
+        // Other brokers have taken over until the disk takes records again.
+        let is_given_up = told == Some(DIRECTORY_LOST) && takes_no_records(dir);
         let is_in = id_of(dir).filter(|_| !is_given_up);
         self.misplaced.are_told.store(told.is_some(), Ordering::Relaxed);
         let mut replicas = self.misplaced.replicas.lock();
@@ -130,11 +132,12 @@ impl Storage {
         self.misplaced.more.notified().await;
     }
 
-    /// Returns the ids of the cordoned log directories, for heartbeats. Returns None if the cluster does not support cordons,
-    /// and until the logs are open: earlier, the settings may lack the changes in the metadata.
+    /// Returns the ids of the cordoned log directories, for heartbeats. Returns None if the cluster does not support cordons.
     pub(crate) fn cordoned_directories(&self, image: &Image) -> Option<Vec<Uuid>> {
-        (self.is_open() && image.metadata_version().has_cordoned_directories()).then(|| {
-            let settings = self.settings();
+        image.metadata_version().has_cordoned_directories().then(|| {
+            // A sole broker is unfenced before it has applied the settings in the metadata.
+            let early = if self.is_open() { None } else { self.settings_in(image).ok() };
+            let settings = early.map_or_else(|| self.settings(), Arc::new);
             self.dirs().iter().filter(|dir| settings.is_cordoned(dir.path())).filter_map(|dir| id_of(dir)).collect()
         })
     }
@@ -143,6 +146,10 @@ impl Storage {
     pub(crate) fn failed_directories(&self) -> Vec<Uuid> {
         self.dirs.lock().iter().filter(|dir| dir.dir.is_offline()).filter_map(|dir| id_of(&dir.dir)).collect()
     }
+}
+
+pub(super) fn takes_no_records(dir: &LogDir) -> bool {
+    dir.lacks_room() || dir.is_hung()
 }
 
 pub(super) fn id_of(dir: &LogDir) -> Option<Uuid> {

@@ -121,9 +121,25 @@ impl Storage {
     }
 
     async fn assign(&self, partition: &Arc<Partition>, fact: &Fact, assignment: &Assignment) {
-        partition.assign(assignment).await;
-        self.tell_assigned(partition, assignment);
+        if self.unless_hung(partition, partition.assign(assignment)).await {
+            self.tell_assigned(partition, assignment);
+        } else if fact.leader != self.config.node_id {
+            partition.stop_leading();
+        }
         self.compare_directory(partition, fact.directory_of(self.config.node_id));
+    }
+
+    /// Returns whether a change of a partition was made. A write to a hung disk holds the partition, and must not hold up the
+    /// metadata of the whole broker. The topic is then applied again later.
+    async fn unless_hung(&self, partition: &Partition, change: impl Future<Output = ()>) -> bool {
+        let dir = partition.view().log_dir().clone();
+        tokio::select! {
+            biased;
+            () = dir.until_hung() => {}
+            () = change => return true,
+        }
+        self.retry_later(partition.topic_id());
+        false
     }
 
     /// Builds a hosted topic from the image and its open logs, and adds the logs to open to `pending`. Returns None if
@@ -149,7 +165,7 @@ impl Storage {
             }
             if let Some(partition) = former.as_ref().and_then(|former| former.partition(index.0)) {
                 if concern.names(*index) {
-                    partition.set_config(&config).await;
+                    self.unless_hung(partition, partition.set_config(&config)).await;
                     self.assign(partition, fact, &assignment(topic, fact, min_insync, mirror.as_ref())).await;
                 }
                 *slot = PartitionSlot::Open(partition.clone()).into();

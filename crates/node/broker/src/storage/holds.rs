@@ -81,7 +81,8 @@ impl Hold {
             let retention_bytes = bytes.and_then(|bytes| bytes.try_into().ok()).unwrap_or(-1);
             let config =
                 LogConfig { delete: true, retention_ms: ms.unwrap_or(-1), retention_bytes, ..LogConfig::default() };
-            let count = plan_retention(&segments, &config, view.start(), view.end(), now).count;
+            let count =
+                plan_retention(&segments, &config, view.start(), view.end(), view.log_dir().expiry_time(now)).count;
             segments[..count].last().map_or(view.start(), |last| last.end.max(view.start()))
         }))
     }

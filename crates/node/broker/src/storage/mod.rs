@@ -37,7 +37,7 @@ use ottla_log::dir::names::DirKind;
 use ottla_log::log::finish_moves;
 use ottla_log::removed::{Loss, latest_loss};
 use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
-use ottla_metadata::{BrokerConfig, ConfigResource, Image};
+use ottla_metadata::{BrokerConfig, Image};
 use ottla_replica::state::Assignment;
 use ottla_replica::{BrokerContext, Partition, Proposals, Written};
 use ottla_wire::ids::{BrokerId, ProducerId};
@@ -343,11 +343,9 @@ impl Storage {
 
     /// Applies the dynamic settings of the image. If they conflict, the broker keeps its previous settings.
     pub(crate) fn take_settings(&self, image: &Image) {
-        let own = image.configs(&ConfigResource::broker(self.config.node_id));
-        let cluster = image.configs(&ConfigResource::all_brokers());
         self.limit_moves(image);
         self.follow_throttles(image);
-        match self.settings_with(cluster.map(|configs| &**configs), own.map(|configs| &**configs)) {
+        match self.settings_in(image) {
             Ok(running) => {
                 if running.warnings != self.settings().warnings {
                     running.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));

@@ -1,4 +1,5 @@
 //! Logs that could not be opened or created for lack of space or descriptors. They are tried again until that works.
+//! So are changes to the partitions on a hung disk.
 
 use super::Storage;
 use super::open::Pending;
@@ -33,12 +34,17 @@ struct Retry {
 impl Storage {
     /// Notes that a log is to be tried again.
     pub(super) fn postpone(&self, pending: &Pending, error: &io::Error) {
-        let mut retry = self.postponed.retry.lock();
-        retry.due.get_or_insert_with(|| self.host.clock.monotonic() + RETRY_INTERVAL);
-        if retry.topics.insert(pending.hosted.id) && !retry.logged.contains(&pending.hosted.id) {
+        if self.retry_later(pending.hosted.id) {
             tracing::error!(topic = %pending.hosted.name, %error, "partitions are offline until there are space and descriptors");
         }
+    }
+
+    /// Notes that a topic is to be applied again. Returns false if it has been waiting already.
+    pub(super) fn retry_later(&self, topic: Uuid) -> bool {
+        let mut retry = self.postponed.retry.lock();
+        retry.due.get_or_insert_with(|| self.host.clock.monotonic() + RETRY_INTERVAL);
         self.postponed.more.notify_one();
+        retry.topics.insert(topic) && !retry.logged.contains(&topic)
     }
 
     /// Waits for the next attempt, and returns the change that opens the missing logs. Only one task may wait, and it may

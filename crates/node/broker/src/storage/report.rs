@@ -21,8 +21,8 @@ pub(crate) struct DirReport {
 
 /// Contents of an online directory.
 pub(crate) struct DirContent {
-    /// Disk space of its file system.
-    pub(crate) space: DirSpace,
+    /// Disk space of its file system; None if the disk hangs.
+    pub(crate) space: Option<DirSpace>,
     /// Replicas by topic.
     pub(crate) topics: BTreeMap<Arc<str>, Vec<ReplicaReport>>,
 }
@@ -40,6 +40,12 @@ pub(crate) struct ReplicaReport {
 }
 
 impl Storage {
+    /// Returns the absolute paths of the directories whose disks hang.
+    pub(crate) fn hung_dirs(&self) -> Vec<String> {
+        let hung = self.dirs().into_iter().filter(|dir| dir.is_hung());
+        hung.map(|dir| text(&std::path::absolute(dir.path()).unwrap_or_default())).collect()
+    }
+
     /// Describes every directory of `log.dirs`, with the replicas that are asked for.
     pub(crate) async fn report_log_dirs(
         &self,
@@ -58,9 +64,13 @@ impl Storage {
                 Some(dir) => {
                     let own = dir.clone();
                     // A stalled file system blocks only its own thread.
-                    on_directory_thread(&self.host, dir, move || own.measure_space()).await.map_err(|error| {
-                        tracing::warn!(dir = path, %error, "the file system does not tell how much room there is");
-                    })
+                    tokio::select! {
+                        biased;
+                        () = dir.until_hung() => Ok(None),
+                        space = on_directory_thread(&self.host, dir, move || own.measure_space()) => space.map(Some).map_err(|error| {
+                            tracing::warn!(dir = path, %error, "the file system does not tell how much room there is");
+                        }),
+                    }
                 }
                 None => Err(()),
             };

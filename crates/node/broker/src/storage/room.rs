@@ -1,11 +1,11 @@
-//! Handles a full log directory: other brokers take over its leaderships, and it leaves the ISRs until space is free.
+//! Handles a full or hung log directory: other brokers take over its leaderships, and it leaves the ISRs meanwhile.
 //!
 //! The broker reports the replica's directory as `DirectoryId.LOST`, in the request used for moved replicas
 //! (AssignReplicasToDirs, KIP-858). Controllers of Apache Kafka then elect another leader, too. The replica keeps its
-//! log, and fetches from the new leader as soon as space is free.
+//! log, and fetches from the new leader as soon as the disk takes records again.
 
 use super::Storage;
-use super::directories::id_of;
+use super::directories::{id_of, takes_no_records};
 use crate::partitions::TopicReplicas;
 use ottla_log::Claim;
 use ottla_metadata::Image;
@@ -19,9 +19,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub(super) struct GivenUp(AtomicBool);
 
 impl Storage {
-    /// Queues the replicas to report to the controller, because their directories have filled or have room again.
+    /// Queues the replicas to report to the controller, because their directories have stopped taking records, or take them again.
     pub(crate) fn follow_room(&self, image: &Image) {
-        if self.dirs().iter().any(|dir| dir.lacks_room()) || self.given_up.0.load(Ordering::Relaxed) {
+        if self.dirs().iter().any(|dir| takes_no_records(dir)) || self.given_up.0.load(Ordering::Relaxed) {
             self.give_up_or_take_back(image);
         }
     }
@@ -34,8 +34,8 @@ impl Storage {
             let Some(told) = fact.directory_of(me) else { return };
             let dir = partition.view().log_dir();
             let is_given_up = told == DIRECTORY_LOST;
-            any |= is_given_up || dir.lacks_room();
-            let news = match (dir.lacks_room(), is_given_up) {
+            any |= is_given_up || takes_no_records(dir);
+            let news = match (takes_no_records(dir), is_given_up) {
                 (true, false) if can_be_spared(image, fact, me) || is_spare_follower(hosted, fact, me) => {
                     Some(DIRECTORY_LOST)
                 }

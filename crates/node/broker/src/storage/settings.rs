@@ -4,11 +4,18 @@ use super::Storage;
 use ottla_host::java::SystemProperties;
 use ottla_host::properties::providers::{self, PROVIDERS};
 use ottla_host::setting::Fault;
-use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::describe::Configs;
 use ottla_metadata::settings::dynamic;
+use ottla_metadata::{BrokerConfig, ConfigResource, Image};
 
 impl Storage {
+    /// Returns [`Storage::settings_with`] the changes in an image.
+    pub(super) fn settings_in(&self, image: &Image) -> Result<BrokerConfig, Fault> {
+        let own = image.configs(&ConfigResource::broker(self.config.node_id));
+        let cluster = image.configs(&ConfigResource::all_brokers());
+        self.settings_with(cluster.map(|configs| &**configs), own.map(|configs| &**configs))
+    }
+
     /// Returns the settings with the changes for all brokers and for this node. Blocks while config providers read their files.
     ///
     /// # Errors

@@ -13,6 +13,7 @@ mod heard;
 mod isolated;
 mod joining;
 mod lagging;
+mod machines;
 mod misplaced;
 mod near;
 mod planned;

@@ -226,7 +226,8 @@ where
     }
 
     fn now(&self) -> Now {
-        Now { monotonic: self.host.clock.monotonic(), wall: self.host.clock.wall() }
+        let wall = self.host.clock.wall();
+        Now { monotonic: self.host.clock.monotonic(), wall, is_wall_doubted: self.host.clock_doubt(wall).is_some() }
     }
 
     fn refresh_limits(&mut self) {

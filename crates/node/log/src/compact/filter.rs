@@ -27,8 +27,10 @@ pub(crate) struct Rules {
     pub(crate) through: i64,
     pub(crate) producers: BTreeMap<i64, LastOfProducer>,
     pub(crate) watermark: i64,
-    /// Wall clock when the compaction began, ms since 1970.
+    /// Wall clock when the compaction began, ms since 1970. Of a doubted clock and its reference it is the later one.
     pub(crate) now: i64,
+    /// Delete horizons up to this time have passed.
+    pub(crate) expiry_time: i64,
     pub(crate) delete_retention_ms: i64,
     /// Most bytes of a batch after decompression.
     pub(crate) inflated_bytes_max: usize,
@@ -109,7 +111,7 @@ impl Rules {
                 Some(Ended::Aborted(transaction)) => fate.aborted = Some(transaction),
                 Some(Ended::Committed) | None => {}
             }
-            let is_over = batch.delete_horizon_ms().is_some_and(|horizon| horizon <= self.now);
+            let is_over = batch.delete_horizon_ms().is_some_and(|horizon| horizon <= self.expiry_time);
             fate.drops_records = fate.ends_nothing && is_over;
         } else {
             fate.drops_records = transactions.pass_records(producer_id, batch.is_transactional(), last_offset);
@@ -134,7 +136,7 @@ impl Rules {
         // Records without a key are from before the topic was compacted.
         let Some(key) = record.key else { return false };
         let is_newest = newest.get(key).is_none_or(|offset| record.offset.0 >= offset);
-        let is_over = batch.delete_horizon_ms().is_some_and(|horizon| horizon <= self.now);
+        let is_over = batch.delete_horizon_ms().is_some_and(|horizon| horizon <= self.expiry_time);
         let may_go = is_over || planted::active(Bug::ShortTombstones);
         is_newest && (record.value.is_some() || !may_go)
     }

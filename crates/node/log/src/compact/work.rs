@@ -166,7 +166,8 @@ impl Compaction {
             through: plan.first_dirty.0 - 1,
             producers,
             watermark: watermark.0,
-            now: now.0,
+            now: view.log_dir().host().clock_doubt(now).map_or(now, |doubt| now.max(doubt.expected)).0,
+            expiry_time: view.log_dir().expiry_time(now).0,
             delete_retention_ms: config.delete_retention_ms,
             inflated_bytes_max: inflated_bytes_max(&view.log_dir().host().reserves),
         };

@@ -63,10 +63,14 @@ impl Appends {
     }
 
     fn waited(&self, now: Monotonic) -> Duration {
-        now.since(Monotonic(self.since.load(Ordering::SeqCst)))
+        now.since(self.progressed_at())
     }
 
-    fn are_under_way(&self) -> bool {
+    pub(super) fn progressed_at(&self) -> Monotonic {
+        Monotonic(self.since.load(Ordering::SeqCst))
+    }
+
+    pub(super) fn are_under_way(&self) -> bool {
         self.stripes.all().any(|stripe| stripe.under_way.load(Ordering::SeqCst) > 0)
     }
 

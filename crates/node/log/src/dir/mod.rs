@@ -6,6 +6,7 @@ pub mod checkpoint;
 pub(crate) mod entries;
 mod epoch;
 pub mod files;
+mod hang;
 pub mod journal;
 pub(crate) mod losses;
 pub mod marker;
@@ -31,7 +32,7 @@ use meta::{META_PROPERTIES, MetaError, MetaProperties};
 use names::{DirKind, MOVED, PartitionName};
 use ottla_host::disk::DirLock;
 use ottla_host::reserves::Shortage;
-use ottla_host::{CollectTree, Disk, Host};
+use ottla_host::{CollectTree, Disk, Host, Watched};
 use ottla_wire::ids::Offset;
 use room::{Room, Spares};
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,6 +117,7 @@ pub struct LogDir {
     journal_found: JournalEnd,
     replayed: Replayed,
     offline: AtomicBool,
+    is_hung: Watched<bool>,
     /// Called when the directory goes offline.
     on_failure: OnceLock<Box<dyn Fn() + Send + Sync>>,
     appends: Appends,
@@ -172,6 +174,7 @@ impl LogDir {
             cleaned: offsets(CLEANER)?,
             spares,
             offline: AtomicBool::new(false),
+            is_hung: Watched::new(false),
             on_failure: OnceLock::new(),
             appends: Appends::default(),
             room: Room::default(),

@@ -57,7 +57,7 @@ impl Log {
             cleaned: self.cleaned,
             segments: spans,
         };
-        Ok(plan(&span, &self.config, now))
+        Ok(plan(&span, &self.config, self.expiry_time(now)))
     }
 
     fn span_of(&self, segment: &Segment) -> io::Result<SegmentSpan> {

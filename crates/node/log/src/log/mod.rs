@@ -251,7 +251,7 @@ impl Log {
 
     /// Removes expired producers (`producer.id.expiration.ms`).
     pub fn expire_producers(&mut self, now: WallClock) {
-        self.producers.expire(now.0, self.config.producer_expiration_ms);
+        self.producers.expire(self.expiry_time(now).0, self.config.producer_expiration_ms);
     }
 
     /// Asserts the invariants of the log in debug builds.

@@ -60,7 +60,7 @@ impl Log {
             let path = self.home().file_path(offset, FileKind::Snapshot);
             let read = match self.home().disk().read(&path, SNAPSHOT_BYTES_MAX) {
                 Ok(None) => continue,
-                Ok(Some(bytes)) => snapshot::read(&bytes, now.0, self.config.producer_expiration_ms),
+                Ok(Some(bytes)) => snapshot::read(&bytes, self.expiry_time(now).0, self.config.producer_expiration_ms),
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(SnapshotError::TooLarge),
                 Err(error) => return Err(error),
             };

@@ -76,6 +76,10 @@ impl Log {
         self.view.segment_facts()
     }
 
+    pub(super) fn expiry_time(&self, now: WallClock) -> WallClock {
+        self.view.log_dir().expiry_time(now)
+    }
+
     /// Returns the settings of tiering if retention only moves the local start.
     fn local_retention(&self) -> Option<Tiering> {
         self.config.tiering.filter(|tiering| tiering.copies || self.view.has_remote_records())
@@ -94,7 +98,8 @@ impl Log {
             self.roll(now)?;
         }
         let segments = self.segment_facts()?;
-        let DeletePlan { count, reasons } = plan(&segments, &self.config, self.view.start(), high_watermark, now);
+        let DeletePlan { count, reasons } =
+            plan(&segments, &self.config, self.view.start(), high_watermark, self.expiry_time(now));
         let Some(last) = segments[..count].last() else { return Ok(false) };
         if self.raise_start(last.end) {
             tracing::info!(partition = %self.view.name(), log_start = %last.end, ?reasons, "segments expired");
@@ -108,7 +113,13 @@ impl Log {
         match self.local_retention() {
             Some(tiering) => self.delete_copied(tiering, high_watermark, now),
             None => {
-                let plan = plan(&self.segment_facts()?, &self.config, self.view.start(), high_watermark, now);
+                let plan = plan(
+                    &self.segment_facts()?,
+                    &self.config,
+                    self.view.start(),
+                    high_watermark,
+                    self.expiry_time(now),
+                );
                 self.apply_retention(&plan, now)
             }
         }

@@ -106,7 +106,14 @@ impl Log {
             return Ok(PendingDeletion::default());
         }
         let segments = self.local_facts(now)?;
-        let over = plan(&segments, &local_limits(&self.config, tiering), self.view.start(), high_watermark, now).count;
+        let over = plan(
+            &segments,
+            &local_limits(&self.config, tiering),
+            self.view.start(),
+            high_watermark,
+            self.expiry_time(now),
+        )
+        .count;
         let safe_end = self.view.copied_end().min(self.recovery_point()).max(self.view.start());
         let closed = segments.len().saturating_sub(1);
         let count = segments[..over.min(closed)].partition_point(|segment| segment.end <= safe_end);
@@ -161,8 +168,9 @@ impl Log {
         let damaged = |why: String| BehindError::Damaged { end: tier.end, why };
         let start = tier.log_start.min(tier.end).max(Offset(0));
         let epochs = epochs_between(&tier.leader_epochs, start, tier.end).map_err(damaged)?;
-        let producers = snapshot::read(&tier.producer_snapshot, now.0, self.config.producer_expiration_ms)
-            .map_err(|error| damaged(error.to_string()))?;
+        let producers =
+            snapshot::read(&tier.producer_snapshot, self.expiry_time(now).0, self.config.producer_expiration_ms)
+                .map_err(|error| damaged(error.to_string()))?;
         self.remove_all(self.view.start().min(start))?;
         self.view.set_epochs(epochs);
         self.replace_epochs(true)?;

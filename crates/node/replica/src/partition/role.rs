@@ -114,6 +114,12 @@ impl Partition {
         self.queue.when_free(self, |writer| self.assign_writer(writer, assignment)).await;
     }
 
+    /// Refuses clients from now on, without waiting for the writer, which a hung disk may hold. [`Partition::assign`] follows.
+    pub fn stop_leading(&self) {
+        self.published.leads_since.store(NEVER, Ordering::SeqCst);
+        self.ring();
+    }
+
     /// Takes a decision of the controller; for threads of log directories, which may wait.
     pub fn assign_on_thread(&self, assignment: &Assignment) {
         self.queue.on_thread(self, |writer| self.assign_writer(writer, assignment));

@@ -135,7 +135,12 @@ impl Partition {
         }
         self.leave_aside(writer);
         for (at, entry) in group.drain(..count).enumerate() {
-            let outcome = outcome(writer.appended[at], epoch);
+            // Another broker may have taken over while the disk hung.
+            let outcome = if self.published.leads() {
+                outcome(writer.appended[at], epoch)
+            } else {
+                Err(Unavailable::NotLeader.into())
+            };
             if let (RequiredAcks::Leader, Ok(written)) = (entry.acks, &outcome) {
                 writer.replica.acknowledge_alone(written.next_offset);
             }

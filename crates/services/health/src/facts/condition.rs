@@ -39,6 +39,19 @@ pub struct Condition {
     pub audit_mismatch: Option<String>,
     /// Why it does not use its changed file of groups.
     pub refused_groups: Option<String>,
+    /// Why it deletes nothing by time.
+    pub clock: Option<ClockSkew>,
+    /// The log directories whose disks hang.
+    pub hung_dirs: Vec<String>,
+}
+
+/// A broker's clock that it does not trust.
+#[derive(Clone, Copy, Debug)]
+pub struct ClockSkew {
+    /// How far it is ahead; negative if it is behind.
+    pub ahead_ms: i64,
+    /// Whether it has jumped. Otherwise it differs from the active controller's.
+    pub has_jumped: bool,
 }
 
 /// Logs that the cluster does not assign to their broker.
@@ -80,6 +93,8 @@ impl Condition {
             audit_dropped: after("audit-dropped ").and_then(|count| count.parse().ok()),
             audit_mismatch: after("audit-mismatch ").map(str::to_owned),
             refused_groups: after("refused-groups ").map(str::to_owned),
+            clock: after("clock ").and_then(clock_skew),
+            hung_dirs: text.lines().filter_map(|line| line.strip_prefix("hung-dir ")).map(str::to_owned).collect(),
             journal_bytes: after("journal ").and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
         }
     }
@@ -89,6 +104,11 @@ fn reached_limit(words: &str) -> Option<i64> {
     let mut numbers = words.split(' ').map_while(|word| word.parse::<i64>().ok());
     let open = numbers.next()?;
     numbers.next().filter(|limit| open >= *limit)
+}
+
+fn clock_skew(words: &str) -> Option<ClockSkew> {
+    let (cause, ahead_ms) = words.split_once(' ')?;
+    Some(ClockSkew { ahead_ms: ahead_ms.parse().ok()?, has_jumped: cause == "jumped" })
 }
 
 fn strays(words: &str) -> Option<Strays> {

@@ -43,6 +43,24 @@ pub(super) fn removals(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
+pub(super) fn clocks(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(skew) = broker.condition.clock else { continue };
+        let span = span_ms(skew.ahead_ms.saturating_abs());
+        let what = match (skew.has_jumped, skew.ahead_ms > 0) {
+            (true, true) => format!("has jumped {span} ahead"),
+            (true, false) => format!("has jumped {span} back"),
+            (false, true) => format!("is {span} ahead of the controller's"),
+            (false, false) => format!("is {span} behind the controller's"),
+        };
+        let sentence = format!("The clock of broker {} {what}", broker.id);
+        let evidence = "The broker deletes nothing by time, so its disks fill. Compare the clocks of its machine and of the \
+                        controllers, and correct the wrong one. If all are right, restart the broker.";
+        let finding = Finding::new(Kind::ClockWrong, Severity::Warning, &sentence, evidence, "date -u");
+        findings.push(finding.about(Subject::Broker(broker.id)));
+    }
+}
+
 pub(super) fn compactions(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in facts.brokers.iter().filter(|broker| broker.condition.uncleanable > 0) {
         let sentence =

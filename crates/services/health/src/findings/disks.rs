@@ -16,6 +16,7 @@ const REMEDY: &str = "Delete a topic or lower its retention, or enlarge the disk
 pub(super) fn troubled(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
         findings.extend(broker.disks.iter().filter_map(|disk| trouble(facts, BrokerId(broker.id), disk)));
+        findings.extend(broker.condition.hung_dirs.iter().map(|path| hung(facts, BrokerId(broker.id), path)));
         if let Some(cause) = &broker.condition.storage_quota {
             let sentence = format!("The storage quota holds the producers of broker {}", broker.id);
             let evidence = format!("{cause}. {REMEDY}");
@@ -30,6 +31,14 @@ fn about(id: BrokerId, kind: Kind, severity: Severity, what: &str, evidence: &st
     let command = format!("ottla log-dirs --describe --broker-list {id}");
     Finding::new(kind, severity, &format!("A disk of broker {id} {what}"), evidence, &command)
         .about(Subject::Broker(id.0))
+}
+
+fn hung(facts: &Facts, id: BrokerId, path: &str) -> Finding {
+    let evidence = format!(
+        "{path} completes no writes. Replicas in sync on other brokers take over, and partitions without one take no records. \
+         Check the device with dmesg on that machine. The replicas return when it responds."
+    );
+    about(id, Kind::DiskHung, Severity::Critical, "hangs", &evidence).affecting(held_by(facts, id.0))
 }
 
 fn trouble(facts: &Facts, id: BrokerId, disk: &DiskFacts) -> Option<Finding> {

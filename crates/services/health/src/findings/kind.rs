@@ -61,6 +61,10 @@ kinds! {
     RecordsRemoved = "records-removed",
     /// A broker has given up compacting a log.
     CompactionStopped = "compaction-stopped",
+    /// A broker deletes nothing by time, because it does not trust its clock.
+    ClockWrong = "clock-wrong",
+    /// The disk of a log directory completes no writes.
+    DiskHung = "disk-hung",
     /// A log directory is offline.
     DiskFailed = "disk-failed",
     /// A log directory refuses records.

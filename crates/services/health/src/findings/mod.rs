@@ -28,6 +28,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     disks::troubled,
     condition::connections,
     condition::removals,
+    condition::clocks,
     condition::compactions,
     condition::renewals,
     condition::schema_checks,

@@ -54,7 +54,10 @@ fn lacks_age(group: &GroupFacts) -> bool {
 fn unchecked(facts: &Facts) -> Vec<&'static str> {
     let mut partitions = facts.topics.iter().flat_map(|topic| &topic.partitions);
     let lacks_offsets = partitions.any(|partition| partition.leader.is_some() && partition.log.is_none());
-    let mut disks = facts.brokers.iter().flat_map(|broker| &broker.disks);
+    let mut disks = facts
+        .brokers
+        .iter()
+        .flat_map(|broker| broker.disks.iter().filter(|disk| !broker.condition.hung_dirs.contains(&disk.path)));
     let of_parts = [
         ("the settings of some topics", facts.topics.iter().any(|topic| topic.settings.is_none())),
         ("the offsets of some partitions", lacks_offsets),

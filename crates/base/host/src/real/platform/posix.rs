@@ -1,6 +1,7 @@
 //! The twin of `linux` for other Unix systems. It is as durable, and leaves out the calls that only make Linux faster.
 
 use rustix::process::{Signal, geteuid, getpid, getppid, kill_process};
+use rustix::time::ClockId;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
@@ -10,6 +11,8 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
+/// On macOS, this clock goes on while the machine sleeps.
+pub(crate) const UPTIME: ClockId = ClockId::Monotonic;
 /// On macOS, `O_DSYNC` leaves a write in the drive's cache. So `sync` has to follow each durable write.
 pub(crate) const WRITES_THROUGH: bool = false;
 /// Time between two looks at the parent process.

@@ -179,6 +179,12 @@ fn condition(cx: &RequestContext) -> String {
     let loss = cx.partitions.storage.latest_loss();
     lines.extend(loss.map(|loss| format!("removed {} {}\n", loss.at.0, loss.copy.unwrap_or_default().display())));
     lines.push(format!("memory-waits {}\n", cx.timings.memory_waits()));
+    let now = cx.host.clock.wall();
+    if let Some(doubt) = cx.host.clock_doubt(now) {
+        let cause = if doubt.has_jumped { "jumped" } else { "differs" };
+        lines.push(format!("clock {cause} {}\n", now.0.saturating_sub(doubt.expected.0)));
+    }
+    lines.extend(cx.partitions.storage.hung_dirs().iter().map(|path| line("hung-dir", path)));
     if let Some(others) = cx.partitions.storage.other_files() {
         lines.push(format!("journal {}\n", others.journal_bytes));
         lines.extend(

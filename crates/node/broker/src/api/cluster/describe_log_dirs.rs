@@ -44,8 +44,8 @@ fn shown<'a>(report: DirReport) -> DescribeLogDirsResult<'a> {
         error_code: ErrorCode::NONE.code(),
         log_dir,
         topics: topics.collect(),
-        total_bytes: bytes(content.space.file_system.total),
-        usable_bytes: bytes(content.space.usable),
+        total_bytes: content.space.map_or(-1, |space| bytes(space.file_system.total)),
+        usable_bytes: content.space.map_or(-1, |space| bytes(space.usable)),
         is_cordoned: report.is_cordoned,
     }
 }

@@ -101,6 +101,11 @@ static TABLE: &[Row] = &[
         run: |storage| Box::pin(async move { look_at_followers(&storage) }),
     },
     Row {
+        name: "clock warning",
+        interval: |_| millis(60_000),
+        run: |storage| Box::pin(async move { warn_of_clock(storage.host()) }),
+    },
+    Row {
         name: "producer expiry",
         interval: |config| millis(config.tasks.producer_expiration_check_ms),
         run: |storage| Box::pin(async move { expire_producers(&storage).await }),
@@ -129,6 +134,22 @@ async fn repeat(host: Host, storage: Arc<Storage>, row: &'static Row, interval: 
     while storage.until_open().await.is_ok() {
         host.tasks.sleep_until(host.clock.monotonic() + interval).await;
         (row.run)(storage.clone()).await;
+    }
+}
+
+/// Starts the task that notices when the disk of a directory hangs.
+pub(crate) fn watch_for_hangs(dir: Arc<LogDir>) -> Arc<dyn TaskHandle> {
+    dir.host().tasks.clone().spawn("hangs of a log directory", Box::pin(dir.watch_for_hangs()))
+}
+
+fn warn_of_clock(host: &Host) {
+    let now = host.clock.wall();
+    if let Some(doubt) = host.clock_doubt(now) {
+        tracing::warn!(
+            ahead_ms = now.0.saturating_sub(doubt.expected.0),
+            "this broker deletes nothing by time, because its clock has jumped or differs from the controller's; correct the \
+             wrong clock, or restart the broker if all clocks are right"
+        );
     }
 }
 

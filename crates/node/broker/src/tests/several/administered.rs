@@ -1,10 +1,11 @@
 //! Requests whose outcome depends on which node receives them.
 
-use super::SECOND;
 use super::replicated::{partitions, produce, producer_id};
 use super::separate::Cluster;
+use super::{SECOND, ask, format_disk, start_with};
 use ottla_client::{Connection, Identity};
 use ottla_messages::controller_registration::ControllerRegistrationRequest;
+use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_messages::describe_producers::{DescribeProducersRequest, TopicRequest};
 use ottla_messages::list_partition_reassignments::ListPartitionReassignmentsRequest;
@@ -73,6 +74,25 @@ fn cordoned_broker_gets_no_new_partitions_even_after_a_restart() {
         cluster.sim.sleep(15 * SECOND).await;
         assert_eq!(cluster.create("t", &[&[1]]).await, ErrorCode::INVALID_REPLICA_ASSIGNMENT);
         assert_eq!((cordon("").await, cluster.create("t", &[&[1]]).await), (ErrorCode::NONE, ErrorCode::NONE));
+    });
+}
+
+#[test]
+fn sole_broker_is_cordoned_by_its_file_as_soon_as_it_serves() {
+    Sim::run(1, async |sim: Sim| {
+        let (node, client) = (sim.node("a"), sim.node("client"));
+        format_disk(&node, 1);
+        start_with(&node, 1, vec![("controller.quorum.voters", "1@a:9093"), ("cordoned.log.dirs", "*")]);
+        let connection = loop {
+            match ask(&sim, &client, "a").await {
+                Some(connection) => break connection,
+                None => sim.sleep(SECOND / 100).await,
+            }
+        };
+        let topic = CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, validate_only: false };
+        let reply = connection.call(&request, None, sim.now() + SECOND).await.expect("it responds");
+        assert_eq!(reply.body().unwrap().topics[0].error_code, ErrorCode::INVALID_REPLICATION_FACTOR.code());
     });
 }
 

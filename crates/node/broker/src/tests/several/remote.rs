@@ -101,6 +101,19 @@ fn remote_records_are_found_by_offset_and_by_time() {
 }
 
 #[test]
+fn remote_records_expire_only_after_a_jumped_clock_has_returned() {
+    run(&[], |world| async move {
+        world.offload(Written::At(100)).await;
+        world.nodes[0].clock().jump_wall(86_400_000);
+        world.client.set_topic("retention.ms", "1000").await;
+        world.sim.sleep(40 * SECOND).await;
+        assert_eq!(world.client.fetch(&[(0, 0)]).await[0].batches, [0]);
+        world.nodes[0].clock().jump_wall(-86_400_000);
+        world.until_at(EARLIEST, 1).await;
+    });
+}
+
+#[test]
 fn aborted_transactions_are_listed_whether_their_markers_are_remote_or_local() {
     run(&[], |world| async move {
         world.client.write(0, Written::Transactional(7)).await;

@@ -32,7 +32,7 @@ struct Collector {
 pub(super) async fn keep_collecting(work: Arc<Work>) {
     let mut collector = Collector::default();
     loop {
-        work.tier.cleared.release(work.host.clock.wall());
+        work.tier.cleared.release(work.host.expiry_time());
         forget_others(&work);
         let mut jobs = Vec::new();
         for (partition, absence) in collector.look(&work) {
@@ -90,7 +90,7 @@ fn wait_for_turn(work: &Work, partition: &TierPartition) -> Duration {
 }
 
 fn next_step(work: &Work, remote: &RemoteLog, absence: Absence) -> Option<CollectStep> {
-    plan::collect(remote, absence, work.setting(|config| config.leftover_delay), work.host.clock.wall(), |id| {
+    plan::collect(remote, absence, work.setting(|config| config.leftover_delay), work.host.expiry_time(), |id| {
         work.tier.cleared.contains(id)
     })
 }

@@ -93,7 +93,7 @@ fn leader(work: &Work, partition: &Partition) -> Option<Leader> {
         segments: partition.view().sizes_from(Offset(0)).collect(),
         copying: work.copying.lock().get(&key(partition)).copied(),
         leftover_delay: work.setting(|config| config.leftover_delay),
-        now: work.host.clock.wall(),
+        now: work.host.expiry_time(),
     })
 }
 

@@ -94,7 +94,7 @@ impl Work {
         };
         let delay = i64::try_from(self.setting(|config| config.leftover_delay).as_millis()).unwrap_or(i64::MAX);
         let settled = WallClock(segment.event_time.0.saturating_add(delay));
-        let is_young = self.host.clock.wall() < settled;
+        let is_young = self.host.expiry_time() < settled;
         self.delete_objects(partition, &segment).await?;
         if is_young {
             self.tier.cleared.insert(id, settled);

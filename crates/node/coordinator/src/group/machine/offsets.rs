@@ -94,7 +94,7 @@ impl Groups {
                 next = Some(id.clone());
                 break;
             }
-            let expired = offsets::expire(&self.settings.offsets, &self.offsets, (id, &**group), now.wall);
+            let expired = offsets::expire(&self.settings.offsets, &self.offsets, (id, &**group), now.expiry_time());
             changes.extend(expired.changes);
             if expired.is_all && group.is_disposable() {
                 changes.extend(group.end(id));

@@ -47,7 +47,7 @@ impl Desk {
     fn new() -> Desk {
         let image = image(&[("ant", 1), ("bee", 2), ("cow", 3)]);
         let groups = Groups::new(Arc::new(GroupSettings::default()), image.clone());
-        let now = Now { monotonic: Monotonic(0), wall: WallClock(1_000_000) };
+        let now = Now { monotonic: Monotonic(0), wall: WallClock(1_000_000), ..Now::default() };
         Desk { groups, log: Vec::new(), now, image }
     }
 

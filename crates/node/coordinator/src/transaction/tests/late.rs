@@ -59,7 +59,7 @@ impl World {
 
     fn deliver(&mut self, command: Command) -> Result<Answer, Fault> {
         self.asked += 1;
-        let now = Now { monotonic: Monotonic(self.asked), wall: WallClock(1000) };
+        let now = Now { monotonic: Monotonic(self.asked), wall: WallClock(1000), ..Now::default() };
         let mut decision = self.machine.decide(command, Ticket(self.asked), now);
         decision.changes.into_iter().for_each(|change| self.machine.replay(change));
         decision.answers.pop().expect("a request is answered at once").1

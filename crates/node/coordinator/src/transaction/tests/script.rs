@@ -54,7 +54,7 @@ fn machine(level: i16) -> Transactions {
 
 impl Scene {
     fn new() -> Scene {
-        let now = Now { monotonic: Monotonic(1_000_000_000), wall: WallClock(1000) };
+        let now = Now { monotonic: Monotonic(1_000_000_000), wall: WallClock(1000), ..Now::default() };
         Scene { machine: machine(2), level: 2, now, asked: 0, fresh: 0, given: Ticket(0), log: Vec::new() }
     }
 

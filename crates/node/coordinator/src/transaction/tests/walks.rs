@@ -62,7 +62,7 @@ fn machine(level: i16) -> Transactions {
 
 impl Walk {
     fn new(level: i16) -> Walk {
-        let now = Now { monotonic: Monotonic(1), wall: WallClock(1_000_000) };
+        let now = Now { monotonic: Monotonic(1), wall: WallClock(1_000_000), ..Now::default() };
         Walk { machine: machine(level), level, now, asked: 0, fresh: 0, log: Vec::new(), given: Vec::new() }
     }
 

@@ -80,7 +80,7 @@ impl Transactions {
 
     fn forget_unused(&self, now: Now) -> Decision<Transactions> {
         let expiration_ms = i64::try_from(self.settings.id_expiration.as_millis()).unwrap_or(i64::MAX);
-        let before_ms = now.wall.0.saturating_sub(expiration_ms);
+        let before_ms = now.expiry_time().0.saturating_sub(expiration_ms);
         let is_unused = |transaction: &Transaction| transaction.has_ended() && transaction.updated_ms <= before_ms;
         let unused = self.transactions.iter().filter(|(_, transaction)| is_unused(transaction));
         let forget = |(id, _): (&Arc<str>, &Transaction)| Change::Transaction(Arc::clone(id), None);

@@ -78,6 +78,7 @@ pub(super) fn host(disk: &SimDisk) -> Host {
     let _: SimClock = disk.clock();
     Host {
         clock: Arc::new(Nothing),
+        clock_watch: Arc::default(),
         disk: Arc::new(disk.clone()),
         net: Arc::new(Nothing),
         tasks: Arc::new(Nothing),

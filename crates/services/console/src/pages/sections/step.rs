@@ -35,12 +35,13 @@ impl Step {
             | Kind::SchemaCheckStopped
             | Kind::TelemetryLost
             | Kind::StrayLogs
+            | Kind::ClockWrong
             | Kind::DiskMoveFailed => own("See the broker"),
             Kind::QuorumIncomplete | Kind::ControllerWithoutVote => to("See the quorum", "/brokers"),
             Kind::BrokerSlow | Kind::CertificateExpiring => to("Compare brokers", "/brokers"),
             Kind::BrokerDown if finding.affected.is_empty() => own("See the broker"),
             Kind::BrokerDown | Kind::BrokerSilent | Kind::BrokerOutOfSync => own("See its partitions"),
-            Kind::DiskFailed | Kind::DiskFull | Kind::DiskFilling => own("See its topics"),
+            Kind::DiskFailed | Kind::DiskHung | Kind::DiskFull | Kind::DiskFilling => own("See its topics"),
             Kind::WritesStopped | Kind::NoLeader | Kind::BelowMinIsr if has_many => {
                 to("See the topics", "/topics?sort=-state")
             }

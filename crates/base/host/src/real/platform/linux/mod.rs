@@ -8,6 +8,7 @@ pub(crate) use mount::mount_id;
 use rustix::fs::{Advice, FallocateFlags, OFlags, fadvise, fcntl_getfl, fcntl_setfl};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 use rustix::process::Signal;
+use rustix::time::ClockId;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSliceMut};
 use std::num::NonZeroU64;
@@ -17,6 +18,8 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
 use std::path::Path;
 
+/// The clock that goes on while the machine is suspended.
+pub(crate) const UPTIME: ClockId = ClockId::Boottime;
 /// Whether a write to a file of `open_durable` is on the device when it returns.
 pub(crate) const WRITES_THROUGH: bool = true;
 

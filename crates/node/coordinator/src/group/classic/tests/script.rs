@@ -71,7 +71,7 @@ impl Scene {
         Scene {
             machine: Groups::new(Arc::new(settings.clone()), Arc::new(Image::default())),
             settings,
-            now: Now { monotonic: Monotonic(1_000_000_000), wall: WallClock(1000) },
+            now: Now { monotonic: Monotonic(1_000_000_000), wall: WallClock(1000), ..Now::default() },
             asked: 0,
             fresh: 0,
             log: Vec::new(),
@@ -234,7 +234,11 @@ impl Scene {
 
     fn pass(&mut self, to: Monotonic) {
         let passed = to.since(self.now.monotonic);
-        self.now = Now { monotonic: to, wall: WallClock(self.now.wall.0 + i64::try_from(passed.as_millis()).unwrap()) };
+        self.now = Now {
+            monotonic: to,
+            wall: WallClock(self.now.wall.0 + i64::try_from(passed.as_millis()).unwrap()),
+            ..Now::default()
+        };
     }
 
     /// Another leader takes over with what the log holds.

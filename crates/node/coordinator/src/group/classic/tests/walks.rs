@@ -69,7 +69,7 @@ impl Walk {
         Walk {
             machine: Groups::new(settings.clone(), Arc::new(Image::default())),
             settings,
-            now: Now { monotonic: Monotonic(1), wall: WallClock(1) },
+            now: Now { monotonic: Monotonic(1), wall: WallClock(1), ..Now::default() },
             asked: 0,
             known: vec![Known::default(); MEMBERS],
             waiting: BTreeMap::new(),

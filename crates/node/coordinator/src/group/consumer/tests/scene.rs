@@ -48,7 +48,7 @@ pub(in crate::group) fn topic_id(name: &str, incarnation: u8) -> Uuid {
 impl Scene {
     pub(in crate::group) fn new(settings: GroupSettings) -> Scene {
         let settings = Arc::new(settings);
-        let now = Now { monotonic: Monotonic(1), wall: WallClock(BEGIN_MS) };
+        let now = Now { monotonic: Monotonic(1), wall: WallClock(BEGIN_MS), ..Now::default() };
         let groups = Groups::new(Arc::clone(&settings), Arc::default());
         Scene { groups, settings, image: Image::default(), now, log: Vec::new(), tickets: 0, loses_lookups: false }
     }
