@@ -12,8 +12,8 @@ import tempfile
 import traceback
 
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
-               groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, packages, processes, promises, quick,
-               registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
+               groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
+               quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
                streams_random, strimzi, terminal, tier, tools, transactions, typed)
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
@@ -260,6 +260,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "tier-apache": tier_apache.run,
     "cluster": cluster.run,
     "network": cuts.run,
+    "outages": outages.run,
     "growing": growing,
     "hand-overs": hand_overs,
     "mixed": _mixed_lane,
@@ -296,7 +297,7 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links and slow them down; needs root")
-    parser.add_argument("--only", help="of the lanes groups, transactions, network, connect, java-plugins, kerberos, databases, sinks, mqtt and mongodb, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt and mongodb, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed; of drill, events such as kill+store-down,switch")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
@@ -310,5 +311,6 @@ def _parse(arguments):
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
     parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, Kafka's verdicts")
+    parser.add_argument("--reuse", action="store_true", help="of the lane outages, take Apache Kafka's results from its last run")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)

@@ -16,7 +16,7 @@ from typing import Any
 from . import cache, processes
 from .processes import Process
 from .programs import ottla_binary
-from .servers import Node, free_ports
+from .servers import Node, append_properties, free_ports
 from .tally import Tally
 from .waiting import until
 
@@ -66,12 +66,13 @@ def running(broker: Node, server: str) -> Iterator[Node]:
 class Registry:
     """A process that is started under the name of Confluent's script."""
 
-    def __init__(self, broker: Node, port: int) -> None:
+    def __init__(self, broker: Node, port: int, settings: dict[str, str] | None = None) -> None:
         self.port = port
         self.file = broker.directory / f"registry-{port}.properties"
         self.log = self.file.with_suffix(".log")
         self.file.write_text(f"listeners=http://127.0.0.1:{port}\nkafkastore.bootstrap.servers=PLAINTEXT://{broker.address}\n"
                              f"kafkagroup.session.timeout.ms={SESSION_S * 1000}\nleader.election.sticky=true\n")
+        append_properties(self.file, settings or {})
         self.start()
 
     def start(self) -> None:

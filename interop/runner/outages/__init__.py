@@ -1,0 +1,58 @@
+"""Apache Kafka and Ottla go through the same outages, and no client may fare worse at Ottla."""
+import argparse
+import contextlib
+import functools
+import itertools
+import json
+import pathlib
+
+from .. import cache, processes
+from ..cuts import DEFAULT_TIMES
+from ..network import Network
+from ..nodes import SETTINGS, Cluster
+from ..tally import Tally
+from .faults import OUTAGES, Outage
+from .scene import create_internal_topics
+from .table import Column, Outcome, expect_no_worse, markdown
+from .trial import measure
+
+# Sessions have their default length, so that a busy machine fences no broker. A silent follower leaves the ISR within a client's limit.
+BROKER = DEFAULT_TIMES | {"replica.lag.time.max.ms": SETTINGS["replica.lag.time.max.ms"], "log.cleaner.dedupe.buffer.size": "8000000",
+                          "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """Runs the outages whose names contain `--only`. With `--server kafka`, it only measures Apache Kafka and keeps the results."""
+    outages = [outage for outage in OUTAGES if (options.only or "") in outage.name]
+    assert outages, f"no outage has {options.only!r} in its name; there are {[outage.name for outage in OUTAGES]}"
+    missing = [outage for outage in outages if not (options.reuse and _kept(outage).exists())]
+    for outage, column in _measure_all("kafka", missing, folder).items():
+        _kept(outage).write_text(json.dumps(column))
+        tally.ok(f"{outage.name}: Apache Kafka's results are kept in {_kept(outage)}")
+    kafka = {outage: {client: Outcome(*fields) for client, fields in json.loads(_kept(outage).read_text()).items()} for outage in outages}
+    if options.server == "kafka":
+        print(markdown({"Kafka": kafka}), flush=True)
+        return True
+    ottla = _measure_all("ottla", outages, folder)
+    print(markdown({"Kafka": kafka, "Ottla": ottla}), flush=True)
+    passed = [tally.check(f"{outage.name}: no client fares worse than at Apache Kafka",
+                          functools.partial(expect_no_worse, outage, kafka[outage], ottla[outage])) for outage in outages]
+    return all(passed)
+
+
+def _measure_all(server: str, outages: list[Outage], folder: pathlib.Path) -> dict[Outage, Column]:
+    """Outages that follow each other and have the same roles share a cluster."""
+    columns = {}
+    for number, (roles, sharing) in enumerate(itertools.groupby(outages, lambda outage: outage.roles)):
+        with contextlib.closing(Network(range(1, len(roles) + 1))) as network, processes.scope():
+            cluster = Cluster(folder / f"{server}-{number}", [f"{server}:{role}" for role in roles], BROKER, network)
+            cluster.start()
+            create_internal_topics(cluster)
+            for outage in sharing:
+                print(f"     … {outage.name}, at {server}", flush=True)
+                columns[outage] = measure(cluster, network, outage)
+    return columns
+
+
+def _kept(outage: Outage) -> pathlib.Path:
+    return cache.folder() / f"outages-{cache.release('broker')}-{outage.label}.json"

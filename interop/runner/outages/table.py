@@ -1,0 +1,54 @@
+"""The results as a table, and the rule by which a cell of Ottla is worse than that of Apache Kafka."""
+from typing import NamedTuple
+
+from .faults import Outage
+
+RUNS = "runs"
+STARTS = "starts"
+# A client is much slower if it needs more than FACTOR times as long, plus MARGIN_S for retries and a busy machine.
+FACTOR = 2
+MARGIN_S = 6
+
+
+class Outcome(NamedTuple):
+    """How one client has fared in one outage."""
+
+    longest_s: float
+    # Records that were acknowledged, or sent with `acks=0`, and that are missing after the outage.
+    lost: int
+    # The last error of a step that was not served.
+    error: str | None
+
+    def __str__(self) -> str:
+        served = "no" if self.error else f"{self.longest_s:.1f}"
+        return f"{served}, {self.lost} lost" if self.lost else served
+
+    def is_worse_than(self, other: "Outcome") -> bool:
+        """Serving a client is no merit if its records are lost."""
+        if self.lost and not other.lost:
+            return True
+        if other.error or other.lost:
+            return False
+        return bool(self.error) or self.longest_s > FACTOR * other.longest_s + MARGIN_S
+
+
+# The outcomes of one server in one outage, by client.
+Column = dict[str, Outcome]
+
+
+def expect_no_worse(outage: Outage, kafka: Column, ottla: Column) -> None:
+    """Fails with all cells that are worse. Unlike Kafka's, a replaced leader of Ottla must also lose no record of a client that starts later."""
+    assert kafka.keys() == ottla.keys(), "Apache Kafka's results are those of other clients; run the lane without --reuse"
+    worse = [f"\n       {row}: {outcome} against {kafka[row]} {outcome.error or ''}" for row, outcome in ottla.items()
+             if outcome.is_worse_than(kafka[row]) or (outage.replaces_leader and row.endswith(STARTS) and outcome.lost)]
+    assert not worse, "".join(worse)
+
+
+def markdown(servers: dict[str, dict[Outage, Column]]) -> str:
+    """Returns a table with a row for each client and a column for each outage."""
+    first = next(iter(servers.values()))
+    rows = [["client", *(outage.name for outage in first)], ["---"] * (1 + len(first))]
+    for client in next(iter(first.values())):
+        rows.append([client, *(" / ".join(str(columns[outage].get(client, "?")) for columns in servers.values()) for outage in first)])
+    legend = f"Each cell has {' / '.join(servers)}: the seconds of the client's longest step, or \"no\" if a step was not served."
+    return "\n".join(["", legend, "", *(f"| {' | '.join(row)} |" for row in rows), ""])
