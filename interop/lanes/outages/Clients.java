@@ -187,8 +187,10 @@ public final class Clients {
 
     private KafkaStreams streams(String name, StreamsBuilder builder) {
         // A commit that waits would stop the application at a random moment, so none falls into the outage.
+        // The restore of a global table waits for one empty fetch in each partition.
         KafkaStreams streams = new KafkaStreams(builder.build(), settings(name, Map.of("application.id", name,
-            "default.key.serde", Serdes.StringSerde.class, "default.value.serde", Serdes.StringSerde.class, "commit.interval.ms", "600000")));
+            "default.key.serde", Serdes.StringSerde.class, "default.value.serde", Serdes.StringSerde.class, "commit.interval.ms", "600000",
+            "global.consumer.fetch.max.wait.ms", "100")));
         streams.start();
         return streams;
     }

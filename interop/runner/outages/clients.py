@@ -9,7 +9,7 @@ from ..processes import Process
 from ..servers import free_ports, listens, write_properties
 from ..site import kafka
 from ..waiting import until
-from .scene import COMMITTED, COMPACTED, PARTITIONS, RECORDS, OutageScene
+from .scene import BUSY, COMMITTED, COMPACTED, PARTITIONS, QUIET, RECORDS, OutageScene, group_in
 
 # A client that needs longer for one step counts as not served.
 LIMIT_S = 25
@@ -20,13 +20,14 @@ class OutageClient:
 
     # The number of records that a step writes to the topics of the producers. The value of each is the step's token.
     records = 0
+    # The partition of `__consumer_offsets` for the group that has the client's name.
+    group_partition = BUSY
 
     def __init__(self, scene: OutageScene, name: str) -> None:
         self.scene = scene
-        self.name = name
+        self.name = group_in(self.group_partition, name)
         # Every client has the id that a company would give it, and none that a broker could know.
-        self.settings = scene.client | {"client.id": name}
-        scene.commit(name)
+        self.settings = scene.client | {"client.id": self.name}
 
     def start(self) -> None:
         """Starts the client without waiting for a broker."""
@@ -67,6 +68,11 @@ class AssignedConsumer(OutageClient):
     """Reads the record at its group's offset, and goes back to it."""
 
     expected = COMMITTED
+    group_partition = QUIET
+
+    def __init__(self, scene: OutageScene, name: str) -> None:
+        super().__init__(scene, name)
+        scene.commit(self.name)
 
     def start(self) -> None:
         self.consumer = kafka().Consumer(self.settings | {"group.id": self.name, "enable.auto.commit": False, "auto.offset.reset": "earliest"})
@@ -91,6 +97,8 @@ class AssignedConsumer(OutageClient):
 
 class SubscribedConsumer(AssignedConsumer):
     """Does the same as a member of its group."""
+
+    group_partition = BUSY
 
     def choose_partitions(self) -> None:
         self.consumer.subscribe([self.scene.orders])
@@ -146,8 +154,9 @@ class ConnectWorker(OutageClient):
         self.target = self.source.with_suffix(".out")
         self.source.touch()
         self.target.touch()
-        self.unconfigured = {f"{name}-source": worker.source(self.source, name), f"{name}-sink": worker.sink(name, self.target)}
-        self.worker = worker.Worker(scene.leader, name, {"bootstrap.servers": scene.address})
+        sink = group_in(BUSY, f"connect-{name}-sink").removeprefix("connect-")
+        self.unconfigured = {f"{name}-source": worker.source(self.source, name), sink: worker.sink(name, self.target)}
+        self.worker = worker.Worker(scene.leader, name, {"bootstrap.servers": scene.address, "group.id": self.name})
 
     def start(self) -> None:
         self.worker.launch("ottla")
@@ -166,13 +175,13 @@ class SchemaRegistry(OutageClient):
 
     def __init__(self, scene: OutageScene, name: str) -> None:
         super().__init__(scene, name)
-        scene.replicated_topic(name, settings=COMPACTED)
+        scene.replicated_topic(self.name, settings=COMPACTED)
         [self.port] = free_ports(1)
 
     def start(self) -> None:
         registry.Registry(self.scene.leader, self.port, {
             "kafkastore.bootstrap.servers": self.scene.address, "kafkastore.topic": self.name,
-            "schema.registry.group.id": f"{self.name}-nodes", "kafkagroup.session.timeout.ms": "10000"})
+            "schema.registry.group.id": self.name, "kafkagroup.session.timeout.ms": "10000"})
 
     def step(self, token: str) -> None:
         status, body = registry.call(self.port, f"/subjects/{token}/versions", {"schema": registry.schema(0)})
@@ -183,13 +192,16 @@ class JavaClient(OutageClient):
     """One of the clients in `Clients.java`, which share a JVM, so that its start is no part of their times."""
 
     def __init__(self, scene: OutageScene, name: str, port: int, kind: str) -> None:
+        self.group_partition = QUIET if kind in ("assign", "lag") else BUSY
         super().__init__(scene, name)
         self.port = port
         self.kind = kind
         if kind.startswith("acks-") or kind == "transaction":
             self.records = PARTITIONS
-        if kind == "join":
-            scene.single_topic(name)
+        elif kind == "join":
+            scene.single_topic(self.name)
+        elif kind != "table":
+            scene.commit(self.name)
 
     def step(self, token: str) -> None:
         status, body = registry.call(self.port, f"/{self.kind}/{self.name}/{token}")

@@ -13,13 +13,20 @@ PARTITIONS = 20
 RECORDS = 10
 COMMITTED = 7
 COMPACTED = {"cleanup.policy": "compact"}
+# Kafka withholds stable offsets while a write to their partition of `__consumer_offsets` waits. So groups that write have their own one.
+QUIET, BUSY = 0, 1
 
 
 def create_internal_topics(cluster: Cluster) -> None:
     """Makes node 1 the coordinator of all groups and transactions."""
     admin = kafka().admin.AdminClient(cluster.client)
-    for topic in ("__consumer_offsets", "__transaction_state"):
-        _create(admin, topic, [REPLICAS], COMPACTED)
+    _create(admin, "__consumer_offsets", [REPLICAS] * 2, COMPACTED)
+    _create(admin, "__transaction_state", [REPLICAS], COMPACTED)
+
+
+def group_in(partition: int, name: str) -> str:
+    """Returns a group id in one of the two partitions of `__consumer_offsets`. Java's hash of a text is even if the sum of its bytes is even."""
+    return f"{name}-{(sum(f'{name}-0'.encode()) + partition) % 2}"
 
 
 def _create(admin: Any, topic: str, assignment: list[list[int]], settings: dict[str, str]) -> None:
