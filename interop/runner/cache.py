@@ -7,6 +7,7 @@ import pathlib
 import re
 import shutil
 import sys
+from collections.abc import Sequence
 
 from . import processes
 
@@ -31,7 +32,7 @@ JAVAC = ["javac", *(f"-J{option}" for option in QUICK_START), "-source", "17", "
 PIP_INSTALL = ["-q", "--disable-pip-version-check", "install", "--no-compile"]
 
 
-def folder():
+def folder() -> pathlib.Path:
     """Where fetched and built things stay between runs."""
     path = pathlib.Path(os.environ.get("OTTLA_CACHE") or pathlib.Path.home() / ".cache" / "ottla")
     path.mkdir(parents=True, exist_ok=True)
@@ -42,7 +43,7 @@ def folder():
 RELEASES = {}
 
 
-def release(kind):
+def release(kind: str) -> str:
     """The release of Apache Kafka's `broker` or `tools`."""
     pom = (INTEROP / "kafka" / f"{kind}.xml").read_text()
     return RELEASES.get(kind) or re.search("<kafka.version>(.*)</kafka.version>", pom)[1]
@@ -87,7 +88,7 @@ def project_classes(directory: pathlib.Path) -> str:
     return f"{libraries}/*:{target}"
 
 
-def java_program(directory, main, kind="broker", options=()):
+def java_program(directory: pathlib.Path, main: str, kind: str = "broker", options: Sequence[str] = ()) -> list[str]:
     """Command line that runs one of our own Java programs on Apache Kafka's jars."""
     log4j = INTEROP / "kafka" / "log4j2.properties"
     return ["java", "-Xmx512m", *QUICK_START, *options, f"-Dlog4j2.configurationFile={log4j}",

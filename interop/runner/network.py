@@ -3,6 +3,7 @@
 Needed: root, `ip` and `tc` with tbf. Delays and random losses would need netem, which not every kernel has.
 """
 import os
+from collections.abc import Iterable
 
 from . import processes
 
@@ -16,7 +17,7 @@ NOWHERE = "02:00:00:00:00:01"
 class Network:
     """A bridge of this process, with a namespace for each node."""
 
-    def __init__(self, numbers):
+    def __init__(self, numbers: Iterable[int]) -> None:
         self.numbers = list(numbers)
         self.bridge = f"ottla{os.getpid() % 100000}"
         try:
@@ -47,12 +48,12 @@ class Network:
         """The name of a node's namespace."""
         return f"{self.bridge}-{number}"
 
-    def cut(self, source, target):
+    def cut(self, source: int, target: int) -> None:
         """Loses everything that node `source` sends to node `target`; the other direction stays."""
         self._inside(source, "ip", "neighbour", "replace", self.address(target), "lladdr", NOWHERE, "dev", "eth0",
                      "nud", "permanent")
 
-    def mend(self, source, target):
+    def mend(self, source: int, target: int) -> None:
         """Takes a cut back."""
         self._inside(source, "ip", "neighbour", "delete", self.address(target), "dev", "eth0")
 

@@ -1,6 +1,9 @@
 """Several nodes as one cluster, each Ottla or Apache Kafka: started, killed, frozen and started again one by one."""
+import pathlib
 import signal
+from collections.abc import Sequence
 
+from .network import Network
 from .servers import Node, random_id
 from .site import Site
 from .waiting import until
@@ -54,11 +57,11 @@ class Peer(Node):
         options = ["--initial-controllers", voters] if "controller" in self.roles else ["--no-initial-controllers"]
         self.format(self.server, options, cluster_id)
 
-    def freeze(self):
+    def freeze(self) -> None:
         """Stops the process where it stands: connections stay open and nothing is answered."""
         self.running().send_signal(signal.SIGSTOP)
 
-    def thaw(self):
+    def thaw(self) -> None:
         """Lets a frozen process go on, as if nothing had happened."""
         self.running().send_signal(signal.SIGCONT)
 
@@ -69,7 +72,7 @@ class Peer(Node):
 class Cluster(Site):
     """Nodes numbered from 1, whose servers and roles are `kinds`."""
 
-    def __init__(self, folder, kinds, settings=None, network=None):
+    def __init__(self, folder: pathlib.Path, kinds: Sequence[str], settings: dict[str, str] | None = None, network: Network | None = None) -> None:
         self.nodes = [Peer(folder / f"node-{number}", number, kind, network) for number, kind in enumerate(kinds, 1)]
         self.controllers = [node for node in self.nodes if "controller" in node.roles]
         self.brokers = [node for node in self.nodes if "broker" in node.roles]
@@ -92,14 +95,14 @@ class Cluster(Site):
             "share.coordinator.state.topic.min.isr": min_isr,
         }
 
-    def start(self):
+    def start(self) -> None:
         """Formats all directories with one cluster id and one list of voters, and starts all nodes."""
         voters, cluster_id = ",".join(node.voter for node in self.controllers), random_id()
         for node in self.nodes:
             node.join(voters, cluster_id)
         self.start_again(self.nodes)
 
-    def start_again(self, nodes):
+    def start_again(self, nodes: Sequence[Peer]) -> None:
         """Starts nodes together, since none may be ready before a majority runs."""
         for node in nodes:
             node.launch(node.server)
@@ -128,7 +131,7 @@ class Cluster(Site):
         number = int(line.split("Leader: ")[1].split()[0])
         return next(node for node in self.nodes if node.number == number)
 
-    def wait_until_whole(self):
+    def wait_until_whole(self) -> None:
         """Waits until every partition has all of its replicas in sync."""
         until("all replicas are in sync", lambda: not self._missing(), lambda: self._missing()[:600], within_s=WHOLE_WITHIN_S)
 

@@ -78,7 +78,7 @@ class Node(Site):
         assert code in (0, 143), f"exit code {code} after SIGTERM:\n{self.log_tail()}"
         self.process = None
 
-    def kill(self):
+    def kill(self) -> None:
         """Ends the server with SIGKILL."""
         if self.process is not None:
             self.process.kill()
@@ -156,7 +156,7 @@ def random_id():
     return random_id() if text.startswith("-") else text
 
 
-def free_ports(count):
+def free_ports(count: int) -> list[int]:
     """Ports that nobody listens on, below those that Linux gives to outgoing connections: no client takes one while its server is down."""
     ports = []
     while len(ports) < count:

@@ -2,6 +2,7 @@
 import subprocess
 import sys
 import traceback
+from collections.abc import Callable
 from subprocess import PIPE
 
 from .processes import Process
@@ -14,7 +15,7 @@ class Tally:
         self.passed = 0
         self.failed = 0
 
-    def ok(self, name):
+    def ok(self, name: str) -> None:
         self.passed += 1
         print(f"ok   {name}", flush=True)
 
@@ -22,7 +23,7 @@ class Tally:
         self.failed += 1
         print(f"FAIL {name}: {reason}", flush=True)
 
-    def check(self, name, call):
+    def check(self, name: str, call: Callable[[], object]) -> bool:
         """Runs one check; true when it passed. A failure is an exception, its text the reason."""
         try:
             call()

@@ -5,6 +5,7 @@ import functools
 import itertools
 import json
 import pathlib
+from collections.abc import Iterator
 
 from .. import cache, processes
 from ..cuts import DEFAULT_TIMES
@@ -26,23 +27,22 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     outages = [outage for outage in OUTAGES if (options.only or "") in outage.name]
     assert outages, f"no outage has {options.only!r} in its name; there are {[outage.name for outage in OUTAGES]}"
     missing = [outage for outage in outages if not (options.reuse and _kept(outage).exists())]
-    for outage, column in _measure_all("kafka", missing, folder).items():
+    for outage, column in _measure_all("kafka", missing, folder):
         _kept(outage).write_text(json.dumps(column))
         tally.ok(f"{outage.name}: Apache Kafka's results are kept in {_kept(outage)}")
     kafka = {outage: {client: Outcome(*fields) for client, fields in json.loads(_kept(outage).read_text()).items()} for outage in outages}
     if options.server == "kafka":
         print(markdown({"Kafka": kafka}), flush=True)
         return True
-    ottla = _measure_all("ottla", outages, folder)
+    ottla = dict(_measure_all("ottla", outages, folder))
     print(markdown({"Kafka": kafka, "Ottla": ottla}), flush=True)
     passed = [tally.check(f"{outage.name}: no client fares worse than at Apache Kafka",
                           functools.partial(expect_no_worse, outage, kafka[outage], ottla[outage])) for outage in outages]
     return all(passed)
 
 
-def _measure_all(server: str, outages: list[Outage], folder: pathlib.Path) -> dict[Outage, Column]:
+def _measure_all(server: str, outages: list[Outage], folder: pathlib.Path) -> Iterator[tuple[Outage, Column]]:
     """Outages that follow each other and have the same roles share a cluster."""
-    columns = {}
     for number, (roles, sharing) in enumerate(itertools.groupby(outages, lambda outage: outage.roles)):
         with contextlib.closing(Network(range(1, len(roles) + 1))) as network, processes.scope():
             cluster = Cluster(folder / f"{server}-{number}", [f"{server}:{role}" for role in roles], BROKER, network)
@@ -50,8 +50,7 @@ def _measure_all(server: str, outages: list[Outage], folder: pathlib.Path) -> di
             create_internal_topics(cluster)
             for outage in sharing:
                 print(f"     … {outage.name}, at {server}", flush=True)
-                columns[outage] = measure(cluster, network, outage)
-    return columns
+                yield outage, measure(cluster, network, outage)
 
 
 def _kept(outage: Outage) -> pathlib.Path:

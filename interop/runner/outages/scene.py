@@ -77,7 +77,7 @@ class OutageScene(Site):
         """Returns the values of all records in the topics of the producers."""
         places = [(self.replicated, 0), *((self.single, partition) for partition in range(PARTITIONS))]
         unread = set(places)
-        values = []
+        values: list[str] = []
 
         def read_more() -> bool:
             for record in consumer.consume(1000, 0.2):

@@ -2,12 +2,15 @@
 from typing import NamedTuple
 
 from .faults import Outage
+from .scene import PARTITIONS
 
 RUNS = "runs"
 STARTS = "starts"
 # A client is much slower if it needs more than FACTOR times as long, plus MARGIN_S for retries and a busy machine.
 FACTOR = 2
 MARGIN_S = 6
+# A replaced leader gives up within two seconds, in which a producer sends at most three bursts.
+LOST_MAX = 3 * PARTITIONS
 
 
 class Outcome(NamedTuple):
@@ -37,11 +40,16 @@ Column = dict[str, Outcome]
 
 
 def expect_no_worse(outage: Outage, kafka: Column, ottla: Column) -> None:
-    """Fails with all cells that are worse. Unlike Kafka's, a replaced leader of Ottla must also lose no record of a client that starts later."""
+    """Fails with all cells that are worse. Kafka's replaced leader goes on serving, so Ottla's has to meet a rule of its own too."""
     assert kafka.keys() == ottla.keys(), "Apache Kafka's results are those of other clients; run the lane without --reuse"
     worse = [f"\n       {row}: {outcome} against {kafka[row]} {outcome.error or ''}" for row, outcome in ottla.items()
-             if outcome.is_worse_than(kafka[row]) or (outage.replaces_leader and row.endswith(STARTS) and outcome.lost)]
+             if outcome.is_worse_than(kafka[row]) or (outage.replaces_leader and not _has_moved_on(row, outcome))]
     assert not worse, "".join(worse)
+
+
+def _has_moved_on(row: str, outcome: Outcome) -> bool:
+    """Returns whether the client is served by the successor of a replaced leader. Only a running client may lose its last records."""
+    return not outcome.error and outcome.lost <= (LOST_MAX if row.endswith(RUNS) else 0)
 
 
 def markdown(servers: dict[str, dict[Outage, Column]]) -> str:
