@@ -126,6 +126,8 @@ class LagReader(AssignedConsumer):
     def step(self, token: str) -> None:
         [found] = self.consumer.committed([kafka().TopicPartition(self.scene.orders, 0)], LIMIT_S)
         assert found.offset == COMMITTED, found
+        # librdkafka never looks for a new leader by itself if it has dropped the former one from its list of brokers.
+        self.consumer.list_topics(self.scene.table, LIMIT_S)
         for partition in range(PARTITIONS):
             ends = self.consumer.get_watermark_offsets(kafka().TopicPartition(self.scene.table, partition), LIMIT_S)
             assert ends == (0, 1), ends
