@@ -18,6 +18,14 @@ def kafka() -> Any:
     return module
 
 
+def coordinator_partition(key: str, partitions: int) -> int:
+    """Returns the partition of an internal topic that has a group or another key, by Java's String.hashCode."""
+    code = 0
+    for letter in key:
+        code = (31 * code + ord(letter)) % 2**32
+    return min(code, 2**32 - code) % partitions
+
+
 class Site:
     """The brokers at an address. Each node and each cluster of the lanes is one."""
 

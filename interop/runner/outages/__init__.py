@@ -13,13 +13,13 @@ from ..network import Network
 from ..nodes import SETTINGS, Cluster
 from ..tally import Tally
 from .faults import OUTAGES, Outage
-from .scene import create_internal_topics
+from .scene import GROUP_PARTITIONS, create_internal_topics
 from .table import Column, Outcome, expect_no_worse, markdown
 from .trial import measure
 
 # Sessions have their default length, so that a busy machine fences no broker. A silent follower leaves the ISR within a client's limit.
 BROKER = DEFAULT_TIMES | {"replica.lag.time.max.ms": SETTINGS["replica.lag.time.max.ms"], "log.cleaner.dedupe.buffer.size": "8000000",
-                          "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "1"}
+                          "offsets.topic.num.partitions": str(len(GROUP_PARTITIONS)), "transaction.state.log.num.partitions": "1"}
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:

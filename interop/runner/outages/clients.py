@@ -9,7 +9,7 @@ from ..processes import Process
 from ..servers import free_ports, listens, write_properties
 from ..site import kafka
 from ..waiting import until
-from .scene import BUSY, COMMITTED, COMPACTED, PARTITIONS, QUIET, RECORDS, OutageScene, group_in
+from .scene import BUSY, COMMITTED, COMPACTED, PARTITIONS, QUIET, RECORDS, TRANSACTIONAL, OutageScene, group_in
 
 # A client that needs longer for one step counts as not served.
 LIMIT_S = 25
@@ -133,6 +133,16 @@ class LagReader(AssignedConsumer):
             assert ends == (0, 1), ends
 
 
+class TransactionalLagReader(LagReader):
+    """Reads the lag of an exactly-once application that does not run."""
+
+    group_partition = TRANSACTIONAL
+
+    def __init__(self, scene: OutageScene, name: str) -> None:
+        super().__init__(scene, name)
+        scene.commit_in_transaction(self.name)
+
+
 class OffsetsTool(OutageClient):
     """`ottla get-offsets` with a file that only names the client."""
 
@@ -247,6 +257,7 @@ def factories(java_port: int) -> dict[str, ClientFactory]:
         "Connect": ConnectWorker,
         "registry": SchemaRegistry,
         "librdkafka lag": LagReader,
+        "librdkafka lag after a transaction": TransactionalLagReader,
         "Java lag": java("lag"),
         "`ottla get-offsets`": OffsetsTool,
     }

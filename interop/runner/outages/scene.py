@@ -1,9 +1,10 @@
 """The topics and offsets that the clients of one outage find. Their places are fixed, so that both servers lose the same replicas."""
 import contextlib
+import itertools
 from typing import Any
 
 from ..nodes import Cluster
-from ..site import Site, kafka
+from ..site import Site, coordinator_partition, kafka
 from ..waiting import PATIENCE_S, until
 from .faults import Outage
 
@@ -13,20 +14,22 @@ PARTITIONS = 20
 RECORDS = 10
 COMMITTED = 7
 COMPACTED = {"cleanup.policy": "compact"}
-# Kafka withholds stable offsets while a write to their partition of `__consumer_offsets` waits. So groups that write have their own one.
-QUIET, BUSY = 0, 1
+# Kafka withholds stable offsets while a write to their partition of `__consumer_offsets` waits. So groups that write have their own one,
+# and so have the idle groups whose offsets a transaction has committed.
+GROUP_PARTITIONS = QUIET, BUSY, TRANSACTIONAL = range(3)
 
 
 def create_internal_topics(cluster: Cluster) -> None:
     """Makes node 1 the coordinator of all groups and transactions."""
     admin = kafka().admin.AdminClient(cluster.client)
-    _create(admin, "__consumer_offsets", [REPLICAS] * 2, COMPACTED)
+    _create(admin, "__consumer_offsets", [REPLICAS] * len(GROUP_PARTITIONS), COMPACTED)
     _create(admin, "__transaction_state", [REPLICAS], COMPACTED)
 
 
 def group_in(partition: int, name: str) -> str:
-    """Returns a group id in one of the two partitions of `__consumer_offsets`. Java's hash of a text is even if the sum of its bytes is even."""
-    return f"{name}-{(sum(f'{name}-0'.encode()) + partition) % 2}"
+    """Returns a group id in a partition of `__consumer_offsets`."""
+    groups = (f"{name}-{number}" for number in itertools.count())
+    return next(group for group in groups if coordinator_partition(group, len(GROUP_PARTITIONS)) == partition)
 
 
 def _create(admin: Any, topic: str, assignment: list[list[int]], settings: dict[str, str]) -> None:
@@ -72,6 +75,16 @@ class OutageScene(Site):
             return False
 
         until(f"{group} has an offset", is_committed)
+
+    def commit_in_transaction(self, group: str) -> None:
+        """Commits the same offset again, as an exactly-once application that then ends."""
+        producer = self.producer({"transactional.id": group})
+        producer.init_transactions(PATIENCE_S)
+        producer.begin_transaction()
+        offsets = [kafka().TopicPartition(self.orders, 0, COMMITTED)]
+        with contextlib.closing(kafka().Consumer(self.client | {"group.id": group})) as consumer:
+            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), PATIENCE_S)
+        producer.commit_transaction(PATIENCE_S)
 
     def stored_values(self) -> list[str]:
         """Returns the values of all records in the topics of the producers."""

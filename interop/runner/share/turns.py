@@ -11,7 +11,7 @@ from .. import cache, processes
 from ..expect import equal
 from ..nodes import Cluster
 from ..servers import Node
-from ..site import Site
+from ..site import Site, coordinator_partition
 from ..tally import Tally
 from ..waiting import until
 from .members import LANES
@@ -158,11 +158,8 @@ def _place_groups(groups: Groups, brokers: list[str]) -> None:
 
 
 def _broker(key: str) -> int:
-    """Returns the broker of a coordinator's key, 0 or 1, by Java's String.hashCode."""
-    code = 0
-    for letter in key:
-        code = (31 * code + ord(letter)) % 2**32
-    return min(code, 2**32 - code) % COORDINATORS % 2
+    """Returns the broker of a coordinator's key, 0 or 1."""
+    return coordinator_partition(key, COORDINATORS) % 2
 
 
 def _steps(tally: Tally, stop: Callable[[], None], steps: dict[str, Callable[[], None]]) -> bool:
