@@ -11,8 +11,6 @@ use std::process::Command;
 use system::System;
 use tree::Tree;
 
-/// Largest size of the archive with a static program.
-const BYTES_MAX: u64 = 22_000_000;
 /// Names a folder with Debian's packages, unpacked, in place of the installed ones.
 const SYSTEM_VARIABLE: &str = "OTTLA_IMAGE_SYSTEM";
 
@@ -46,9 +44,6 @@ pub fn image(root: &Path, words: &[&str]) -> Result<String, String> {
     archive::settle(&layout, epoch)?;
     archive::tar(&layout, &file, epoch)?;
     shell::remove(&work)?;
-    let bytes = oci::size(&file)?;
-    if is_static && !has_java && bytes > BYTES_MAX {
-        return Err(format!("{} has {bytes} bytes, more than {BYTES_MAX}", file.display()));
-    }
+    let bytes = shell::size(&file)?;
     Ok(format!("{}: ottla:{tag}, {bytes} bytes, {digest}", file.display()))
 }

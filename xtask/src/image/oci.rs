@@ -25,7 +25,7 @@ struct Blob {
 impl Blob {
     /// Moves a file into the layout.
     fn of_file(layout: &Path, file: &Path) -> Result<Blob, String> {
-        let blob = Blob { sum: sha256(file)?, bytes: size(file)? };
+        let blob = Blob { sum: sha256(file)?, bytes: shell::size(file)? };
         shell::copy(file, &layout.join(blob.path()), 0o644)?;
         std::fs::remove_file(file).map_err(|error| format!("remove {}: {error}", file.display()))?;
         Ok(blob)
@@ -110,10 +110,6 @@ pub(super) fn architecture() -> &'static str {
         "aarch64" => "arm64",
         other => other,
     }
-}
-
-pub(super) fn size(file: &Path) -> Result<u64, String> {
-    file.metadata().map(|metadata| metadata.len()).map_err(|error| format!("look at {}: {error}", file.display()))
 }
 
 fn sha256(file: &Path) -> Result<String, String> {

@@ -21,7 +21,7 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The options of a task that ships the program.
 pub(crate) struct Options {
-    /// `--binary`: a program to ship in place of a new build. It is compressed quickly, and may have any size.
+    /// `--binary`: a program to ship in place of a new build. It is compressed quickly.
     pub(crate) binary: Option<PathBuf>,
     /// `--out`: the folder of the results, as an absolute path.
     pub(crate) out: PathBuf,
@@ -69,7 +69,7 @@ impl Release<'_> {
     }
 }
 
-/// Builds all packages and returns the list of their checksums.
+/// Builds all packages and returns their checksums and the program's size.
 pub fn package(root: &Path, words: &[&str]) -> Result<String, String> {
     let options = Options::parse(root, words)?;
     // A missing program must not show up only after the long build.
@@ -95,6 +95,7 @@ pub fn package(root: &Path, words: &[&str]) -> Result<String, String> {
     let names = files.iter().filter_map(|file| file.file_name());
     let sums = shell::run(Command::new("sha256sum").args(names).current_dir(&release.out))?;
     shell::write(&release.out.join("SHA256SUMS"), &sums, 0o644)?;
+    let bytes = shell::size(&release.program.stripped)?;
     shell::remove(&release.work)?;
-    Ok(format!("{sums}in {}", release.out.display()))
+    Ok(format!("{sums}in {}; the program has {bytes} bytes", release.out.display()))
 }

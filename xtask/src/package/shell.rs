@@ -50,6 +50,13 @@ pub(crate) fn copy(source: &Path, target: &Path, mode: u32) -> Result<(), String
     write(target, fs::read(source).map_err(|error| format!("read {}: {error}", source.display()))?, mode)
 }
 
+/// Returns the length of a file in bytes.
+pub(crate) fn size(file: &Path) -> Result<u64, String> {
+    file.metadata()
+        .map(|metadata| metadata.len())
+        .map_err(|error| format!("read the size of {}: {error}", file.display()))
+}
+
 /// Removes a folder with its content, if it exists.
 pub(crate) fn remove(dir: &Path) -> Result<(), String> {
     match fs::remove_dir_all(dir) {
