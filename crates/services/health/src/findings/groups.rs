@@ -172,7 +172,11 @@ fn falls_behind(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
         0.0 => ("makes no progress", "Its committed offset there does not advance.".to_owned()),
         _ => (
             "falls behind",
-            format!("It reads {} records a second there, and {} are written.", rate(read.into()), rate(written.into())),
+            format!(
+                "It reads {:.0} % of the {} records a second written there.",
+                read / written * 100.0,
+                rate(written.into())
+            ),
         ),
     };
     let evidence = format!("It is {behind} behind in {topic}-{partition}. {pace}");
