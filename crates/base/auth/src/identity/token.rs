@@ -32,7 +32,7 @@ pub enum Signature {
     Absent,
 }
 
-/// A token whose signature, times, issuer and audience are as expected.
+/// A token whose signature, expiry, issuer and audience are as expected.
 pub struct Verified {
     /// Its payload, a JSON object.
     pub claims: Map<String, Value>,
@@ -43,12 +43,18 @@ pub struct Verified {
 /// Returns a token's bearer, or why the token is invalid.
 pub fn check(token: &str, keys: &KeySet, expected: &Expected, now: WallClock) -> Result<Bearer, String> {
     let Verified { claims, expires_ms } = verify(token, keys, expected, now)?;
+    if time(&claims, "nbf")?.is_some_and(|begin| now.0.saturating_add(expected.skew_ms) < begin) {
+        return Err(wrong(&claims, "nbf", format_args!("a time before {}", now.0 / 1000)));
+    }
+    if expected.signature == Signature::Needed && time(&claims, "iat")?.is_none() {
+        return Err(wrong(&claims, "iat", "a time"));
+    }
     let user = claims.get(&expected.subject).and_then(Value::as_str).map(str::trim).filter(|user| !user.is_empty());
     let user = user.ok_or_else(|| wrong(&claims, &expected.subject, "a user name"))?;
     Ok(Bearer { user: user.to_owned(), expires_ms })
 }
 
-/// Like [`check`], for a caller that has its own rules for the name of the user.
+/// Like [`check`], but ignores the subject and the claims `nbf` and `iat`, as Strimzi's handler does.
 pub fn verify(token: &str, keys: &KeySet, expected: &Expected, now: WallClock) -> Result<Verified, String> {
     let parts: Vec<&str> = token.split('.').collect();
     let [header, claims, signature] = parts[..] else { return Err("it does not have three parts".to_owned()) };
@@ -93,12 +99,6 @@ fn check_claims(claims: &Map<String, Value>, expected: &Expected, now: WallClock
     let expires_ms = time(claims, "exp")?.ok_or_else(|| wrong(claims, "exp", "a time"))?;
     if now.0.saturating_sub(expected.skew_ms) >= expires_ms {
         return Err(wrong(claims, "exp", format_args!("a time after {now_s}")));
-    }
-    if time(claims, "nbf")?.is_some_and(|begin| now.0.saturating_add(expected.skew_ms) < begin) {
-        return Err(wrong(claims, "nbf", format_args!("a time before {now_s}")));
-    }
-    if expected.signature == Signature::Needed && time(claims, "iat")?.is_none() {
-        return Err(wrong(claims, "iat", "a time"));
     }
     if let Some(issuer) = &expected.issuer
         && claims.get("iss").and_then(Value::as_str) != Some(issuer.as_str())

@@ -4,7 +4,7 @@ use super::secrets::random_text;
 use super::settings::CLIENT_PREFIX;
 use super::user::{LoginError, OwnedToken};
 use ottla_auth::identity::groups::as_renewer;
-use ottla_client::admin::{NewToken, Token};
+use ottla_client::admin::{AclFilter, NewToken, Token};
 use ottla_client::{Client, Config, ConnectError, RequestError};
 use ottla_host::Host;
 use ottla_wire::ErrorCode;
@@ -107,6 +107,24 @@ impl Brokers {
             }
         }
         Ok(None)
+    }
+
+    /// Returns whether an ACL denies something to a group. Returns false with a warning if the server's own
+    /// user may not read ACLs, because a server whose settings name no groups does not need that right.
+    pub(super) async fn denies_a_group(&self) -> Result<bool, LoginError> {
+        let admin = self.shared(&self.own, &self.own_settings).await?.admin();
+        match self.step(Box::pin(admin.list(AclFilter::all().allowing(false)))).await? {
+            Ok(denials) => Ok(denials.iter().any(|acl| acl.principal.starts_with("Group:"))),
+            Err(error) if error.code() == Some(ErrorCode::SECURITY_DISABLED) => Ok(false),
+            Err(error) if error.code() == Some(ErrorCode::CLUSTER_AUTHORIZATION_FAILED) => {
+                tracing::warn!(
+                    "a person gets in without groups, and this server may not read whether an ACL denies a group. To \
+                     refuse such people, set ottla.console.oidc.groups.claim"
+                );
+                Ok(false)
+            }
+            Err(error) => Err(unreachable(&error)),
+        }
     }
 
     /// Creates a delegation token that `user` owns (KIP-373) and that carries `groups`, and logs in with it.

@@ -4,6 +4,7 @@
 mod attempts;
 mod brokers;
 mod headers;
+mod person;
 mod provider;
 mod requirement;
 mod secrets;
@@ -31,7 +32,8 @@ use ottla_net::http::header::HeaderValue;
 use ottla_wire::sasl::Secret;
 use ottla_wire::sasl::client::Login;
 use parking_lot::Mutex;
-use provider::{Person, Provider};
+use person::Person;
+use provider::Provider;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -240,20 +242,23 @@ impl Logins {
         ends: Option<ottla_host::WallClock>,
     ) -> BoxFuture<'a, Result<User, LoginError>> {
         Box::pin(async move {
-            let user = |client, proof| User {
-                groups: person.groups.clone(),
-                ..User::new(&self.host, &person.name, client, proof)
-            };
+            if let Err(refusal) = &person.groups
+                && self.brokers.entry == Entry::Sasl
+                && self.brokers.denies_a_group().await?
+            {
+                return Err(refusal.clone());
+            }
+            let groups = person.groups.as_deref().unwrap_or_default();
+            let user =
+                |client, proof| User { groups: groups.to_vec(), ..User::new(&self.host, &person.name, client, proof) };
             if self.brokers.entry != Entry::Sasl {
                 return Ok(user(self.brokers.anonymous().await?, Proof::None));
             }
             let life_max_ms = i64::try_from(self.options.session_max.as_millis()).unwrap_or(i64::MAX);
             let left_ms = ends.map_or(life_max_ms, |ends| ends.0.saturating_sub(self.host.clock.wall().0));
             // A period below zero would stand for the brokers' maximum.
-            let (client, token) = self
-                .brokers
-                .with_token(&person.kafka_user, &person.groups, left_ms.max(60_000).min(life_max_ms))
-                .await?;
+            let (client, token) =
+                self.brokers.with_token(&person.kafka_user, groups, left_ms.max(60_000).min(life_max_ms)).await?;
             Ok(user(client, Proof::Token(token)).speaking_for(&person.kafka_user))
         })
     }

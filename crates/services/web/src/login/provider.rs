@@ -1,19 +1,19 @@
 //! OpenID Connect: the code flow with PKCE (RFC 7636), and who a provider's token stands for.
 
+use super::person::{CallerClaims, Claims, Naming, Person, is_application_token, text};
 use super::secrets::Key;
 use super::settings::LoginOptions;
 use super::user::LoginError;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use ottla_auth::identity::{self, Expected, Pace, Signature, groups};
+use ottla_auth::identity::{self, Expected, Pace, Signature};
 use ottla_auth::oauth::TokenRequest;
 use ottla_host::net::is_loopback;
 use ottla_host::{Host, Monotonic, WallClock};
 use ottla_net::http::header::AUTHORIZATION;
-use ottla_net::http::{HttpEndpoint, Request, Response, escape, host_of};
+use ottla_net::http::{HttpEndpoint, HttpError, Request, Response, escape, host_of};
 use ottla_wire::sasl::Secret;
 use parking_lot::Mutex;
-use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -26,8 +26,6 @@ const EXCHANGE_MAX: Duration = Duration::from_secs(10);
 /// Allowed difference of the clocks, as the default of `sasl.oauthbearer.clock.skew.seconds`.
 const SKEW_MS: i64 = 30_000;
 
-type Claims = Map<String, Value>;
-
 /// An identity provider at which the console is registered.
 pub(super) struct Provider {
     issuer: String,
@@ -36,20 +34,11 @@ pub(super) struct Provider {
     scopes: String,
     audiences: Vec<String>,
     naming: Naming,
-    /// Whether the settings rely on groups, so that a person whose groups are unknown is refused.
-    needs_groups: bool,
+    reads_user_info: bool,
     /// The `ssl.*` settings by which its certificate is trusted.
     tls: BTreeMap<String, String>,
     /// A leaf lock.
     description: Mutex<Option<(Arc<Description>, Monotonic)>>,
-}
-
-/// How claims become names.
-struct Naming {
-    user_claim: String,
-    groups_claim: String,
-    /// Group and Kafka user.
-    group_users: Vec<(String, String)>,
 }
 
 /// What the provider publishes about itself.
@@ -57,15 +46,9 @@ struct Description {
     authorization: String,
     token: String,
     user_info: Option<String>,
+    /// Whether this is Entra ID. Its UserInfo has no groups, and takes no token that was made for another audience.
+    is_entra: bool,
     keys: identity::Provider,
-}
-
-/// Somebody whom the provider has vouched for.
-#[derive(PartialEq, Debug)]
-pub(super) struct Person {
-    pub(super) name: String,
-    pub(super) kafka_user: String,
-    pub(super) groups: Vec<String>,
 }
 
 /// The values of one login. They derive from a secret in the browser's cookie, so the server keeps nothing for strangers.
@@ -118,8 +101,8 @@ impl Provider {
             } else {
                 options.audiences.clone()
             },
-            naming: Naming::new(options)?,
-            needs_groups: !options.group_users.is_empty() || settings.contains_key("ottla.console.oidc.groups.claim"),
+            naming: Naming::new(options, settings)?,
+            reads_user_info: options.reads_user_info,
             tls,
             description: Mutex::new(None),
         };
@@ -173,67 +156,56 @@ impl Provider {
         if text(&claims, "azp").is_some_and(|party| party != self.client_id) {
             return Err(refused(&"the ID token was made for another client"));
         }
-        let groups = self.groups(host, &claims, text(&answer, "access_token")).await?;
-        self.naming.person(&claims, groups)
-    }
-
-    /// Finds a person's groups. Entra ID has them in the ID token, Keycloak in the access token, and Okta at UserInfo.
-    async fn groups(
-        &self,
-        host: &Host,
-        claims: &Claims,
-        access_token: Option<&str>,
-    ) -> Result<Vec<String>, LoginError> {
-        let find = |claims: &Claims| groups::in_claims(claims, &self.naming.groups_claim);
         // The access token has come straight from the provider, so it needs no check.
-        if let Some(groups) = find(claims).or_else(|| find(&identity::unchecked_claims(access_token?)?)) {
-            return Ok(groups);
+        let access_token = text(&answer, "access_token");
+        let access_claims = access_token.and_then(identity::unchecked_claims).unwrap_or_default();
+        let mut caller = CallerClaims { token: claims, access_token: access_claims, user_info: Ok(Claims::new()) };
+        if let Some(token) = access_token
+            && let Some(user_info) = Box::pin(self.user_info(host, &caller, token)).await.transpose()
+        {
+            // OpenID Connect Core, 5.3.2, demands this check, because the two tokens could be those of two people.
+            let other = || LoginError::Refused("The UserInfo of the identity provider is about another person.".into());
+            let is_same = |info: &Claims| info.get("sub") == caller.token.get("sub");
+            caller.user_info = user_info.and_then(|info| Some(info).filter(is_same).ok_or_else(other));
         }
-        let description = self.description(host).await?;
-        let reason = match (
-            groups::omission(claims, &self.naming.groups_claim),
-            access_token.zip(description.user_info.as_deref()),
-        ) {
-            (Some(reason), _) => reason.to_owned(),
-            (None, None) => return Ok(Vec::new()),
-            (None, Some((token, url))) => match Box::pin(self.user_info(host, url, token)).await {
-                Ok(info) if info.get("sub") == claims.get("sub") => return Ok(find(&info).unwrap_or_default()),
-                Ok(_) => "The UserInfo of the identity provider is about another person.".to_owned(),
-                Err(error) => format!("The UserInfo of the identity provider cannot be read: {error}"),
-            },
-        };
-        tracing::warn!(person = text(claims, &self.naming.user_claim), reason, "the groups of a person are unknown");
-        if self.needs_groups { Err(LoginError::Refused(reason)) } else { Ok(Vec::new()) }
-    }
-
-    async fn user_info(&self, host: &Host, url: &str, token: &str) -> Result<Claims, String> {
-        let mut request = Request::default();
-        request
-            .headers_mut()
-            .insert(AUTHORIZATION, format!("Bearer {token}").parse().map_err(|_| "the token is no text")?);
-        let body = self
-            .endpoint(url)?
-            .send(host, request)
-            .await
-            .map_err(|error| error.to_string().replace(token, "[hidden]"))?;
-        serde_json::from_slice(&body).map_err(|_| "it is no JSON object".to_owned())
+        self.naming.person(&caller)
     }
 
     /// Returns the person of an access token, and the token's end.
     pub(super) async fn of_access_token(&self, host: &Host, token: &Secret) -> Result<(Person, WallClock), LoginError> {
         let (claims, ends) = self.check(host, token.reveal(), self.audiences.clone()).await?;
-        Ok((self.naming.person(&claims, self.groups(host, &claims, None).await?)?, ends))
+        let mut caller = CallerClaims { token: claims, access_token: Claims::new(), user_info: Ok(Claims::new()) };
+        if !is_application_token(&caller.token) && !self.description(host).await?.is_entra {
+            // UserInfo is about the owner of this very token. Its subject may differ, as it does at Okta.
+            let user_info = Box::pin(self.user_info(host, &caller, token.reveal())).await;
+            caller.user_info = user_info.map(Option::unwrap_or_default);
+        }
+        Ok((self.naming.person(&caller)?, ends))
+    }
+
+    /// Reads UserInfo with an access token. Returns None if the tokens lack nothing, or if there is no UserInfo to read.
+    async fn user_info(&self, host: &Host, caller: &CallerClaims, token: &str) -> Result<Option<Claims>, LoginError> {
+        if !self.reads_user_info || !self.naming.needs_user_info(caller) {
+            return Ok(None);
+        }
+        let Some(url) = &self.description(host).await?.user_info else { return Ok(None) };
+        let mut request = Request::default();
+        let header = format!("Bearer {token}").parse().map_err(|_| refused(&"the access token is no text"))?;
+        request.headers_mut().insert(AUTHORIZATION, header);
+        let endpoint = self.endpoint(url).map_err(|error| down(&error))?;
+        let body = endpoint.send(host, request).await.map_err(|error| no_user_info(&error, token))?;
+        serde_json::from_slice(&body).map(Some).map_err(|_| down(&"its UserInfo is no JSON object"))
     }
 
     async fn check(&self, host: &Host, token: &str, audiences: Vec<String>) -> Result<(Claims, WallClock), LoginError> {
         let keys = self.description(host).await?.keys.keys_for(host, token).await.map_err(|error| down(&error))?;
-        let (issuer, subject) = (Some(self.issuer.clone()), self.naming.user_claim.clone());
+        let claims = identity::unchecked_claims(token).unwrap_or_default();
+        // A token without the name needs a subject, whose name UserInfo may have.
+        let subject = if self.naming.name(&claims).is_some() { &self.naming.user_claim } else { "sub" }.to_owned();
+        let issuer = Some(self.issuer.clone());
         let expected = Expected { signature: Signature::Needed, audiences, issuer, skew_ms: SKEW_MS, subject };
         let bearer = identity::check(token, &keys, &expected, host.clock.wall()).map_err(|error| refused(&error))?;
-        Ok((
-            identity::unchecked_claims(token).unwrap_or_default(),
-            WallClock(bearer.expires_ms.saturating_add(SKEW_MS)),
-        ))
+        Ok((claims, WallClock(bearer.expires_ms.saturating_add(SKEW_MS))))
     }
 
     async fn redeem(&self, host: &Host, flow: &Flow<'_>, code: &str) -> Result<Response, LoginError> {
@@ -280,6 +252,7 @@ impl Provider {
             authorization,
             token: part("token_endpoint")?,
             user_info: part("userinfo_endpoint").ok(),
+            is_entra: found.contains_key("msgraph_host"),
             keys,
         })
     }
@@ -293,34 +266,6 @@ impl Provider {
     }
 }
 
-impl Naming {
-    fn new(options: &LoginOptions) -> Result<Naming, String> {
-        let mut group_users = Vec::new();
-        for pair in &options.group_users {
-            let parts = pair.rsplit_once(':').filter(|(group, user)| !group.is_empty() && !user.is_empty());
-            let (group, user) =
-                parts.ok_or_else(|| format!("ottla.console.oidc.group.users: {pair:?} is not group:user"))?;
-            group_users.push((group.to_owned(), user.to_owned()));
-        }
-        Ok(Naming { user_claim: options.user_claim.clone(), groups_claim: options.groups_claim.clone(), group_users })
-    }
-
-    fn person(&self, claims: &Claims, groups: Vec<String>) -> Result<Person, LoginError> {
-        let name = text(claims, &self.user_claim).unwrap_or_default().to_owned();
-        let is_unverified = claims.get("email_verified").is_some_and(|value| *value != true && *value != "true");
-        if self.user_claim == "email" && is_unverified {
-            return Err(LoginError::Refused(format!("The identity provider has not verified the address {name}.")));
-        }
-        if self.group_users.is_empty() {
-            return Ok(Person { kafka_user: name.clone(), name, groups });
-        }
-        match self.group_users.iter().find(|(group, _)| groups.contains(group)) {
-            Some((_, user)) => Ok(Person { name, kafka_user: user.clone(), groups }),
-            None => Err(LoginError::Refused(format!("{name} is in none of the groups that may use this cluster."))),
-        }
-    }
-}
-
 /// Returns the subject and the end that a token claims. They count once a broker has accepted the token.
 pub(super) fn bearer_of(token: &Secret) -> Option<(String, WallClock)> {
     let claims = identity::unchecked_claims(token.reveal())?;
@@ -328,8 +273,16 @@ pub(super) fn bearer_of(token: &Secret) -> Option<(String, WallClock)> {
     Some((text(&claims, "sub").unwrap_or("unnamed").to_owned(), ends))
 }
 
-fn text<'c>(claims: &'c Claims, name: &str) -> Option<&'c str> {
-    claims.get(name)?.as_str()
+/// Returns the refusal of a login whose UserInfo cannot be read. A failure of the provider is no fault of the caller.
+fn no_user_info(error: &HttpError, token: &str) -> LoginError {
+    match error {
+        HttpError::Refused { status: status @ (400 | 401 | 403), .. } => LoginError::Refused(format!(
+            "The token lacks the name or the groups, and the UserInfo of the identity provider refuses it with status \
+             {status}. Request the token with the scope openid. If the provider's tokens always have all groups, set \
+             ottla.console.oidc.userinfo.enable=false."
+        )),
+        _ => down(&format_args!("its UserInfo cannot be read: {}", error.to_string().replace(token, "[hidden]"))),
+    }
 }
 
 /// Returns the host and port of a URL.
@@ -366,38 +319,13 @@ mod tests {
         Provider::new(&LoginOptions::read(&settings).unwrap(), &settings)
     }
 
-    fn kafka_user(settings: &str, claims: &str) -> Option<String> {
-        let provider = provider(&format!("issuer=https://id.example client.id=c {settings}")).unwrap().unwrap();
-        let claims = serde_json::from_str(claims).unwrap();
-        provider
-            .naming
-            .person(&claims, groups::in_claims(&claims, "groups").unwrap_or_default())
-            .ok()
-            .map(|person| person.kafka_user)
-    }
-
-    #[test]
-    fn first_pair_with_a_group_of_the_person_names_the_kafka_user() {
-        let user = |claims| kafka_user("group.users=ops:admin,urn:dev:reader", claims);
-        assert_eq!(user(r#"{"sub":"a","groups":["urn:dev","ops"]}"#).as_deref(), Some("admin"));
-        assert_eq!(user(r#"{"sub":"a","groups":"urn:dev"}"#).as_deref(), Some("reader"));
-        assert_eq!(user(r#"{"sub":"admin","groups":["sales"]}"#), None);
-        assert_eq!(user(r#"{"sub":"admin"}"#), None);
-    }
-
-    #[test]
-    fn unverified_address_names_nobody() {
-        let user = |claims| kafka_user("user.claim=email", claims);
-        assert_eq!(user(r#"{"email":"a@b","email_verified":true}"#).as_deref(), Some("a@b"));
-        assert_eq!(user(r#"{"email":"a@b","email_verified":false}"#), None);
-    }
-
     #[test]
     fn unsafe_or_incomplete_provider_stops_the_start() {
         let refusal = |settings| provider(settings).err().unwrap();
         assert!(refusal("issuer=http://id.example client.id=c").contains("must begin with https://"));
         assert!(refusal("issuer=https://id.example").contains("client.id is missing"));
         assert!(refusal("issuer=https://id.example client.id=c group.users=ops").contains("is not group:user"));
+        assert!(refusal("issuer=https://id.example client.id=c groups.claim=a[0]").contains("groups.claim is not"));
         assert!(provider("issuer=http://127.0.0.1:1/realm client.id=c").is_ok());
     }
 }

@@ -45,6 +45,8 @@ ottla_host::settings! {
             .doc("The claim that names the person and the Kafka user. Choose one that people cannot change themselves."),
         pub(super) groups_claim: String = Setting::new("ottla.console.oidc.groups.claim", Kind::String, "groups")
             .doc("The claim that lists a person's groups, such as `roles` or `realm_access.roles`. It is looked for in the ID token, the access token and UserInfo."),
+        pub(super) reads_user_info: bool = Setting::new("ottla.console.oidc.userinfo.enable", Kind::Boolean, "true")
+            .doc("Whether a name or groups that the tokens lack are read from the provider's UserInfo. With `false`, a token without the claim for groups has no groups."),
         pub(super) group_users: Vec<String> = Setting::new("ottla.console.oidc.group.users", Kind::List, "").doc(
             "Pairs `group:user`. The first pair with a group of the person names the Kafka user, and people without such a \
              group are refused."),

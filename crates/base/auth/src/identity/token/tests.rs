@@ -55,6 +55,14 @@ fn user(token: &str, keys: &KeySet, expected: &Expected, now_s: i64) -> Result<S
 }
 
 #[test]
+fn verify_alone_ignores_the_begin_of_a_token_but_not_its_end() {
+    let provider = Provider::new();
+    let token = provider.sign(r#"{"alg":"ES256"}"#, &CLAIMS.replace(r#""iat":1000"#, r#""nbf":1099"#));
+    let is_valid = |now_ms| super::verify(&token, &provider.keys(), &expected(), WallClock(now_ms)).is_ok();
+    assert_eq!([is_valid(1_000_000), is_valid(1_130_000)], [true, false]);
+}
+
+#[test]
 fn signed_token_names_its_user_until_it_expires() {
     let provider = Provider::new();
     let (token, keys) = (provider.sign(r#"{"alg":"ES256","kid":"1"}"#, CLAIMS), provider.keys());

@@ -5,7 +5,7 @@ mod strimzi;
 
 use super::error::SecurityError;
 use crate::cluster::Cluster;
-use ottla_auth::identity::{self, Expected, KeySet, Pace, Provider, Signature};
+use ottla_auth::identity::{self, Expected, GroupClaim, KeySet, Pace, Provider, Signature};
 use ottla_auth::sasl::server::Bearer;
 use ottla_net::http::HttpEndpoint;
 use ottla_wire::sasl::jaas::LoginModule;
@@ -194,6 +194,22 @@ impl Keys {
             retry_max: time("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")?,
         };
         Ok(Keys::Provider(Arc::new(Provider::new(url, endpoint, pace))))
+    }
+}
+
+/// Returns where the tokens of a listener have their groups. The parameters are those of [`Validator::read`].
+pub(super) fn group_claim(
+    setting: &dyn Fn(&'static str) -> Option<String>,
+    name: &dyn Fn(&str) -> String,
+    module: Option<&LoginModule>,
+) -> Result<Option<GroupClaim>, SecurityError> {
+    const CLAIM: &str = "ottla.groups.claim";
+    match setting(CLAIM) {
+        Some(path) => GroupClaim::parse(&path)
+            .map(Some)
+            .map_err(|error| SecurityError::Bearer { setting: CLAIM.to_owned(), reason: error.to_string() }),
+        None => strimzi::group_claim(module)
+            .map_err(|reason| SecurityError::Bearer { setting: name("sasl.jaas.config"), reason }),
     }
 }
 

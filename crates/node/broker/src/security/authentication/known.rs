@@ -35,11 +35,9 @@ impl Known<'_> {
     fn check_bearer(&self, token: &Secret) -> Result<Bearer, String> {
         let validator = self.settings.bearer.as_ref().ok_or("no identity provider is configured")?;
         let bearer = validator.check(self.cluster, token)?;
-        if let Some(path) = &self.settings.groups_claim {
+        if let Some(claim) = &self.settings.groups_claim {
             let claims = unchecked_claims(token.reveal()).ok_or("it is no JWT, so its groups are unknown")?;
-            // Without its groups, the client would escape their denials.
-            groups::omission(&claims, path).map_or(Ok(()), Err)?;
-            let names = groups::in_claims(&claims, path).unwrap_or_default();
+            let names = claim.groups(&[&claims]).map_err(|unknown| unknown.to_string())?;
             self.candidate.lock().groups = names.iter().map(|name| Membership::of(name)).collect();
         }
         Ok(bearer)

@@ -1,10 +1,10 @@
 //! A listener's security requirements and SASL settings (`sasl.*`, `listener.name.<listener>.<mechanism>.*`).
 
 use super::Encryption;
-use super::bearer::Validator;
+use super::bearer::{Validator, group_claim};
 use super::error::SecurityError;
 use super::kerberos::{Kerberos, RULES, SharedReplays};
-use ottla_auth::identity::Provider;
+use ottla_auth::identity::{GroupClaim, Provider};
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_metadata::settings::Listener;
@@ -66,7 +66,7 @@ pub(crate) struct SaslSettings {
     /// Token validator; None without OAUTHBEARER.
     pub(super) bearer: Option<Validator>,
     /// The claim of its tokens that lists groups.
-    pub(super) groups_claim: Option<String>,
+    pub(super) groups_claim: Option<GroupClaim>,
     /// The keytab and the rules for names; None without GSSAPI.
     pub(super) kerberos: Option<Kerberos>,
     /// `sasl.server.max.receive.size`.
@@ -140,8 +140,7 @@ impl SaslSettings {
             let module = read.module()?;
             if mechanism == Mechanism::OauthBearer {
                 let setting = |name: &'static str| read.own(name).or_else(|| config.for_listener(listener, name));
-                let of_strimzi = || module.as_ref()?.option("oauth.groups.claim").map(str::to_owned);
-                groups_claim = setting("ottla.groups.claim").or_else(of_strimzi);
+                groups_claim = group_claim(&setting, &|name| read.name(name), module.as_ref())?;
                 bearer = Some(Validator::read(&setting, &|name| read.name(name), module.as_ref())?);
             } else {
                 read.check_handler()?;

@@ -71,11 +71,30 @@ async fn groups_are_found_in_either_token_or_at_user_info() {
         (json!({"sub": "Group:ops"}), 403),
         (json!({"sub": "other", "info": member}), 401),
         (json!({"sub": "dana", "_claim_names": {"realm.roles": "src1"}}), 401),
+        (json!({"sub": "dana", "access": {"_claim_names": {"realm": "src1"}}}), 401),
     ] {
         let mut browser = Browser::at(console.url());
         let back = approved(&mut browser, &provider, claims.clone()).await;
         browser.get_once(&back).await;
         assert_eq!(browser.post("/access/add-rule", &[]).await.status, status, "{claims}");
+    }
+}
+
+#[tokio::test]
+async fn name_that_the_id_token_lacks_comes_from_user_info() {
+    let broker = Broker::start().await;
+    let provider = Provider::start().await;
+    let own = [settings(&provider), vec![("oidc.user.claim", "email")]].concat();
+    let console = start(&config(&[("bootstrap.servers", broker.address())], &own)).await.unwrap();
+    for (info, shown) in [
+        (json!({"sub": "7", "email": "dana@example.com"}), "dana@example.com"),
+        (json!({"sub": "8", "email": "dana@example.com"}), "about another person"),
+        (json!({"sub": "7"}), "states no email"),
+    ] {
+        let mut browser = Browser::at(console.url());
+        let back = approved(&mut browser, &provider, json!({"sub": "7", "groups": [], "info": info})).await;
+        assert!(browser.get(&back).await.words().contains(shown), "{info}");
+        assert_eq!(browser.is_logged_in().await, shown.contains('@'), "{info}");
     }
 }
 

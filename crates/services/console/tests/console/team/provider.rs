@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 pub(super) struct Provider {
     pub(super) url: String,
+    description: Value,
     key: EcdsaKeyPair,
     /// For each code, the request for it and the claims that replace the right ones. A code counts once.
     codes: Mutex<Vec<Option<(Query, Value)>>>,
@@ -24,10 +25,15 @@ fn key() -> EcdsaKeyPair {
 
 impl Provider {
     pub(super) async fn start() -> Arc<Provider> {
+        Provider::describing(json!({})).await
+    }
+
+    /// Starts a provider whose description has further or other fields.
+    pub(super) async fn describing(description: Value) -> Arc<Provider> {
         let host = ottla_host::real::host_of_caller().unwrap();
         let socket = Origin::parse("http://127.0.0.1:0").unwrap().listen(&host).await.unwrap();
         let url = format!("http://{}", socket.local_addr().unwrap());
-        let provider = Arc::new(Provider { url, key: key(), codes: Mutex::default() });
+        let provider = Arc::new(Provider { url, description, key: key(), codes: Mutex::default() });
         tokio::spawn(Server::new(&host).serve(socket, provider.clone()));
         provider
     }
@@ -66,9 +72,10 @@ impl Provider {
     }
 }
 
+/// Returns the claim `info` of the access token. A token without that claim is refused.
 fn user_info(request: &Request) -> Option<Value> {
     let claims = request.headers().get("authorization")?.to_str().ok()?.split('.').nth(1)?;
-    Some(serde_json::from_slice::<Value>(&BASE64.decode(claims).ok()?).ok()?["info"].take())
+    serde_json::from_slice::<Value>(&BASE64.decode(claims).ok()?).ok()?.get("info").cloned()
 }
 
 impl Handler for Provider {
@@ -76,12 +83,19 @@ impl Handler for Provider {
         let (url, point) = (&self.url, self.key.public_key().as_ref());
         let (x, y) = (BASE64.encode(&point[1..33]), BASE64.encode(&point[33..]));
         let body = match request.uri().path() {
-            "/.well-known/openid-configuration" => Some(json!({
-                "issuer": url, "authorization_endpoint": format!("{url}/authorize"),
-                "token_endpoint": format!("{url}/token"), "jwks_uri": format!("{url}/keys"),
-                "userinfo_endpoint": format!("{url}/info"),
-            })),
+            "/.well-known/openid-configuration" => {
+                let mut all = json!({
+                    "issuer": url, "authorization_endpoint": format!("{url}/authorize"),
+                    "token_endpoint": format!("{url}/token"), "jwks_uri": format!("{url}/keys"),
+                    "userinfo_endpoint": format!("{url}/info"),
+                });
+                all.as_object_mut().unwrap().extend(self.description.as_object().unwrap().clone());
+                Some(all)
+            }
             "/keys" => Some(json!({"keys": [{"kty": "EC", "kid": "1", "crv": "P-256", "x": x, "y": y}]})),
+            "/info" if self.description.get("is_down").is_some() => {
+                return response(StatusCode::BAD_GATEWAY, "text/plain", "down");
+            }
             "/info" => user_info(&request),
             "/token" => self.redeem(&request),
             _ => None,

@@ -3,11 +3,12 @@
 use super::provider::Provider;
 use super::world::{PASSWORD, World, until};
 use ottla_client::Topic;
+use ottla_client::admin::{Acl, ResourceKind};
 use ottla_net::http::{HttpEndpoint, basic, request};
 use ottla_net::tls::Authority;
 use ottla_proxy::{RestConfig, RestProxy};
 use ottla_testing::Broker;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::time::Duration;
 
 const RECORD: &str = r#"{"records":[{"value":"YQ=="}]}"#;
@@ -80,6 +81,55 @@ async fn bearer_of_a_token_has_the_rights_of_the_kafka_user_that_it_names() {
     let only_orders = Some((200, r#"["orders"]"#.to_owned()));
     until("alice sees her topic", async || site.call(&alice, "GET /topics", "").await == only_orders).await;
     assert_eq!(site.status(&alice, "POST /topics/orders", RECORD).await, 403, "she may only read");
+}
+
+/// Returns the status of a request for the partitions of `orders` with a token.
+async fn status_of(site: &Site, provider: &Provider, claims: &Value) -> u16 {
+    site.status(&format!("Bearer {}", provider.token(claims)), "GET /topics/orders/partitions", "").await
+}
+
+#[tokio::test]
+async fn denial_of_a_group_holds_for_a_bearer_whose_groups_are_at_user_info_or_unknown() {
+    let world = World::start().await;
+    let provider = Provider::start().await;
+    let site = Site::before(&world, &settings(&provider)).await;
+    let unknown = json!({"sub": "alice", "hasgroups": true});
+    until("no rule depends on groups", async || status_of(&site, &provider, &unknown).await == 200).await;
+    world.admin.create(Acl::deny("Group:guests").on(ResourceKind::Topic, "orders")).await.unwrap();
+    let guest = json!({"sub": "alice", "info": {"sub": "00u1", "groups": ["guests"]}});
+    until("the denial holds", async || status_of(&site, &provider, &guest).await == 403).await;
+    for (claims, status) in [
+        (json!({"sub": "alice", "info": {"sub": "alice"}}), 200),
+        (json!({"sub": "alice", "hasgroups": true}), 401),
+        (json!({"sub": "alice"}), 401),
+    ] {
+        assert_eq!(status_of(&site, &provider, &claims).await, status, "{claims}");
+    }
+}
+
+#[tokio::test]
+async fn bearer_needs_user_info_only_if_that_may_have_groups() {
+    let broker = Broker::start().await;
+    let person = json!({"sub": "dana"});
+    for (description, reads_user_info, claims, status) in [
+        (json!({}), "true", &person, 401),
+        (json!({"is_down": true}), "true", &person, 503),
+        (json!({"is_down": true}), "true", &json!({"sub": "dana", "groups": []}), 200),
+        (json!({"is_down": true}), "true", &json!({"sub": "shop", "client_id": "shop"}), 200),
+        (json!({"msgraph_host": "graph.example"}), "true", &person, 200),
+        (json!({"userinfo_endpoint": null}), "true", &person, 200),
+        (json!({}), "false", &person, 200),
+    ] {
+        let provider = Provider::describing(description.clone()).await;
+        let own = vec![
+            ("bootstrap.servers", broker.address()),
+            ("ottla.console.oidc.groups.claim", "groups"),
+            ("ottla.console.oidc.userinfo.enable", reads_user_info),
+        ];
+        let site = Site::start(&[own, settings(&provider)].concat()).await;
+        let bearer = format!("Bearer {}", provider.token(claims));
+        assert_eq!(site.status(&bearer, "GET /topics", "").await, status, "{description} {claims}");
+    }
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 
 use super::filter::{ClaimPath, Filter};
 use super::{Keys, Validator};
-use ottla_auth::identity::{Expected, Pace, Provider, Signature, Verified};
+use ottla_auth::identity::{Expected, GroupClaim, Pace, Provider, Signature, Verified};
 use ottla_auth::sasl::server::Bearer;
 use ottla_host::java::SystemProperties;
 use ottla_net::http::HttpEndpoint;
@@ -25,6 +25,8 @@ const REFUSED: [(&str, &str); 3] = [
 #[derive(Debug)]
 pub(super) struct Rules {
     checks_type: bool,
+    /// The audience that a token must name.
+    audience: Option<String>,
     filter: Option<Filter>,
     /// The first of these that the token has names the user.
     names: Vec<NameClaim>,
@@ -51,12 +53,18 @@ pub(super) fn validator(module: Option<&LoginModule>) -> Result<Validator, Strin
     if issuer.is_none() && options.flag("oauth.check.issuer")? != Some(false) {
         return Err("needs oauth.valid.issuer.uri, or oauth.check.issuer=false".to_owned());
     }
-    let mut audiences = Vec::new();
-    if options.flag("oauth.check.audience")? == Some(true) {
-        audiences.push(options.text("oauth.client.id").ok_or("needs oauth.client.id for oauth.check.audience")?);
-    }
-    let expected = Expected { signature: Signature::Needed, audiences, issuer, skew_ms: 0, subject: "sub".to_owned() };
+    let expected =
+        Expected { signature: Signature::Needed, audiences: Vec::new(), issuer, skew_ms: 0, subject: "sub".to_owned() };
     Ok(Validator { expected, keys: Keys::Provider(Arc::new(options.provider()?)), strimzi: Some(options.rules()?) })
+}
+
+/// Reads `oauth.groups.claim`. An error continues a sentence that begins with the name of the JAAS setting.
+pub(super) fn group_claim(module: Option<&LoginModule>) -> Result<Option<GroupClaim>, String> {
+    let options = Options { module, java: SystemProperties::of_environment() };
+    let Some(path) = options.text("oauth.groups.claim") else { return Ok(None) };
+    let claim = GroupClaim::parse(&path).map_err(|error| format!("has an oauth.groups.claim that {error}"))?;
+    let delimiter = options.raw("oauth.groups.claim.delimiter").filter(|delimiter| !delimiter.is_empty());
+    Ok(Some(claim.delimited_by(delimiter.as_deref().unwrap_or(","))))
 }
 
 impl Options<'_> {
@@ -112,7 +120,9 @@ impl Options<'_> {
         };
         let by_older_name = self.flag("oauth.validation.skip.type.check")?.map(|skips| !skips);
         let checks_type = self.flag("oauth.check.access.token.type")?.or(by_older_name).unwrap_or(true);
-        Ok(Rules { checks_type, filter, names })
+        let client_id = || self.text("oauth.client.id").ok_or("needs oauth.client.id for oauth.check.audience");
+        let audience = (self.flag("oauth.check.audience")? == Some(true)).then(client_id).transpose()?;
+        Ok(Rules { checks_type, audience, filter, names })
     }
 
     fn name_claim(&self, stem: &str) -> Result<Option<NameClaim>, String> {
@@ -135,6 +145,11 @@ impl Rules {
         if self.checks_type && kind.and_then(Value::as_str) != Some("Bearer") {
             return Err("its claim typ is not Bearer; oauth.check.access.token.type=false allows that".to_owned());
         }
+        if let Some(own) = &self.audience
+            && !names_audience(claims.get("aud"), own)
+        {
+            return Err(format!("its claim aud lacks {own:?}, which oauth.check.audience demands"));
+        }
         if self.filter.as_ref().is_some_and(|filter| !filter.accepts(claims)) {
             return Err("it fails oauth.custom.claim.check".to_owned());
         }
@@ -147,9 +162,18 @@ impl Rules {
     }
 }
 
+/// Strimzi takes a list, or one text with spaces between the audiences.
+fn names_audience(claim: Option<&Value>, own: &str) -> bool {
+    match claim {
+        Some(Value::String(text)) => text.split(' ').any(|audience| audience == own),
+        Some(Value::Array(audiences)) => audiences.iter().any(|audience| audience == own),
+        _ => false,
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{LoginModule, Verified, validator};
+    use super::{LoginModule, Verified, group_claim, validator};
 
     fn user(options: &str, claims: &str) -> Result<String, String> {
         let line =
@@ -167,6 +191,28 @@ mod tests {
     }
 
     #[test]
+    fn audience_is_in_a_list_or_between_spaces() {
+        let is_admitted = |aud| {
+            let claims = format!(r#"{{"typ":"Bearer","sub":"ada","aud":{aud}}}"#);
+            user("oauth.check.audience=true oauth.client.id=kafka", &claims).is_ok()
+        };
+        assert_eq!(
+            [r#"["a","kafka"]"#, r#""a kafka""#, r#""kafka2""#, "null"].map(is_admitted),
+            [true, true, false, false]
+        );
+    }
+
+    #[test]
+    fn groups_in_one_text_are_split_at_the_delimiter() {
+        let claims = serde_json::from_str(r#"{"teams":"a,b c"}"#).unwrap();
+        let groups = |option| {
+            let module = LoginModule::parse(&format!(r#"M required oauth.groups.claim="$.teams" {option};"#)).unwrap();
+            group_claim(Some(&module)).unwrap().unwrap().groups(&[&claims]).unwrap()
+        };
+        assert_eq!([groups(""), groups(r#"oauth.groups.claim.delimiter=" ""#)], [["a", "b c"], ["a,b", "c"]]);
+    }
+
+    #[test]
     fn no_check_is_skipped() {
         let claims = r#"{"typ":"Bearer","sub":"ada"}"#;
         assert_eq!(user("", claims).unwrap(), "ada");
@@ -177,7 +223,7 @@ mod tests {
             ("oauth.check.audience", "sure"),
             ("oauth.username.prefix", "a"),
             ("oauth.custom.claim.check", "@.sub == 'bob'"),
-            ("oauth.custom.claim.check", "@.sub size 3"),
+            ("oauth.custom.claim.check", "@.sub.length() == 3"),
         ] {
             assert!(user(&format!("{name}=\"{value}\""), claims).unwrap_err().contains(name), "{name}={value}");
         }
