@@ -3,12 +3,11 @@
 use crate::admin::{At, LogOffsets};
 use crate::client::Client;
 use crate::cluster::RequestError;
-use crate::consume::{Batch, ConsumeError, Consumer, Start, StartError};
+use crate::consume::{Batch, ConsumeError, Consumer, DataLoss, LossKind, Start, StartError, TopicProgress};
 use crate::partition::TopicPartition;
+use ottla_host::BoxFuture;
 use ottla_host::tasks::TaskHandle;
-use ottla_host::{BoxFuture, CollectTree};
 use ottla_wire::ErrorCode;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -17,8 +16,14 @@ pub trait Replay: Send + Sync + 'static {
     /// Applies the next committed records of a partition.
     fn apply(&self, batch: &Batch);
 
-    /// Drops the state of a partition, because the topic was created again.
+    /// Drops the state of a partition, because its log has lost records that were applied. The partition is applied again from
+    /// its start.
     fn reset(&self, partition: i32);
+
+    /// Takes in that a partition was truncated or created again. By default, this calls [`Replay::reset`].
+    fn lost(&self, loss: &DataLoss) {
+        self.reset(loss.place.partition);
+    }
 }
 
 /// Why a table or other state does not follow its topic.
@@ -51,8 +56,9 @@ pub struct Following {
 
 #[derive(Default)]
 struct Progress {
-    /// Offset before which all records are applied, by partition.
-    reached: BTreeMap<i32, i64>,
+    applied: TopicProgress,
+    /// The number of losses so far. An end from before a loss may never be reached.
+    losses: u64,
     failure: Option<ConsumeError>,
 }
 
@@ -84,13 +90,23 @@ impl Following {
     pub(crate) fn reach_ends(&self, select: fn(LogOffsets) -> LogOffsets) -> BoxFuture<'_, Result<(), TableError>> {
         Box::pin(async move {
             let cluster = self.client.cluster();
-            let metadata = cluster.topics(&[&self.topic], cluster.deadline()).await?;
-            let count = metadata.topic(&self.topic).map_or(0, |topic| topic.partitions.len());
-            let partitions = (0..).take(count).map(|index| TopicPartition::new(&*self.topic, index));
-            for (place, end) in ends(&self.client, select(LogOffsets::of(partitions, At::Latest))).await? {
-                self.reach(place.partition, end).await?;
+            loop {
+                let losses = self.progress.borrow().losses;
+                let metadata = cluster.topics(&[&self.topic], cluster.deadline()).await?;
+                let count = metadata.topic(&self.topic).map_or(0, |topic| topic.partitions.len());
+                let partitions = (0..).take(count).map(|index| TopicPartition::new(&*self.topic, index));
+                let ends = ends(&self.client, select(LogOffsets::of(partitions, At::Latest))).await?;
+                // The offsets that were applied count only once the leaders that have named the ends continue them.
+                let version = cluster.metadata().version;
+                let is_reached = |applied: &TopicProgress, (place, end): &(TopicPartition, i64)| {
+                    applied.settled.contains(&place.partition) && applied.reached.get(&place.partition) >= Some(end)
+                };
+                let is_whole = |it: &TopicProgress| it.version >= version && ends.iter().all(|end| is_reached(it, end));
+                self.until(|progress| progress.losses != losses || is_whole(&progress.applied)).await?;
+                if self.progress.borrow().losses == losses {
+                    return Ok(());
+                }
             }
-            Ok(())
         })
     }
 
@@ -99,13 +115,13 @@ impl Following {
     /// # Errors
     /// The topic cannot be read any more.
     pub async fn reach(&self, partition: i32, offset: i64) -> Result<(), TableError> {
-        self.until(|progress| progress.reached.get(&partition).is_some_and(|reached| *reached >= offset)).await
+        self.until(|progress| progress.applied.reached.get(&partition) >= Some(&offset)).await
     }
 
     /// Returns the offset before which all records of a partition are applied; None before its start is known.
     #[must_use]
     pub fn position(&self, partition: i32) -> Option<i64> {
-        self.progress.borrow().reached.get(&partition).copied()
+        self.progress.borrow().applied.reached.get(&partition).copied()
     }
 
     /// Waits until the topic cannot be read any more, and returns the reason.
@@ -129,7 +145,7 @@ impl Drop for Following {
 
 impl Consumer {
     /// Passes records of the assigned partitions to `apply` until all that were written before this call have passed. This is
-    /// [`Following::catch_up`] for state that must stay on the caller's thread.
+    /// [`Following::catch_up`] for state that must stay on the caller's thread. [`Consumer::take_losses`] has the losses.
     ///
     /// # Errors
     /// A partition cannot be read, or `apply` fails.
@@ -138,14 +154,22 @@ impl Consumer {
         E: From<ConsumeError> + From<RequestError>,
     {
         let mut passes = 0;
-        for (place, end) in ends(&self.client, LogOffsets::of(self.assignment(), At::Latest)).await? {
-            while !self.is_over() && self.position(&place).is_none_or(|position| position.offset < end) {
-                if let Some(batch) = self.next_move(&mut passes).await? {
-                    apply(batch)?;
+        loop {
+            let losses = self.loss_count();
+            for (place, end) in ends(&self.client, LogOffsets::of(self.assignment(), At::Latest)).await? {
+                while !self.is_over()
+                    && self.loss_count() == losses
+                    && self.position(&place).is_none_or(|position| position.offset < end)
+                {
+                    if let Some(batch) = self.next_move(&mut passes).await? {
+                        apply(batch)?;
+                    }
                 }
             }
+            if self.loss_count() == losses {
+                return Ok(());
+            }
         }
-        Ok(())
     }
 }
 
@@ -155,7 +179,7 @@ async fn ends(client: &Client, wanted: LogOffsets) -> Result<Vec<(TopicPartition
     let deadline = cluster.answer_until(cluster.deadline());
     let mut failures = 0;
     loop {
-        let found = client.admin().describe(wanted.clone()).await?;
+        let found = client.admin().describe(wanted.clone().checked()).await?;
         let ends: Result<_, RequestError> =
             found.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect();
         match ends {
@@ -171,22 +195,24 @@ async fn ends(client: &Client, wanted: LogOffsets) -> Result<Vec<(TopicPartition
 /// Applies records until the topic cannot be read. Progress is published after the state has changed.
 fn replay(mut reader: Consumer, state: Arc<dyn Replay>, progress: watch::Sender<Progress>) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let (mut passes, mut last_applied) = (0, BTreeMap::new());
+        let (mut passes, mut losses) = (0, 0);
         let error = loop {
-            match reader.next_move(&mut passes).await {
-                Ok(Some(batch)) => {
-                    let first = batch.records().next().map(|record| record.offset);
-                    if last_applied.insert(batch.partition(), first).is_some_and(|before| first <= before) {
-                        state.reset(batch.partition());
-                    }
-                    state.apply(batch);
-                }
-                Ok(None) => {}
+            let mut batch = match reader.next_move(&mut passes).await {
+                Ok(batch) => batch.cloned(),
                 Err(error) => break error,
+            };
+            for loss in reader.take_losses().into_iter().filter(|loss| loss.kind != LossKind::Skipped) {
+                // A lost record may have replaced an earlier one, so only the whole log gives the state.
+                reader.seek(&loss.place, Start::Earliest);
+                batch.take_if(|batch| *batch.place() == loss.place);
+                losses += 1;
+                progress.send_modify(|progress| *progress = Progress { losses, ..Progress::default() });
+                state.lost(&loss);
             }
-            let position = |place: TopicPartition| Some((place.partition, reader.position(&place)?.offset));
-            let reached = reader.assignment().into_iter().filter_map(position).collect_tree();
-            progress.send_modify(|progress| progress.reached = reached);
+            if let Some(batch) = &batch {
+                state.apply(batch);
+            }
+            progress.send_modify(|progress| progress.applied = reader.topic_progress());
         };
         if !matches!(error, ConsumeError::Closed) {
             tracing::warn!(%error, "a topic is not followed any more");

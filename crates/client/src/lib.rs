@@ -33,8 +33,8 @@ pub use connection::{
     Broken, Call, CallError, Connection, Identity, Lookup, OpenError, Reply, Security, SecurityError,
 };
 pub use consume::{
-    Batch, CommitError, ConsumeError, Consumer, ConsumerBuilder, Event, Held, MemberHandle, OwnedRecord, Position,
-    Record, RecordStream, Revocation, Start, StartError,
+    Batch, CommitError, ConsumeError, Consumer, ConsumerBuilder, DataLoss, Event, Held, LossKind, MemberHandle,
+    OwnedRecord, Position, Record, RecordStream, Revocation, Start, StartError,
 };
 pub use data::{DataError, Decode, Encode, Encoded, Place};
 pub use follow::{Following, Replay, TableError};

@@ -32,6 +32,8 @@ impl Client {
 }
 
 /// The rows of a compacted topic. A record without a value deletes its row.
+///
+/// A partition that is truncated or created again is read anew, with a warning in the log. [`Table::catch_up`] waits for that.
 pub struct Table {
     topic: Arc<str>,
     rows: Arc<Rows>,

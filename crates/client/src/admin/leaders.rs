@@ -2,7 +2,7 @@
 
 use super::topics::metadata_request;
 use super::{Admin, ByPartition, item, missing, read};
-use crate::cluster::{RequestError, Route};
+use crate::cluster::{CheckGoal, CheckedLeader, RequestError, Route};
 use crate::partition::TopicPartition;
 use ottla_host::{BoxFuture, CollectTree};
 use ottla_messages::api::{Api, Request};
@@ -32,12 +32,26 @@ pub(super) trait Question {
 /// The response to a request.
 pub(super) type ResponseTo<'a, R> = <<R as Request>::Api as Api>::Response<'a>;
 
+/// The leaders that were checked with their other replicas.
+pub(super) type CheckedLeaders = BTreeMap<TopicPartition, CheckedLeader>;
+
 /// Asks the leader of each partition. If one is gone or leads no more, its successor is asked.
 pub(super) async fn ask<Q: Question>(
     admin: &Admin,
     question: &Q,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<ByPartition<Q::Found>, RequestError> {
+    Ok(ask_checked(admin, question, partitions, None).await?.0)
+}
+
+/// Like [`ask`]. With a goal, each leader is checked before it is asked, so that it has all that was committed before the call.
+pub(super) async fn ask_checked<Q: Question>(
+    admin: &Admin,
+    question: &Q,
+    partitions: &BTreeSet<TopicPartition>,
+    goal: Option<CheckGoal>,
+) -> Result<(ByPartition<Q::Found>, CheckedLeaders), RequestError> {
+    let mut checked = CheckedLeaders::new();
     let cluster = admin.cluster();
     let deadline = cluster.deadline();
     let mut results = ByPartition::new();
@@ -45,7 +59,7 @@ pub(super) async fn ask<Q: Question>(
     let mut failures = 0;
     while !left.is_empty() {
         let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
-        for (place, leader) in leaders(admin, question.guide(), &left).await? {
+        for (place, leader) in leaders(admin, question.guide(), &left, goal, &mut checked).await? {
             match leader {
                 Ok(leader) => by_leader.entry(leader).or_default().push(place),
                 Err(error) => drop(results.insert(place, Err(error))),
@@ -78,7 +92,7 @@ pub(super) async fn ask<Q: Question>(
             results.insert(place.clone(), Err(missing(format_args!("partition {place}"))));
         }
     }
-    Ok(results)
+    Ok((results, checked))
 }
 
 /// Whether another broker may lead in a moment. A partition that has no leader at first is not waited for.
@@ -102,11 +116,16 @@ fn leaders<'a>(
     admin: &'a Admin,
     guide: &'a Route,
     partitions: &'a BTreeSet<TopicPartition>,
+    goal: Option<CheckGoal>,
+    checked: &'a mut CheckedLeaders,
 ) -> BoxFuture<'a, Result<ByPartition<BrokerId>, RequestError>> {
     Box::pin(async move {
         let names: BTreeSet<&str> = partitions.iter().map(|place| place.topic.as_str()).collect_tree();
         let names: Vec<&str> = names.into_iter().collect();
         let reply = admin.ask(guide, &metadata_request(Some(&names))).await?;
+        if let Some(goal) = goal {
+            checked.extend(admin.cluster().check_named_leaders(&reply, partitions, goal).await);
+        }
         let response = read(&reply)?;
         let mut by_name = BTreeMap::new();
         for topic in &response.topics {
@@ -123,7 +142,10 @@ fn leaders<'a>(
             let refused = |code: ErrorCode| RequestError::Refused { subject: subject(), code, message: None };
             let partition = partition.ok_or_else(|| refused(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
             let leader = Some(BrokerId(partition.leader_id)).filter(|id| id.0 >= 0);
-            leader.ok_or_else(|| refused(ErrorCode::LEADER_NOT_AVAILABLE))
+            checked
+                .get(place)
+                .map_or(leader, |checked| checked.id)
+                .ok_or_else(|| refused(ErrorCode::LEADER_NOT_AVAILABLE))
         };
         Ok(partitions.iter().map(|place| (place.clone(), leader(place))).collect_tree())
     })

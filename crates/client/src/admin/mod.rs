@@ -40,6 +40,7 @@ pub use topics::log_offsets::{At, LogOffset, LogOffsets};
 pub use topics::positions::{Correction, PlannedOffset, Positions};
 pub use topics::ranges::{RangeError, RangeReader};
 pub use topics::records::Records;
+pub use topics::true_ends::{LeaderDoubt, TrueEnd, TrueEnds};
 pub use topics::{CreatedTopic, PartitionDescription, Topic, TopicDescription, Topics};
 pub use transactions::{
     HangingTransaction, ProducerState, Producers, Transaction, TransactionDescription, TransactionListing, Transactions,

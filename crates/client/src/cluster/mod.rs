@@ -9,6 +9,7 @@ mod metadata;
 mod nodes;
 mod refresh;
 mod route;
+mod succession;
 mod wishes;
 mod within;
 
@@ -20,12 +21,14 @@ pub(crate) use nodes::Lane;
 use nodes::{Address, Nodes};
 pub(crate) use refresh::Watch;
 pub use route::Route;
+pub(crate) use succession::{CheckGoal, CheckedLeader};
 pub(crate) use within::within;
 
 use crate::config::{Settings, admin, client};
 use crate::connection::{Connection, Identity, Security};
 use ottla_host::{Backoff, Host, Monotonic};
 use ottla_wire::ErrorCode;
+use ottla_wire::ids::BrokerId;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,9 +63,11 @@ pub(crate) struct Cluster {
     trouble: Mutex<Option<RequestError>>,
     /// Woken when a question for metadata has failed.
     failed: Notify,
-    /// Lock order: a leaf, as that of coordinators and trouble.
+    /// Lock order: a leaf, as that of coordinators, silent_until and trouble.
     wishes: Mutex<Wishes>,
     coordinators: Mutex<BTreeMap<Route, Address>>,
+    /// Brokers that have not responded to a check of leaders, with the time until which that counts.
+    silent_until: Mutex<BTreeMap<BrokerId, Monotonic>>,
 }
 
 /// An address in `bootstrap.servers` that cannot be read.
@@ -109,6 +114,7 @@ impl Cluster {
             failed: Notify::new(),
             wishes: Mutex::default(),
             coordinators: Mutex::default(),
+            silent_until: Mutex::default(),
             host,
         })
     }

@@ -15,6 +15,8 @@ pub(crate) enum Lane {
     Short,
     /// Records to be written.
     Produce,
+    /// Checks of leaders. A request for any broker prefers an open connection, and must not find one to a frozen follower.
+    Probe,
 }
 
 /// How soon an address can be used.

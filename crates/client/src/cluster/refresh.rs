@@ -207,7 +207,7 @@ impl Cluster {
         self.image.change(|image| Metadata { brokers: Default::default(), ..image.clone() });
     }
 
-    fn take(
+    pub(super) fn take(
         &self,
         reply: &crate::connection::Reply<ottla_messages::metadata::MetadataApi>,
         has_all: bool,
@@ -236,7 +236,7 @@ impl Cluster {
     }
 }
 
-fn request(names: Option<&Vec<Arc<str>>>, allow_auto_topic_creation: bool) -> MetadataRequest<'_> {
+pub(super) fn request(names: Option<&Vec<Arc<str>>>, allow_auto_topic_creation: bool) -> MetadataRequest<'_> {
     let topic = |name: &'_ Arc<str>| MetadataRequestTopic { name: Some(name.to_string().into()), ..Default::default() };
     // A name that no request can hold must not stop the metadata of all other topics.
     let fits = |name: &&Arc<str>| i16::try_from(name.len()).is_ok();

@@ -19,11 +19,13 @@ mod shared;
 pub use builder::ConsumerBuilder;
 pub use consumer::event::{Event, Held, Revocation};
 pub use consumer::run::RunError;
+pub(crate) use consumer::standing::TopicProgress;
 pub use consumer::stream::{OwnedRecord, RecordStream};
 pub use consumer::{Consumer, MemberHandle};
 pub use error::{CommitError, ConsumeError, StartError};
 pub use fetch::batch::{Batch, Record, Records};
 pub use positions::Ends;
+pub use positions::loss::{DataLoss, LossKind};
 pub use positions::start::{Position, Start};
 pub use range::{RangeRecords, ReadRange};
 

@@ -1,6 +1,5 @@
 //! Reads a range of offsets with one fetch and without a consumer, for programs that jump around in a log.
 
-use super::Position;
 use super::error::ConsumeError;
 use super::fetch::batch::{Batch, Part};
 use super::fetch::{Read, read};
@@ -108,7 +107,7 @@ impl RangeRecords {
         }
         // A broker sends no partition at all to a client that is over its quota.
         let data = data.ok_or_else(|| refused(ErrorCode::THROTTLING_QUOTA_EXCEEDED))?;
-        let mut good = Read { parts: Vec::new(), next: Position::at(range.offsets.start) };
+        let mut good = Read::at(range.offsets.start);
         let damage = read(data, reply.frame(), range.is_committed, &mut good).err();
         good.parts.retain(|part| part.first_offset() < range.offsets.end);
         Ok(RangeRecords {

@@ -7,7 +7,7 @@ use super::fetch::buffer::Buffers;
 use super::keep::commit::LastCommit;
 use super::keep::subscribe::Subscription;
 use super::options::Options;
-use super::positions::{Positions, Ticket};
+use super::positions::{Fault, Positions, Ticket};
 use super::{Position, Start};
 use crate::cluster::{Cluster, Metadata, RequestError};
 use crate::group::{Desk, MemberError, Partitions};
@@ -55,7 +55,7 @@ pub(super) struct State {
     /// How often all partitions were lost, as far as `events` says so. The desk may know of more.
     pub(super) losses: u64,
     pub(super) failure: Option<ConsumeError>,
-    /// How often a position has moved without a record for the application.
+    /// How often a position has moved without a record for the application, or its leader may have changed.
     pub(super) passes: u64,
     /// Why the membership in the group is over. No more records come then.
     pub(super) ended: Option<MemberError>,
@@ -71,9 +71,7 @@ impl State {
     /// Has partitions begin anew whose topic was created again.
     pub(super) fn identify(&mut self, metadata: &Metadata) {
         let id = |name: &str| metadata.topic(name).map(|topic| topic.id);
-        for place in self.positions.identify(metadata.version, id) {
-            tracing::warn!(%place, "the topic was deleted and created again: reading the new one from its start");
-        }
+        self.positions.identify(metadata.version, id);
     }
 
     /// Moves the position behind markers and aborted records that are next.
@@ -123,6 +121,7 @@ impl Shared {
         loop {
             let taken = {
                 let State { positions, buffers, .. } = &mut *self.state.lock();
+                positions.losses.publish();
                 let is_readable = |place: &TopicPartition, version| positions.is_readable(place, version);
                 if let Some(error) = buffers.take_damage(is_readable) {
                     return Err(error);
@@ -241,6 +240,28 @@ impl Shared {
         self.news.notify_one();
     }
 
+    /// Wakes an application that waits for positions.
+    pub(super) fn note_move(&self) {
+        self.state.lock().passes += 1;
+        self.news.notify_one();
+    }
+
+    /// Applies what a broker says of a position. After a fault, the partition rests and the application gets an error.
+    pub(super) fn judge(
+        &self,
+        place: &TopicPartition,
+        version: u64,
+        change: impl FnOnce(&mut Positions) -> Result<(), Fault>,
+    ) {
+        let changed = change(&mut self.state.lock().positions);
+        if let Err(fault) = changed {
+            self.back_off(place, version);
+            self.fail(ConsumeError::of(place, fault));
+        }
+        self.note_move();
+        self.work.notify_one();
+    }
+
     /// Passes on a refused login or certificate to the application, because a retry does not mend it.
     pub(super) fn report_refusal(&self, error: &RequestError) {
         if error.is_refused_connection() {
@@ -259,6 +280,7 @@ impl Shared {
     /// Returns why there are no records: an error of a partition once, the end of the membership each time.
     pub(super) fn failure(&self) -> Option<ConsumeError> {
         let mut state = self.state.lock();
+        state.positions.losses.publish();
         let ended = state.ended.clone().map(ConsumeError::Group);
         state.failure.take().or(ended)
     }

@@ -49,6 +49,8 @@ impl Scene {
             let version = words.number("version").unwrap_or(self.versions.get(&place).copied().unwrap_or(0));
             said.extend(self.one(words, &place, version));
         }
+        self.positions.losses.publish();
+        said.extend(self.positions.losses.take().iter().map(ToString::to_string));
         self.now = Monotonic(words.number("now").unwrap_or(self.now.0));
         said.extend(self.show());
         said
@@ -68,15 +70,14 @@ impl Scene {
             "leader" => drop(self.leaders.insert(place.clone(), words.need("epoch"))),
             "committed" => return self.positions.committed(place, version, at).err().and_then(fault),
             "found" => self.positions.found(place, version, at.unwrap()),
-            "checked" => match self.positions.checked(place, version, words.need("epoch"), at) {
-                Ok(parted) => return parted.map(|parted| format!("{place}: truncated to {parted}")),
-                Err(one) => return fault(one),
-            },
+            "checked" => return self.positions.checked(place, version, words.need("epoch"), at).err().and_then(fault),
+            "no-successor" => return self.positions.reset(place, version, self.leaders[place]).err().and_then(fault),
             "fetched" => {
                 let ends = Ends { log_start: 0, high_watermark: 100, last_stable: 100, at: self.now };
                 let leader_epoch = self.leaders.get(place).copied().unwrap_or(-1);
                 let fetched = Fetched { from: words.need("from"), next: at.unwrap(), leader_epoch, ends };
-                let is_wanted = self.positions.fetched(place, version, fetched);
+                let epochs = [Position { offset: fetched.from, ..fetched.next }];
+                let is_wanted = self.positions.fetched(place, version, fetched, &epochs);
                 return (!is_wanted).then(|| format!("{place}: nobody wants this"));
             }
             "hand" => {
@@ -89,11 +90,11 @@ impl Scene {
                 self.ids.insert(place.topic.clone(), words.need("id"));
                 self.image += 1;
                 let id = |name: &str| self.ids.get(name).map(|id| Uuid([*id; 16]));
-                let renewed = self.positions.identify(self.image, id);
-                return (!renewed.is_empty()).then(|| format!("{place}: a new topic"));
+                self.positions.identify(self.image, id);
             }
-            "out-of-range" => {
-                return self.positions.out_of_range(place, version, words.need("from")).err().and_then(fault);
+            "out-of-range" | "diverging" => {
+                let (from, epoch) = (words.need("from"), self.leaders[place]);
+                return self.positions.refused(place, version, from, epoch, at).err().and_then(fault);
             }
             "prefer" => {
                 self.positions.prefer(place, version, BrokerId(words.need("replica")), Monotonic(words.need("until")))
@@ -116,6 +117,7 @@ impl Scene {
                 Need::Committed => "asks the group for its offset".to_owned(),
                 Need::Offset(start) => format!("asks for an offset: {start:?}"),
                 Need::Check(position) => format!("asks the leader for the end of the epoch of {position}"),
+                Need::Successor(_) => "asks the other replicas for a successor".to_owned(),
             };
             said.push(format!("{place} v{version} {what}"));
             self.versions.insert(place, version);
@@ -150,6 +152,11 @@ fn late_answers_change_nothing() {
 #[test]
 fn truncated_log_is_noticed_before_the_next_fetch() {
     play_positions("truncation", "latest");
+}
+
+#[test]
+fn log_that_has_grown_again_is_read_from_where_its_epochs_differ() {
+    play_positions("regrown", "latest");
 }
 
 #[test]
@@ -218,7 +225,8 @@ fn fetch_session_names_only_what_has_changed() {
             let (place, id) = place.split_once('/').unwrap_or((place, "1"));
             let (topic, partition) = place.split_once('-').unwrap();
             let topic_id = Uuid([id.parse().unwrap(); 16]);
-            let wanted = Wanted { topic_id, offset: offset.parse().unwrap(), leader_epoch: 0, bytes_max: 1 };
+            let offset = offset.parse().unwrap();
+            let wanted = Wanted { topic_id, offset, leader_epoch: 0, last_fetched_epoch: -1, bytes_max: 1 };
             (TopicPartition::new(topic, partition.parse().unwrap()), wanted)
         });
         let unknown = words.list("unknown").map(|text| {

@@ -1,9 +1,9 @@
 //! Offsets that partitions have at a time.
 
 use crate::admin::boxed;
-use crate::admin::leaders::{self, Question};
+use crate::admin::leaders::{self, CheckedLeaders, Question};
 use crate::admin::{Admin, ByPartition, Describe, item};
-use crate::cluster::{RequestError, Route};
+use crate::cluster::{CheckGoal, RequestError, Route};
 use crate::connection::Since;
 use crate::partition::{TopicPartition, by_topic};
 use ottla_host::CollectTree;
@@ -80,6 +80,7 @@ pub struct LogOffsets {
     at: At,
     is_committed: bool,
     guide: Route,
+    check: Option<CheckGoal>,
 }
 
 /// The offset at a place.
@@ -96,7 +97,8 @@ pub struct LogOffset {
 impl LogOffsets {
     /// The offsets that these partitions have at `at`.
     pub fn of(partitions: impl IntoIterator<Item = TopicPartition>, at: At) -> LogOffsets {
-        LogOffsets { partitions: partitions.into_iter().collect_tree(), at, is_committed: false, guide: Route::Any }
+        let partitions = partitions.into_iter().collect_tree();
+        LogOffsets { partitions, at, is_committed: false, guide: Route::Any, check: None }
     }
 
     /// Has [`At::Latest`] stand before the first open transaction, as consumers with `read_committed` see it.
@@ -111,6 +113,24 @@ impl LogOffsets {
     pub fn leaders_from(self, guide: Route) -> LogOffsets {
         LogOffsets { guide, ..self }
     }
+
+    /// Asks the other replicas first whether a leader has a successor, and then asks that one. A silent replica fails nothing,
+    /// and delays one call in ten seconds by half a second. [`TrueEnds`](crate::admin::TrueEnds) names such replicas.
+    #[must_use]
+    pub fn checked(self) -> LogOffsets {
+        LogOffsets { check: Some(CheckGoal::Proof), ..self }
+    }
+
+    pub(super) async fn ask(
+        self,
+        admin: &Admin,
+        check: Option<CheckGoal>,
+    ) -> Result<(ByPartition<Option<LogOffset>>, CheckedLeaders), RequestError> {
+        let timestamp = self.at.timestamp(admin.cluster().host().clock.wall().0).unwrap_or(NONE);
+        let isolation_level = if self.is_committed { READ_COMMITTED } else { 0 };
+        let question = Times { timestamp, isolation_level, since: self.at.capability(), guide: self.guide };
+        leaders::ask_checked(admin, &question, &self.partitions, check).await
+    }
 }
 
 impl Describe for LogOffsets {
@@ -120,10 +140,8 @@ impl Describe for LogOffsets {
     fn describe(self, admin: &Admin) -> impl Future<Output = Result<Self::Description, RequestError>> + Send {
         boxed(async move {
             let At::Offset(offset) = self.at else {
-                let timestamp = self.at.timestamp(admin.cluster().host().clock.wall().0).unwrap_or(NONE);
-                let isolation_level = if self.is_committed { READ_COMMITTED } else { 0 };
-                let question = Times { timestamp, isolation_level, since: self.at.capability(), guide: self.guide };
-                return leaders::ask(admin, &question, &self.partitions).await;
+                let check = self.check;
+                return Ok(self.ask(admin, check).await?.0);
             };
             let position = Some(LogOffset { offset, timestamp: None, leader_epoch: None });
             Ok(self.partitions.into_iter().map(|place| (place, Ok(position))).collect_tree())

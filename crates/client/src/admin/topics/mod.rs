@@ -6,6 +6,7 @@ pub(super) mod log_offsets;
 pub(super) mod positions;
 pub(super) mod ranges;
 pub(super) mod records;
+pub(super) mod true_ends;
 
 use crate::admin::boxed;
 use crate::admin::configs::Configs;

@@ -6,7 +6,7 @@
 pub(super) mod event;
 mod leave;
 pub(super) mod run;
-mod standing;
+pub(super) mod standing;
 pub(super) mod stream;
 
 use crate::client::Client;

@@ -1,6 +1,5 @@
 //! Work on several partitions at once, each in its order.
 
-use crate::consume::Start;
 use crate::consume::consumer::Consumer;
 use crate::consume::consumer::event::{Event, Held, Revocation};
 use crate::consume::error::ConsumeError;
@@ -109,7 +108,7 @@ impl Consumer {
         let first = held.records().next().map(|record| record.offset);
         held.done_before(0);
         if let Some(first) = first {
-            self.seek(&place, Start::Offset(first));
+            self.seek_to(&place, self.position_at(&place, first));
         }
         self.resume(&Partitions::from([place]));
     }

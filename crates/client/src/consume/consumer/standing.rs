@@ -1,18 +1,70 @@
 //! Where a consumer stands in its partitions and in its group.
 
 use super::{Consumer, MemberHandle};
-use crate::consume::Position;
 use crate::consume::consumer::event::Event;
 use crate::consume::positions::Ends;
+use crate::consume::shared::leader_epoch;
+use crate::consume::{DataLoss, Position};
 use crate::group::GroupMember;
 use crate::partition::TopicPartition;
 use ottla_wire::Uuid;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How far a consumer has handed out the partitions of its only topic.
+#[derive(Default)]
+pub(crate) struct TopicProgress {
+    /// Offset before which all records are handed out, by partition.
+    pub(crate) reached: BTreeMap<i32, i64>,
+    /// The partitions whose leaders continue those records, in the metadata of `version`.
+    pub(crate) settled: BTreeSet<i32>,
+    pub(crate) version: u64,
+}
 
 impl Consumer {
     /// Returns the next offset to be handed out, None while it is being looked for.
     #[must_use]
     pub fn position(&self, place: &TopicPartition) -> Option<Position> {
         self.shared.state.lock().positions.position(place)
+    }
+
+    /// Returns an offset with the leader epoch of the record before it, for a commit. The epoch is None unless this consumer
+    /// has read that record since the last seek.
+    #[must_use]
+    pub fn position_at(&self, place: &TopicPartition, offset: i64) -> Position {
+        self.shared.state.lock().positions.position_at(place, offset)
+    }
+
+    /// Like [`Consumer::seek`], but the leader has to confirm the epoch of the position. So a truncation is noticed also if it
+    /// has happened before this consumer began.
+    pub fn seek_to(&mut self, place: &TopicPartition, position: Position) -> bool {
+        self.is_changed = true;
+        let is_read = self.shared.state.lock().positions.seek_to(place, position);
+        self.shared.work.notify_one();
+        is_read
+    }
+
+    /// Returns the partitions that were truncated, created again or skipped since the last call. Call it after each request for
+    /// records: the records that this has returned follow the losses.
+    pub fn take_losses(&mut self) -> Vec<DataLoss> {
+        self.shared.state.lock().positions.losses.take()
+    }
+
+    pub(crate) fn loss_count(&self) -> u64 {
+        self.shared.state.lock().positions.losses.count
+    }
+
+    pub(crate) fn topic_progress(&self) -> TopicProgress {
+        let metadata = self.shared.cluster.metadata();
+        let mut state = self.shared.state.lock();
+        state.identify(&metadata);
+        let mut progress = TopicProgress { version: metadata.version, ..TopicProgress::default() };
+        for place in state.positions.assigned() {
+            progress.reached.extend(state.positions.position(&place).map(|next| (place.partition, next.offset)));
+            if state.positions.is_settled(&place, leader_epoch(&metadata, &place)) {
+                progress.settled.insert(place.partition);
+            }
+        }
+        progress
     }
 
     /// Returns the id of a topic that the consumer reads, None if brokers do not know the topic. It changes when the topic is

@@ -1,6 +1,5 @@
 //! Records that the application owns one by one, as a `Stream`.
 
-use crate::consume::Start;
 use crate::consume::consumer::Consumer;
 use crate::consume::consumer::event::{Event, Held, Revocation};
 use crate::consume::error::ConsumeError;
@@ -246,7 +245,7 @@ impl Unfinished {
         let finished = state.positions.committable();
         for place in partitions.keys() {
             if let Some(position) = finished.get(place) {
-                state.positions.seek(place, Start::Offset(position.offset));
+                state.positions.seek_to(place, *position);
             }
         }
         drop(state);

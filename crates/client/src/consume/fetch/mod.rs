@@ -18,6 +18,7 @@ use crate::group::Partitions;
 use crate::partition::{TopicPartition, by_topic};
 use bytes::Bytes;
 use ottla_host::{CollectTree, Monotonic};
+use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{self, FetchApi, FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, PartitionData};
 use ottla_wire::batch::{BatchError, StoredBatches, ValidBatch};
 use ottla_wire::ids::{BrokerId, Uuid};
@@ -128,7 +129,8 @@ fn plan(shared: &Shared, broker: BrokerId) -> Plan {
         }
         let topic_id = metadata.topic(&place.topic).map_or(Uuid::ZERO, |topic| topic.id);
         let (offset, leader_epoch, bytes_max) = (position.offset, epoch.0, shared.options.partition_bytes);
-        plan.partitions.insert(place.clone(), Wanted { topic_id, offset, leader_epoch, bytes_max });
+        let last_fetched_epoch = state.positions.last_fetched_epoch(place).unwrap_or(-1);
+        plan.partitions.insert(place.clone(), Wanted { topic_id, offset, leader_epoch, last_fetched_epoch, bytes_max });
         plan.versions.insert(place.clone(), version);
         if state.positions.ends(place).is_none() {
             plan.unknown.insert(place.clone());
@@ -155,7 +157,10 @@ async fn exchange(
         }
     };
     let ask = session.ask(plan.partitions.clone(), &plan.unknown);
-    let request = request(shared, &ask, wait);
+    let mut request = request(shared, &ask, wait);
+    if !open.versions(ApiKey::Fetch).is_some_and(|both| ApiVersion(both.max).can(fetch::DIVERGING_EPOCH)) {
+        request.topics.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|one| one.last_fetched_epoch = -1);
+    }
     // Brokers before 3.1 know topics by their names.
     let has_ids = plan.partitions.values().all(|wanted| wanted.topic_id != Uuid::ZERO);
     let at_most = (!has_ids).then_some(ApiVersion(fetch::TOPIC_IDS.since - 1));
@@ -196,6 +201,7 @@ fn partition((partition, wanted): (i32, Wanted)) -> FetchPartition {
         partition,
         current_leader_epoch: wanted.leader_epoch,
         fetch_offset: wanted.offset,
+        last_fetched_epoch: wanted.last_fetched_epoch,
         partition_max_bytes: wanted.bytes_max,
         ..Default::default()
     }
@@ -236,20 +242,14 @@ fn take_partition(
 ) {
     let now = shared.cluster.now();
     let code = ErrorCode::from_code(data.error_code);
+    let diverging = &data.diverging_epoch;
+    let end = Some(Position { offset: diverging.end_offset, leader_epoch: Some(diverging.epoch) })
+        .filter(|_| diverging.epoch >= 0 && diverging.end_offset >= 0);
     match code {
-        ErrorCode::NONE => {}
-        ErrorCode::OFFSET_OUT_OF_RANGE => {
-            let changed = shared.state.lock().positions.out_of_range(place, version, wanted.offset);
-            match changed {
-                Ok(()) => {
-                    tracing::info!(%place, offset = wanted.offset, "the log does not have the offset: looking for another")
-                }
-                Err(fault) => {
-                    shared.back_off(place, version);
-                    shared.fail(ConsumeError::of(place, fault));
-                }
-            }
-            return shared.work.notify_one();
+        ErrorCode::NONE if end.is_none() => {}
+        ErrorCode::NONE | ErrorCode::OFFSET_OUT_OF_RANGE => {
+            let Wanted { offset, leader_epoch, .. } = wanted;
+            return shared.judge(place, version, |it| it.refused(place, version, offset, leader_epoch, end));
         }
         code => {
             shared.state.lock().positions.moved(place, version);
@@ -278,9 +278,9 @@ fn take_records(
     data: &PartitionData<'_>,
     frame: &Bytes,
 ) {
-    let mut good = Read { parts: Vec::new(), next: Position::at(wanted.offset) };
+    let mut good = Read::at(wanted.offset);
     let damage = read(data, frame, shared.options.is_committed, &mut good).err();
-    let Read { parts, next } = good;
+    let Read { parts, next, epochs } = good;
     let ends = Ends {
         log_start: data.log_start_offset,
         high_watermark: data.high_watermark,
@@ -290,7 +290,7 @@ fn take_records(
     let fetched = Fetched { from: wanted.offset, next, leader_epoch: wanted.leader_epoch, ends };
     let mut state = shared.state.lock();
     let has_moved = next.offset > wanted.offset;
-    if !state.positions.fetched(place, version, fetched) || !has_moved && damage.is_none() {
+    if !state.positions.fetched(place, version, fetched, &epochs) || !has_moved && damage.is_none() {
         return;
     }
     if has_moved && parts.is_empty() {
@@ -313,6 +313,14 @@ fn take_records(
 pub(super) struct Read {
     pub(super) parts: Vec<Part>,
     pub(super) next: Position,
+    /// The first offset of each leader epoch.
+    epochs: Vec<Position>,
+}
+
+impl Read {
+    pub(super) fn at(offset: i64) -> Read {
+        Read { parts: Vec::new(), next: Position::at(offset), epochs: Vec::new() }
+    }
 }
 
 /// Adds the batches of a partition to `read`, up to a damaged one. Markers and aborted records are left out, and positions pass
@@ -349,6 +357,9 @@ pub(super) fn read(
         };
         let is_hidden = aborted.hides(written) && is_committed;
         let leader_epoch = Some(header.leader_epoch().0).filter(|epoch| *epoch >= 0);
+        if leader_epoch != read.next.leader_epoch {
+            read.epochs.push(Position { offset: at, leader_epoch });
+        }
         read.next = Position { offset: header.next_offset().0, leader_epoch };
         if header.is_control() || is_hidden || header.record_count() == 0 {
             if let Some(last) = read.parts.last_mut() {

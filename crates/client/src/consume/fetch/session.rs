@@ -16,6 +16,8 @@ pub(in crate::consume) struct Wanted {
     pub(in crate::consume) offset: i64,
     /// Epoch of the leader as metadata has it, -1 if that is not known.
     pub(in crate::consume) leader_epoch: i32,
+    /// Epoch of the last batch that was read, -1 if there is none.
+    pub(in crate::consume) last_fetched_epoch: i32,
     pub(in crate::consume) bytes_max: i32,
 }
 

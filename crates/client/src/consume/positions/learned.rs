@@ -1,5 +1,6 @@
 //! What answers mean for positions: the group's offset, an offset of the log, the end of an epoch, another topic of the same name.
 
+use super::loss::LossKind;
 use super::{Fault, Phase, Positions};
 use crate::consume::{Position, Start};
 use crate::group::Partitions;
@@ -11,11 +12,11 @@ use std::collections::BTreeSet;
 
 impl Positions {
     /// Takes in which topics the names stand for, by the metadata of version `image`. A position means nothing in a topic that was
-    /// created again: its partitions begin at the first record. Returns these partitions.
-    pub(in crate::consume) fn identify(&mut self, image: u64, id: impl Fn(&str) -> Option<Uuid>) -> Partitions {
+    /// created again: its partitions begin at the first record.
+    pub(in crate::consume) fn identify(&mut self, image: u64, id: impl Fn(&str) -> Option<Uuid>) {
         // Tasks may look at older metadata for a moment. What was learned since then stays.
         if image < self.image || image == self.image && !self.has_news {
-            return Partitions::new();
+            return;
         }
         (self.image, self.has_news) = (image, false);
         let read: BTreeSet<&str> = self.partitions.keys().map(|place| place.topic.as_str()).collect_tree();
@@ -24,11 +25,15 @@ impl Positions {
             |place: &&TopicPartition| replaced.contains(place.topic.as_str()) && !active(Bug::KeptPosition);
         let renewed: Partitions = self.partitions.keys().filter(of_replaced).cloned().collect_tree();
         for place in &renewed {
+            let Some(reading) = self.partitions.get(place) else { continue };
             // While the group is asked, its offset decides: another member may have read the new topic.
-            let is_asked = self.partitions.get(place).is_some_and(|reading| reading.phase == Phase::Committed);
-            self.seek(place, if is_asked { Start::Committed } else { Start::Earliest });
+            let start = if reading.phase == Phase::Committed { Start::Committed } else { Start::Earliest };
+            let consumed_to = reading.finished.handed().offset;
+            if consumed_to > 0 {
+                self.losses.report(place, LossKind::Recreated, consumed_to, 0);
+            }
+            self.seek(place, start);
         }
-        renewed
     }
 
     /// The group has committed this offset, or none.
@@ -60,59 +65,96 @@ impl Positions {
 
     /// An offset of the log was found.
     pub(in crate::consume) fn found(&mut self, place: &TopicPartition, version: u64, position: Position) {
-        if let Some(reading) = self.current(place, version) {
-            reading.begin(position);
+        let Some(reading) = self.current(place, version) else { return };
+        let refused = reading.refused_in.map(|_| reading.finished.handed().offset);
+        reading.begin(position);
+        if let Some(consumed_to) = refused.filter(|offset| *offset != position.offset) {
+            let kind = if position.offset < consumed_to { LossKind::Truncated } else { LossKind::Skipped };
+            self.losses.report(place, kind, consumed_to, position.offset);
         }
     }
 
+    /// Goes on at a position, whose epoch the leader has to confirm. Returns whether the partition is read at all.
+    pub(in crate::consume) fn seek_to(&mut self, place: &TopicPartition, position: Position) -> bool {
+        self.seek(place, Start::Offset(position.offset));
+        self.partitions.get_mut(place).map(|reading| reading.begin(position)).is_some()
+    }
+
     /// The leader of `epoch` has said where its log ends for the epoch of the position: None if it does not know that epoch.
-    /// Returns the position at which the logs part if the application has records that the leader lacks.
     pub(in crate::consume) fn checked(
         &mut self,
         place: &TopicPartition,
         version: u64,
         epoch: i32,
         end: Option<Position>,
-    ) -> Result<Option<Position>, Fault> {
+    ) -> Result<(), Fault> {
         let (reset, fresh) = (self.reset_of(place), self.next_version());
-        let Some(reading) = self.current(place, version) else { return Ok(None) };
-        reading.checked = epoch;
-        let next = reading.next;
-        if end.is_some_and(|end| end.offset >= next.offset) {
-            return Ok(None);
-        }
-        let reset = reset.ok_or(Fault::OutOfRange(next.offset))?;
-        reading.version = fresh;
-        let Some(end) = end else {
-            reading.phase = Phase::Find(reset);
-            return Ok(None);
+        let Some(reading) = self.partitions.get_mut(place).filter(|reading| reading.version == version) else {
+            return Ok(());
         };
+        let Some(end) = end else {
+            reading.refused_in = Some(epoch);
+            return Ok(());
+        };
+        let common = reading.trail.common_end(reading.next.offset, end);
         let handed = reading.finished.handed();
-        if handed.offset <= end.offset {
+        if common.offset < handed.offset {
+            self.losses.report(place, LossKind::Truncated, handed.offset, common.offset);
+            reset.ok_or(Fault::OutOfRange(reading.next.offset))?;
+            let trail = reading.trail.back_to(common);
+            reading.version = fresh;
+            reading.begin(common);
+            reading.trail = trail;
+        } else if common.offset < reading.next.offset {
             // The application has only records that both logs have. What it has not finished stays unfinished.
-            reading.next = handed;
-            return Ok(None);
+            (reading.next, reading.version) = (handed, fresh);
         }
-        reading.begin(end);
         reading.checked = epoch;
-        Ok(Some(end))
+        Ok(())
     }
 
-    /// The broker does not have the offset. A follower may only lag behind, so the leader is asked next; the leader is right.
-    pub(in crate::consume) fn out_of_range(
+    /// The log of a broker in leader epoch `epoch` does not continue at `from`. `end` is where the last epoch that was read ends
+    /// there, if the broker tells. A follower may only lag behind, so the leader is asked next.
+    pub(in crate::consume) fn refused(
         &mut self,
         place: &TopicPartition,
         version: u64,
         from: i64,
+        epoch: i32,
+        end: Option<Position>,
     ) -> Result<(), Fault> {
+        let reading = self.current(place, version).filter(|reading| reading.next.offset == from);
+        let is_of_leader = reading.is_some_and(|reading| reading.replica.take().is_none());
+        if is_of_leader { self.checked(place, version, epoch, end) } else { Ok(()) }
+    }
+
+    /// No successor of the leader of `epoch` is known. If that leader lacks the position, `auto.offset.reset` decides.
+    pub(in crate::consume) fn reset(&mut self, place: &TopicPartition, version: u64, epoch: i32) -> Result<(), Fault> {
         let (reset, fresh) = (self.reset_of(place), self.next_version());
-        let Some(reading) = self.current(place, version).filter(|reading| reading.next.offset == from) else {
+        let Some(reading) = self.current(place, version).filter(|reading| reading.is_refused(epoch)) else {
             return Ok(());
         };
-        if reading.replica.take().is_none() {
-            reading.phase = Phase::Find(reset.ok_or(Fault::OutOfRange(from))?);
-            reading.version = fresh;
-        }
+        let Some(start) = reset else {
+            reading.refused_in = None;
+            return Err(Fault::OutOfRange(reading.next.offset));
+        };
+        (reading.phase, reading.version) = (Phase::Find(start), fresh);
         Ok(())
+    }
+
+    /// Returns the epoch of the last batch that was fetched from a partition.
+    pub(in crate::consume) fn last_fetched_epoch(&self, place: &TopicPartition) -> Option<i32> {
+        self.partitions.get(place).and_then(|reading| reading.trail.last_read(reading.next.offset))
+    }
+
+    /// Returns an offset with the epoch of the record before it, if that was read.
+    pub(in crate::consume) fn position_at(&self, place: &TopicPartition, offset: i64) -> Position {
+        let reading = self.partitions.get(place).filter(|reading| offset <= reading.next.offset);
+        reading.map_or(Position::at(offset), |reading| reading.trail.position(offset))
+    }
+
+    /// Returns whether this leader continues all that the application has got, or the application can take the loss.
+    pub(in crate::consume) fn is_settled(&self, place: &TopicPartition, leader_epoch: Option<i32>) -> bool {
+        !self.losses.is_pending(place) && self.partitions.get(place).is_some_and(|it| it.is_checked(leader_epoch))
     }
 }

@@ -1,7 +1,7 @@
 //! The task that finds out where to read: the group's offsets, offsets of the log, and whether a new leader has what was read.
 //! It also starts a fetching task for each broker that has partitions.
 
-use crate::cluster::{RequestError, Route};
+use crate::cluster::{CheckGoal, RequestError, Route};
 use crate::consume::error::ConsumeError;
 use crate::consume::fetch::fetch;
 use crate::consume::keep::commit::LastCommit;
@@ -25,9 +25,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// A leader with an earlier epoch than a position may be cut off from its successor, and a reset would repeat or skip records.
-/// It is believed after so many attempts with fresh metadata, because a cluster from an old copy looks the same.
-const DEPOSED_ATTEMPTS: u32 = 30;
+/// Failed attempts between two warnings of a partition that waits for the successor of its leader.
+const ATTEMPTS_PER_WARNING: u32 = 30;
 
 /// Timestamps by which ListOffsets means the ends of a log.
 const EARLIEST: i64 = -2;
@@ -55,7 +54,10 @@ pub(in crate::consume) fn locate(shared: Arc<Shared>) -> BoxFuture<'static, ()> 
         let mut version = 0;
         loop {
             let metadata = shared.cluster.metadata();
-            version = metadata.version.max(version);
+            if metadata.version > version {
+                version = metadata.version;
+                shared.note_move();
+            }
             let now = shared.cluster.now();
             let (needs, due) = {
                 let mut state = shared.state.lock();
@@ -106,11 +108,13 @@ fn ask(shared: &Arc<Shared>, needs: Asked<Need>) {
     let mut committed = Vec::new();
     let mut offsets: BTreeMap<BrokerId, Asked<Start>> = BTreeMap::new();
     let mut epochs: BTreeMap<BrokerId, Asked<Position>> = BTreeMap::new();
+    let mut lacked = Vec::new();
     for (place, version, need) in needs {
         let leader = metadata.leader(&place.topic, place.partition).map(|(leader, _)| leader);
         shared.state.lock().positions.rest(&place, version, answered);
         match (need, leader) {
             (Need::Committed, _) => committed.push((place, version, ())),
+            (Need::Successor(at), _) => lacked.push((place, version, at)),
             (Need::Offset(start), Some(leader)) => offsets.entry(leader).or_default().push((place, version, start)),
             (Need::Check(at), Some(leader)) => epochs.entry(leader).or_default().push((place, version, at)),
             (Need::Offset(_) | Need::Check(_), None) => {
@@ -121,6 +125,9 @@ fn ask(shared: &Arc<Shared>, needs: Asked<Need>) {
     }
     if !committed.is_empty() {
         shared.spawn("committed offsets", Box::pin(ask_committed(shared.clone(), committed)));
+    }
+    if !lacked.is_empty() {
+        shared.spawn("successors", Box::pin(ask_successors(shared.clone(), lacked)));
     }
     for (leader, asked) in offsets {
         shared.spawn("offsets", Box::pin(ask_offsets(shared.clone(), leader, asked)));
@@ -243,11 +250,8 @@ async fn ask_offsets(shared: Arc<Shared>, leader: BrokerId, asked: Asked<Start>)
         match found.get(place) {
             Some((ErrorCode::NONE, position)) if position.offset >= 0 => {
                 settle(&shared, place, *version);
-                let mut state = shared.state.lock();
-                state.positions.found(place, *version, *position);
-                state.passes += 1;
-                drop(state);
-                shared.news.notify_one();
+                shared.state.lock().positions.found(place, *version, *position);
+                shared.note_move();
             }
             // No record is as young as that: the next to come is.
             Some((ErrorCode::NONE, _)) if *start != Start::Latest => {
@@ -295,32 +299,42 @@ async fn ask_epochs(shared: Arc<Shared>, leader: BrokerId, asked: Asked<Position
         Err(error) => has_failed(&shared, error),
     }
     for (place, version, at) in &asked {
-        let may_be_deposed = epoch_of(place) >= 0 && at.leader_epoch > Some(epoch_of(place));
-        let failures = shared.state.lock().positions.failures(place);
         match found.get(place) {
-            Some((ErrorCode::NONE, None)) if may_be_deposed && failures < DEPOSED_ATTEMPTS => {
-                shared.cluster.refresh();
-                shared.back_off(place, *version);
-            }
             Some((ErrorCode::NONE, end)) => {
-                if end.is_none() {
-                    tracing::warn!(%place, %at, "the leader does not know the epoch of the position, so auto.offset.reset decides");
-                }
                 settle(&shared, place, *version);
-                let checked = shared.state.lock().positions.checked(place, *version, epoch_of(place), *end);
-                match checked {
-                    Ok(None) => {}
-                    Ok(Some(end)) => {
-                        tracing::warn!(%place, %at, %end, "the log was truncated below what was read: going on at its end");
-                    }
-                    Err(fault) => shared.fail(ConsumeError::of(place, fault)),
-                }
+                shared.judge(place, *version, |positions| match positions.last_fetched_epoch(place) {
+                    // The former leader has sent a later epoch meanwhile, which needs its own check.
+                    Some(epoch) if Some(epoch) != at.leader_epoch => Ok(()),
+                    Some(_) | None => positions.checked(place, *version, epoch_of(place), *end),
+                });
             }
             Some((code, _)) => refused(&shared, place, *version, *code),
             None => shared.back_off(place, *version),
         }
     }
-    shared.work.notify_one();
+}
+
+/// A leader that lacks a position may be cut off from its successor, and a reset would then repeat or skip records.
+async fn ask_successors(shared: Arc<Shared>, asked: Asked<Position>) {
+    let partitions = asked.iter().map(|(place, ..)| place.clone()).collect_tree();
+    let leaders = shared.cluster.check_leaders(shared.cluster.metadata(), &partitions, CheckGoal::Proof).await;
+    for (place, version, at) in &asked {
+        let Some(leader) = leaders.get(place) else {
+            shared.back_off(place, *version);
+            continue;
+        };
+        // A later epoch in the position proves a successor, unless all replicas have started from an old copy.
+        if leader.epoch.0 >= 0 && at.leader_epoch > Some(leader.epoch.0) && !leader.silent.is_empty() {
+            if shared.state.lock().positions.failures(place).is_multiple_of(ATTEMPTS_PER_WARNING) {
+                tracing::warn!(%place, %at, "the leader has an earlier epoch than the position: waiting for the other replicas");
+            }
+            shared.cluster.refresh();
+            shared.back_off(place, *version);
+        } else {
+            settle(&shared, place, *version);
+            shared.judge(place, *version, |positions| positions.reset(place, *version, leader.epoch.0));
+        }
+    }
 }
 
 fn has_failed(shared: &Shared, error: &RequestError) {

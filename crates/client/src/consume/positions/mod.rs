@@ -8,11 +8,15 @@ pub(super) mod finished;
 pub(super) mod identity;
 mod learned;
 pub(super) mod locate;
+pub(super) mod loss;
 mod rest;
 pub(super) mod start;
+mod trail;
 
 use crate::consume::positions::finished::Finished;
 use crate::consume::positions::identity::Identities;
+use crate::consume::positions::loss::LossReports;
+use crate::consume::positions::trail::EpochTrail;
 use crate::consume::{Position, Start};
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
@@ -36,6 +40,7 @@ pub(in crate::consume) struct Positions {
     image: u64,
     /// Whether partitions have come since then.
     has_news: bool,
+    pub(in crate::consume) losses: LossReports,
 }
 
 /// One partition.
@@ -53,6 +58,9 @@ struct Reading {
     is_leaving: bool,
     /// Leader epoch for which `next` is known to lie in the leader's log.
     checked: i32,
+    /// Epoch of the leader that lacks `next`. Its word is void once it has a successor.
+    refused_in: Option<i32>,
+    trail: EpochTrail,
     /// A follower to read from, and how long (KIP-392).
     replica: Option<(BrokerId, Monotonic)>,
     /// Nothing is asked before that time.
@@ -103,6 +111,8 @@ pub(in crate::consume) enum Need {
     Offset(Start),
     /// Whether the leader has the record before this position.
     Check(Position),
+    /// Whether the leader, which lacks this position, has a successor.
+    Successor(Position),
 }
 
 /// What an answer has brought of a partition.
@@ -136,6 +146,7 @@ impl Positions {
             topics: Identities::default(),
             image: 0,
             has_news: false,
+            losses: LossReports::default(),
         }
     }
 
@@ -207,6 +218,7 @@ impl Positions {
         let need = |reading: &Reading, leader: Option<i32>| match (reading.phase, reading.next.leader_epoch) {
             (Phase::Committed, _) => Some(Need::Committed),
             (Phase::Find(start), _) => Some(Need::Offset(start)),
+            (Phase::Read, _) if reading.is_refused(leader?) => Some(Need::Successor(reading.next)),
             (Phase::Read, Some(_)) if leader? > reading.checked => Some(Need::Check(reading.next)),
             (Phase::Read, _) => None,
         };
@@ -222,10 +234,8 @@ impl Positions {
     ) -> impl Iterator<Item = (&TopicPartition, u64, Position, Option<BrokerId>)> {
         self.partitions.iter().filter_map(move |(place, reading)| {
             let is_ready = reading.phase == Phase::Read && !reading.is_leaving && !reading.is_paused;
-            let is_checked =
-                reading.next.leader_epoch.is_none() || leader(place).is_some_and(|epoch| epoch <= reading.checked);
             let replica = reading.replica.filter(|(_, until)| *until > now).map(|(id, _)| id);
-            (is_ready && is_checked && reading.not_before <= now).then_some((
+            (is_ready && reading.is_checked(leader(place)) && reading.not_before <= now).then_some((
                 place,
                 reading.version,
                 reading.next,
@@ -234,13 +244,20 @@ impl Positions {
         })
     }
 
-    /// An answer has come. Returns whether its records are still wanted.
-    pub(in crate::consume) fn fetched(&mut self, place: &TopicPartition, version: u64, fetched: Fetched) -> bool {
+    /// An answer has come, with the first offsets of its epochs. Returns whether its records are still wanted.
+    pub(in crate::consume) fn fetched(
+        &mut self,
+        place: &TopicPartition,
+        version: u64,
+        fetched: Fetched,
+        epochs: &[Position],
+    ) -> bool {
         let current = self.current(place, version);
         let Some(reading) = current.filter(|reading| reading.next.offset == fetched.from) else { return false };
         reading.ends = Some(fetched.ends);
         if fetched.next.offset > fetched.from {
             (reading.next, reading.failures) = (fetched.next, 0);
+            reading.trail.extend(fetched.from, epochs);
             // The records come from this leader's log, so that it has the position behind them.
             reading.checked = reading.checked.max(fetched.leader_epoch);
         }
@@ -368,6 +385,8 @@ impl Reading {
             is_paused: false,
             is_leaving: false,
             checked: -1,
+            refused_in: None,
+            trail: EpochTrail::new(origin),
             replica: None,
             not_before: Monotonic(0),
             failures: 0,
@@ -387,8 +406,19 @@ impl Reading {
         self.next = position;
         self.finished = Finished::new(position);
         self.life = self.version;
-        self.checked = -1;
+        (self.checked, self.refused_in) = (-1, None);
+        self.trail = EpochTrail::new(position);
         (self.not_before, self.failures) = (Monotonic(0), 0);
+    }
+
+    fn is_refused(&self, leader_epoch: i32) -> bool {
+        self.refused_in >= Some(leader_epoch)
+    }
+
+    /// Returns whether nothing has to be learned from this leader before the next fetch.
+    fn is_checked(&self, leader_epoch: Option<i32>) -> bool {
+        let is_current = self.next.leader_epoch.is_none() || leader_epoch.is_some_and(|epoch| epoch <= self.checked);
+        is_current && !leader_epoch.is_some_and(|epoch| self.is_refused(epoch))
     }
 }
 
