@@ -12,18 +12,17 @@ use super::{RegistryConfig, RegistryError, topic};
 use crate::record::Record;
 use crate::rest::RestError;
 use crate::store::{EPOCH_HEADER, Entry, Skipped, Store};
-use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, SendError};
+use ottla_client::{Batch, Client, DataLoss, Following, NewRecord, Producer, Replay, SendError};
 use ottla_host::Host;
 use ottla_wire::ErrorCode;
 use parking_lot::RwLock;
 use std::fmt::Display;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, Notify};
 
 const RACED: &str = "another node has written at the same time; repeat the request";
-const REPLACED: &str = "the topic of the schemas was deleted, so this node refuses writes and serves what it had. \
+const AFTER_LOSS: &str = "so this node refuses writes and serves what it had. \
     Save /schemas?deleted=true&subjectPrefix=:*: before a restart, and import it afterwards";
 
 pub(super) struct Log {
@@ -43,8 +42,8 @@ pub(super) struct State {
     pub(super) store: RwLock<Arc<Store>>,
     /// Woken when a record was skipped for its id or its epoch.
     pub(super) disputed: Notify,
-    /// Whether the topic was created again, perhaps by the broker and without compaction. The store may be the last copy.
-    is_replaced: AtomicBool,
+    /// What the topic has lost. The store may be the last copy, and the topic would give its ids to other schemas.
+    loss: OnceLock<DataLoss>,
 }
 
 /// The turn to write.
@@ -138,13 +137,13 @@ impl Writer<'_> {
 
 impl State {
     fn check_topic(&self) -> Result<(), RestError> {
-        if self.is_replaced.load(Ordering::SeqCst) { Err(failed(REPLACED)) } else { Ok(()) }
+        self.loss.get().map_or(Ok(()), |loss| Err(failed(format_args!("{loss}, {AFTER_LOSS}"))))
     }
 }
 
 impl Replay for State {
     fn apply(&self, batch: &Batch) {
-        if self.is_replaced.load(Ordering::SeqCst) {
+        if self.loss.get().is_some() {
             return;
         }
         let mut shared = self.store.write();
@@ -164,9 +163,11 @@ impl Replay for State {
         }
     }
 
-    fn reset(&self, _: i32) {
-        tracing::error!("{REPLACED}");
-        self.is_replaced.store(true, Ordering::SeqCst);
+    fn reset(&self, _: i32) {}
+
+    fn lost(&self, loss: &DataLoss) {
+        self.loss.get_or_init(|| loss.clone());
+        tracing::error!("{loss}, {AFTER_LOSS}");
     }
 }
 

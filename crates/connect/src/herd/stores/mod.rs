@@ -9,14 +9,14 @@ pub(super) use topics::InternalTopic;
 use super::{Failing, Outcome, Refusal};
 use crate::store::offsets::SourceOffsets;
 use crate::store::{Entry, Image, Stamp, offsets_file};
-use ottla_client::{Batch, Client, Following, NewRecord, Producer, Replay, SendError, Transactional};
+use ottla_client::{Batch, Client, DataLoss, Following, NewRecord, Producer, Replay, SendError, Transactional};
 use ottla_connector::waits;
 use ottla_host::Host;
 use ottla_wire::ErrorCode;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use tokio::sync::{Mutex, Notify, oneshot, watch};
+use tokio::sync::{Mutex, SetOnce, oneshot, watch};
 
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
@@ -28,8 +28,8 @@ pub(crate) struct Store<T> {
 #[derive(Default)]
 struct Replica<T> {
     image: watch::Sender<T>,
-    /// Notified if the topic was deleted and created again.
-    replaced: Notify,
+    /// What the topic has lost. The image stays as it is then, because other workers may have another one.
+    loss: SetOnce<DataLoss>,
     /// Numbers the records of a store without a topic.
     next_offset: AtomicI64,
 }
@@ -52,6 +52,9 @@ enum Backing {
 
 impl<T: Image> Replay for Replica<T> {
     fn apply(&self, batch: &Batch) {
+        if self.loss.initialized() {
+            return;
+        }
         self.image.send_modify(|image| {
             for record in batch.records() {
                 let entry = Entry { key: record.key.unwrap_or_default().to_vec(), value: record.value.map(Vec::from) };
@@ -62,8 +65,10 @@ impl<T: Image> Replay for Replica<T> {
         });
     }
 
-    fn reset(&self, _: i32) {
-        self.replaced.notify_one();
+    fn reset(&self, _: i32) {}
+
+    fn lost(&self, loss: &DataLoss) {
+        drop(self.loss.set(loss.clone()));
     }
 }
 
@@ -125,7 +130,7 @@ impl<T: Image> Store<T> {
         Refusal::Failed(tokio::select! {
             biased;
             error = following.failed() => format!("Failed to read topic {name}: {error}"),
-            () = self.replica.replaced.notified() => format!("Topic {name} was deleted. Start the worker again."),
+            loss = self.replica.loss.wait() => format!("Partition {loss}. Start the worker again."),
         })
     }
 

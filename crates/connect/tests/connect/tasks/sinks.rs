@@ -43,6 +43,8 @@ async fn records_that_are_put_off_hold_up_no_commit_no_dead_letter_and_no_rebala
     let admin = world.topics.client.admin();
     let lags = async || admin.describe(Lag::of("connect-Table")).await.unwrap_or_default();
     until("a commit within the batch", async || lags().await.iter().any(|lag| lag.committed == 2)).await;
+    let committed = admin.describe(ottla_client::Offsets::of("connect-Table")).await.unwrap();
+    assert_eq!(committed.values().find(|it| it.offset == 2).unwrap().leader_epoch, Some(0));
     assert_eq!(world.topics.values("dead", 1).await, ["13"]);
     let _second = world.run_task(1, world.config(&config));
     let group = async || admin.describe(Group::named("connect-Table")).await.unwrap();
