@@ -236,6 +236,7 @@ impl World {
         for (place, time) in &self.expected.times {
             let metadata = STANDARD.encode([&[2][..], &time.to_be_bytes()].concat());
             assert_eq!(committed[place].metadata, metadata, "{place}");
+            assert!(committed[place].leader_epoch.is_some(), "{place}");
         }
         let inputs = LogOffsets::of(committed.keys().cloned(), At::Latest);
         for (place, end) in admin.describe(inputs).await.unwrap() {

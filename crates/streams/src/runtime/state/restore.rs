@@ -8,8 +8,8 @@ use crate::runtime::worker::{Shared, raw};
 use crate::stores::{Changelog, Place, StateDir, Store, TopicId};
 use ottla_client::admin::{LogOffsets, Topic};
 use ottla_client::{
-    At, Batch, Client, Committed, Consumer, ConsumerBuilder, Event, Held, Partitions, RequestError, Route, Start,
-    TopicPartition,
+    At, Batch, Client, Committed, ConsumeError, Consumer, ConsumerBuilder, Event, Held, Partitions, RequestError,
+    Route, Start, TopicPartition,
 };
 use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
@@ -177,11 +177,11 @@ impl<'a> Restorer<'a> {
         Ok(open)
     }
 
-    /// Returns the ends of changelogs. That of a deposed leader would leave committed rows out. So the group's coordinator
-    /// names the leaders: it has just stored the assignment, which a broker that is cut off cannot do.
+    /// Returns the ends of changelogs. That of a deposed leader would leave committed rows out. The client checks the
+    /// leaders that the group's coordinator names: it has just stored the assignment, which a broker that is cut off cannot do.
     async fn ends(&self, places: &Partitions) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
         let clients = &self.shared.clients;
-        let wanted = LogOffsets::of(places.clone(), At::Latest);
+        let wanted = LogOffsets::of(places.clone(), At::Latest).checked();
         let coordinator = Route::Group(self.shared.common.application.clone());
         match offsets(clients.of(Role::Consumer), wanted.clone().leaders_from(coordinator)).await {
             // The group's consumer may have a login of its own, which needs no right on changelogs.
@@ -231,7 +231,13 @@ impl<'a> Restorer<'a> {
         }
         let mut records = 0u64;
         while !open.is_empty() {
-            if let Some(Event::Records(held)) = reader.next_event_within(PATIENCE).await? {
+            let event = reader.next_event_within(PATIENCE).await;
+            if let Err(ConsumeError::OutOfRange { place, .. }) = &event
+                && let Some(open) = open.get(place)
+            {
+                self.discard(place, &open.store)?;
+            }
+            if let Some(Event::Records(held)) = event? {
                 if let Some(open) = open.get_mut(held.place()) {
                     open.take(&held, open.goal());
                     if open.store.uncommitted() >= RESTORED_BYTES_MAX {
@@ -251,6 +257,13 @@ impl<'a> Restorer<'a> {
         }
         tracing::info!(records, "state is restored from the changelog topics");
         Ok(reader.close().await?)
+    }
+
+    /// Deletes the rows of a store whose changelog does not continue them. Their offset alone would fit a log that has grown again.
+    pub(super) fn discard(&self, changelog: &TopicPartition, store: &Store) -> Result<(), StreamsError> {
+        tracing::warn!(%changelog, "state is restored anew, because the changelog topic has lost records");
+        let place = Place { store: &store.spec.name, partition: changelog.partition };
+        Ok(self.state.filter(|_| !store.spec.in_memory).map_or(Ok(()), |state| state.clear(place))?)
     }
 
     /// Makes restored rows committed ones, as they are those of the changelog before an offset.

@@ -180,14 +180,6 @@ impl Follower {
         self.tasks.remove(&task);
     }
 
-    /// Closes a task whose changelog has lost records that were not read. When it is opened again, its rows are found not to fit.
-    fn begin_anew(&mut self, changelog: &TopicPartition, offset: i64) {
-        tracing::warn!(%changelog, offset, "state is restored anew, because the changelog topic has lost records that were not read yet");
-        if let Some((task, _)) = self.open.get(changelog) {
-            self.close(*task);
-        }
-    }
-
     /// Takes in what the next fetch has brought. Returns whether there was anything.
     async fn read(&mut self) -> Result<bool, StreamsError> {
         if self.open.is_empty() {
@@ -198,8 +190,12 @@ impl Follower {
         let held = match self.reader.next_event_within(TICK).await {
             Ok(Some(Event::Records(held))) => held,
             Ok(_) => return Ok(false),
-            Err(ConsumeError::OutOfRange { place, offset }) => {
-                self.begin_anew(&place, offset);
+            Err(ConsumeError::OutOfRange { place, .. }) => {
+                if let Some((task, open)) = self.open.get(&place) {
+                    self.shared.queries.copies.remove(*task);
+                    self.restorer().discard(&place, &open.store)?;
+                    self.close(*task);
+                }
                 return Ok(true);
             }
             Err(error) => return Err(error.into()),

@@ -6,7 +6,7 @@ use crate::runtime::engine::Restoring;
 use crate::runtime::state::{Open, Restorer};
 use crate::runtime::topics::TaskId;
 use crate::runtime::writer::Ending;
-use ottla_client::{Committed, ConsumeError, Partitions, Start, TopicPartition};
+use ottla_client::{Committed, ConsumeError, Partitions, Position, Start, TopicPartition};
 use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -106,15 +106,14 @@ impl Worker {
     fn begin(&mut self, opened: &BTreeSet<TaskId>, committed: &BTreeMap<TopicPartition, Committed>) {
         let places = self.places(opened);
         for place in &places {
-            let start = match (committed.get(place), self.first.get(place)) {
-                (Some(committed), _) => {
-                    self.engine.resume(place, committed);
-                    Start::Offset(committed.offset)
-                }
-                (None, Some(first)) => Start::Offset(*first),
-                (None, None) => Start::Committed,
-            };
-            self.consumer.seek(place, start);
+            if let Some(committed) = committed.get(place) {
+                self.engine.resume(place, committed);
+                self.consumer
+                    .seek_to(place, Position { offset: committed.offset, leader_epoch: committed.leader_epoch });
+            } else {
+                self.consumer
+                    .seek(place, self.first.get(place).map_or(Start::Committed, |first| Start::Offset(*first)));
+            }
         }
         self.paused.retain(|place| !places.contains(place));
         self.consumer.resume(&places);
@@ -122,9 +121,7 @@ impl Worker {
     }
 }
 
-/// Returns the error, unless a changelog has lost records. The next attempt then finds that the rows do not fit, and deletes them.
+/// Returns the error, unless a changelog has lost records. Its store is empty then, and the next attempt restores it anew.
 fn restore_failed(error: StreamsError) -> Result<(), StreamsError> {
-    let StreamsError::Consume(ConsumeError::OutOfRange { place, offset }) = error else { return Err(error) };
-    tracing::warn!(%place, offset, "state is restored anew, because the changelog topic has lost records that were not read yet");
-    Ok(())
+    if matches!(error, StreamsError::Consume(ConsumeError::OutOfRange { .. })) { Ok(()) } else { Err(error) }
 }

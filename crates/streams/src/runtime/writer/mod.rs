@@ -116,6 +116,13 @@ impl Writer {
         offsets: impl Fn(bool) -> Positions,
         is_run: impl Fn(&TopicPartition) -> bool,
     ) -> Result<Ending, StreamsError> {
+        let offsets = |all| {
+            let mut offsets = offsets(all);
+            for (place, committed) in &mut offsets {
+                committed.leader_epoch = consumer.position_at(place, committed.offset).leader_epoch;
+            }
+            offsets
+        };
         let changed = offsets(false);
         match self {
             Writer::AtLeastOnce(producer) => {
@@ -161,8 +168,8 @@ impl Writer {
 /// task that does not run: they have to come again, so that its position must not be committed.
 fn starts(consumer: &Consumer, is_run: impl Fn(&TopicPartition) -> bool) -> Positions {
     let start = |place: TopicPartition| {
-        let offset = consumer.position(&place)?.offset;
-        Some((place, Committed { offset, leader_epoch: None, metadata: String::new() }))
+        let next = consumer.position(&place)?;
+        Some((place, Committed { offset: next.offset, leader_epoch: next.leader_epoch, metadata: String::new() }))
     };
     consumer.assignment().into_iter().filter(is_run).filter_map(start).collect_tree()
 }
