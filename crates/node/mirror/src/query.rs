@@ -40,13 +40,14 @@ pub struct Group {
     pub offsets: Result<GroupOffsets, RequestError>,
 }
 
-/// Returns an offset for each partition. A leader that names none counts as not available.
+/// Returns an offset for each partition, from the newest leader that a replica knows. A leader that names none counts as not
+/// available.
 ///
 /// # Errors
 /// No broker responds.
 pub async fn offsets(admin: &Admin, wanted: LogOffsets) -> Result<ByPartition<i64>, RequestError> {
     let mut offsets = ByPartition::new();
-    for (place, found) in admin.describe(wanted).await? {
+    for (place, found) in admin.describe(wanted.checked()).await? {
         let subject = format!("partition {place}");
         let absent = RequestError::Refused { subject, code: ErrorCode::OFFSET_NOT_AVAILABLE, message: None };
         offsets.insert(place, found.and_then(|found| found.map(|found| found.offset).ok_or(absent)));

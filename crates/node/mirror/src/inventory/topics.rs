@@ -5,7 +5,7 @@ use super::scope::{PROBE, Scope};
 use crate::query;
 use ottla_client::admin::{
     self, At, HangingTransactions, LogOffsets, PartitionDescription, Pattern, Producers, ResourceKind,
-    TopicDescription, Topics,
+    TopicDescription, Topics, TrueEnds,
 };
 use ottla_client::{Admin, RequestError, TopicPartition};
 use ottla_wire::ErrorCode;
@@ -24,7 +24,13 @@ pub(super) async fn read_ends(admin: &Admin, scope: Scope<'_>, inventory: &mut I
     for group in inventory.groups.values_mut() {
         group.offsets.retain(|place, _| inventory.topics.contains_key(&place.topic));
     }
-    let mut ends = query::offsets(admin, LogOffsets::of(places(inventory), At::Latest)).await?;
+    let mut ends = admin::ByPartition::new();
+    for (place, end) in admin.describe(TrueEnds::of(places(inventory))).await? {
+        if let Some(doubt) = end.as_ref().ok().and_then(|end| end.doubt.as_ref()) {
+            inventory.miss(Part::Ends, Some(&place.topic), doubt);
+        }
+        ends.insert(place, end.map(|end| end.offset));
+    }
     for (place, end) in ends.iter_mut().filter(|(place, _)| scope.position_topics.contains(&place.topic)) {
         // A partition that was created in between had no position yet.
         *end = positions.get(place).cloned().unwrap_or(Ok(0));

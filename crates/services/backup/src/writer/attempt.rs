@@ -7,13 +7,13 @@ use crate::format::role::Role;
 use crate::format::state::{Base, Cursor, State, TopicCopy};
 use crate::settings::RETENTION_MS;
 use ottla_client::TopicPartition;
+use ottla_client::admin::LeaderDoubt;
 use ottla_mirror::inventory::{Inventory, Topic};
 use ottla_mirror::status::listed;
+use std::collections::BTreeMap;
 
 /// Kafka Streams deletes the records of these topics as soon as it has processed them.
 const PURGED: &str = "-repartition";
-/// The time after which a leader with an earlier epoch than the copy is believed.
-const DEPOSED_MAX_MS: i64 = 120_000;
 
 /// The copies for one survey.
 pub(super) struct Attempt {
@@ -23,6 +23,8 @@ pub(super) struct Attempt {
     pub(super) tasks: Vec<Task>,
     /// Something has happened that the order of the survey does not cover, so a further attempt makes a better point.
     pub(super) is_disturbed: bool,
+    /// The partitions whose leaders may have successors with more records.
+    pub(super) doubts: BTreeMap<TopicPartition, LeaderDoubt>,
     /// The offsets that the source has deleted before they were copied.
     missed: Vec<String>,
 }
@@ -34,22 +36,21 @@ impl Attempt {
         state.copies.retain(|name, copy| inventory.topics.get(name).is_some_and(|topic| is_copy_of(copy, topic)));
         let mut tasks = Vec::new();
         for (name, topic) in &inventory.topics {
-            let listed = leaders.get(name).filter(|listed| listed.id == topic.id);
             for (index, partition) in topic.partitions.iter().enumerate() {
                 let mut task = task(state, name, topic, index, began_ms);
                 task.is_stale = is_stale(state, &task, topic, current_ms..began_ms);
-                let route = listed
-                    .and_then(|listed| listed.partitions.get(index))
-                    .and_then(|it| it.leader.zip(Some(it.leader_epoch)));
-                match route.zip(partition.start.and(partition.end)) {
-                    Some(((leader, epoch), target)) => task = Task { leader: leader.0, epoch: epoch.0, target, ..task },
+                match leaders.get(&task.place()).zip(partition.start.and(partition.end)) {
+                    Some((led, target)) => {
+                        task = Task { leader: led.leader.0, epoch: led.leader_epoch.0, target, ..task }
+                    }
                     None => task.phase = Phase::Failed("no leader serves it".to_owned()),
                 }
                 tasks.push(task);
             }
         }
         let starts: Vec<i64> = inventory.partitions().map(|(_, partition)| partition.start.unwrap_or(0)).collect();
-        let mut attempt = Attempt { began_ms, inventory, tasks, is_disturbed: false, missed: Vec::new() };
+        let doubts = leaders.into_iter().filter_map(|(place, end)| Some((place, end.doubt?))).collect();
+        let mut attempt = Attempt { began_ms, inventory, tasks, doubts, is_disturbed: false, missed: Vec::new() };
         for (index, start) in starts.into_iter().enumerate() {
             if attempt.tasks[index].phase == Phase::Done {
                 attempt.begin_at(index, start);
@@ -93,8 +94,8 @@ impl Attempt {
             if !task.is_broken() {
                 continue;
             }
-            if may_be_deposed(state, task, self.began_ms) {
-                task.phase = Phase::Failed("its leader has an earlier epoch than the copy".to_owned());
+            if let Some(doubt) = self.doubts.get(&task.place()) {
+                task.phase = Phase::Failed(format!("its log does not continue the copy, and {doubt}"));
                 continue;
             }
             let is_gap = |start: &i64| task.phase == Phase::OutOfRange && *start > task.cursor.end;
@@ -187,42 +188,10 @@ fn behind_since_ms(state: &State, task: &Task) -> Option<i64> {
     state.point.as_ref()?.topics.get(&task.topic)?.spans.get(task.partition as usize)?.behind_since_ms
 }
 
-/// A broker that is cut off still leads in its former epoch, and lacks the later records. A whole cluster that starts from
-/// an old copy looks the same, but keeps doing so.
-fn may_be_deposed(state: &State, task: &Task, now_ms: i64) -> bool {
-    task.cursor.last.is_some_and(|last| last.epoch > task.epoch)
-        && behind_since_ms(state, task).is_none_or(|since_ms| now_ms - since_ms < DEPOSED_MAX_MS)
-}
-
 /// `pause` is the time since the last point was current.
 fn is_stale(state: &State, task: &Task, topic: &Topic, pause: std::ops::Range<i64>) -> bool {
     let current_ms = behind_since_ms(state, task).unwrap_or(pause.start);
     let current_ms = current_ms.max(task.cursor.base.map_or(0, |base| base.time_ms));
     let kept_ms = setting(topic, "delete.retention.ms").and_then(|text| text.parse::<i64>().ok());
     task.is_compacted && task.cursor.last.is_some() && kept_ms.is_some_and(|kept| pause.end - current_ms > kept)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Attempt, Cursor, Inventory, Phase, State, Task};
-    use crate::format::state::Fingerprint;
-
-    #[test]
-    fn leader_of_an_earlier_epoch_proves_no_loss() {
-        let incidents = |epoch| {
-            let cursor = Cursor { end: 9, last: Some(Fingerprint { epoch: 5, crc: None }), ..Cursor::default() };
-            let tasks = vec![Task { epoch, cursor, phase: Phase::Truncated, ..Task::default() }];
-            let mut attempt = Attempt {
-                began_ms: 0,
-                inventory: Inventory::default(),
-                tasks,
-                is_disturbed: false,
-                missed: Vec::new(),
-            };
-            let mut state = State::default();
-            attempt.mend(&mut state, &|_| Some(0));
-            state.incidents.len()
-        };
-        assert_eq!([4, 5, 6].map(incidents), [0, 1, 1]);
-    }
 }

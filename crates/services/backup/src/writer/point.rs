@@ -13,7 +13,7 @@ use ottla_mirror::status::listed;
 use std::collections::BTreeMap;
 
 pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i64) -> Point {
-    let Attempt { began_ms, inventory, tasks, is_disturbed, .. } = attempt;
+    let Attempt { began_ms, inventory, tasks, doubts, is_disturbed, .. } = attempt;
     let open = inventory
         .transactions
         .iter()
@@ -24,7 +24,10 @@ pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i
     if is_disturbed {
         notes.push("Retention or compaction ran throughout this point, so a few records may be newer than the groups' offsets.".to_owned());
     }
-    let lacks = lacks(&inventory, &tasks);
+    let mut lacks = lacks(&inventory, &tasks);
+    if let Some(doubt) = doubts.values().next() {
+        lacks.push(format!("The newest records of {} may be missing: {doubt}.", listed(doubts.keys())));
+    }
     let mut point =
         Point { began_ms, completed_ms, held_since_ms: None, topics: BTreeMap::new(), inventory, lacks, notes };
     for tasks in tasks.chunk_by(|one, other| one.topic == other.topic) {
@@ -33,7 +36,7 @@ pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i
     }
     if let Some(former) = former {
         take_unseen(&mut point, former);
-        if tasks.iter().any(|task| matches!(task.phase, Phase::Failed(_))) {
+        if !doubts.is_empty() || tasks.iter().any(|task| matches!(task.phase, Phase::Failed(_))) {
             hold_positions(&mut point, former);
         }
     }

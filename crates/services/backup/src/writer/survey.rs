@@ -10,7 +10,7 @@ use crate::error::BackupError;
 use crate::format::role::Role;
 use crate::format::state::State;
 use crate::settings::{Schedule, TOPICS};
-use ottla_client::admin::{At, LogOffsets, TopicDescription, Topics};
+use ottla_client::admin::{At, ByPartition, LogOffsets, TrueEnd, TrueEnds};
 use ottla_client::{Admin, TopicPartition};
 use ottla_host::{CollectTree, Host};
 use ottla_metadata::mirror::{self, RESTORE_PREFIX};
@@ -30,7 +30,8 @@ pub(super) struct Survey {
     pub(super) began_ms: i64,
     /// Its ends are the last ones read, and its transactions those that have outlasted the wait.
     pub(super) inventory: Inventory,
-    pub(super) leaders: BTreeMap<String, TopicDescription>,
+    /// The last end of each partition that has a leader.
+    pub(super) leaders: BTreeMap<TopicPartition, TrueEnd>,
 }
 
 pub(super) async fn survey(
@@ -54,9 +55,10 @@ pub(super) async fn survey(
         |own: mirror::MirrorTopic| own.mirror.starts_with(RESTORE_PREFIX) && own.state != mirror::State::Stopped;
     inventory.topics.retain(|_, topic| !topic.mirror().is_some_and(is_restoring));
     await_transactions(host, admin, &mut inventory).await?;
-    renew_ends(admin, &mut inventory, &|topic| role(topic) != Role::SourceOffsets).await?;
-    renew_ends(admin, &mut inventory, &|topic| role(topic) == Role::Schemas).await?;
-    let leaders = admin.list(Topics::all()).await?.into_iter().map(|topic| (topic.name.clone(), topic)).collect_tree();
+    let mut leaders = true_ends(admin, &inventory, &|_| true).await?;
+    leaders.extend(true_ends(admin, &inventory, &|topic| role(topic) == Role::Schemas).await?);
+    let leaders = leaders.into_iter().filter_map(|(place, end)| Some((place, end.ok()?))).collect_tree();
+    renew_ends(&mut inventory, &leaders, &|topic| role(topic) != Role::SourceOffsets);
     Ok(Survey { began_ms, inventory, leaders })
 }
 
@@ -83,18 +85,21 @@ async fn await_transactions(host: &Host, admin: &Admin, inventory: &mut Inventor
     Ok(())
 }
 
-async fn renew_ends(
+async fn true_ends(
     admin: &Admin,
-    inventory: &mut Inventory,
+    inventory: &Inventory,
     is_due: &(dyn Fn(&str) -> bool + Sync),
-) -> Result<(), BackupError> {
+) -> Result<ByPartition<TrueEnd>, BackupError> {
     let due = inventory.partitions().filter(|(place, partition)| partition.end.is_some() && is_due(&place.topic));
-    let places: Vec<_> = due.map(|(place, _)| place).collect();
-    for (place, found) in admin.describe(LogOffsets::of(places, At::Latest)).await? {
+    let wanted = TrueEnds::of(due.map(|(place, _)| place));
+    Ok(admin.describe(wanted).await?)
+}
+
+fn renew_ends(inventory: &mut Inventory, ends: &BTreeMap<TopicPartition, TrueEnd>, is_due: &dyn Fn(&str) -> bool) {
+    for (place, end) in ends.iter().filter(|(place, _)| is_due(&place.topic)) {
         let partitions = inventory.topics.get_mut(&place.topic).map(|topic| &mut topic.partitions);
         if let Some(partition) = partitions.and_then(|partitions| partitions.get_mut(place.partition as usize)) {
-            partition.end = found.ok().flatten().and_then(|found| partition.end.max(Some(found.offset)));
+            partition.end = partition.end.max(Some(end.offset));
         }
     }
-    Ok(())
 }

@@ -1,6 +1,8 @@
 //! Reads what still happens on the source: the ends of its partitions, and the groups that read them.
 
-use ottla_client::admin::{self, At, GroupDescription, LogOffsets, MemberDescription, ShareGroup, StreamsGroup};
+use ottla_client::admin::{
+    self, At, GroupDescription, LogOffsets, MemberDescription, ShareGroup, StreamsGroup, TrueEnds,
+};
 use ottla_client::{Admin, CallError, RequestError, Route, Topic, TopicPartition, Wait};
 use ottla_host::CollectTree;
 use ottla_messages::offset_fetch::{self, OffsetFetchRequest};
@@ -18,7 +20,7 @@ pub(super) fn take(source: &Admin, topics: &Names, groups: &Filter) -> Result<Sa
     Ok(Sample { readers: readers(source, topics, groups)?, ends: ends(source, topics)? })
 }
 
-/// Returns the end of each partition that the topics have now.
+/// Returns the end of each partition that the topics have now. It fails unless the other replicas confirm each leader.
 pub(super) fn ends(source: &Admin, topics: &Names) -> Result<BTreeMap<TopicPartition, End>, RequestError> {
     let mut places = Vec::new();
     for topic in source.describe(topics.iter().map(Topic::named).collect::<Vec<_>>()).wait()? {
@@ -26,12 +28,17 @@ pub(super) fn ends(source: &Admin, topics: &Names) -> Result<BTreeMap<TopicParti
         places.extend(topic.partitions.iter().map(|found| TopicPartition::new(&topic.name, found.partition)));
     }
     // In this order, a record that arrives between the two requests does not look like an open transaction.
-    let high_watermarks = query::offsets(source, LogOffsets::of(places.clone(), At::Latest)).wait()?;
+    let high_watermarks = source.describe(TrueEnds::of(places.clone())).wait()?;
     let stable = query::offsets(source, LogOffsets::of(places, At::Latest).committed()).wait()?;
     let mut ends = BTreeMap::new();
     for ((place, high_watermark), stable) in high_watermarks.into_iter().zip(stable.into_values()) {
         let stable = stable?;
-        ends.insert(place, End { high_watermark: high_watermark?.max(stable), stable });
+        let end = high_watermark?;
+        if let Some(doubt) = end.doubt {
+            let (subject, message) = (format!("partition {place}"), Some(doubt.to_string()));
+            return Err(RequestError::Refused { subject, code: ErrorCode::OFFSET_NOT_AVAILABLE, message });
+        }
+        ends.insert(place, End { high_watermark: end.offset.max(stable), stable });
     }
     Ok(ends)
 }
