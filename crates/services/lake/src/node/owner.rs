@@ -1,7 +1,7 @@
 //! The task that reads a topic and decides when its table is committed and tidied.
 
 use super::gaps::Gaps;
-use super::positions::{confirmed_end, locate, probe, unreadable};
+use super::positions::{locate, move_to, probe, unreadable};
 use crate::error::TableError;
 use crate::format::progress::Next;
 use crate::records::Input;
@@ -158,7 +158,7 @@ impl Owner {
 
     async fn begin<'a>(&'a self, caches: &'a mut Caches, failures: u32) -> Result<Session<'a>, TableError> {
         let mut writer = Box::pin(Writer::open(&self.context, &self.job, caches)).await?;
-        let offsets = Box::pin(locate(&self.client, &self.job, &mut writer)).await?;
+        let positions = Box::pin(locate(&self.client, &self.job, &mut writer)).await?;
         let share = self.context.memory_bytes / 8 / self.context.tables.load(Relaxed).max(1);
         let reader = self.client.reader().set("isolation.level", "read_committed").set("auto.offset.reset", "none");
         let reader = reader
@@ -168,8 +168,10 @@ impl Owner {
         let fetch_bytes = share.clamp(*FETCH_BYTES.start(), *FETCH_BYTES.end());
         let reader = reader.set("fetch.max.bytes", fetch_bytes).fetch_ahead(Some(2 * fetch_bytes));
         let mut consumer = reader.start().await.map_err(unreadable)?;
-        for (partition, offset) in &offsets {
-            consumer.assign(&[TopicPartition::new(&self.job.topic, *partition)].into(), Start::Offset(*offset));
+        for (partition, position) in positions {
+            let place = TopicPartition::new(&self.job.topic, partition);
+            consumer.assign(&[place.clone()].into(), Start::Offset(position.offset));
+            consumer.seek_to(&place, position);
         }
         let host = &self.context.host;
         let gaps = Box::pin(Gaps::new(&self.client, &self.job, &mut writer, host.clock.wall().0)).await?;
@@ -210,8 +212,7 @@ impl Session<'_> {
         match fetched {
             Ok(Some(batch)) => self.take(&batch.records().map(Input::from).collect::<Vec<_>>()).await?,
             Ok(None) => {}
-            // The next session finds out what has happened to the log.
-            Err(ConsumeError::OutOfRange { .. }) => return self.writer.commit().await.and(Err(TableError::Conflict)),
+            Err(ConsumeError::OutOfRange { place, .. }) => return Box::pin(self.go_back(&place)).await,
             Err(error) => return self.writer.commit().await.and(Err(unreadable(error))),
         }
         let now = self.host.clock.monotonic();
@@ -235,9 +236,6 @@ impl Session<'_> {
     async fn take(&mut self, records: &[Input<'_>]) -> Result<(), TableError> {
         let job = &self.owner.job;
         self.check_topic()?;
-        if let Some(first) = records.first() {
-            self.check_history(first.partition, first.epoch).await?;
-        }
         self.probe_at = self.host.clock.monotonic() + SILENCE;
         if self.commit_at.is_none() {
             // A writer drops its uncommitted rows when another one adds a column, so its next attempt commits at once.
@@ -258,15 +256,17 @@ impl Session<'_> {
         self.writer.take(records).await
     }
 
-    /// Ends the session if records of another epoch do not continue those that the table has. The consumer misses a truncation
-    /// if the log grows again between two fetches, as it does when a mirror recovers. The next session goes back.
-    async fn check_history(&mut self, partition: i32, epoch: i32) -> Result<(), TableError> {
-        if let Some(next) = self.writer.position(partition).filter(|next| next.epoch >= 0 && next.epoch != epoch)
-            && Box::pin(confirmed_end(&self.owner.client, &self.owner.job, partition, next)).await? < next.offset
-        {
-            return self.writer.commit().await.and(Err(TableError::Conflict));
+    /// Ends the session, because the log does not continue the table. The next one begins where a truncated log differs.
+    async fn go_back(&mut self, place: &TopicPartition) -> Result<bool, TableError> {
+        self.writer.commit().await?;
+        self.check_topic()?;
+        if let Some(next) = self.writer.position(place.partition) {
+            let losses = self.consumer.take_losses().into_iter().filter(|loss| loss.place == *place);
+            let offset = losses.map(|loss| loss.reset_to).fold(next.offset, i64::min);
+            move_to(&self.owner.job, &mut self.writer, place.partition, offset);
+            self.writer.commit().await?;
         }
-        Ok(())
+        Err(TableError::Conflict)
     }
 
     async fn check_gap(&mut self, partition: i32, offsets: Range<i64>) -> Result<(), TableError> {
@@ -303,7 +303,6 @@ impl Session<'_> {
     async fn commit(&mut self) -> Result<(), TableError> {
         self.committed_at = Some(self.host.clock.monotonic());
         for (partition, next) in self.passed() {
-            self.check_history(partition, next.epoch).await?;
             if let Some(known) =
                 self.writer.position(partition).filter(|_| self.gaps.is_late(partition, self.host.clock.wall().0))
             {
