@@ -1,35 +1,31 @@
 //! `ottla consume`: prints the records of a topic with the filters and the decoding of the console.
 //!
-//! `source` finds the offsets, `merge` reads them in the order of time, and `printer` and `sheet` show the records.
+//! `source` finds the offsets, `merge` reads them in the order of time, and `tail` waits for more. `printer` and `sheet`
+//! show the records.
 
 mod arguments;
 mod merge;
 mod printer;
 mod sheet;
 mod source;
-mod trail;
+mod tail;
 
 pub(crate) use arguments::Arguments;
 
 use crate::failure::Failure;
 use arguments::Style;
-use ottla_search::Cursor;
 use printer::Printer;
 use sheet::Sheet;
-use source::Source;
+use source::{Portion, Source};
 use std::io::{IsTerminal, stdout};
 use std::ops::ControlFlow;
-use std::time::Duration;
-
-/// Time between two looks for new records.
-const FOLLOW_PAUSE: Duration = Duration::from_millis(200);
 
 /// Prints the records. It fails at the end if some could not be read, so that no partial export looks whole.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let usual = if stdout().is_terminal() && !arguments.json { Style::Text } else { Style::Json };
     let mut source = Source::open(arguments)?;
     let mut printer = Printer::new(arguments.format.unwrap_or(usual), arguments.limit);
-    let mut wanted = source.first_offsets()?;
+    let mut wanted = Portion::Stored(source.first_offsets()?);
     if arguments.follow {
         std::thread::spawn(|| {
             crate::output::until_unread();
@@ -37,8 +33,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         });
     }
     while print(&source, &wanted, &mut printer)?.is_continue() && arguments.follow {
-        std::thread::sleep(FOLLOW_PAUSE);
-        wanted = source.new_offsets()?;
+        wanted = Portion::New(source.new_records()?);
     }
     if printer.printed == 0 {
         source.remark(format!(
@@ -50,7 +45,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     source.finish()
 }
 
-fn print(source: &Source<'_>, wanted: &Cursor, printer: &mut Printer) -> Result<ControlFlow<()>, Failure> {
+fn print(source: &Source<'_>, wanted: &Portion, printer: &mut Printer) -> Result<ControlFlow<()>, Failure> {
     if printer.needs_columns() {
         printer.sheet = survey(source, wanted)?;
     }
@@ -60,7 +55,7 @@ fn print(source: &Source<'_>, wanted: &Cursor, printer: &mut Printer) -> Result<
 }
 
 /// Reads the records once without printing, because the first line names the fields of all of them.
-fn survey(source: &Source<'_>, wanted: &Cursor) -> Result<Sheet, Failure> {
+fn survey(source: &Source<'_>, wanted: &Portion) -> Result<Sheet, Failure> {
     let mut sheet = Sheet::default();
     sheet.has_whole_values = source.arguments.follow;
     let mut left = source.arguments.limit.unwrap_or(u64::MAX);

@@ -2,14 +2,14 @@
 
 use super::arguments::Arguments;
 use super::merge::{Fetcher, Merge, Step};
-use super::trail::{Advance, NamedLeader, Trail};
+use super::tail::{TailReader, in_order};
 use crate::connection::{admin_client, named_brokers};
 use crate::failure::{Failure, While};
 use crate::output::progress::{Amount, Progress};
 use crate::survey::printable;
 use crate::terminal::endpoints::registry_settings;
 use ottla_client::admin::{TopicDescription, Topics};
-use ottla_client::{Client, Record, Topic, Wait};
+use ottla_client::{Batch, Client, DataLoss, LossKind, Position, Record, Topic, TopicPartition, Wait};
 use ottla_health::words::count;
 use ottla_host::real::Runtime;
 use ottla_schema::client::{KnownSchemas, RegistryClient, SchemaCache};
@@ -35,9 +35,18 @@ pub(super) struct Source<'a> {
     matcher: Arc<Matcher>,
     fetcher: Fetcher,
     topic: TopicDescription,
-    trails: RefCell<BTreeMap<i32, Trail>>,
+    /// How far the stored records are read, which is where `tail` begins.
+    positions: RefCell<BTreeMap<i32, Position>>,
+    tail: Option<TailReader>,
     remarks: RefCell<BTreeSet<String>>,
     has_gaps: Cell<bool>,
+}
+
+/// The records to read next.
+pub(super) enum Portion {
+    /// Offsets that the topic had when the command began.
+    Stored(Cursor),
+    New(Vec<Batch>),
 }
 
 /// What a reader of the topic gets.
@@ -77,7 +86,8 @@ impl<'a> Source<'a> {
             topic: describe_topic(&client, &query.topic)?,
             fetcher: Fetcher { client, searches, runtime, is_committed: query.is_committed },
             query,
-            trails: RefCell::default(),
+            positions: RefCell::default(),
+            tail: None,
             remarks: RefCell::default(),
             has_gaps: Cell::new(false),
         })
@@ -108,48 +118,63 @@ impl<'a> Source<'a> {
             Some(count) => self.newest(wanted, count)?,
             None => wanted,
         };
-        let read: BTreeSet<i32> = wanted.0.iter().filter(|(_, range)| !range.is_empty()).map(|(it, _)| *it).collect();
         for (partition, log) in ends.0 {
-            let epoch = self.leader(partition).epoch;
-            let trail = if read.contains(&partition) { Trail::at(log.end) } else { Trail::unread(log.end, epoch) };
-            self.trails.get_mut().insert(partition, trail);
+            let end = Position { offset: log.end, leader_epoch: self.leader_epoch(partition) };
+            let unread = wanted.0.iter().find(|(it, range)| *it == partition && !range.is_empty());
+            self.positions.get_mut().insert(partition, unread.map_or(end, |(_, range)| Position::at(range.start)));
         }
         Ok(wanted)
     }
 
-    /// Returns the offsets that were written since the last call, also those of new partitions.
-    pub(super) fn new_offsets(&mut self) -> Result<Cursor, Failure> {
+    /// Returns records that were written since the last call, also those of new partitions.
+    pub(super) fn new_records(&mut self) -> Result<Vec<Batch>, Failure> {
         let name = &self.arguments.topic;
+        let start = || TailReader::start(&self.fetcher.client, self.query.is_committed);
+        let mut tail = self.tail.take().map_or_else(start, Ok)?;
+        let assigned = tail.0.assignment();
+        for place in self.partitions()?.into_iter().map(|partition| TopicPartition::new(name, partition)) {
+            if !assigned.contains(&place) {
+                tail.add(&place, self.positions.get_mut().remove(&place.partition).unwrap_or(Position::at(0)));
+            }
+        }
+        let batches = tail.round(&|sentence| self.gap(sentence))?;
         let topic = describe_topic(&self.fetcher.client, name)?;
         if std::mem::replace(&mut self.topic, topic).id != self.topic.id {
             return Err(Failure::new(format!("the topic {name} was deleted and created again")));
         }
-        let logs = self.spans(&Query { start: Start::Oldest, since: Some(Cursor::default()), ..self.query.clone() })?;
-        let first = if let Start::Offset(offset) = self.query.start { offset } else { 0 };
-        let mut wanted = Cursor::default();
-        for (partition, log) in logs.wanted.0 {
-            let Advance { offsets, remark } =
-                self.trails.borrow_mut().entry(partition).or_default().advance(&log, &self.leader(partition));
-            remark.into_iter().for_each(|remark| self.remark(format!("Partition {partition} {remark}")));
-            wanted.0.push((partition, offsets.start.max(first).min(offsets.end)..offsets.end));
+        for DataLoss { place, kind, consumed_to, reset_to, .. } in tail.0.take_losses() {
+            if kind == LossKind::Skipped {
+                self.gap(format!(
+                    "Offsets {consumed_to} to {} of {place} were deleted before they were read.",
+                    reset_to - 1
+                ));
+            } else {
+                self.remark(format!(
+                    "Partition {} was truncated from offset {consumed_to} to {reset_to}.",
+                    place.partition
+                ));
+            }
         }
-        Ok(wanted)
+        for offline in self.topic.partitions.iter().filter(|partition| partition.leader.is_none()) {
+            self.remark(format!("Partition {} has no leader. Its records follow when it has one.", offline.partition));
+        }
+        self.tail = Some(tail);
+        Ok(batches)
     }
 
-    fn leader(&self, partition: i32) -> NamedLeader<'_> {
-        let partitions = &self.topic.partitions;
-        let at = partitions.binary_search_by_key(&partition, |one| one.partition);
-        let epoch = at.map_or(-1, |at| partitions[at].leader_epoch.0);
-        NamedLeader { client: &self.fetcher.client, topic: &self.query.topic, partition, epoch }
+    fn leader_epoch(&self, partition: i32) -> Option<i32> {
+        let at = self.topic.partitions.binary_search_by_key(&partition, |one| one.partition).ok()?;
+        Some(self.topic.partitions[at].leader_epoch.0).filter(|epoch| *epoch >= 0)
     }
 
-    fn continues_trail(&self, record: &Record<'_>) -> bool {
-        let leader = self.leader(record.partition);
-        self.trails.borrow_mut().entry(record.partition).or_default().admits(
-            record.offset,
-            record.leader_epoch,
-            &leader,
-        )
+    /// Notes a stored record. Returns false for one of a later leader, which `tail` reads after a check of the position.
+    fn pass(&self, record: &Record<'_>) -> bool {
+        let leader_epoch = Some(record.leader_epoch).filter(|epoch| *epoch >= 0);
+        let is_later = self.leader_epoch(record.partition).is_some_and(|epoch| leader_epoch > Some(epoch));
+        if !is_later {
+            self.positions.borrow_mut().insert(record.partition, Position { offset: record.offset + 1, leader_epoch });
+        }
+        !is_later
     }
 
     fn partitions(&self) -> Result<Vec<i32>, Failure> {
@@ -158,8 +183,7 @@ impl<'a> Source<'a> {
 
     fn spans(&self, query: &Query) -> Result<Spans, Failure> {
         let found = spans(&self.fetcher.client, query, &self.topic, self.partitions()?).wait().map_err(Failure::of)?;
-        let outlook = if query.since.is_some() { " Those records follow when a leader responds." } else { "" };
-        found.remarks.iter().for_each(|remark| self.remark(format!("{remark}{outlook}")));
+        found.remarks.iter().for_each(|remark| self.remark(remark.clone()));
         Ok(found)
     }
 
@@ -187,21 +211,34 @@ impl<'a> Source<'a> {
     }
 
     /// Like [`Source::read`], but the records do not count as printed.
-    pub(super) fn preview(&self, wanted: &Cursor, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
-        let trails = self.trails.borrow().clone();
+    pub(super) fn preview(&self, wanted: &Portion, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
+        let positions = self.positions.borrow().clone();
         let outcome = self.read(wanted, reader);
-        self.trails.replace(trails);
+        self.positions.replace(positions);
         outcome
     }
 
-    /// Hands the matches among some offsets to `reader`.
-    pub(super) fn read(&self, wanted: &Cursor, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
+    /// Hands the matches among some records to `reader`.
+    pub(super) fn read(&self, wanted: &Portion, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
+        let batches = match wanted {
+            Portion::Stored(offsets) => return self.read_stored(offsets, reader),
+            Portion::New(batches) => batches,
+        };
+        let mut schemas = self.fetcher.searches.schemas().map(SchemaCache::known);
+        let first = if let Start::Offset(offset) = self.query.start { offset } else { 0 };
+        for record in in_order(batches).filter(|record| record.offset >= first) {
+            if self.inspect(&record, &mut schemas, reader)?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn read_stored(&self, wanted: &Cursor, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
         let known = || self.fetcher.searches.schemas().map(SchemaCache::known);
         let mut schemas = known();
         Merge::new(&self.fetcher, &self.query.topic, wanted).run(&mut |step| match step {
-            Step::Record(record) if self.arguments.follow && !self.continues_trail(record) => {
-                Ok(ControlFlow::Continue(()))
-            }
+            Step::Record(record) if self.arguments.follow && !self.pass(record) => Ok(ControlFlow::Continue(())),
             Step::Record(record) => self.inspect(record, &mut schemas, reader),
             Step::Fetching { offsets_left } => {
                 schemas = known();
@@ -209,9 +246,7 @@ impl<'a> Source<'a> {
                 reader(Event::Pause)
             }
             Step::Shortened { partition, offset } => {
-                if self.arguments.follow {
-                    self.trails.borrow_mut().entry(partition).or_default().take_back(offset);
-                } else {
+                if !self.arguments.follow {
                     self.gap(format!("Partition {partition} was truncated before offset {offset} was read."));
                 }
                 Ok(ControlFlow::Continue(()))
