@@ -281,10 +281,7 @@ fn new_leader_goes_on_at_its_own_end_and_keeps_the_epochs_of_the_source() {
             scene.east.write(TOPIC, "c").await;
             scene.sleep(1).await;
             assert_eq!(scene.west.stored(leader, TOPIC).len(), 3);
-            // A leader that is cut off gives its end to a reader, but not to the tool that switches.
-            let mut west = scene.west.clone();
-            west.admin = west.client("reader").await;
-            assert_eq!(west.offset(TOPIC, At::Latest).await, Some(2), "only the replicas here commit");
+            assert_eq!(scene.west.offset(TOPIC, At::Latest).await, Some(2), "only the replicas here commit");
             scene.west.nodes[leader].crash(Crash::Power);
             scene.sim.network().heal();
             scene.east.write(TOPIC, "d").await;

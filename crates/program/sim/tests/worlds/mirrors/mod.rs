@@ -6,9 +6,11 @@
 
 mod backups;
 mod batches;
+mod cut_off;
 mod draining;
 mod failures;
 mod inventories;
+mod readers;
 mod scene;
 mod site;
 mod stops;

@@ -6,4 +6,4 @@
 
 mod scenes;
 mod story;
-mod vault;
+pub(super) mod vault;

@@ -13,7 +13,7 @@ use ottla_sim::Sim;
 use parking_lot::Mutex;
 use std::sync::Arc;
 
-pub(super) struct Vault {
+pub(in crate::mirrors) struct Vault {
     sim: Sim,
     pub(super) store: Arc<MemoryStore>,
     pub(super) faults: Faults,
@@ -21,7 +21,7 @@ pub(super) struct Vault {
 }
 
 impl Vault {
-    pub(super) fn new(sim: &Sim) -> Vault {
+    pub(in crate::mirrors) fn new(sim: &Sim) -> Vault {
         let schedule = Schedule { interval: 10 * SECOND, retention_ms: None, selection: None, is_of_tier: false };
         Vault { sim: sim.clone(), store: Arc::default(), faults: Faults::default(), schedule }
     }
@@ -60,7 +60,7 @@ impl Vault {
     }
 
     /// Takes one point, and returns the backup with it.
-    pub(super) async fn point(&self, site: &Site) -> Summary {
+    pub(in crate::mirrors) async fn point(&self, site: &Site) -> Summary {
         self.sim.sleep(SECOND).await;
         self.writer(site, "operator").once(Coverage::NewRecords).await.unwrap();
         self.summary().await
