@@ -6,7 +6,7 @@ use crate::mirrors::site::{SECOND, Site};
 use ottla_backup::KeyNeed;
 use ottla_backup::restore::Wish;
 use ottla_backup::writer::Coverage;
-use ottla_client::admin::{Acl, Acls, At, Operation, ResourceKind};
+use ottla_client::admin::{Acl, AclFilter, At, Operation, ResourceKind};
 use ottla_client::{Offsets, Topic};
 use ottla_sim::Sim;
 
@@ -119,11 +119,11 @@ fn revoked_acl_returns_only_in_a_new_cluster() {
         let vault = Vault::new(&sim);
         let right = Acl::allow("User:leaver").to(Operation::All).on(ResourceKind::Topic, "*");
         let acls =
-            async || site.until("it lists", async || site.admin.admin().list(Acls::all()).await.ok()).await.len();
+            async || site.until("it lists", async || site.admin.admin().list(AclFilter::all()).await.ok()).await.len();
         site.create("t", "").await;
         site.admin.admin().create(right).await.unwrap();
         vault.point(&site).await;
-        site.admin.admin().delete(Acls::all()).await.unwrap();
+        site.admin.admin().delete(AclFilter::all()).await.unwrap();
         site.admin.admin().delete(Topic::named("t")).await.unwrap();
         assert!(vault.restore(&site, Wish::default()).await.unwrap().contains("stay removed"));
         assert_eq!(acls().await, 0);

@@ -8,4 +8,4 @@ mod mistakes;
 mod scenes;
 mod stores;
 mod story;
-mod vault;
+pub(super) mod vault;

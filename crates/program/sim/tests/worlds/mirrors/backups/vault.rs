@@ -17,7 +17,7 @@ use std::sync::Arc;
 const PUBLIC_KEY: &str = include_str!("../../../../../../node/tier/tests/data/plugin/public.pem");
 const PRIVATE_KEY: &str = include_str!("../../../../../../node/tier/tests/data/plugin/private.pem");
 
-pub(super) struct Vault {
+pub(in crate::mirrors) struct Vault {
     sim: Sim,
     pub(super) store: Arc<MemoryStore>,
     pub(super) faults: Faults,
@@ -27,7 +27,7 @@ pub(super) struct Vault {
 }
 
 impl Vault {
-    pub(super) fn new(sim: &Sim) -> Vault {
+    pub(in crate::mirrors) fn new(sim: &Sim) -> Vault {
         let schedule = Schedule { interval: 10 * SECOND, retention_ms: None, selection: None, is_of_tier: false };
         Vault { sim: sim.clone(), store: Arc::default(), faults: Faults::default(), schedule, pairs: &[] }
     }
@@ -66,7 +66,7 @@ impl Vault {
     }
 
     /// Takes one point, and returns the backup with it.
-    pub(super) async fn point(&self, site: &Site) -> Summary {
+    pub(in crate::mirrors) async fn point(&self, site: &Site) -> Summary {
         self.sim.sleep(SECOND).await;
         self.writer(site, "operator").once(Coverage::NewRecords).await.unwrap();
         self.summary().await
