@@ -45,10 +45,17 @@ pub fn describes_its_cluster(topic: &str) -> bool {
 }
 
 /// Returns whether the client only copies or watches logs. During a planned switch, these clients still read a topic that
-/// applications have to wait for. Nothing else in a broker may depend on a client id.
+/// applications have to wait for.
 #[must_use]
 pub fn is_observer(client_id: &str) -> bool {
     // Coordinators request ends as `NODE-metrics`, to show the lag of their groups.
     let is_coordinator = client_id.strip_suffix("-metrics").is_some_and(|node| node.parse::<i32>().is_ok());
     is_coordinator || OBSERVERS.iter().any(|observer| client_id.starts_with(observer))
+}
+
+/// Returns whether the client id is that of a transaction coordinator of Ottla or Apache Kafka. The audit topic leaves out
+/// its markers, if its principal has the rights of a broker.
+#[must_use]
+pub fn is_marker_sender(client_id: &str) -> bool {
+    ["-markers", "-txn-marker-sender"].iter().any(|end| client_id.ends_with(end))
 }

@@ -1,5 +1,5 @@
 //! Confirms that this broker's metadata is current. A node that is cut off goes on with what it knew, also as the leader
-//! of the quorum, so it checks with the controller before it changes an object store.
+//! of the quorum, so it checks with the controller before it changes an object store or gives offsets of transactions.
 
 use super::channel::NoAnswer;
 use super::peers::TOPIC;
@@ -11,10 +11,13 @@ use ottla_messages::describe_quorum::{
 use ottla_wire::ids::{BrokerId, Offset};
 use ottla_wire::{DecodeError, ErrorCode};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// A node counts as alive if its last metadata fetch is at most this old. It sends one at least every 500 ms, and by
 /// default a voter bears a silent leader for 2 s.
 const FRESH_MS: i64 = 1_500;
+/// How long a client's request waits for the controller, if there is another proof.
+const SOON: Duration = Duration::from_millis(500);
 
 /// Why the active controller has confirmed nothing.
 #[derive(Debug, thiserror::Error)]
@@ -79,6 +82,13 @@ impl Cluster {
         let end = quorum.end.ok_or(Unconfirmed::NoMajority)?;
         let followed = self.host.within(timeout, self.control.membership.until_followed(end.plus(-1))).await;
         followed.and_then(Result::ok).ok_or(Unconfirmed::Behind)
+    }
+
+    /// Returns whether [`Cluster::catch_up`] succeeds without a long wait. A controller that is known to be silent is
+    /// not asked.
+    pub(crate) async fn catches_up_soon(&self) -> bool {
+        self.control.membership.controller_silence(self.host.clock.monotonic()) < SOON
+            && matches!(self.host.within(SOON, self.catch_up()).await, Some(Ok(())))
     }
 }
 

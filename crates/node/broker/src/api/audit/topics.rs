@@ -169,7 +169,7 @@ pub(super) fn write_txn_markers(
     response: &WriteTxnMarkersResponse<'_>,
 ) -> Vec<Change> {
     let client_id = exchange.head.client_id.as_deref().unwrap_or_default();
-    let is_coordinator = ["-markers", "-txn-marker-sender"].iter().any(|end| client_id.ends_with(end));
+    let is_coordinator = ottla_metadata::own_names::is_marker_sender(client_id);
     if is_coordinator && exchange.peer.cx.access.shows(exchange.peer, Operation::ClusterAction, Resource::Cluster) {
         return Vec::new();
     }

@@ -131,6 +131,9 @@ async fn told(cx: &RequestContext, call: &Asking<'_>, wanted: Wanted) -> Result<
     if !call.may(cx, Resource::Group(&group)) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
+    if fetch.require_stable {
+        confirm_coordinator(cx, &group).await.map_err(|fault| code_of(&fault))?;
+    }
     let all = fetch.topics.is_none();
     let command = Command::Offsets(offsets::Command::Fetch(Box::new(fetch)));
     let fetched = match cx.coordinators.group(&group, command).await {
@@ -144,6 +147,20 @@ async fn told(cx: &RequestContext, call: &Asking<'_>, wanted: Wanted) -> Result<
         told.push((topic.name, topic.id, partitions));
     }
     Ok(told)
+}
+
+/// Returns once this broker is proven to have had no unknown successor when the request came, if the group has
+/// transactions. A replaced coordinator has old offsets, from which an exactly-once application would repeat its input.
+///
+/// Either the controller or the in-sync followers can give that proof, so the loss of one side costs no reader.
+async fn confirm_coordinator(cx: &RequestContext, group: &Arc<str>) -> Result<(), Fault> {
+    let ask = |command| cx.coordinators.group(group, Command::Offsets(command));
+    let answer = ask(offsets::Command::HasTransactions(group.clone())).await?;
+    let is_plain = matches!(answer, Answer::Offsets(offsets::Answer::HasTransactions(false)));
+    if !is_plain && !cx.cluster.catches_up_soon().await {
+        ask(offsets::Command::Barrier(group.clone())).await?;
+    }
+    Ok(())
 }
 
 /// Maps COORDINATOR_NOT_AVAILABLE, which is fatal here for consumers before 3.9, to NOT_COORDINATOR. All consumers then

@@ -125,7 +125,9 @@ impl Machine for Groups {
             Command::Share(group, command) => self.is_light_share(group, command),
             Command::Consumer(command) => self.is_light_consumer(command),
             Command::Streams(beat) => self.is_light_streams(beat),
-            Command::Offsets(command) => matches!(command, committing::Command::Claim(..)),
+            Command::Offsets(command) => {
+                matches!(command, committing::Command::Claim(..) | committing::Command::HasTransactions(_))
+            }
             Command::DescribeClassic(_)
             | Command::DescribeConsumer(_)
             | Command::DescribeStreams(_)
@@ -144,11 +146,10 @@ impl Machine for Groups {
             | Command::DescribeConsumer(_)
             | Command::DescribeStreams(_)
             | Command::List { .. }
-            | Command::Survey(_) => Awaits::Nothing,
+            | Command::Survey(_)
+            | Command::Offsets(committing::Command::HasTransactions(_)) => Awaits::Nothing,
             // An uncommitted marker need not be awaited: the transaction coordinator has committed the outcome already.
-            Command::Offsets(committing::Command::Fetch(fetch)) if !fetch.require_stable => {
-                Awaits::Subject(&fetch.group)
-            }
+            Command::Offsets(committing::Command::Fetch(fetch)) => Awaits::Subject(&fetch.group),
             Command::Classic(_)
             | Command::Share(..)
             | Command::Consumer(_)

@@ -40,7 +40,14 @@ impl Groups {
                     (changes, answer)
                 })
             }
-            Command::Fetch(fetch) => offsets::fetch(&self.image, &self.offsets, group, fetch),
+            Command::Fetch(fetch) => {
+                offsets::fetch(&self.image, &self.offsets, group, fetch).map(|answer| (Vec::new(), answer))
+            }
+            Command::HasTransactions(group) => {
+                Ok((Vec::new(), offsets::Answer::HasTransactions(self.offsets.has_transactional(group))))
+            }
+            // No topic has the empty name.
+            Command::Barrier(_) => Ok((vec![offsets::tombstone("", "", 0)], offsets::Answer::Barrier)),
             Command::Delete(delete) => offsets::delete(&self.offsets, group, delete),
         };
         let (mut changes, answer) = match decided {

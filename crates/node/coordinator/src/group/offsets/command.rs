@@ -16,6 +16,11 @@ pub enum Command {
     Claim(Arc<str>, ProducerId),
     /// One group of an OffsetFetch.
     Fetch(Box<Fetch>),
+    /// Whether a transaction has committed one of the group's offsets.
+    HasTransactions(Arc<str>),
+    /// Writes a record that changes nothing. A replaced coordinator cannot commit it, because its successor does not
+    /// fetch from it.
+    Barrier(Arc<str>),
     /// OffsetDelete.
     Delete(Box<Delete>),
 }
@@ -26,7 +31,7 @@ impl Command {
     pub fn group(&self) -> &Arc<str> {
         match self {
             Command::Commit(commit) => &commit.group,
-            Command::Claim(group, _) => group,
+            Command::Claim(group, _) | Command::HasTransactions(group) | Command::Barrier(group) => group,
             Command::Fetch(fetch) => &fetch.group,
             Command::Delete(delete) => &delete.group,
         }
@@ -171,6 +176,10 @@ pub enum Answer {
     Claimed(Claim),
     /// In the order of the request where topics were named.
     Fetched(Vec<FetchedTopic>),
+    /// See [`Command::HasTransactions`].
+    HasTransactions(bool),
+    /// The record is committed.
+    Barrier,
     /// By topic, in the order of the request.
     Deleted(Vec<Vec<Outcome>>),
 }

@@ -57,7 +57,7 @@ pub(in crate::group) fn outdated(offsets: &Offsets, image: &Image) -> Vec<Change
     outdated.into_iter().map(|(group, topic, partition)| tombstone(group, topic, partition)).collect()
 }
 
-pub(super) fn tombstone(group: &str, topic: &str, partition: i32) -> Change {
+pub(in crate::group) fn tombstone(group: &str, topic: &str, partition: i32) -> Change {
     let key = OffsetCommitKey { group: Cow::Owned(group.to_owned()), topic: Cow::Owned(topic.to_owned()), partition };
     Change::Record(Record::Offset(key, None))
 }

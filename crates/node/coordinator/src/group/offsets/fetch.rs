@@ -1,9 +1,7 @@
 //! OffsetFetch: what a group has committed.
 
 use super::command::{Answer, Fetch, FetchTopic, Fetched, FetchedTopic};
-use super::delete::tombstone;
 use super::store::{Committed, Offsets};
-use crate::group::change::Change;
 use crate::group::fault::Fault;
 use crate::group::kind::GroupKind;
 use crate::machine::Refused;
@@ -16,10 +14,6 @@ use std::sync::Arc;
 
 /// Decides a fetch. An unknown group has no offsets.
 ///
-/// A coordinator that was replaced without its knowledge has old offsets, from which an exactly-once application would
-/// repeat its input. So the stable offsets of a group with transactions wait for the commit of a record that changes
-/// nothing. A replaced coordinator cannot commit that record, because its successor does not fetch from it.
-///
 /// # Errors
 /// The refusal of the whole group.
 pub(in crate::group) fn fetch(
@@ -27,7 +21,7 @@ pub(in crate::group) fn fetch(
     offsets: &Offsets,
     group: Option<&dyn GroupKind>,
     fetch: &Fetch,
-) -> Result<(Vec<Change>, Answer), Fault> {
+) -> Result<Answer, Fault> {
     if let Some(group) = group {
         group.validate_fetch(&fetch.group, fetch.member.as_deref(), fetch.epoch)?;
     }
@@ -40,9 +34,7 @@ pub(in crate::group) fn fetch(
         Some(topics) => topics.iter().map(|topic| reader.topic(topic)).collect(),
         None => reader.all(),
     };
-    // No topic has the empty name.
-    let barrier = (fetch.require_stable && offsets.has_transactional(&fetch.group)).then(|| tombstone("", "", 0));
-    Ok((Vec::from_iter(barrier), Answer::Fetched(topics)))
+    Ok(Answer::Fetched(topics))
 }
 
 struct Reader<'a> {

@@ -20,7 +20,7 @@ pub use store::{Committed, Offsets};
 
 pub(super) use claims::Claims;
 pub(super) use commit::{commit, commit_copied};
-pub(super) use delete::{delete, outdated, tombstones};
+pub(super) use delete::{delete, outdated, tombstone, tombstones};
 pub(super) use expire::expire;
 pub(super) use fetch::fetch;
 pub(super) use late::Connections;

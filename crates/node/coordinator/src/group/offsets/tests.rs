@@ -296,16 +296,19 @@ fn commit_is_refused_if_its_transaction_may_have_ended_since_it_was_verified() {
 }
 
 #[test]
-fn stable_fetch_writes_a_record_only_for_a_group_with_transactions() {
+fn transactions_of_a_group_are_known_after_a_load_with_a_barrier() {
     let mut desk = Desk::new();
     desk.commit("plain", "ant", 0, 5).expect("a commit");
     desk.offer(7, "exact", ("ant", 0), 5).expect("a commit");
     desk.load(Entry::Marker(ProducerId(7), true));
+    let before = desk.log.len();
+    assert!(matches!(desk.offsets(Command::Barrier("exact".into())), Ok(Answer::Barrier)));
+    assert_eq!(desk.log.len(), before + 1);
     desk.groups = desk.reloaded();
-    for (group, partition, offset, records) in [("plain", 0, 5, 0), ("exact", 0, 5, 1), ("exact", 1, -1, 1)] {
-        let before = desk.log.len();
-        assert_eq!(desk.fetch(group, "ant", partition), (offset, false));
-        assert_eq!(desk.log.len() - before, records, "{group}");
+    for (group, expected) in [("plain", false), ("exact", true)] {
+        let answer = desk.offsets(Command::HasTransactions(group.into()));
+        assert!(matches!(answer, Ok(Answer::HasTransactions(has)) if has == expected), "{group}");
+        assert_eq!(desk.fetch(group, "ant", 0), (5, false));
     }
 }
 

@@ -93,6 +93,23 @@ fn plain_offsets_outlast_the_loss_of_all_other_nodes() {
 }
 
 #[test]
+fn offsets_of_transactions_need_no_follower() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = coordinating(&sim).await;
+        transact(&cluster, 1, 5).await;
+        for id in [3, 2] {
+            cluster.broker(id).crash(Crash::Power);
+            for _ in 0..12 {
+                let began = sim.now();
+                assert_eq!(stable_offset(&cluster, 1).await, Ok(5));
+                assert!(sim.now().since(began) < SECOND, "no read waits for a follower");
+                sim.sleep(SECOND).await;
+            }
+        }
+    });
+}
+
+#[test]
 fn offsets_of_transactions_and_repeats_need_no_controller() {
     Sim::run(1, async |sim: Sim| {
         let cluster = coordinating(&sim).await;
