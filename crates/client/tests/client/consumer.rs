@@ -97,7 +97,7 @@ async fn offset_of_a_topic_that_the_client_has_no_id_of_is_committed() {
 }
 
 #[tokio::test]
-async fn leader_with_an_earlier_epoch_than_the_commit_is_asked_many_times_before_a_reset() {
+async fn only_replica_with_an_earlier_epoch_than_the_commit_is_believed_and_the_loss_is_reported() {
     let (broker, _) = broker(1).await;
     let config = Client::config().bootstrap(broker.address()).set("retry.backoff.ms", 1).set("retry.backoff.max.ms", 1);
     let client = config.connect().await.unwrap();
@@ -107,11 +107,9 @@ async fn leader_with_an_earlier_epoch_than_the_commit_is_asked_many_times_before
     let place = TopicPartition::new("numbers", 0);
     let later = Committed { offset: 2, leader_epoch: Some(99), ..Committed::default() };
     within(consumer.commit_offsets(&BTreeMap::from([(place.clone(), later)]))).await.unwrap();
-    let questions = broker.delay(ApiKey::OffsetForLeaderEpoch, Duration::ZERO);
-    questions.always();
     consumer.seek(&place, Start::Committed);
     assert_eq!(read(&mut consumer, 1).await, [0]);
-    assert!(questions.met() > 20, "{}", questions.met());
+    assert_eq!(consumer.take_losses()[0].to_string(), "numbers-0 was truncated from offset 2 to 0");
 }
 
 #[tokio::test]
