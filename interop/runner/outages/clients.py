@@ -10,6 +10,7 @@ from ..servers import free_ports, listens, write_properties
 from ..site import kafka
 from ..waiting import until
 from .scene import BUSY, COMMITTED, COMPACTED, PARTITIONS, QUIET, RECORDS, TRANSACTIONAL, OutageScene, group_in
+from .table import TRANSACTIONAL_LAG
 
 # A client that needs longer for one step counts as not served.
 LIMIT_S = 25
@@ -257,7 +258,7 @@ def factories(java_port: int) -> dict[str, ClientFactory]:
         "Connect": ConnectWorker,
         "registry": SchemaRegistry,
         "librdkafka lag": LagReader,
-        "librdkafka lag after a transaction": TransactionalLagReader,
+        TRANSACTIONAL_LAG: TransactionalLagReader,
         "Java lag": java("lag"),
         "`ottla get-offsets`": OffsetsTool,
     }

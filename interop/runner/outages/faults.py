@@ -23,6 +23,8 @@ class Outage:
     cut: tuple[int, ...] = ()
     # Whether the controller fences node 1, which goes on running.
     replaces_leader: bool = False
+    # Whether node 1 loses the active controller and an in-sync follower at once.
+    leaves_no_proof: bool = False
 
     @property
     def label(self) -> str:
@@ -52,6 +54,6 @@ OUTAGES = [
     Outage("link to a follower cut", SEPARATE_CONTROLLER, cut=(1, 3)),
     Outage("no controller", SEPARATE_CONTROLLER, killed=(4,)),
     Outage("link to the controller cut", SEPARATE_CONTROLLER, cut=(1, 4), replaces_leader=True),
-    Outage("combined node down", ONE_COMBINED, killed=(3,)),
-    Outage("two of three down", ALL_COMBINED, killed=(2, 3)),
+    Outage("combined node down", ONE_COMBINED, killed=(3,), leaves_no_proof=True),
+    Outage("two of three down", ALL_COMBINED, killed=(2, 3), leaves_no_proof=True),
 ]

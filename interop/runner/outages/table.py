@@ -6,6 +6,7 @@ from .scene import PARTITIONS
 
 RUNS = "runs"
 STARTS = "starts"
+TRANSACTIONAL_LAG = "librdkafka lag after a transaction"
 # A client is much slower if it needs more than FACTOR times as long, plus MARGIN_S for retries and a busy machine.
 FACTOR = 2
 MARGIN_S = 6
@@ -42,8 +43,12 @@ Column = dict[str, Outcome]
 def expect_no_worse(outage: Outage, kafka: Column, ottla: Column) -> None:
     """Fails with all cells that are worse. Kafka's replaced leader goes on serving, so Ottla's has to meet a rule of its own too."""
     assert kafka.keys() == ottla.keys(), "Apache Kafka's results are those of other clients; run the lane without --reuse"
+    # Without the controller and a follower, node 1 cannot know whether a successor has newer offsets of transactions.
+    refused = {row for row in ottla if outage.leaves_no_proof and row.startswith(TRANSACTIONAL_LAG)}
+    assert all(ottla[row].error for row in refused), "a coordinator gives offsets of transactions that nobody confirms"
     worse = [f"\n       {row}: {outcome} against {kafka[row]} {outcome.error or ''}" for row, outcome in ottla.items()
-             if outcome.is_worse_than(kafka[row]) or (outage.replaces_leader and not _has_moved_on(row, outcome))]
+             if row not in refused
+             and (outcome.is_worse_than(kafka[row]) or (outage.replaces_leader and not _has_moved_on(row, outcome)))]
     assert not worse, "".join(worse)
 
 
