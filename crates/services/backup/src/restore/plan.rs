@@ -66,7 +66,7 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
     }
     let rules = Rules::read(&Configs::new()).expect("the defaults are valid");
     let here = inventory::take(&admin, None, Scope { rules: &rules, topics: &|_| true, position_topics: &[] }).await?;
-    let archive = wish.archive(backups, &|family| unfinished(&here, family).is_some()).await?;
+    let archive = wish.archive(backups, &here, &|family| unfinished(&here, family).is_some()).await?;
     let newest = archive.newest().await?;
     let incomplete =
         || BackupError::Refused(format!("the first point of the backup in {} is not complete", archive.location()));

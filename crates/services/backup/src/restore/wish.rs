@@ -7,6 +7,7 @@ use crate::format::state::State;
 use crate::status::time_text;
 use ottla_metadata::mirror::RESTORE_PREFIX;
 use ottla_metadata::own_names::is_reserved_topic;
+use ottla_mirror::inventory::Inventory;
 
 /// The options of a restore.
 #[derive(Clone, Default, Debug)]
@@ -44,6 +45,7 @@ impl Wish {
     pub(super) async fn archive(
         &self,
         backups: &Backups,
+        here: &Inventory,
         is_unfinished: &(dyn Fn(&str) -> bool + Sync),
     ) -> Result<Archive, BackupError> {
         let mut all = backups.find(self.cluster_id.as_deref()).await?;
@@ -52,6 +54,7 @@ impl Wish {
         }
         let mut fitting = Vec::new();
         let mut choices = Vec::new();
+        let mut changes_nothing = self.topic.is_none() && self.until_ms.is_none();
         for archive in all {
             let state = archive.newest().await?.state;
             let Some(point) = &state.point else { continue };
@@ -63,9 +66,15 @@ impl Wish {
             ));
             // A new cluster with the settings of the lost one has begun its own backup, with the topics of its servers.
             let is_wanted = |name: &String| self.topic.as_ref().map_or(!is_reserved_topic(name), |topic| topic == name);
+            changes_nothing &=
+                point.topics.keys().filter(|name| is_wanted(name)).all(|name| here.topics.contains_key(name));
             if point.topics.keys().chain(state.deleted.iter().map(|topic| &topic.name)).any(is_wanted) {
                 fitting.push(archive);
             }
+        }
+        // A finished restore can be repeated after the new cluster has backed up the same topics.
+        if changes_nothing && fitting.len() > 1 {
+            fitting.retain(|archive| archive.cluster_id() != here.cluster_id);
         }
         fitting.pop().filter(|_| fitting.is_empty()).ok_or_else(|| {
             BackupError::Refused(format!(

@@ -95,6 +95,7 @@ fn restore_that_could_take_two_clusters_takes_neither() {
         point().await;
         vault.restore(&site, Wish::default()).await.unwrap();
         point().await;
+        vault.restore(&site, Wish::default()).await.expect("a finished restore can be repeated");
         site.admin.admin().delete(Topic::named("t")).await.unwrap();
         for wish in [Wish::default(), named("t")] {
             assert!(vault.restore(&site, wish).await.unwrap_err().to_string().contains("--cluster"));
