@@ -32,7 +32,7 @@ pub(super) struct Attempt {
 impl Attempt {
     /// Plans the copies. The last point was current at `current_ms`.
     pub(super) fn plan(state: &mut State, survey: Survey, current_ms: i64) -> Attempt {
-        let Survey { began_ms, inventory, leaders } = survey;
+        let Survey { began_ms, inventory, leaders, .. } = survey;
         state.copies.retain(|name, copy| inventory.topics.get(name).is_some_and(|topic| is_copy_of(copy, topic)));
         let mut tasks = Vec::new();
         for (name, topic) in &inventory.topics {

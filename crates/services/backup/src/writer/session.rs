@@ -17,7 +17,6 @@ use ottla_client::Client;
 use ottla_client::admin::{At, Brokers, LogOffsets};
 use ottla_guard::Guard;
 use ottla_host::Monotonic;
-use ottla_metadata::internal::OFFSETS;
 use ottla_metadata::mirror::RESTORE_PREFIX;
 use ottla_mirror::overview::mirror_topics;
 use ottla_objects::Conditions;
@@ -130,7 +129,7 @@ impl<'a> Session<'a> {
                     "the address now leads to the cluster {other}; start the writer again to back that up"
                 )));
             }
-            let offsets_topic_id = survey.leaders.get(OFFSETS.name).map(|topic| topic.id.to_string());
+            let offsets_topic_id = survey.offsets_topic_id.clone();
             let mut attempt = Attempt::plan(&mut self.ledger.state, survey, self.current_ms);
             Box::pin(self.copy(&mut attempt)).await?;
             let is_disturbed = attempt.is_disturbed;

@@ -10,9 +10,10 @@ use crate::error::BackupError;
 use crate::format::role::Role;
 use crate::format::state::State;
 use crate::settings::{Schedule, TOPICS};
-use ottla_client::admin::{At, ByPartition, LogOffsets, TrueEnd, TrueEnds};
+use ottla_client::admin::{At, ByPartition, LogOffsets, Topics, TrueEnd, TrueEnds};
 use ottla_client::{Admin, TopicPartition};
 use ottla_host::{CollectTree, Host};
+use ottla_metadata::internal::OFFSETS;
 use ottla_metadata::mirror::{self, RESTORE_PREFIX};
 use ottla_metadata::own_names::describes_its_cluster;
 use ottla_metadata::settings::describe::Configs;
@@ -32,6 +33,8 @@ pub(super) struct Survey {
     pub(super) inventory: Inventory,
     /// The last end of each partition that has a leader.
     pub(super) leaders: BTreeMap<TopicPartition, TrueEnd>,
+    /// None if `__consumer_offsets` does not exist, or if the writer may not describe it.
+    pub(super) offsets_topic_id: Option<String>,
 }
 
 pub(super) async fn survey(
@@ -60,7 +63,10 @@ pub(super) async fn survey(
     leaders.extend(true_ends(admin, &inventory, &|topic| role(topic) == Role::Schemas).await?);
     let leaders = leaders.into_iter().filter_map(|(place, end)| Some((place, end.ok()?))).collect_tree();
     renew_ends(&mut inventory, &leaders, &|topic| role(topic) != Role::SourceOffsets);
-    Ok(Survey { began_ms, inventory, leaders })
+    // A list, unlike a request by name, is no denial in the audit.
+    let listed = admin.list(Topics::all()).await?;
+    let offsets_topic_id = listed.iter().find(|topic| topic.name == OFFSETS.name).map(|topic| topic.id.to_string());
+    Ok(Survey { began_ms, inventory, leaders, offsets_topic_id })
 }
 
 fn exclusions(schedule: &Schedule) -> Configs {
