@@ -13,8 +13,8 @@ import traceback
 
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
-               quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, streams, streams_groups, streams_judge,
-               streams_random, strimzi, terminal, tier, tools, transactions, typed)
+               quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, stored_guarded,
+               streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, typed)
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
@@ -223,7 +223,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "registry": registry.run,
     "registry-short": _part(registry.run, "clients"),
     "stored": lambda _options, folder, tally: all([stored.run(folder, tally), tier_stored.run(folder / "tiered", tally),
-                                                   stored_copies.run(folder / "copies", tally)]),
+                                                   stored_copies.run(folder / "copies", tally), stored_guarded.run(folder / "guarded", tally)]),
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "quick": quick.run,
     "quick-short": quick.run_short,
