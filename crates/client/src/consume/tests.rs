@@ -71,6 +71,7 @@ impl Scene {
             "committed" => return self.positions.committed(place, version, at).err().and_then(fault),
             "found" => self.positions.found(place, version, at.unwrap()),
             "checked" => return self.positions.checked(place, version, words.need("epoch"), at).err().and_then(fault),
+            "no-leader" => drop(self.leaders.remove(place)),
             "no-successor" => return self.positions.reset(place, version, self.leaders[place]).err().and_then(fault),
             "fetched" => {
                 let ends = Ends { log_start: 0, high_watermark: 100, last_stable: 100, at: self.now };
@@ -118,6 +119,7 @@ impl Scene {
                 Need::Offset(start) => format!("asks for an offset: {start:?}"),
                 Need::Check(position) => format!("asks the leader for the end of the epoch of {position}"),
                 Need::Successor(_) => "asks the other replicas for a successor".to_owned(),
+                Need::Leader => "asks for its leader".to_owned(),
             };
             said.push(format!("{place} v{version} {what}"));
             self.versions.insert(place, version);

@@ -117,7 +117,7 @@ fn ask(shared: &Arc<Shared>, needs: Asked<Need>) {
             (Need::Successor(at), _) => lacked.push((place, version, at)),
             (Need::Offset(start), Some(leader)) => offsets.entry(leader).or_default().push((place, version, start)),
             (Need::Check(at), Some(leader)) => epochs.entry(leader).or_default().push((place, version, at)),
-            (Need::Offset(_) | Need::Check(_), None) => {
+            (Need::Offset(_) | Need::Check(_), None) | (Need::Leader, _) => {
                 shared.cluster.refresh();
                 shared.back_off(&place, version);
             }

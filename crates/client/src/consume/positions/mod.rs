@@ -113,6 +113,8 @@ pub(in crate::consume) enum Need {
     Check(Position),
     /// Whether the leader, which lacks this position, has a successor.
     Successor(Position),
+    /// Which broker leads the partition.
+    Leader,
 }
 
 /// What an answer has brought of a partition.
@@ -218,6 +220,7 @@ impl Positions {
         let need = |reading: &Reading, leader: Option<i32>| match (reading.phase, reading.next.leader_epoch) {
             (Phase::Committed, _) => Some(Need::Committed),
             (Phase::Find(start), _) => Some(Need::Offset(start)),
+            (Phase::Read, _) if leader.is_none() => Some(Need::Leader),
             (Phase::Read, _) if reading.is_refused(leader?) => Some(Need::Successor(reading.next)),
             (Phase::Read, Some(_)) if leader? > reading.checked => Some(Need::Check(reading.next)),
             (Phase::Read, _) => None,
