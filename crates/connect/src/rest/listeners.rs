@@ -8,6 +8,7 @@ use ottla_host::{CollectTree, Host};
 use ottla_net::http::{HeaderMap, Origin};
 use ottla_web::audit::Audit;
 use ottla_web::{Access, Limits, Port, Ports, Routes};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The configs of all tasks of a connector travel in one request.
@@ -25,7 +26,7 @@ pub(crate) struct Listeners {
 
 impl Listeners {
     pub(crate) async fn open(host: &Host, options: &Options) -> Outcome<Listeners> {
-        let mut ports = Vec::new();
+        let mut wanted = Vec::new();
         let admin = options.worker.admin_listeners.as_deref().unwrap_or_default();
         for (setting, urls) in [("listeners", &options.worker.listeners[..]), ("admin.listeners", admin)] {
             let tls = options.tls(&format!("{setting}.https."));
@@ -36,9 +37,16 @@ impl Listeners {
                 let verb = format!("listen on {url} ({setting})");
                 let origin =
                     Origin::parse(url).ok_or("write it as http://HOST:PORT or https://HOST:PORT").failed_to(&verb)?;
-                ports.push(Port::open(host, &origin, LIMITS, |name| tls.get(name).cloned()).await.failed_to(&verb)?);
+                wanted.push((origin, tls.clone(), verb));
             }
         }
+        let mut ports = BTreeMap::new();
+        let order = ottla_web::opening_order(wanted.iter().map(|(origin, ..)| origin));
+        for at in order {
+            let (origin, tls, verb) = &wanted[at];
+            ports.insert(at, Port::open(host, origin, LIMITS, |name| tls.get(name).cloned()).await.failed_to(verb)?);
+        }
+        let ports: Vec<Port> = ports.into_values().collect();
         let advertised = advertised(host, options, &ports).await?;
         let names = ports.iter().map(|port| &port.origin).chain([&advertised]).map(|origin| origin.host.clone());
         let access = Arc::new(access::access(host, options, names)?);

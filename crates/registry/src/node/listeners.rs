@@ -5,6 +5,7 @@ use ottla_host::Host;
 use ottla_net::http::{EndpointError, HttpEndpoint, Origin};
 use ottla_web::confluent::{Listener, check_client_certificates, tls_setting};
 use ottla_web::{Limits, Port};
+use std::collections::BTreeMap;
 
 /// Each producer and consumer of a cluster may keep a connection.
 const CONNECTIONS_MAX: usize = 16_384;
@@ -16,17 +17,20 @@ pub(super) async fn open(host: &Host, config: &RegistryConfig) -> Result<Vec<(St
     let default = vec![format!("http://0.0.0.0:{}", node.port)];
     let body_bytes = if node.limits_bodies { node.body_bytes_max } else { BODY_BYTES_MAX };
     let limits = Limits { connections: CONNECTIONS_MAX, body_bytes };
-    let mut ports = Vec::new();
-    let mut listeners = Vec::new();
-    for url in if node.listeners.is_empty() { &default } else { &node.listeners } {
-        let unusable = |error| RegistryError::Setting(format!("the schema registry cannot listen on {url}: {error}"));
-        let Listener { name, origin } = Listener::parse(url, &node.protocols).map_err(unusable)?;
-        let port = Port::open(host, &origin, limits, |setting| tls_setting(&config.given, &name, setting)).await;
-        listeners.push(Listener { name: name.clone(), origin });
-        ports.push((name, port.map_err(|error| unusable(error.to_string()))?));
+    let urls = if node.listeners.is_empty() { &default } else { &node.listeners };
+    let unusable =
+        |url: &str, error| RegistryError::Setting(format!("the schema registry cannot listen on {url}: {error}"));
+    let listeners = urls.iter().map(|url| Listener::parse(url, &node.protocols).map_err(|error| unusable(url, error)));
+    let listeners = listeners.collect::<Result<Vec<_>, _>>()?;
+    let mut ports = BTreeMap::new();
+    let order = ottla_web::opening_order(listeners.iter().map(|listener| &listener.origin));
+    for at in order {
+        let Listener { name, origin } = &listeners[at];
+        let port = Port::open(host, origin, limits, |setting| tls_setting(&config.given, name, setting)).await;
+        ports.insert(at, (name.clone(), port.map_err(|error| unusable(&urls[at], error.to_string()))?));
     }
     check_client_certificates(&config.given, &listeners).map_err(RegistryError::setting)?;
-    Ok(ports)
+    Ok(ports.into_values().collect())
 }
 
 /// Returns the address for other nodes.

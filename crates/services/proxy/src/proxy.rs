@@ -9,6 +9,7 @@ use ottla_web::audit::Audit;
 use ottla_web::confluent::{Listener, tls_setting};
 use ottla_web::login::StoredUsers;
 use ottla_web::{Limits, Port, Ports};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,12 +46,18 @@ impl RestProxy {
         let service = Arc::new(Service::new(host, config, stored)?);
         let limits = Limits { connections: config.options.connections_max, body_bytes: BODY_BYTES_MAX };
         let audit = Audit::new(host, "proxy", config.options.has_audit_topic.then_some(&config.client));
-        let mut ports = Ports::default();
-        for Listener { name, origin } in &config.listeners {
+        let mut opened = BTreeMap::new();
+        let order = ottla_web::opening_order(config.listeners.iter().map(|listener| &listener.origin));
+        for at in order {
+            let Listener { name, origin } = &config.listeners[at];
             let unusable = |error| format!("the REST proxy cannot serve {origin}: {error}");
             let endpoint = Endpoint::new(service.clone(), service.logins.requirement(origin).map_err(unusable)?);
             let port = Port::open(host, origin, limits, |setting| tls_setting(&config.given, name, setting)).await;
-            ports.serve(waiting, port.map_err(|error| unusable(error.to_string()))?, audit.around(Arc::new(endpoint)));
+            opened.insert(at, (port.map_err(|error| unusable(error.to_string()))?, endpoint));
+        }
+        let mut ports = Ports::default();
+        for (port, endpoint) in opened.into_values() {
+            ports.serve(waiting, port, audit.around(Arc::new(endpoint)));
         }
         Ok(RestProxy { service, ports, audit })
     }

@@ -22,7 +22,7 @@ pub use offers::{PortOffer, PortRequest};
 pub use ottla_net::http::ALLOWED_HOSTS;
 pub use parsers::{ParseError, Parsers, threads_on_first_use};
 pub use passwords::{PasswordError, Passwords};
-pub use ports::{Limits, ListenError, Port, Ports, check_client_auth};
+pub use ports::{Limits, ListenError, Port, Ports, check_client_auth, opening_order};
 pub use rights::{Right, Rights, has_authorizer, state_rights, topic_of_subject};
 pub use routes::{Matched, NoRoute, Parameters, Route, Routes};
 pub use sites::{Foreign, Origins, Sites, forwarded, is_preflight};

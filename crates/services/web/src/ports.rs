@@ -60,6 +60,14 @@ pub fn check_client_auth<'a>(
     Ok(())
 }
 
+/// Returns the indexes of a server's listeners in the order to open them. The IPv4 wildcard comes last, because it takes
+/// IPv6 too, unless another listener has its port on an IPv6 address.
+pub fn opening_order<'a>(origins: impl IntoIterator<Item = &'a Origin>) -> Vec<usize> {
+    let mut origins: Vec<_> = origins.into_iter().enumerate().collect();
+    origins.sort_by_key(|(_, origin)| matches!(origin.host.as_str(), "" | "0.0.0.0"));
+    origins.into_iter().map(|(at, _)| at).collect()
+}
+
 impl Port {
     /// Opens a port. `tls` knows the `ssl.*` settings for `https`. A quick start that holds the port unasked gives it up.
     ///
@@ -110,5 +118,16 @@ impl Ports {
 impl Drop for Ports {
     fn drop(&mut self) {
         self.close();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Origin, opening_order};
+
+    #[test]
+    fn wildcard_is_opened_after_an_ipv6_address() {
+        let origins = ["http://0.0.0.0:1", "http://[::1]:1", "http://a:2"].map(|url| Origin::parse(url).unwrap());
+        assert_eq!(opening_order(&origins), [1, 2, 0]);
     }
 }
