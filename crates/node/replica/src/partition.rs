@@ -284,7 +284,12 @@ impl Partition {
     /// Puts other settings in force.
     pub async fn set_config(&self, config: &Arc<LogConfig>) {
         self.durability.set_flush_messages(config.flush_messages);
+        let start = self.view.start();
         self.when_free(|log| log.set_config(config.clone())).await;
+        // The end of tiering gives up the remote records, which must not return after a crash.
+        if self.view.start() > start {
+            self.checkpoint_start(self.view.start()).await;
+        }
         if config.tiering.is_none() {
             self.published.set_awaits_tier(false);
         }
