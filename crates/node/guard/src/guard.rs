@@ -284,7 +284,7 @@ impl Shared {
     fn why_stale(&self) -> String {
         format!(
             "{} only reads the {}, because another copy of this cluster has used it since; if this copy is to go on \
-             instead, run `ottla take-over`",
+             instead, restore what it lacks, and then run `ottla take-over`",
             self.purpose, self.home
         )
     }

@@ -27,8 +27,8 @@ pub struct Arguments {
     /// Where to write: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or a directory.
     #[arg(long, value_name = "LOCATION")]
     to: Option<String>,
-    /// End after one complete point; with 1 if it lacks something. It changes neither the topics nor the retention of an
-    /// existing backup.
+    /// End after one complete point; with 1 if it lacks something. It changes neither the topics nor the retention of a
+    /// backup that a continuous writer has used.
     #[arg(long)]
     once: bool,
     /// With --once, copy all records again, so that later points need no damaged object.

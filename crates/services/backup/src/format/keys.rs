@@ -22,8 +22,8 @@ impl State {
     pub(crate) fn key_needs(&self) -> BTreeMap<String, KeyNeed> {
         let has_unnamed = self.packs.iter().any(|pack| !pack.names_content());
         let of_state = |last: u64| match last {
-            _ if last == self.number => KeyNeed::NewestPoint,
-            _ if last >= self.oldest || has_unnamed => KeyNeed::EarlierPoints,
+            _ if last == self.number || has_unnamed => KeyNeed::NewestPoint,
+            _ if last >= self.oldest => KeyNeed::EarlierPoints,
             _ => KeyNeed::Free,
         };
         let mut needs: BTreeMap<String, KeyNeed> =

@@ -32,6 +32,9 @@ pub(crate) struct State {
     pub(crate) retention_ms: Option<i64>,
     /// The regular expressions that select the topics; None for all.
     pub(crate) selection: Option<String>,
+    /// Whether a continuous writer has used the backup. From then on, a single run changes neither of the two rules above.
+    #[serde(default)]
+    pub(crate) is_continuous: bool,
     pub(crate) last_history: History,
     pub(crate) copies: BTreeMap<String, TopicCopy>,
     pub(crate) packs: Vec<Pack>,

@@ -38,7 +38,7 @@ pub struct Restore {
     pub(super) topics: BTreeMap<String, NewTopic>,
     /// The content of each registry's topic that the target has too.
     pub(super) schemas: BTreeMap<String, Vec<Entry>>,
-    /// Whether the target is the very cluster that was backed up.
+    /// Whether the target is the very cluster that was backed up, or has taken its place in an earlier restore.
     pub(super) is_same_cluster: bool,
     /// The offsets that an earlier run has not given to their groups, although it has brought their topics back.
     pub(super) missed_groups: BTreeMap<String, Group>,
@@ -77,7 +77,13 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
         Some(number) => resumed(&archive, &newest.state, number, &wish, &mut notes).await?,
         None => chosen(&archive, &newest, &wish, &mut notes).await?,
     };
-    let point = state.point.ok_or_else(incomplete)?;
+    let mut point = state.point.ok_or_else(incomplete)?;
+    if point.offsets_topic_id.is_none() {
+        point.offsets_topic_id = newest.state.point.and_then(|newest| newest.offsets_topic_id);
+    }
+    // The first restore into a cluster has brought the ACLs, which may have been revoked since.
+    let is_restored = |topic: &inventory::Topic| topic.mirror().is_some_and(|own| own.mirror.starts_with(&family));
+    let was_restored = unfinished(&here, &family).is_none() && here.topics.values().any(is_restored);
     let mirror = format!("{family}{}", state.number);
     let mut restore = Restore {
         archive,
@@ -97,7 +103,7 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
     if restore.topics.is_empty() {
         restore.missed_groups = restore.find_missed_groups(&family).await?;
     } else {
-        restore.is_same_cluster = restore.find_same_cluster().await?;
+        restore.is_same_cluster = was_restored || restore.find_same_cluster().await?;
         restore.check_visible().await?;
         restore.load_catalog().await?;
         restore.check_holes()?;

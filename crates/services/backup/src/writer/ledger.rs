@@ -85,9 +85,10 @@ impl Ledger {
         self.state.kept_ms().zip(own_ms).map(|(stored_ms, own_ms)| stored_ms.max(own_ms))
     }
 
-    /// Returns false if the settings lack the key pair of a pack.
+    /// Returns false if the settings lack the key pair of a pack. A pack that does not name its pair may need any.
     pub(super) fn can_open(&self, pack: &Pack) -> bool {
-        pack.key_pair.as_ref().is_none_or(|pair| self.archive.keyring.has(pair))
+        let candidates = self.state.key_uses.keys().filter(|_| !pack.names_content());
+        candidates.chain(&pack.key_pair).all(|pair| self.archive.keyring.has(pair))
     }
 
     /// Reads the newest point from the store alone, as a restore does. If that fails, the point is written anew.
@@ -100,7 +101,8 @@ impl Ledger {
         let Some(error) = damage else { return Ok(()) };
         self.reference = None;
         self.record(format!("The newest point is written anew, because {error}. Earlier points may be lost."));
-        self.commit().await
+        self.commit().await?;
+        self.check_packs().await
     }
 
     pub(super) fn record(&mut self, sentence: String) {

@@ -197,10 +197,14 @@ impl<'a> Session<'a> {
     async fn adopt_settings(&mut self) -> Result<(), BackupError> {
         let Site { client, schedule, team, is_in_broker, is_single, .. } = self.site;
         let state = &mut self.ledger.state;
-        if *is_single && state.point.is_some() {
+        let others = team.others();
+        if *is_single && state.point.is_some() && (state.is_continuous || !others.is_empty()) {
             return Ok(());
         }
-        let others = team.others();
+        if !is_single && !std::mem::replace(&mut state.is_continuous, true) && state.point.is_some() {
+            self.ledger.commit().await?;
+        }
+        let state = &mut self.ledger.state;
         let stored_ms = state.retention_ms.unwrap_or(RETENTION_MS);
         // As an unsigned number, -1 is the longest.
         let wishes = others.iter().map(|other| other.retention_ms).chain([schedule.retention_ms]);

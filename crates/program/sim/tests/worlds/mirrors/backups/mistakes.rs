@@ -5,6 +5,7 @@ use super::vault::Vault;
 use crate::mirrors::site::{SECOND, Site};
 use ottla_backup::KeyNeed;
 use ottla_backup::restore::Wish;
+use ottla_backup::status::Summary;
 use ottla_backup::writer::Coverage;
 use ottla_client::admin::{Acl, AclFilter, At, Operation, ResourceKind};
 use ottla_client::{Offsets, Topic};
@@ -19,11 +20,33 @@ async fn offsets(site: &Site) -> Vec<i64> {
     committed.values().map(|committed| committed.offset).collect()
 }
 
+/// Lets a continuous writer take points, and kills it.
+async fn continuous_point(site: &Site, vault: &Vault) -> Summary {
+    vault.start(site, "writer");
+    site.sim.sleep(15 * SECOND).await;
+    site.sim.node("writer").restart();
+    vault.summary().await
+}
+
 #[test]
-fn single_run_changes_no_stored_rule() {
+fn single_runs_set_the_rules_of_a_backup_without_a_continuous_writer() {
     play("", async |site, vault| {
         site.create("other", "").await;
-        let first = vault.point(site).await;
+        for (selection, topics) in [("t", 1), ("t,other", 2), ("other", 1)] {
+            vault.schedule.selection = Some(selection.into());
+            vault.point(site).await;
+            vault.schedule.selection = None;
+            let point = vault.point(site).await;
+            assert_eq!((point.selection.as_deref(), point.topics), (Some(selection), topics));
+        }
+    });
+}
+
+#[test]
+fn single_run_changes_no_rule_of_a_continuous_writer() {
+    play("", async |site, vault| {
+        site.create("other", "").await;
+        let first = continuous_point(site, vault).await;
         vault.schedule.selection = Some("other".into());
         vault.schedule.retention_ms = Some(1);
         site.write("t", "a").await;
@@ -42,6 +65,7 @@ fn single_run_adds_its_own_topics_and_keeps_its_longer_retention() {
         site.create("other", "").await;
         vault.schedule.selection = Some("other".into());
         vault.schedule.retention_ms = Some(1000);
+        continuous_point(site, vault).await;
         let first = vault.point(site).await;
         vault.schedule.selection = Some("t".into());
         vault.schedule.retention_ms = Some(-1);
@@ -122,16 +146,23 @@ fn revoked_acl_returns_only_in_a_new_cluster() {
         let acls =
             async || site.until("it lists", async || site.admin.admin().list(AclFilter::all()).await.ok()).await.len();
         site.create("t", "").await;
+        site.create("other", "").await;
         site.admin.admin().create(right).await.unwrap();
         vault.point(&site).await;
         site.admin.admin().delete(AclFilter::all()).await.unwrap();
-        site.admin.admin().delete(Topic::named("t")).await.unwrap();
+        for topic in ["t", "other"] {
+            site.admin.admin().delete(Topic::named(topic)).await.unwrap();
+        }
         assert!(vault.restore(&site, Wish::default()).await.unwrap().contains("stay removed"));
         assert_eq!(acls().await, 0);
         site.replace(&format!("{:A<21}Q", site.name));
         assert_eq!(acls().await, 0);
         vault.restore(&site, Wish::default()).await.unwrap();
         assert_eq!(acls().await, 1);
+        site.admin.admin().delete(AclFilter::all()).await.unwrap();
+        site.admin.admin().delete(Topic::named("t")).await.unwrap();
+        vault.restore(&site, Wish::default()).await.unwrap();
+        assert_eq!(acls().await, 0);
     });
 }
 
