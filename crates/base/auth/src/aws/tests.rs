@@ -160,7 +160,7 @@ fn silent_issuer_delays_a_request_with_valid_keys_by_three_seconds_at_most() {
         sim.sleep(Duration::from_secs(40 * 60)).await;
         let began = sim.now();
         source.keys().await.unwrap();
-        assert!(sim.now().since(began) <= Duration::from_secs(3));
+        assert_eq!(sim.now().since(began).as_secs(), 3);
     });
 }
 

@@ -2,6 +2,7 @@
 
 use super::process::Server;
 use super::{said, tool};
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
 #[test]
@@ -49,17 +50,25 @@ fn a_link_with_the_name_of_a_script_is_that_tool() {
 
 #[test]
 fn skipped_partition_fails_get_offsets_except_under_the_name_of_the_script() {
-    let server = Server::start_with(&[]);
-    said(&server, "topics", &["--create", "--topic", "orders", "--partitions", "1"]);
-    // The broker refuses this position, because Kafka has not defined it.
-    let arguments = ["--topic", "orders", "--time", "-9"];
-    let own = tool(&server, "get-offsets", &arguments).output().unwrap();
+    let ottla = env!("CARGO_BIN_EXE_ottla");
+    // The cluster ends with its input.
+    let mut cluster =
+        Command::new(ottla).arg("--temporary").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let fault = r#"{"command": "fail", "api": "ListOffsets", "error": "CORRUPT_MESSAGE", "times": null}"#;
+    writeln!(cluster.stdin.as_ref().unwrap(), "{fault}").unwrap();
+    let mut replies = BufReader::new(cluster.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let addresses: serde_json::Value = serde_json::from_str(&replies.next().unwrap()).unwrap();
+    assert!(replies.next().unwrap().starts_with(r#"{"fault""#));
+    let arguments = ["--bootstrap-server", addresses["bootstrap_servers"].as_str().unwrap(), "--topic", "orders"];
+    assert!(Command::new(ottla).args(["topics", "--create"]).args(arguments).output().unwrap().status.success());
+    let own = Command::new(ottla).arg("get-offsets").args(arguments).output().unwrap();
     assert!(String::from_utf8_lossy(&own.stderr).starts_with("Skip getting offsets for topic-partition orders-0"));
     let folder = tempfile::tempdir().unwrap();
     let link = folder.path().join("kafka-get-offsets.sh");
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_ottla"), &link).unwrap();
-    let script = Command::new(link).args(["--bootstrap-server", &server.address.to_string()]).args(arguments).output();
-    assert_eq!([own.status.code(), script.unwrap().status.code()], [Some(1), Some(0)]);
+    std::os::unix::fs::symlink(ottla, &link).unwrap();
+    let script = Command::new(link).args(arguments).output().unwrap();
+    assert_eq!([own.status.code(), script.status.code()], [Some(1), Some(0)]);
+    cluster.wait().unwrap();
 }
 
 #[test]
