@@ -124,7 +124,7 @@ impl Trial<'_> {
     }
 
     async fn put_again(&self) -> Result<(), StoreError> {
-        let why = match Conditions::probe(&*self.store, &self.key, CONTENT.into()).await? {
+        let why = match Conditions::probe(self.store, &self.key, CONTENT.into()).await? {
             Conditions::Honoured => return Ok(()),
             Conditions::Refused(why) => why,
             Conditions::Ignored => "the store has replaced an object in spite of If-None-Match".to_owned(),
