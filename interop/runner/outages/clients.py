@@ -1,4 +1,5 @@
 """The clients. Each repeats one small piece of its usual work."""
+import contextlib
 import functools
 import pathlib
 from collections.abc import Callable
@@ -128,7 +129,9 @@ class LagReader(AssignedConsumer):
         [found] = self.consumer.committed([kafka().TopicPartition(self.scene.orders, 0)], LIMIT_S)
         assert found.offset == COMMITTED, found
         # librdkafka never looks for a new leader by itself if it has dropped the former one from its list of brokers.
-        self.consumer.list_topics(self.scene.table, LIMIT_S)
+        # It sends this request to any broker, also to a paused one.
+        with contextlib.suppress(kafka().KafkaException):
+            self.consumer.list_topics(self.scene.table, 2)
         for partition in range(PARTITIONS):
             ends = self.consumer.get_watermark_offsets(kafka().TopicPartition(self.scene.table, partition), LIMIT_S)
             assert ends == (0, 1), ends
