@@ -88,7 +88,7 @@ impl Writer {
     }
 
     /// Returns when the backup has a point that began after this call. It reports nothing to the cluster, and stores its
-    /// retention and its topics only in a new backup.
+    /// retention and its topics only in a backup that no continuous writer has used.
     pub fn once(&self, mut coverage: Coverage) -> BoxFuture<'_, Result<(), BackupError>> {
         Box::pin(async move {
             let site = Site { is_single: true, ..self.connect().await? };
