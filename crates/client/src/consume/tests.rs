@@ -162,6 +162,11 @@ fn log_that_has_grown_again_is_read_from_where_its_epochs_differ() {
 }
 
 #[test]
+fn epoch_that_compaction_has_removed_is_no_truncation() {
+    play_positions("compacted_epoch", "latest");
+}
+
+#[test]
 fn topic_that_was_created_again_is_read_from_its_start() {
     play_positions("topic_created_again", "latest");
 }

@@ -290,7 +290,16 @@ fn take_records(
     let fetched = Fetched { from: wanted.offset, next, leader_epoch: wanted.leader_epoch, ends };
     let mut state = shared.state.lock();
     let has_moved = next.offset > wanted.offset;
-    if !state.positions.fetched(place, version, fetched, &epochs) || !has_moved && damage.is_none() {
+    if !has_moved && damage.is_some() {
+        state.positions.unreadable(place, version);
+    }
+    if !state.positions.fetched(place, version, fetched, &epochs) {
+        // The response may have decided whether the log has diverged.
+        drop(state);
+        shared.work.notify_one();
+        return shared.news.notify_one();
+    }
+    if !has_moved && damage.is_none() {
         return;
     }
     if has_moved && parts.is_empty() {

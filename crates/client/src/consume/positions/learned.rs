@@ -1,7 +1,8 @@
 //! What answers mean for positions: the group's offset, an offset of the log, the end of an epoch, another topic of the same name.
 
 use super::loss::LossKind;
-use super::{Fault, Phase, Positions};
+use super::trail::LackedEpoch;
+use super::{Fault, Phase, Positions, Reading};
 use crate::consume::{Position, Start};
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
@@ -92,13 +93,17 @@ impl Positions {
         let Some(reading) = self.partitions.get_mut(place).filter(|reading| reading.version == version) else {
             return Ok(());
         };
+        let has_diverged = reading.lacked.take() == Some(LackedEpoch::Diverged);
         let Some(end) = end else {
             reading.refused_in = Some(epoch);
             return Ok(());
         };
         let common = reading.trail.common_end(reading.next.offset, end);
         let handed = reading.finished.handed();
-        if common.offset < handed.offset {
+        if common.offset < handed.offset && end.offset >= handed.offset && !has_diverged {
+            reading.lacked = Some(LackedEpoch::Probing { from: common.offset, before: end.leader_epoch });
+            (reading.next, reading.version, reading.replica) = (handed, fresh, None);
+        } else if common.offset < handed.offset {
             self.losses.report(place, LossKind::Truncated, handed.offset, common.offset);
             reset.ok_or(Fault::OutOfRange(reading.next.offset))?;
             let trail = reading.trail.back_to(common);
@@ -123,9 +128,22 @@ impl Positions {
         epoch: i32,
         end: Option<Position>,
     ) -> Result<(), Fault> {
-        let reading = self.current(place, version).filter(|reading| reading.next.offset == from);
-        let is_of_leader = reading.is_some_and(|reading| reading.replica.take().is_none());
-        if is_of_leader { self.checked(place, version, epoch, end) } else { Ok(()) }
+        let reading = self.current(place, version).filter(|reading| reading.fetch_position().offset == from);
+        let Some(reading) = reading.and_then(|reading| reading.replica.take().is_none().then_some(reading)) else {
+            return Ok(());
+        };
+        if reading.is_probing() {
+            reading.end_probe(None);
+            return Ok(());
+        }
+        self.checked(place, version, epoch, end)
+    }
+
+    /// The first batch of a fetch is damaged. If it should have shown whether the log has diverged, that counts as so.
+    pub(in crate::consume) fn unreadable(&mut self, place: &TopicPartition, version: u64) {
+        if let Some(reading) = self.current(place, version) {
+            reading.end_probe(None);
+        }
     }
 
     /// No successor of the leader of `epoch` is known. If that leader lacks the position, `auto.offset.reset` decides.
@@ -144,7 +162,8 @@ impl Positions {
 
     /// Returns the epoch of the last batch that was fetched from a partition.
     pub(in crate::consume) fn last_fetched_epoch(&self, place: &TopicPartition) -> Option<i32> {
-        self.partitions.get(place).and_then(|reading| reading.trail.last_read(reading.next.offset))
+        let reading = self.partitions.get(place).filter(|reading| reading.lacked.is_none())?;
+        reading.trail.last_read(reading.next.offset)
     }
 
     /// Returns an offset with the epoch of the record before it, if that was read.
@@ -155,6 +174,7 @@ impl Positions {
 
     /// Returns whether this leader continues all that the application has got, or the application can take the loss.
     pub(in crate::consume) fn is_settled(&self, place: &TopicPartition, leader_epoch: Option<i32>) -> bool {
-        !self.losses.is_pending(place) && self.partitions.get(place).is_some_and(|it| it.is_checked(leader_epoch))
+        let is_settled = |reading: &Reading| reading.is_checked(leader_epoch) && reading.lacked.is_none();
+        !self.losses.is_pending(place) && self.partitions.get(place).is_some_and(is_settled)
     }
 }

@@ -16,7 +16,7 @@ mod trail;
 use crate::consume::positions::finished::Finished;
 use crate::consume::positions::identity::Identities;
 use crate::consume::positions::loss::LossReports;
-use crate::consume::positions::trail::EpochTrail;
+use crate::consume::positions::trail::{EpochTrail, LackedEpoch};
 use crate::consume::{Position, Start};
 use crate::group::Partitions;
 use crate::partition::TopicPartition;
@@ -61,6 +61,7 @@ struct Reading {
     /// Epoch of the leader that lacks `next`. Its word is void once it has a successor.
     refused_in: Option<i32>,
     trail: EpochTrail,
+    lacked: Option<LackedEpoch>,
     /// A follower to read from, and how long (KIP-392).
     replica: Option<(BrokerId, Monotonic)>,
     /// Nothing is asked before that time.
@@ -241,7 +242,7 @@ impl Positions {
             (is_ready && reading.is_checked(leader(place)) && reading.not_before <= now).then_some((
                 place,
                 reading.version,
-                reading.next,
+                reading.fetch_position(),
                 replica,
             ))
         })
@@ -256,8 +257,16 @@ impl Positions {
         epochs: &[Position],
     ) -> bool {
         let current = self.current(place, version);
-        let Some(reading) = current.filter(|reading| reading.next.offset == fetched.from) else { return false };
+        let Some(reading) = current.filter(|reading| reading.fetch_position().offset == fetched.from) else {
+            return false;
+        };
         reading.ends = Some(fetched.ends);
+        if reading.is_probing() {
+            if fetched.next.offset > fetched.from {
+                reading.end_probe(epochs.first().and_then(|first| first.leader_epoch));
+            }
+            return false;
+        }
         if fetched.next.offset > fetched.from {
             (reading.next, reading.failures) = (fetched.next, 0);
             reading.trail.extend(fetched.from, epochs);
@@ -390,6 +399,7 @@ impl Reading {
             checked: -1,
             refused_in: None,
             trail: EpochTrail::new(origin),
+            lacked: None,
             replica: None,
             not_before: Monotonic(0),
             failures: 0,
@@ -409,9 +419,34 @@ impl Reading {
         self.next = position;
         self.finished = Finished::new(position);
         self.life = self.version;
-        (self.checked, self.refused_in) = (-1, None);
+        (self.checked, self.refused_in, self.lacked) = (-1, None, None);
         self.trail = EpochTrail::new(position);
         (self.not_before, self.failures) = (Monotonic(0), 0);
+    }
+
+    fn fetch_position(&self) -> Position {
+        match self.lacked {
+            Some(LackedEpoch::Probing { from, .. }) => Position::at(from),
+            Some(LackedEpoch::Diverged) | None => self.next,
+        }
+    }
+
+    fn is_probing(&self) -> bool {
+        matches!(self.lacked, Some(LackedEpoch::Probing { .. }))
+    }
+
+    /// Takes in the epoch of the first batch where the lacked epochs were read, or None if it cannot be had. A batch of a lacked
+    /// epoch comes from a follower that has yet to truncate its log.
+    fn end_probe(&mut self, first: Option<i32>) {
+        let Some(LackedEpoch::Probing { before, .. }) = self.lacked else { return };
+        if first <= self.next.leader_epoch {
+            // The next check reports the truncation.
+            (self.lacked, self.checked) = (Some(LackedEpoch::Diverged), -1);
+            return;
+        }
+        // For this log, the epoch before the lacked ones reaches up to the position.
+        self.next.leader_epoch = before;
+        (self.trail, self.lacked) = (EpochTrail::new(self.next), None);
     }
 
     fn is_refused(&self, leader_epoch: i32) -> bool {

@@ -14,6 +14,16 @@ pub(super) struct EpochTrail {
     starts: Vec<Position>,
 }
 
+/// The leader's log reaches beyond the position, but has no record of the last epochs that were read. Either it has diverged,
+/// or compaction has removed those records before this replica copied the log. A batch of an older epoch in their place shows a divergence.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum LackedEpoch {
+    /// That batch is being fetched from `from`. `before` is the leader's newest epoch before the lacked ones.
+    Probing { from: i64, before: Option<i32> },
+    /// The leader has other records there, or cannot show that it has none.
+    Diverged,
+}
+
 impl EpochTrail {
     pub(super) fn new(origin: Position) -> EpochTrail {
         EpochTrail { origin, starts: Vec::new() }
