@@ -21,8 +21,13 @@ pub(super) async fn delete_uncompacted(storage: &Arc<Storage>) {
                 tier.refresh_copied(partition).await;
             }
         }
-        let lane = of_dir.dir.lane().to_owned();
-        delete(storage, of_dir, &lane, move |_, log| !has_cleaner || !log.config().compact).await;
+        let dir = of_dir.dir.clone();
+        // A disk that hangs must not let the others fill up. The next run completes what is begun here.
+        tokio::select! {
+            biased;
+            () = dir.until_hung() => {}
+            () = delete(storage, of_dir, dir.lane(), move |_, log| !has_cleaner || !log.config().compact) => {}
+        }
     }
 }
 
