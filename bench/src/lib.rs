@@ -51,6 +51,8 @@ enum Command {
     Kill9(proof::kill9::Options),
     /// Three nodes: CPU and latency of replicated records, and how long writing stands still when a node ends.
     Cluster(cluster::Options),
+    /// Three nodes, three replicas: the real Java client and librdkafka with their default settings, at a steady rate.
+    Defaults(production::defaults::Options),
     /// Three nodes, three replicas: CPU for each gigabyte written and read, in plaintext, with TLS, and with TLS and lz4.
     Replicated(production::replicated::Options),
     /// Three nodes: the workloads of the OpenMessaging Benchmark that fit one machine.
@@ -157,6 +159,7 @@ fn run(command: Command) -> Result<()> {
         Command::Performance(options) => proof::performance::run(&options),
         Command::Kill9(options) => proof::kill9::run(&options),
         Command::Cluster(options) => cluster::run(&options),
+        Command::Defaults(options) => production::defaults::run(&options),
         Command::Replicated(options) => production::replicated::run(&options),
         Command::Openmessaging(options) => production::openmessaging::run(&options),
         Command::Plot(options) => production::plot::run(&options),
@@ -235,4 +238,14 @@ fn scratch_folder(parent: Option<&Path>) -> Result<Scratch> {
     let path = parent.join(format!("ottla-bench-{}-{}", std::process::id(), wall_ms()));
     std::fs::create_dir_all(&path).doing("create a folder")?;
     Ok(Scratch(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    #[test]
+    fn arguments_of_all_commands_are_consistent() {
+        super::Arguments::command().debug_assert();
+    }
 }

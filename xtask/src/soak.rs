@@ -46,6 +46,10 @@ const SUITES: &[(&str, &str)] = &[
         "OTTLA_ROUNDS=100 cargo test --release -p ottla-broker --test sockets many_threads",
     ),
     ("Fuzz targets: 1,000,000 mutations each", "OTTLA_FUZZ_ROUNDS=1000000 cargo test --release -p ottla-fuzz"),
+    (
+        "kill -9, then a copy under another boot id: 20 rounds",
+        "cargo run --release -p ottla-bench -- kill9 --rounds 20 --end move",
+    ),
     ("kill -9 under idempotent load: 100 rounds", "cargo run --release -p ottla-bench -- kill9 --rounds 100"),
     (
         "Exactly once in Streams: 50 kills",

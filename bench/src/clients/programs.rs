@@ -5,7 +5,7 @@ use std::process::Command;
 
 use super::Needed;
 use crate::failure::{Doing, Failure, Result};
-use crate::server::jvm::JavaProgram;
+use crate::server::jvm::LineProgram;
 use crate::server::layout;
 use crate::server::process::output;
 
@@ -50,7 +50,7 @@ impl Program {
                 output(Command::new("go").args(build).arg(&path).arg(".").current_dir(sources.join("go")))?;
                 Ok(Built::Native { path, verb: None })
             }
-            Program::Java => JavaProgram::start("broker", "java", "Client").map(Built::Java),
+            Program::Java => LineProgram::java("broker", "java", "Client").map(Built::Java),
         }
     }
 }
@@ -62,7 +62,7 @@ pub(super) enum Built {
         path: PathBuf,
         verb: Option<&'static str>,
     },
-    Java(JavaProgram),
+    Java(LineProgram),
 }
 
 impl Built {

@@ -63,6 +63,13 @@ impl Cluster {
         }
     }
 
+    /// Writes the dirty pages of the file system that holds the cluster.
+    pub(super) fn sync(&self) -> Result<()> {
+        // The floor has a folder only while it has a topic.
+        let parent = std::fs::File::open(self.folder.parent().unwrap_or(&self.folder)).doing("open the folder")?;
+        rustix::fs::syncfs(parent).doing("sync the file system")
+    }
+
     /// Creates a topic, and waits until each partition replicates.
     pub(super) fn create_topic(&mut self, shape: TopicShape) -> Result<Target> {
         let partitions = shape.partitions;

@@ -1,6 +1,7 @@
 //! Measurements of clusters as production runs them: three nodes, three replicas, `acks=all`.
 
 mod cluster;
+pub(crate) mod defaults;
 pub(crate) mod openmessaging;
 pub(crate) mod plot;
 pub(crate) mod replicated;

@@ -15,7 +15,7 @@ use crate::protocol::link::tls;
 use crate::server::Kind;
 use crate::server::ballast::Ballast;
 use crate::server::contender::{Binaries, Contender};
-use crate::server::process::Times;
+use crate::server::process::{Times, kernel_threads};
 use crate::server::warm_up::{ROUND, WarmUp};
 
 /// The clusters are quiet if all their nodes together use at most `QUIET_CPU` during `QUIET_WINDOW`.
@@ -25,11 +25,10 @@ const QUIET_WITHIN: Duration = Duration::from_secs(3);
 /// The share of a run with a fixed rate whose latencies do not count.
 const WARM_UP_SHARE: f64 = 0.1;
 const BALLAST_GIGABYTES_MAX: f64 = 16.0;
-/// Ottla needs only its buffers and connections, so a short run warms them.
-const SHORT_WARM_UP: Duration = Duration::from_millis(300);
 
 /// Options of all measurements of clusters.
 #[derive(clap::Args, Clone, Debug)]
+#[group(skip)]
 pub(super) struct Options {
     /// Servers.
     #[arg(long, value_delimiter = ',', default_value = "ottla,kafka,floor")]
@@ -39,7 +38,7 @@ pub(super) struct Options {
     /// Rounds; the report shows medians.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Seconds of each run, unless it reaches the limit of the disk before [default: 5, for openmessaging 34].
+    /// Seconds of each run, unless it reaches the limit of the disk before [default: 5, for defaults and openmessaging 34].
     #[arg(long, value_parser = seconds)]
     seconds: Option<Duration>,
     /// Gigabytes that all replicas of a run may write together [default: one for each second].
@@ -75,6 +74,8 @@ pub(super) fn seconds(text: &str) -> std::result::Result<Duration, &'static str>
 pub(super) trait Work {
     /// The length of a run without `--seconds`.
     const DURATION: Duration;
+    /// The length of the run that warms Ottla, which needs only its buffers and connections, and a client in a JVM.
+    const WARM_UP: Duration = Duration::from_millis(300);
     /// Returns its name in the results.
     fn name(&self) -> String;
     /// Returns whether clients and nodes use TLS.
@@ -116,9 +117,12 @@ impl Trial<'_> {
         has_rolled && elapsed.mul_f64(1.0 - WARM_UP_SHARE) >= LATENCY_RUN
     }
 
-    /// Returns the CPU time of all nodes so far.
+    /// Returns the CPU time of all nodes and of the kernel's threads so far. Dirty pages are written first, so that a server
+    /// pays for its writeback whenever it leaves that to the kernel.
     pub(super) fn cpu(&self) -> Result<Times> {
-        Times::of(&self.cluster.pids()?)
+        self.cluster.sync()?;
+        let nodes = Times::of(&self.cluster.pids()?)?;
+        Ok(Times { system: nodes.system + kernel_threads()?, ..nodes })
     }
 }
 
@@ -183,11 +187,11 @@ impl Stage<'_> {
     }
 
     /// Runs the work without adding its figures to the results.
-    fn warm(&mut self, at: usize, work: &impl Work) -> Result<()> {
+    fn warm<W: Work>(&mut self, at: usize, work: &W) -> Result<()> {
         let kind = self.clusters[at].contender.kind;
         if kind.is_ottla() {
             let target = self.clusters[at].create_topic(work.topic(self.duration))?;
-            self.measure(at, work, target, SHORT_WARM_UP)?;
+            self.measure(at, work, target, W::WARM_UP)?;
         }
         self.options.warm_up.server(kind, &work.name(), || {
             let target = self.clusters[at].create_topic(work.topic(self.duration))?;
@@ -229,8 +233,7 @@ impl Stage<'_> {
 
     /// Waits until the last run has left no work: no dirty pages, and no JVM that still compiles.
     fn settle(&self) -> Result<()> {
-        let folder = std::fs::File::open(self.folder.path()).map_err(said)?;
-        rustix::fs::syncfs(folder).map_err(said)?;
+        self.clusters.first().map_or(Ok(()), Cluster::sync)?;
         let pids = self.clusters.iter().map(Cluster::pids).collect::<Result<Vec<_>>>()?.concat();
         let deadline = Instant::now() + QUIET_WITHIN;
         loop {

@@ -5,7 +5,8 @@
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
@@ -15,8 +16,9 @@ use ottla_wire::batch::{BatchBuilder, NewRecord, Producer};
 use ottla_wire::ids::Offset;
 
 use super::kill9_reader;
-use crate::failure::{Failure, Result, accept};
+use crate::failure::{Doing, Failure, Result, accept};
 use crate::protocol::{Client, frame, topics};
+use crate::server::process::output;
 use crate::server::{Kind, Server};
 
 const TOPIC: &str = "kill9";
@@ -57,6 +59,8 @@ pub(crate) struct Options {
 enum End {
     /// SIGKILL.
     Kill,
+    /// SIGKILL; the next server gets a copy of the directory, as if the machine had booted since.
+    Move,
     /// SIGTERM, and the server's own clean stop.
     Stop,
 }
@@ -104,8 +108,11 @@ fn kill_rounds(server: &mut Server, options: &Options, acknowledged: &[AtomicI64
         chance = chance.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         std::thread::sleep(Duration::from_millis(LIFE_MS.0 + (chance >> 33) % (LIFE_MS.1 - LIFE_MS.0)));
         match options.end {
-            End::Kill => server.kill()?,
+            End::Kill | End::Move => server.kill()?,
             End::Stop => server.stop()?,
+        }
+        if options.end == End::Move {
+            move_to_another_boot(&server.data())?;
         }
         server.kind = options.server[round as usize % options.server.len()];
         let began = Instant::now();
@@ -115,6 +122,15 @@ fn kill_rounds(server: &mut Server, options: &Options, acknowledged: &[AtomicI64
         eprintln!("     round {round}: all producers acknowledged after {:.0?}; {total} records", began.elapsed());
     }
     Ok(())
+}
+
+/// Replaces the directory with a copy whose note names another boot.
+fn move_to_another_boot(data: &Path) -> Result<()> {
+    let original = data.with_extension("original");
+    std::fs::rename(data, &original).doing("rename the directory")?;
+    output(Command::new("cp").arg("-R").arg(&original).arg(data))?;
+    std::fs::remove_dir_all(&original).doing("remove the original directory")?;
+    std::fs::write(data.join(".ottla-boot"), "version=1\nboot=another\nsync_failed=false\n").doing("change the boot id")
 }
 
 /// Waits until each producer has got one more acknowledgement.

@@ -1,4 +1,4 @@
-//! The JVM of a peer: its command line, and a Java program that stays warm between its runs.
+//! The JVM of a peer: its command line, and a program that stays warm between its runs.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -28,37 +28,41 @@ pub(crate) fn command(words: &[String]) -> Result<Command> {
 }
 
 /// A program that reads the arguments of each run as a line with tabs, and prints a line of figures.
-pub(crate) struct JavaProgram {
+pub(crate) struct LineProgram {
     child: Child,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
 }
 
-impl JavaProgram {
+impl LineProgram {
     /// Starts the class `main` from a folder of `bench/clients`.
-    pub(crate) fn start(kind: &str, folder: &str, main: &str) -> Result<JavaProgram> {
-        let mut command = command(&words(kind, Some(&repository().join("bench/clients").join(folder)))?)?;
-        let mut child = command.arg(main).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().doing("start Java")?;
+    pub(crate) fn java(kind: &str, folder: &str, main: &str) -> Result<LineProgram> {
+        LineProgram::start(command(&words(kind, Some(&repository().join("bench/clients").join(folder)))?)?.arg(main))
+    }
+
+    /// Starts a program in any language.
+    pub(crate) fn start(command: &mut Command) -> Result<LineProgram> {
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().doing("start a client")?;
         let input = child.stdin.take().expect("the input is a pipe");
         let output = BufReader::new(child.stdout.take().expect("the output is a pipe"));
-        Ok(JavaProgram { child, input, output })
+        Ok(LineProgram { child, input, output })
     }
 
     /// Does one run, and returns its line. Log lines before it go to the standard error.
     pub(crate) fn run(&mut self, arguments: &[String]) -> Result<String> {
-        writeln!(self.input, "{}", arguments.join("\t")).doing("send a run to the Java program")?;
+        writeln!(self.input, "{}", arguments.join("\t")).doing("send a run to the client")?;
         for line in (&mut self.output).lines() {
-            let line = line.doing("read the figures of the Java program")?;
+            let line = line.doing("read the figures of the client")?;
             match line.strip_prefix("figures ") {
                 Some(figures) => return Ok(figures.to_owned()),
                 None => eprintln!("{line}"),
             }
         }
-        Err(said("the Java program has ended; its error is above"))
+        Err(said("the client has ended; its error is above"))
     }
 }
 
-impl Drop for JavaProgram {
+impl Drop for LineProgram {
     fn drop(&mut self) {
         // Both fail only if the program has ended already.
         let _ = self.child.kill();

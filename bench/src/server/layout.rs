@@ -13,7 +13,9 @@ use crate::failure::{Doing, Failure, Result};
 use crate::protocol::link::tls;
 
 /// `kafka-server-start.sh` begins with its whole heap.
-const BROKER_HEAP: &str = "-Xms1g";
+const BROKER_HEAP: &[&str] = &["-Xms1g"];
+/// The heap of a node under load. With the regions that Kafka's documentation recommends, a fetch of 1 MB is no humongous object.
+const CLUSTER_HEAP: &[&str] = &["-Xms2g", "-Xmx2g", "-XX:G1HeapRegionSize=16m", "-XX:+AlwaysPreTouch"];
 
 /// The place of a node in its cluster: its ports, and the controllers of all nodes.
 #[derive(Clone, Debug)]
@@ -100,6 +102,7 @@ pub(crate) fn write_properties(folder: &Path, seat: &Seat, settings: &[(&str, &s
          offsets.topic.replication.factor={nodes}\n\
          transaction.state.log.replication.factor={nodes}\n\
          transaction.state.log.min.isr=1\n\
+         group.initial.rebalance.delay.ms=0\n\
          log.dirs={}\n",
         data.display()
     );
@@ -118,8 +121,9 @@ pub(crate) fn format_command(kind: Kind, binary: Option<&Path>, folder: &Path, c
 }
 
 /// The command that runs the broker.
-pub(crate) fn start_command(kind: Kind, binary: Option<&Path>, folder: &Path) -> Result<Command> {
-    let mut command = program(kind, binary, &["server", "--config"], &[BROKER_HEAP, "kafka.Kafka"])?;
+pub(crate) fn start_command(kind: Kind, binary: Option<&Path>, folder: &Path, seat: &Seat) -> Result<Command> {
+    let heap = if seat.nodes > 1 { CLUSTER_HEAP } else { BROKER_HEAP };
+    let mut command = program(kind, binary, &["server", "--config"], &[heap, &["kafka.Kafka"]].concat())?;
     command.arg(properties(folder));
     Ok(command)
 }

@@ -86,6 +86,7 @@ pub(crate) struct Server {
     /// The program of Ottla, if it is not the usual one.
     pub(crate) binary: Option<PathBuf>,
     folder: PathBuf,
+    seat: layout::Seat,
     address: SocketAddr,
     child: Option<Child>,
 }
@@ -114,7 +115,7 @@ impl Server {
         std::fs::create_dir_all(folder).doing("create the server's folder")?;
         layout::write_properties(folder, seat, settings)?;
         let address = SocketAddr::from(([127, 0, 0, 1], seat.port()));
-        Ok(Server { kind, binary: None, folder: folder.to_owned(), address, child: None })
+        Ok(Server { kind, binary: None, folder: folder.to_owned(), seat: seat.clone(), address, child: None })
     }
 
     /// Formats and starts a node on each seat, in the folders `1`, `2` and so on, and waits until all listen.
@@ -151,10 +152,15 @@ impl Server {
         Err(Failure::Said(format!("{} does not format: {said}", self.kind.name())))
     }
 
+    /// Returns the log directory.
+    pub(crate) fn data(&self) -> PathBuf {
+        self.folder.join("data")
+    }
+
     /// Starts the process and answers at once.
     pub(crate) fn spawn(&mut self) -> Result<()> {
         let log = std::fs::File::options().create(true).append(true).open(self.log()).doing("open the server's log")?;
-        let mut command = layout::start_command(self.kind, self.binary.as_deref(), &self.folder)?;
+        let mut command = layout::start_command(self.kind, self.binary.as_deref(), &self.folder, &self.seat)?;
         command.current_dir(&self.folder).stdin(Stdio::null());
         command.stdout(log.try_clone().doing("share the log")?).stderr(log);
         self.child = Some(command.spawn().doing(&format!("start {}", self.kind.name()))?);

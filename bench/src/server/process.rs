@@ -1,12 +1,16 @@
 //! What the system knows of a process: CPU time, memory, descriptors, output.
 
+use std::collections::BTreeMap;
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::failure::{Doing, Failure, Result};
 
 /// Position of utime among the fields of `/proc/PID/stat` after the name in parentheses; stime follows.
 const USER_TIME_AT: usize = 11;
+const FLAGS_AT: usize = 6;
+const PF_KTHREAD: u64 = 0x0020_0000;
 
 /// CPU time in user space and in the kernel.
 #[derive(Clone, Copy, Debug, Default)]
@@ -46,6 +50,26 @@ pub(crate) fn cpu(pid: u32) -> Result<Duration> {
     Times::of(&[pid]).map(Times::total)
 }
 
+/// Returns the CPU time of the kernel's threads, which write pages back and free them. A thread that has ended keeps the time
+/// that it had at the last call. In a container, which sees none of them, the time is zero.
+pub(crate) fn kernel_threads() -> Result<Duration> {
+    static SEEN: Mutex<BTreeMap<u32, u64>> = Mutex::new(BTreeMap::new());
+    let mut seen = SEEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let entries = std::fs::read_dir("/proc").doing("list /proc")?.flatten();
+    for pid in entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok()) {
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        if let Some([user, system]) = stat_ticks(&stat).filter(|_| is_kernel_thread(&stat)) {
+            seen.insert(pid, user + system);
+        }
+    }
+    Ok(Duration::from_secs_f64(seen.values().sum::<u64>() as f64 / rustix::param::clock_ticks_per_second() as f64))
+}
+
+fn is_kernel_thread(stat: &str) -> bool {
+    let flags = stat.rsplit_once(") ").and_then(|(_, after_name)| after_name.split(' ').nth(FLAGS_AT)?.parse().ok());
+    flags.is_some_and(|flags: u64| flags & PF_KTHREAD != 0)
+}
+
 fn stat_ticks(stat: &str) -> Option<[u64; 2]> {
     let (_, after_name) = stat.rsplit_once(") ")?;
     let mut fields = after_name.split(' ').skip(USER_TIME_AT);
@@ -81,11 +105,17 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{cpu, descriptors, resident, stat_ticks};
+    use super::{cpu, descriptors, is_kernel_thread, resident, stat_ticks};
 
     #[test]
     fn names_with_spaces_and_parentheses_do_not_shift_the_fields() {
         assert_eq!(stat_ticks("7 (a) b (c)) S 1 1 1 0 -1 4 1 0 0 0 30 12 0 0 20"), Some([30, 12]));
+    }
+
+    #[test]
+    fn kernel_thread_is_known_by_its_flag() {
+        assert!(is_kernel_thread("9 (kworker/u8:0) I 2 0 0 0 -1 69238880 0 0 0 0 0 12"));
+        assert!(!is_kernel_thread("9 (kworker) S 2 1 1 0 -1 4194560 0 0 0 0 0 12"));
     }
 
     #[test]

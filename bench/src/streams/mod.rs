@@ -14,7 +14,7 @@ use ottla_client::{Client, Topic, Wait};
 
 use crate::clients::median;
 use crate::failure::{Doing, Failure, Result, said};
-use crate::server::jvm::JavaProgram;
+use crate::server::jvm::LineProgram;
 use crate::server::process::output;
 use crate::server::warm_up::WarmUp;
 use crate::server::{Kind, Server};
@@ -82,9 +82,7 @@ struct Runs {
 pub(crate) fn run(options: &Options) -> Result<()> {
     for kind in &options.servers {
         let folder = crate::scratch_folder(options.folder.as_deref())?;
-        let mut settings = kind.settings().to_vec();
-        settings.push(("group.initial.rebalance.delay.ms", "0"));
-        let mut server = Server::prepare_with(*kind, &folder.path().join("server"), &settings)?;
+        let mut server = Server::prepare(*kind, &folder.path().join("server"))?;
         server.format()?;
         server.start()?;
         let client = Client::connect(&server.address().to_string()).wait().map_err(said)?;
@@ -111,7 +109,7 @@ struct Series {
     program: Program,
     /// The measured records of the input.
     records: Range<u64>,
-    java: JavaProgram,
+    java: LineProgram,
     turns: u32,
 }
 
@@ -130,7 +128,7 @@ impl Bench<'_> {
         let warm = (measured / MEASURED_FOR_WARM).max(1);
         let records = warm..warm + measured.max(1);
         self.input().write(program, records.end)?;
-        let java = JavaProgram::start("streams", "streams", "Application")?;
+        let java = LineProgram::java("streams", "streams", "Application")?;
         let mut series = Series { program, records, java, turns: 0 };
         let name = format!("Kafka Streams in {}", program.name());
         self.options.warm_up.jvm(&name, || Ok(self.turn(Library::Kafka, &mut series)?.run.cpu_seconds))?;
