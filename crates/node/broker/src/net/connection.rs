@@ -307,6 +307,7 @@ impl Connection {
         let slot = self.next_slot;
         self.next_slot = (slot + 1) % REQUESTS_MAX;
         self.peer.pipeline.set_stage(slot, Stage::Working);
+        self.peer.pipeline.note_request(self.flights.len());
         let bytes = frame.len();
         let stopwatch = self.watches.start(&self.peer, &frame, self.last_read);
         let buffer = self.outbox.buffer();

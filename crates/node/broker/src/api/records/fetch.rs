@@ -12,6 +12,7 @@ use crate::api::call::Call;
 use crate::api::context::{ReadLimit, RequestContext};
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::{is_end_provisional, topic};
+use crate::api::serving::rounds::ROUND_BYTES;
 use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
 use crate::partitions::region::Region;
@@ -203,7 +204,9 @@ async fn look_or_wait(
     // As in Kafka, a fetch with nothing but remote records waits for them even if the client wants no wait.
     let remote_wait = remote.wait_max().filter(|_| looked.iter().all(|one| one.look.size() == 0));
     let max_wait = max_wait.max(remote_wait.unwrap_or_default());
-    if max_wait.is_zero() || turn.is_empty() || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
+    let is_held = follower.is_some() && cx.partitions.rounds.is_held() && can_wait(&looked);
+    if max_wait.is_zero() || turn.is_empty() || (is_enough(&limits, &looked) && !is_held) || cx.partitions.is_stopping()
+    {
         return Gathered { looked, is_fresh: false };
     }
     // The end of a transaction can release records that are hours old.
@@ -212,12 +215,16 @@ async fn look_or_wait(
     loop {
         // A newly watched partition may have changed before the watch began.
         let is_late = !turn.rest(&looked, Looked::seen)
+            && !is_enough(&limits, &looked)
             && tokio::select! {
                 biased;
                 () = turn.changed() => false,
                 () = remote.ended() => false,
                 () = &mut timer => true,
             };
+        if follower.is_some() {
+            cx.partitions.rounds.until_released(&cx.host).await;
+        }
         if turn.is_incremental() {
             looked = take(cx, call, turn).await;
         }
@@ -245,6 +252,12 @@ fn note_all(looked: &mut [Looked], follower: Follower) {
 fn is_enough(limits: &Limits, looked: &[Looked]) -> bool {
     let available = looked.iter().map(Looked::available).fold(0, usize::saturating_add);
     available >= limits.min_bytes || looked.iter().any(|one| one.look.is_urgent())
+}
+
+/// Returns whether a response can wait for further records. An error cannot, and neither can a follower that catches up.
+fn can_wait(looked: &[Looked]) -> bool {
+    looked.iter().map(|one| one.look.size()).sum::<usize>() < ROUND_BYTES
+        && !looked.iter().any(|one| one.look.is_urgent())
 }
 
 fn look_all(limits: &Limits, looked: &mut [Looked], remote: &mut RemoteReads<'_>) {

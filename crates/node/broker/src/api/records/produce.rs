@@ -16,6 +16,7 @@ use crate::api::context::{AppendError, Origin, Partition, Refusal, RequestContex
 use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::open_transaction::{self, Opening};
 use crate::api::records::outcome::{self, Rejected};
+use crate::api::serving::rounds::Urgency;
 use crate::api::session::Stage;
 use crate::timings::clients::Volume;
 use admission::Admitted;
@@ -89,6 +90,8 @@ pub(crate) async fn handle<'a>(
         Box::pin(open_transactions(cx, &call, &mut response, &mut batches, &openings)).await;
     }
     call.set_stage(Stage::Settled);
+    let urgency = if call.peer.pipeline.is_pipelined() { Urgency::Pipelined } else { Urgency::Blocked };
+    cx.partitions.rounds.note_request(|| cx.host.clock.monotonic(), call.frame.len(), urgency);
     for batch in batches.iter().filter(|batch| matches!(batch.progress, Progress::Written(_))) {
         call.peer.presence.add(batch.partition.topic(), batch.volume);
     }

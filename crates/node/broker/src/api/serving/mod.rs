@@ -1,6 +1,7 @@
 //! The partitions of this broker as requests use them, with the state that fetch and produce requests keep.
 
 mod meters;
+pub(crate) mod rounds;
 pub(crate) mod schemas;
 pub(crate) mod sessions;
 
@@ -12,6 +13,7 @@ use meters::Meters;
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_wire::Uuid;
+use rounds::ReplicationRounds;
 use schemas::SchemaCheck;
 use sessions::Sessions;
 use std::sync::Arc;
@@ -22,6 +24,7 @@ pub(crate) struct Partitions {
     /// None without tiered storage.
     pub(crate) remote: Option<Arc<RemoteReader>>,
     pub(crate) sessions: Sessions,
+    pub(crate) rounds: ReplicationRounds,
     pub(crate) meters: Meters,
     /// Who writes and reads the partitions.
     pub(crate) clients: Arc<Clients>,
@@ -41,6 +44,7 @@ impl Partitions {
             storage,
             remote,
             sessions: Sessions::new(config.network.fetch_sessions_max),
+            rounds: ReplicationRounds::default(),
             meters: Meters::default(),
         }
     }

@@ -1,9 +1,13 @@
 //! The stage of each request of a connection.
 
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 
 /// Maximum requests in flight on a connection. At this limit the connection is not read.
 pub(crate) const REQUESTS_MAX: usize = 16;
+/// Most producers have five requests in flight, so one that finds this many before it may be their last.
+const EARLIER_MAX: usize = 4;
+/// A connection counts as pipelined for so many requests after one that has found another in flight.
+const PIPELINED_REQUESTS: u8 = 8;
 
 /// Progress of a request, which determines when the connection's next request may start.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -22,6 +26,10 @@ pub(crate) enum Stage {
 pub(crate) struct Pipeline {
     stages: [AtomicU8; REQUESTS_MAX],
     is_short_of_memory: AtomicBool,
+    /// What is left of `PIPELINED_REQUESTS`.
+    pipelined_for: AtomicU8,
+    /// The most requests that one has ever found in flight. The client may have no room for more.
+    deepest: AtomicUsize,
 }
 
 impl Pipeline {
@@ -32,6 +40,23 @@ impl Pipeline {
     /// Returns whether half of the connection's budget was in use at its last read.
     pub(crate) fn is_short_of_memory(&self) -> bool {
         self.is_short_of_memory.load(Ordering::Relaxed)
+    }
+
+    /// Notes that a request begins while `earlier` ones have no response yet.
+    pub(crate) fn note_request(&self, earlier: usize) {
+        let deepest = self.deepest.load(Ordering::Relaxed).max(earlier).min(EARLIER_MAX);
+        self.deepest.store(deepest, Ordering::Relaxed);
+        let left = match earlier {
+            _ if earlier >= deepest => 0,
+            0 => self.pipelined_for.load(Ordering::Relaxed).saturating_sub(1),
+            _ => PIPELINED_REQUESTS,
+        };
+        self.pipelined_for.store(left, Ordering::Relaxed);
+    }
+
+    /// Returns whether the client has lately sent requests without waiting for responses, and has room for further ones.
+    pub(crate) fn is_pipelined(&self) -> bool {
+        self.pipelined_for.load(Ordering::Relaxed) > 0
     }
 
     /// Sets the stage of the request in `slot`.
@@ -46,5 +71,26 @@ impl Pipeline {
             1 => Stage::Submitted,
             _ => Stage::Settled,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Pipeline;
+
+    fn pipelined<const N: usize>(earlier: [usize; N]) -> [bool; N] {
+        let pipeline = Pipeline::default();
+        earlier.map(|earlier| {
+            pipeline.note_request(earlier);
+            pipeline.is_pipelined()
+        })
+    }
+
+    #[test]
+    fn request_that_fills_the_window_of_its_client_is_not_pipelined() {
+        assert_eq!(pipelined([0, 0, 0]), [false; 3]);
+        assert_eq!(pipelined([0, 1, 0, 1]), [false; 4]);
+        assert_eq!(pipelined([2, 1, 2]), [false, true, false]);
+        assert_eq!(pipelined([9, 3, 0, 4]), [false, true, true, false]);
     }
 }
