@@ -30,6 +30,7 @@ pub(super) enum Issuer {
 }
 
 /// The way to the issuers.
+#[derive(Clone)]
 pub(super) struct Services {
     pub(super) host: Host,
     pub(super) region: String,

@@ -16,14 +16,15 @@ const RENEWAL_MAX: Duration = Duration::from_secs(1800);
 /// Longest time for which a request with valid keys waits for their renewal.
 const RENEWAL_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// The keys of one identity.
+/// The keys of one identity. Clones share them.
+#[derive(Clone)]
 pub struct KeySource {
     services: Services,
     role: Option<Role>,
     /// It is held during a renewal.
-    credentials: tokio::sync::Mutex<Credentials>,
+    credentials: Arc<tokio::sync::Mutex<Credentials>>,
     /// Lock order: a leaf.
-    kept: Mutex<Option<Kept>>,
+    kept: Arc<Mutex<Option<Kept>>>,
 }
 
 #[derive(Clone)]
@@ -56,13 +57,13 @@ impl KeySource {
         let named = credentials.variable("AWS_ENDPOINT_URL_STS").or_else(|| credentials.variable("AWS_ENDPOINT_URL"));
         let sts_url = named.unwrap_or_else(|| format!("https://sts.{region}.{}", domain(region)));
         let services = Services { host: host.clone(), region: region.to_owned(), sts_url, proxy };
-        Ok(KeySource { services, role: None, credentials: credentials.into(), kept: Mutex::new(kept) })
+        Ok(KeySource { services, role: None, credentials: Arc::new(credentials.into()), kept: Arc::new(kept.into()) })
     }
 
     /// Returns the source of a role that these keys assume.
     #[must_use]
     pub fn assuming(self, role: Role) -> KeySource {
-        KeySource { role: Some(role), kept: Mutex::default(), ..self }
+        KeySource { role: Some(role), kept: Arc::default(), ..self }
     }
 
     /// Returns valid keys. The former ones stay in use until they expire, while a renewal runs or fails.
@@ -70,32 +71,35 @@ impl KeySource {
     /// # Errors
     /// There are no valid keys, and none are issued.
     pub async fn keys(&self) -> Result<Arc<Keys>, KeyError> {
-        let mut credentials = match (self.credentials.try_lock(), self.valid()) {
+        let mut credentials = match (self.credentials.clone().try_lock_owned(), self.valid()) {
             (Ok(credentials), _) => credentials,
             (Err(_), Some(kept)) => return Ok(kept.keys),
-            (Err(_), None) => self.credentials.lock().await,
+            (Err(_), None) => self.credentials.clone().lock_owned().await,
         };
-        let clock = &self.services.host.clock;
-        if let Some(kept) = self.valid().filter(|kept| clock.monotonic() < kept.renew_at) {
-            return Ok(kept.keys);
-        }
-        let renewal = Box::pin(self.renew(&mut credentials));
+        let host = &self.services.host;
         let Some(former) = self.valid() else {
-            let renewed = renewal.await?;
+            let renewed = Box::pin(self.renew(&mut credentials)).await?;
             return Ok(self.kept.lock().insert(renewed).keys.clone());
         };
-        let kept = match self.services.host.within(RENEWAL_WAIT_MAX, renewal).await {
-            Some(Ok(renewed)) => renewed,
-            failed => {
-                if !former.has_warned {
-                    let why = failed.and_then(Result::err).map(|error| error.to_string());
-                    let why = why.unwrap_or_else(|| format!("no keys were issued within {RENEWAL_WAIT_MAX:?}"));
-                    tracing::warn!("{why}; the former keys stay in use");
-                }
-                Kept { renew_at: clock.monotonic() + RENEWAL_MIN, has_warned: true, ..former }
+        if host.clock.monotonic() < former.renew_at {
+            return Ok(former.keys);
+        }
+        // The renewal outlasts the wait, because an issuer may always need longer. The issuers' timeouts end it.
+        let source = self.clone();
+        let replaced = former.clone();
+        host.tasks.spawn("AWS keys", Box::pin(async move { source.replace(replaced, &mut credentials).await }));
+        drop(host.within(RENEWAL_WAIT_MAX, self.credentials.lock()).await);
+        Ok(self.valid().unwrap_or(former).keys)
+    }
+
+    async fn replace(&self, former: Kept, credentials: &mut Credentials) {
+        let kept = self.renew(credentials).await.unwrap_or_else(|error| {
+            if !former.has_warned {
+                tracing::warn!("{error}; the former keys stay in use");
             }
-        };
-        Ok(self.kept.lock().insert(kept).keys.clone())
+            Kept { renew_at: self.services.host.clock.monotonic() + RENEWAL_MIN, has_warned: true, ..former }
+        });
+        *self.kept.lock() = Some(kept);
     }
 
     fn valid(&self) -> Option<Kept> {

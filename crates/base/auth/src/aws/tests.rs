@@ -15,15 +15,16 @@ struct Service {
     host: Host,
     url: String,
     is_down: AtomicBool,
-    is_silent: AtomicBool,
+    delay: Mutex<Duration>,
     /// The authorization and the body of each request.
     seen: Mutex<Vec<String>>,
 }
 
 impl Handler for Service {
     async fn respond(&self, request: Request) -> Response {
-        if self.is_silent.load(Ordering::Relaxed) {
-            std::future::pending::<()>().await;
+        let delay = *self.delay.lock();
+        if !delay.is_zero() {
+            self.host.sleep(delay).await;
         }
         let body = String::from_utf8_lossy(request.body());
         self.seen.lock().push(format!("{:?} {body}", request.headers().get("authorization")));
@@ -47,7 +48,7 @@ impl Service {
             host: host.clone(),
             url,
             is_down: false.into(),
-            is_silent: false.into(),
+            delay: Mutex::default(),
             seen: Mutex::default(),
         });
         host.tasks.spawn("service", Box::pin(Server::new(host).serve(socket, service.clone())));
@@ -156,11 +157,26 @@ fn silent_issuer_delays_a_request_with_valid_keys_by_three_seconds_at_most() {
         let service = Service::start(&node.host(), node.ip());
         let source = service.source("").unwrap();
         source.keys().await.unwrap();
-        service.is_silent.store(true, Ordering::Relaxed);
+        *service.delay.lock() = Duration::from_secs(3600);
         sim.sleep(Duration::from_secs(40 * 60)).await;
         let began = sim.now();
         source.keys().await.unwrap();
         assert_eq!(sim.now().since(began).as_secs(), 3);
+    });
+}
+
+#[test]
+fn slow_issuer_renews_the_keys_before_they_expire() {
+    Sim::run(1, async |sim: Sim| {
+        let node = sim.node("a");
+        let service = Service::start(&node.host(), node.ip());
+        let source = service.source("").unwrap();
+        let first = source.keys().await.unwrap();
+        *service.delay.lock() = Duration::from_secs(4);
+        sim.sleep(Duration::from_secs(40 * 60)).await;
+        assert!(Arc::ptr_eq(&first, &source.keys().await.unwrap()));
+        sim.sleep(Duration::from_secs(20)).await;
+        assert!(!Arc::ptr_eq(&first, &source.keys().await.unwrap()));
     });
 }
 
