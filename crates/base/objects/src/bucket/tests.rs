@@ -269,6 +269,19 @@ fn address_of_a_bucket_follows_the_style() {
     assert!(!url("b", Some("http://me:hunter2@s3.test"), None).unwrap_err().contains("hunter2"));
 }
 
+#[test]
+fn endpoint_of_the_environment_counts_unless_the_settings_have_one() {
+    let endpoint = |given: Option<&str>, names: &[&str]| {
+        let value = |name: &str| if name.contains("IGNORE") { "true".to_owned() } else { name.to_owned() };
+        let config = S3Config { endpoint: given.map(Into::into), ..config("") };
+        config.with_environment(&|name| names.contains(&name).then(|| value(name))).endpoint
+    };
+    assert_eq!(endpoint(None, &["AWS_ENDPOINT_URL"]).unwrap(), "AWS_ENDPOINT_URL");
+    assert_eq!(endpoint(None, &["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"]).unwrap(), "AWS_ENDPOINT_URL_S3");
+    assert_eq!(endpoint(Some("own"), &["AWS_ENDPOINT_URL"]).unwrap(), "own");
+    assert_eq!(endpoint(None, &["AWS_ENDPOINT_URL", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"]), None);
+}
+
 fn chain(providers: &'static [Provider], variables: &[(&str, &str)]) -> Credentials {
     let environment: BTreeMap<_, _> =
         variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();

@@ -134,7 +134,21 @@ impl S3Config {
         Ok(Signer { keys: Arc::new(keys), service: service.to_owned(), region: self.region.clone() })
     }
 
-    pub(crate) fn into_client(self, host: &Host, encryption: &Encryption) -> Result<Client, Fault> {
+    /// Takes the endpoint from the environment if the settings have none, as the AWS SDK does.
+    pub(crate) fn with_environment(mut self, variable: &dyn Fn(&str) -> Option<String>) -> S3Config {
+        let is_ignored =
+            variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS").is_some_and(|text| text.eq_ignore_ascii_case("true"));
+        let given = |name| Some((name, variable(name).filter(|url| !url.trim().is_empty())?));
+        let found = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"].into_iter().find_map(given);
+        if let Some((name, url)) = found.filter(|_| self.endpoint.is_none() && !is_ignored) {
+            self.names.endpoint = name;
+            self.endpoint = Some(url);
+        }
+        self
+    }
+
+    pub(crate) fn into_client(mut self, host: &Host, encryption: &Encryption) -> Result<Client, Fault> {
+        self = self.with_environment(&|name| std::env::var(name).ok());
         let url = self.bucket_url()?;
         let signer = self.signer(host, "s3")?;
         let connector =

@@ -128,11 +128,14 @@ impl Answer {
         // Azure adds lines with the id and the time of the request, which would make every error a new one.
         let element = |name: &str| element(&body, name)?.lines().next().map(excerpt);
         let header = |name: &str| head.headers.get(name)?.to_str().ok().map(excerpt);
+        // An issuer of tokens responds as in RFC 6749. Azure ends its description with the id and the time, too.
+        let json: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
+        let field = |name: &str| json[name].as_str()?.lines().next()?.split(" Trace ID:").next().map(excerpt);
         Answer {
             origin,
             status: head.status.as_u16(),
-            code: element("Code").or_else(|| header("x-ms-error-code")).unwrap_or_default(),
-            message: element("Message").unwrap_or_default(),
+            code: element("Code").or_else(|| header("x-ms-error-code")).or_else(|| field("error")).unwrap_or_default(),
+            message: element("Message").or_else(|| field("error_description")).unwrap_or_default(),
             region: header("x-amz-bucket-region").or_else(|| element("Region")).unwrap_or_default(),
         }
     }
@@ -196,4 +199,17 @@ impl Answer {
 
 fn excerpt(text: &str) -> String {
     text.chars().filter(|letter| !letter.is_control()).take(EXCERPT_CHARS).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Answer;
+
+    #[test]
+    fn refusal_of_an_identity_keeps_its_reason() {
+        let head = hyper::Response::builder().status(401).body(()).unwrap().into_parts().0;
+        let body = br#"{"error":"invalid_client","error_description":"AADSTS7000215: Wrong secret. Trace ID: 7"}"#;
+        let text = Answer::read("issuer".to_owned(), &head, body).to_string();
+        assert_eq!(text, "issuer responds with status 401 invalid_client AADSTS7000215: Wrong secret.");
+    }
 }
