@@ -16,7 +16,7 @@ use futures_util::{StreamExt, stream};
 use ottla_host::CollectTree;
 use ottla_messages::records::storage::producer_snapshot::ProducerSnapshot;
 use ottla_metadata::ImageFault;
-use ottla_objects::{Put, StoreError};
+use ottla_objects::{Conditions, Put, StoreError};
 use ottla_wire::ids::Offset;
 use ottla_wire::{ApiVersion, Cursor, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,7 +65,7 @@ pub enum RestoreError {
     Begun { former: String, successor: String },
     #[error("the brokers of the new cluster are unknown; name their node ids, such as --brokers 1,2,3")]
     NoBrokers,
-    #[error("the store ignores conditional puts, which keep two restores from owning the same segments")]
+    #[error("the store ignores or refuses conditional puts, which keep two restores from owning the same segments")]
     Unconditional,
     #[error("the cluster has too many partitions, settings and ACLs for a restore: {0} bytes of {METADATA_BYTES_MAX}")]
     TooLarge(usize),
@@ -133,17 +133,9 @@ async fn choose(archive: &Archive, wish: &Wish) -> Result<Option<String>, Restor
 }
 
 async fn require_conditions(new: &Bucket, node: i32) -> Result<(), RestoreError> {
-    let name = new.name(&format!("probe-{node}"));
-    match new.archive.create_text(&name, "first").await {
-        Ok(()) | Err(StoreError::Exists) => {}
-        Err(error) => return Err(error.into()),
-    }
-    let second = new.archive.create_text(&name, "second").await;
-    new.archive.delete(&name).await?;
-    match second {
-        Err(StoreError::Exists) => Ok(()),
-        Ok(()) => Err(RestoreError::Unconditional),
-        Err(error) => Err(error.into()),
+    match new.archive.probe(&new.name(&format!("probe-{node}"))).await? {
+        Conditions::Honoured => Ok(()),
+        Conditions::Ignored | Conditions::Refused(_) => Err(RestoreError::Unconditional),
     }
 }
 

@@ -10,7 +10,7 @@ use crate::layout::manifest::MANIFEST_BYTES_MAX;
 use bytes::Bytes;
 use ottla_objects::blocking::on_thread;
 use ottla_objects::cipher::{KeyPair, Random, WrappedKey};
-use ottla_objects::{Key, LISTED_MAX, Put, StoreError, whole};
+use ottla_objects::{Conditions, Key, LISTED_MAX, Put, StoreError, whole};
 use ottla_wire::batch::crc;
 use ottla_wire::{Cursor, DecodeError, EncodeError, Encoder};
 use std::sync::Arc;
@@ -66,6 +66,13 @@ impl Archive {
     /// Creates an object of plain text, which every broker can read without a key pair.
     pub(crate) async fn create_text(&self, name: &str, text: &str) -> Result<(), StoreError> {
         self.objects.store.put(&self.key(name)?, whole(Bytes::from(text.to_owned())), Put::Create).await
+    }
+
+    /// Finds out what the store does with a conditional put, and deletes the object of that probe.
+    pub(crate) async fn probe(&self, name: &str) -> Result<Conditions, StoreError> {
+        let conditions =
+            Conditions::probe(&*self.objects.store, &self.key(name)?, Bytes::from_static(b"probe")).await?;
+        self.delete(name).await.map(|()| conditions)
     }
 
     /// Returns a manifest or an object of plain text.

@@ -8,7 +8,7 @@ use crate::plan::planted::{Bug, active};
 use crate::store::{AccessError, Folder, normal};
 use bytes::Bytes;
 use ottla_host::Host;
-use ottla_objects::{Put, StoreError};
+use ottla_objects::{Conditions, Put, StoreError};
 
 /// The versions that stay, unless the table asks for more.
 const VERSIONS_KEPT: u64 = 100;
@@ -66,18 +66,17 @@ impl PathCatalog {
     /// Returns the id of the lake, after a probe has shown that the store refuses to create an object twice.
     pub(crate) async fn marker(&self) -> Result<String, TableError> {
         let path = self.lake.path(MARKER);
-        for _ in 0..2 {
-            let id = format!("{:016x}", self.host.chance.below("lake marker", u64::MAX));
-            match self.lake.write(&path, id, Put::Create).await {
-                Ok(()) => {}
-                Err(AccessError { error: StoreError::Exists, .. }) => {
-                    return Ok(String::from_utf8_lossy(&self.lake.read(&path, 0..64).await?).into_owned());
-                }
-                Err(error) => return Err(error.into()),
-            }
-        }
+        let new_id = |_| format!("{:016x}", self.host.chance.below("lake marker", u64::MAX)).into();
+        let id = self.lake.read(&path, 0..64).await.unwrap_or_else(new_id);
+        let probe = |store, key| async move { Conditions::probe(store, &key, id).await };
+        let flaw = match self.lake.request("write", &path, probe).await? {
+            // Another node may have created the marker first.
+            Conditions::Honoured => return Ok(String::from_utf8_lossy(&self.lake.read(&path, 0..64).await?).into()),
+            Conditions::Ignored => "ignores conditional writes (If-None-Match)".to_owned(),
+            Conditions::Refused(why) => format!("refuses conditional writes (If-None-Match): {why}"),
+        };
         Err(TableError::Refused(format!(
-            "the store of {} ignores conditional writes (If-None-Match), so commits could overwrite each other; update it, or set ottla.lake.catalog.uri",
+            "the store of {} {flaw}, so commits could overwrite each other; update it, or set ottla.lake.catalog.uri",
             self.lake.location()
         )))
     }
