@@ -134,10 +134,10 @@ impl Partition {
         let moment = self.moment();
         writer.replica.step(&moment, event, &mut writer.effects);
         writer.is_copy = assignment.intake.is_copy();
+        self.await_tier_if_short(writer);
         if assignment.leader.is_some() {
             self.lost_watermark.store(-1, Ordering::SeqCst);
         }
-        self.await_tier_if_empty(writer);
         self.publish_role(writer);
         self.publish_followers(writer, &moment);
         self.do_effects(writer);

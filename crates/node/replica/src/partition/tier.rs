@@ -50,7 +50,7 @@ impl Partition {
     }
 
     /// Returns the leader epoch if this leader serves nobody until [`Partition::resume`] is called. Its log is empty
-    /// although the partition had leaders before, so its disk may have been replaced.
+    /// although the partition had leaders before, or has come back shorter than its checkpoint.
     #[must_use]
     pub fn awaits_tier(&self) -> Option<LeaderEpoch> {
         self.published.awaits_tier().then(|| self.leader_epoch())
@@ -138,11 +138,14 @@ impl Partition {
 
     /// Decides whether a replica that has just been assigned has to wait for [`Partition::resume`]. It is called before
     /// the role is published, so no record is appended at an offset that remote storage has, and no consumer is reset.
-    pub(super) fn await_tier_if_empty(&self, writer: &Writer) {
-        let is_empty = self.view.is_tiered() && self.view.start() == self.view.end();
+    pub(super) fn await_tier_if_short(&self, writer: &Writer) {
         let has_served = self.published.leads() && !self.published.awaits_tier();
-        let had_leaders = writer.replica.leader().is_some_and(|leader| leader.epoch() > LeaderEpoch(0));
-        self.published.set_awaits_tier(is_empty && had_leaders && !has_served);
+        // A sole broker keeps its leader epochs after a clean stop, so a shortened log may still be in the first one.
+        let is_short = writer.replica.leader().is_some_and(|leader| {
+            let is_emptied = self.view.start() == self.view.end() && leader.epoch() > LeaderEpoch(0);
+            is_emptied || self.lost_watermark().is_some() || self.published.awaits_tier()
+        });
+        self.published.set_awaits_tier(self.view.is_tiered() && is_short && !has_served);
     }
 
     /// Wakes the copier if a segment was closed.

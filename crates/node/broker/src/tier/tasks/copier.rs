@@ -147,7 +147,7 @@ async fn copy(work: &Work, partition: &Arc<Partition>, begun: &mut Option<Remote
         return Ok(Next::After(work.setting(|config| config.task_interval)));
     };
     // The upload deals with a store that is away, and checks again at its end.
-    if let Err(RemoteError::Missing(what)) = location::confirm(work).await {
+    if let Err(RemoteError::Missing(what)) = location::confirm(work, &name).await {
         return Err(CopyError::Misplaced(what));
     }
     let mut segment = describe(work, &closed)?;
@@ -239,7 +239,7 @@ async fn upload(
         };
         let error = match attempt.await {
             // A directory may have lost its mount since the first attempt.
-            Ok(custom) => match location::confirm(work).await {
+            Ok(custom) => match location::confirm(work, name).await {
                 Ok(()) => return Ok(custom),
                 Err(RemoteError::Missing(what)) => return Err(CopyError::Misplaced(what)),
                 Err(error) => error,

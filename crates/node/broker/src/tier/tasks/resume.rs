@@ -1,14 +1,14 @@
-//! Lets a leader with an empty log serve: behind its remote records, if it has any.
+//! Lets a leader with an empty or shortened log serve: behind its remote records, if it has any.
 //!
-//! Its disk may have been replaced. If it started at offset 0, new records would take the offsets of the remote ones.
+//! Its disk may have been replaced. If it went on at its own end, new records would take the offsets of the remote ones.
 
 use super::restore::review;
 use super::work::{Next, Work};
 use crate::tier::intake::Review;
 use crate::tier::name_of;
 use ottla_replica::{CopyError, Partition};
-use ottla_tier::plan;
 use ottla_tier::storage::RemoteError;
+use ottla_tier::{Lineage, plan};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(super) async fn resume(work: &Work, partition: &Arc<Partition>) -> Next {
     let tier_end = match plan::resume_behind(&remote, partition.view().end()) {
         None => None,
         Some(newest) => match work.folder(name.clone()).end_behind(&remote, newest, partition.view().start()).await {
-            Ok((tier_end, _)) => Some(tier_end),
+            Ok((tier_end, stored)) => Some(tier_end).filter(|_| is_prefix(partition, &stored)),
             Err(RemoteError::Unavailable(_) | RemoteError::Refused(_)) => return Next::After(work.backoff(2)),
             Err(error @ (RemoteError::Missing(_) | RemoteError::Damaged(_) | RemoteError::Local(_))) => {
                 return stay_offline(partition, &error);
@@ -50,8 +50,8 @@ pub(super) async fn resume(work: &Work, partition: &Arc<Partition>) -> Next {
         Ok(()) => behind.inspect(|end| {
             tracing::error!(
                 partition = %name,
-                "the local log was empty, so it continues behind its remote records; records from offset {end} on are lost \
-                 if there were any"
+                "the local log was empty or shortened, so it continues behind its remote records; records from offset \
+                 {end} on are lost if there were any"
             );
         }),
         Err(CopyError::Changed) => return Next::After(SHORT_WAIT),
@@ -60,11 +60,27 @@ pub(super) async fn resume(work: &Work, partition: &Arc<Partition>) -> Next {
     Next::Now
 }
 
+/// Returns whether the store's history begins with all local records, so that the log loses none by continuing behind it.
+fn is_prefix(partition: &Partition, stored: &Lineage) -> bool {
+    let own = Lineage::of(partition.view());
+    let last = own.end.plus(-1);
+    let is_prefix = own.start == own.end
+        || (stored.start <= own.local_start && stored.epochs.of_offset(last) == own.epochs.of_offset(last));
+    if !is_prefix {
+        tracing::error!(
+            partition = %partition.view().name(),
+            "the shortened log has records that the store lacks, so it continues at its own end, offset {}",
+            own.end
+        );
+    }
+    is_prefix
+}
+
 fn stay_offline(partition: &Partition, error: &dyn std::fmt::Display) -> Next {
     tracing::error!(
         partition = %partition.view().name(),
         %error,
-        "the partition is offline, because its empty log cannot continue behind its remote records: restore the objects, or \
+        "the partition is offline, because its empty or shortened log cannot continue behind its remote records: restore the objects, or \
          give the records up with remote.storage.enable=false and remote.log.delete.on.disable=true"
     );
     Next::After(LONG_WAIT)

@@ -41,6 +41,8 @@ pub(super) struct Cluster {
     pub(super) store: Arc<MemoryStore>,
     pub(super) faults: Faults,
     pub(super) wire: Arc<Mutex<Wire>>,
+    /// Each notice stops one broker cleanly.
+    pub(super) stop: Arc<tokio::sync::Notify>,
     /// Settings that each node gets at its next start.
     pub(super) further: Arc<Mutex<&'static str>>,
 }
@@ -59,6 +61,7 @@ impl Cluster {
             store: Arc::default(),
             faults: Faults::default(),
             wire: Arc::default(),
+            stop: Arc::default(),
             further: Arc::new(Mutex::new(further)),
         };
         for at in 0..count {
@@ -112,9 +115,15 @@ impl Cluster {
         // Requests that the store holds back outlive the broker that has sent them.
         let inner = Arc::new(FaultyStore::new(&self.sim.node("store").host(), self.store.clone(), self.faults.clone()));
         let store = Arc::new(Tripwire { host: host.clone(), node: at, inner, wire: self.wire.clone() });
+        let stop = self.stop.clone();
         self.nodes[at].spawn("broker", async move {
             let broker = Broker::start_with_store(host, config, store).await.unwrap();
-            panic!("a broker cannot go on: {}", broker.failed().await);
+            tokio::select! {
+                biased;
+                error = broker.failed() => panic!("a broker cannot go on: {error}"),
+                () = stop.notified() => {}
+            }
+            Box::pin(broker.stop()).await;
         });
     }
 

@@ -2,8 +2,9 @@
 
 use super::checks::until_tidy;
 use super::scenes::{TOPIC, play};
-use ottla_client::TopicPartition;
 use ottla_client::admin::{At, Records, Topic};
+use ottla_client::{NewRecord, TopicPartition};
+use ottla_objects::{Key, Store};
 use ottla_sim::Crash;
 use ottla_wire::ids::BrokerId;
 
@@ -66,5 +67,46 @@ fn largest_timestamp_is_found_in_the_store() {
     play(1, "", async |scene| {
         scene.offload("a b").await;
         assert_eq!(scene.offset(At::Newest).await, Some(1));
+    });
+}
+
+#[test]
+fn leader_that_lost_its_newest_segments_continues_behind_the_remote_records() {
+    for is_stopped in [false, true] {
+        play(1, "", async |scene| {
+            scene.set("local.retention.ms=3600000").await;
+            scene.write("a b c d").await;
+            scene.sleep(10).await;
+            assert_eq!(scene.offset(At::LatestTiered).await, Some(2));
+            if is_stopped {
+                scene.cluster.stop.notify_one();
+                scene.sleep(30).await;
+            }
+            let is_lost = |name: &String| name.split('.').next().unwrap().parse().is_ok_and(|base: i64| base > 0);
+            let lost = scene.cluster.files(0, "t-0").into_iter().filter(is_lost).map(|name| format!("t-0/{name}"));
+            scene.cluster.restart_without(0, &lost.collect::<Vec<_>>().join(" "));
+            scene.write("e").await;
+            assert_eq!(scene.records().await, "0:a 1:b 2:c 3:e");
+        });
+    }
+}
+
+#[test]
+fn lost_objects_of_other_topics_stop_no_copy() {
+    play(1, "", async |scene| {
+        scene.offload("a").await;
+        let producer = scene.client.producer().start().await.unwrap();
+        let others = ["a", "b", "c", "d", "e", "f", "u", "v", "w", "x", "y", "z"];
+        for topic in others {
+            scene.cluster.create(&scene.client, topic, "").await;
+        }
+        for _ in 0..2 {
+            producer.send_all(&others.map(|topic| NewRecord::to(topic).value("x"))).await.unwrap();
+            scene.sleep(8).await;
+        }
+        for name in others.iter().flat_map(|topic| scene.cluster.objects(topic)) {
+            scene.cluster.store.delete(&Key::new(name).unwrap()).await.unwrap();
+        }
+        scene.offload("b").await;
     });
 }
