@@ -9,16 +9,20 @@ pub(super) use topics::InternalTopic;
 use super::{Failing, Outcome, Refusal};
 use crate::store::offsets::SourceOffsets;
 use crate::store::{Entry, Image, Stamp, offsets_file};
-use ottla_client::{Batch, Client, DataLoss, Following, NewRecord, Producer, Replay, SendError, Transactional};
+use ottla_client::{
+    Batch, Client, DataLoss, Following, NewRecord, Producer, Replay, SendError, TableError, Transactional,
+};
 use ottla_connector::waits;
 use ottla_host::Host;
 use ottla_wire::ErrorCode;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
 use tokio::sync::{Mutex, SetOnce, oneshot, watch};
 
 const FILE_BYTES_MAX: u64 = 1 << 30;
+const LEADER_PAUSE: Duration = Duration::from_millis(250);
 
 pub(crate) struct Store<T> {
     replica: Arc<Replica<T>>,
@@ -118,10 +122,21 @@ impl<T: Image> Store<T> {
     }
 
     /// Waits until the image has all that was written before the call, and for the end of transactions that are open.
+    /// It also waits for a leader, because a topic shows none until a planned switch to its cluster has ended.
     pub(crate) async fn catch_up(&self) -> Outcome {
         let Backing::Topic { host, name, following, .. } = &self.backing else { return Ok(()) };
         let subject = format!("the end of topic {name}; check its brokers, and look for an open transaction in it");
-        waits::logged(host, &subject, Box::pin(following.catch_up())).await.failed_to(format!("read topic {name}"))
+        let caught_up = async {
+            loop {
+                match following.catch_up().await {
+                    Err(TableError::Request(error)) if error.code() == Some(ErrorCode::LEADER_NOT_AVAILABLE) => {
+                        host.sleep(LEADER_PAUSE).await;
+                    }
+                    result => return result,
+                }
+            }
+        };
+        waits::logged(host, &subject, Box::pin(caught_up)).await.failed_to(format!("read topic {name}"))
     }
 
     /// Returns when the image can no longer be kept current.

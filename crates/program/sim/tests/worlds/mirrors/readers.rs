@@ -2,7 +2,7 @@
 //! has reported the loss.
 
 use super::backups::vault::Vault;
-use super::scene::{SINGLE, Scene, TOPIC};
+use super::scene::{SINGLE, Scene, Stage, TOPIC};
 use super::site::{SECOND, Site};
 use ottla_client::admin::Topic;
 use ottla_client::{Consumer, Event, Start, Table};
@@ -149,5 +149,23 @@ fn every_reader_equals_its_topic_or_reports_the_loss() {
         assert_eq!(news(&mut consumer).await, "Recreated:4>0 n");
         assert!(vault.point(east).await.deleted.iter().any(|topic| topic.name == TOPIC));
         scene.west.failure(TOPIC, "created again").await;
+    });
+}
+
+#[test]
+fn worker_that_starts_during_a_switch_waits_for_its_end() {
+    Stage { topic: "cleanup.policy=compact", ..SINGLE }.play(async |scene| {
+        scene.start().await;
+        scene.west.set_state(TOPIC, "draining").await;
+        let text = WORKER.replace("east1", "west1").replace("topic=configs", "topic=t");
+        let host = scene.sim.node("readers").host();
+        let worker = Box::pin(Worker::new().start(host.clone(), Mode::Distributed, settings(&text))).await.unwrap();
+        assert!(host.within(100 * SECOND, worker.ended()).await.is_none(), "the worker has ended");
+        scene.west.stop(TOPIC).await;
+        scene.sleep(20).await;
+        let request = http::request("GET".parse().unwrap(), "/health", "").unwrap();
+        let endpoint = HttpEndpoint::new(&worker.urls()[0], &|_: &str| None).unwrap();
+        assert!(endpoint.call(&host, request, 60 * SECOND).await.unwrap().status().is_success());
+        worker.stop().await.unwrap();
     });
 }
