@@ -62,6 +62,8 @@ kinds! {
     SplitGroup, "split-group", Obstacle, "Groups have members in both clusters, which handle the same records", "Stop the members here until step 1 of the switch.";
     MissingGroupSetting, "missing-group-setting", Obstacle, "Settings of groups are missing here", "Set them with `ottla configs`, or add the groups to groups.exclude.";
     LockedOut, "locked-out", Obstacle, "Applications without ACLs would be locked out here", "Add ACLs for them and accept this, or set allow.everyone.if.no.acl.found=true here.";
+    UnknownMembers, "unknown-members", Obstacle, "ACLs name groups, but the brokers here have neither ottla.groups.file nor ottla.groups.claim", "Give every broker here the source's members.";
+    SchemaCheck, "schema-check", Obstacle, "Topics check schemas, and would refuse records here", "Name a registry with these schemas in confluent.schema.registry.url of every broker here, or copy them with schema.registry.url.";
     MissingAcl, "missing-acl", Obstacle, "ACLs of the source are missing here", "Add them here, remove them there, or add them to acls.exclude.";
     RevokedAcl, "revoked-acl", Obstacle, "ACLs that the source does not have would return with this failback", "Remove them here with `ottla acls --remove`, or add them to acls.exclude.";
     MissingQuota, "missing-quota", Obstacle, "Quotas of the source are missing here", "Set them here, remove them there, or add them to quotas.exclude.";

@@ -13,6 +13,10 @@ use std::time::Duration;
 /// Timeouts of a mirror without its own. They are short, because a source that is down has to show in the next reports.
 const TIMEOUTS_MS: [(&str, u32); 2] = [("default.api.timeout.ms", 10_000), ("request.timeout.ms", 10_000)];
 
+/// The remedy for two clusters with one id.
+pub const SHARED_ID: &str = "Two clusters need two ids, and containers have the same one by default. Start the target with \
+    empty disks and another id: CLUSTER_ID in a container, or `ottla storage format --cluster-id`.";
+
 /// A client of the cluster that a mirror copies. Clones are cheap and share sockets.
 #[derive(Clone)]
 pub struct Source {

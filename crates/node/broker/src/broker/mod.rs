@@ -232,7 +232,9 @@ impl Broker {
         broker.trace_to(collector);
         if config.roles.broker {
             let own_client = broker.own_client_settings();
-            broker.tasks.extend(mirror::start(&broker.server.cx.cluster, &broker.storage, own_client));
+            let schemas = broker.server.cx.partitions.schemas.clone();
+            let schema_trouble = Box::new(move || schemas.trouble());
+            broker.tasks.extend(mirror::start(&broker.server.cx.cluster, &broker.storage, own_client, schema_trouble));
             broker.tasks.extend(broker.server.cx.access.quotas.watch_volumes());
         }
         broker.shown.accepting.store(true, Ordering::SeqCst);

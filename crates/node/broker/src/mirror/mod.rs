@@ -26,9 +26,11 @@ pub(crate) fn start(
     cluster: &Arc<Cluster>,
     storage: &Arc<Storage>,
     own_client: Option<Configs>,
+    schema_trouble: sync::SchemaTrouble,
 ) -> Vec<Arc<dyn TaskHandle>> {
     let leaders = leaders::follow(cluster.clone(), storage.clone());
     let tasks = &cluster.host.tasks;
-    let syncs = own_client.map(|own| tasks.spawn("mirror syncs", Box::pin(sync::follow(cluster.clone(), own))));
+    let syncs =
+        own_client.map(|own| tasks.spawn("mirror syncs", Box::pin(sync::follow(cluster.clone(), own, schema_trouble))));
     syncs.into_iter().chain([tasks.spawn("mirror partitions", Box::pin(leaders))]).collect()
 }

@@ -6,10 +6,14 @@ use crate::partitions::copies::Owned;
 use ottla_metadata::Image;
 use ottla_metadata::mirror::Mirror;
 use ottla_metadata::settings::describe::Configs;
+use ottla_mirror::compare::BrokerServices;
 use ottla_mirror::status::TOPIC;
 use ottla_mirror::sync::{self, Site};
 use ottla_wire::ids::PartitionIndex;
 use std::sync::Arc;
+
+/// Returns why this broker cannot check a schema now.
+pub(crate) type SchemaTrouble = Box<dyn Fn() -> Option<String> + Send + Sync>;
 
 /// A task, and the settings that it was started with.
 struct Running {
@@ -18,8 +22,8 @@ struct Running {
 }
 
 /// Keeps the tasks in line with the metadata, until the broker stops. A change of a mirror's settings starts its task anew.
-pub(super) async fn follow(cluster: Arc<Cluster>, client_settings: Configs) {
-    let site = site(&cluster, client_settings);
+pub(super) async fn follow(cluster: Arc<Cluster>, client_settings: Configs, schema_trouble: SchemaTrouble) {
+    let site = site(&cluster, client_settings, schema_trouble);
     let spawn = |name, task| Owned(cluster.host.tasks.spawn(name, task));
     let membership = &cluster.control.membership;
     let mut running: Vec<Running> = Vec::new();
@@ -47,9 +51,14 @@ fn leads(cluster: &Cluster, image: &Image) -> bool {
     image.partition(TOPIC, PartitionIndex(0)).is_some_and(|partition| partition.leader == cluster.config.node_id)
 }
 
-fn site(cluster: &Arc<Cluster>, client_settings: Configs) -> Site {
+fn site(cluster: &Arc<Cluster>, client_settings: Configs, schema_trouble: SchemaTrouble) -> Site {
     let given = |name: &str| cluster.config.given.get(name).map_or("", |value| value.trim());
     let allows_everyone = given("allow.everyone.if.no.acl.found").eq_ignore_ascii_case("true");
+    let has_claim = |(name, value): (&String, &String)| {
+        name.ends_with("ottla.groups.claim") || value.contains("oauth.groups.claim")
+    };
+    let knows_members = !given("ottla.groups.file").is_empty() || cluster.config.given.iter().any(has_claim);
+    let names_registry = !given("confluent.schema.registry.url").is_empty();
     let shared = cluster.clone();
     Site {
         host: cluster.host.clone(),
@@ -57,5 +66,6 @@ fn site(cluster: &Arc<Cluster>, client_settings: Configs) -> Site {
         image: Arc::new(move || shared.image_cell.load_full()),
         resolve: settings::resolved,
         relies_on_missing_acls: allows_everyone && given("super.users").is_empty(),
+        services: Arc::new(move || BrokerServices { knows_members, schema_trouble: schema_trouble(), names_registry }),
     }
 }

@@ -4,11 +4,13 @@ mod access;
 mod difference;
 mod groups;
 mod schemas;
+mod services;
 #[cfg(test)]
 mod tests;
 mod topics;
 
 pub use difference::{Difference, notes, obstacles};
+pub use services::BrokerServices;
 
 use crate::inventory::{Inventory, PROBE, Part, Unseen};
 use crate::kind::Kind;

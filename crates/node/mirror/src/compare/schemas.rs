@@ -5,7 +5,6 @@ use crate::kind::Kind;
 use crate::plan::schemas::config_changes;
 use crate::registry::{Schemas, Version, context};
 use ottla_host::CollectTree;
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 pub(super) fn compare(comparison: &mut Comparison<'_>) {
@@ -13,7 +12,7 @@ pub(super) fn compare(comparison: &mut Comparison<'_>) {
     compare_versions(comparison, theirs, ours);
     let ids: BTreeMap<_, _> = ours.versions.iter().map(|own| ((context(&own.subject), own.id), own)).collect_tree();
     for wanted in &theirs.versions {
-        if ids.get(&(context(&wanted.subject), wanted.id)).is_some_and(|own| !is_same_text(own, wanted)) {
+        if ids.get(&(context(&wanted.subject), wanted.id)).is_some_and(|own| !own.has_same_text(wanted)) {
             comparison.add(Kind::SchemaText, format!("{} of {}", wanted.id, wanted.subject));
         }
     }
@@ -44,13 +43,6 @@ fn compare_versions(comparison: &mut Comparison<'_>, theirs: &Schemas, ours: &Sc
         }
     }
     left.into_iter().filter(|(_, own)| !own.is_deleted).for_each(|(name, _)| comparison.add(Kind::ExtraSchema, name));
-}
-
-/// Registries print a schema with their own spaces and order of keys.
-fn is_same_text(one: &Version, other: &Version) -> bool {
-    let plain =
-        |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.split_whitespace().collect()));
-    one.schema == other.schema || plain(&one.schema) == plain(&other.schema)
 }
 
 fn scope_name(scope: &str) -> &str {

@@ -1,6 +1,6 @@
 //! Each difference between two inventories is found, with its weight.
 
-use super::{compare, notes, obstacles};
+use super::{BrokerServices, compare, notes, obstacles};
 use crate::inventory::{Group, Inventory, OpenTransaction, Part, Partition, Topic, WithoutAcl};
 use crate::kind::Weight;
 use crate::query::Settings;
@@ -131,4 +131,19 @@ fn schemas_differ_by_id_content_and_level_but_not_by_form() {
     assert_eq!(beside(7, r#"{ "b": 2, "a": 1 }"#, "FULL"), "");
     assert_eq!(beside(7, "{}", "NONE"), "schema-setting schema-text");
     assert_eq!(beside(8, "{}", "FULL"), "schema-id");
+}
+
+#[test]
+fn copied_group_and_schema_check_need_the_services_of_the_brokers() {
+    let acls = [Acl::allow("Group:payments"), Acl::allow("User:a")].into();
+    let here = Inventory { acls, ..cluster("confluent.value.schema.validation=true", "") };
+    let missing = |services: BrokerServices, keys: &str| {
+        services.missing(&here, &rules(keys)).iter().map(|it| it.kind.row().name).collect::<Vec<_>>().join(" ")
+    };
+    let whole = BrokerServices { knows_members: true, schema_trouble: None, names_registry: true };
+    assert_eq!(missing(BrokerServices::default(), ""), "unknown-members schema-check");
+    assert_eq!(missing(BrokerServices { schema_trouble: Some("down".into()), ..whole }, ""), "schema-check");
+    let copied = "schema.registry.url=http://a target.schema.registry.url=http://b";
+    assert_eq!(missing(BrokerServices { names_registry: false, ..whole.clone() }, copied), "");
+    assert_eq!(missing(whole, ""), "");
 }

@@ -48,6 +48,17 @@ pub struct Version {
     pub is_deleted: bool,
 }
 
+impl Version {
+    /// Compares the schemas, which registries print with their own spaces and order of keys.
+    #[must_use]
+    pub fn has_same_text(&self, other: &Version) -> bool {
+        let plain = |text: &str| {
+            serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.split_whitespace().collect()))
+        };
+        self.schema == other.schema || plain(&self.schema) == plain(&other.schema)
+    }
+}
+
 impl Schemas {
     /// Returns the default context, and each other one that has a version.
     #[must_use]

@@ -30,17 +30,31 @@ pub async fn read(registry: &Registry) -> Result<Schemas, Trouble> {
     for some in scopes.chunks(AT_ONCE) {
         let configs = try_join_all(some.iter().map(|scope| config(registry, scope))).await?;
         schemas.configs.extend(some.iter().cloned().zip(configs).filter(|(_, config)| !config.is_empty()));
-        let modes = try_join_all(some.iter().map(|scope| registry.is_read_only(scope))).await?;
-        schemas.read_only.extend(some.iter().zip(modes).filter(|(_, is_set)| *is_set).map(|(scope, _)| scope.clone()));
+        let modes = try_join_all(some.iter().map(|scope| registry.mode(scope))).await?;
+        let read_only = some.iter().zip(modes).filter(|(_, mode)| mode.starts_with("READONLY"));
+        schemas.read_only.extend(read_only.map(|(scope, _)| scope.clone()));
     }
     Ok(schemas)
+}
+
+/// Returns whether a registry lists exactly the live versions of `known`. That takes a few requests, and [`read`] some for
+/// each subject.
+///
+/// # Errors
+/// The registry fails or refuses a request.
+pub async fn has_same_versions(registry: &Registry, known: &Schemas) -> Result<bool, Trouble> {
+    let live = known.versions.iter().filter(|version| !version.is_deleted);
+    Ok(live_versions(registry).await?.is_some_and(|listed| listed.values().eq(live)))
+}
+
+async fn live_versions(registry: &Registry) -> Result<Option<BTreeMap<(String, i32), Version>>, Trouble> {
+    of_all_contexts(registry, "/schemas?deleted=false", |it: &Version| (it.subject.clone(), it.version)).await
 }
 
 pub(crate) async fn versions(registry: &Registry) -> Result<Vec<Version>, Trouble> {
     let subjects = of_all_contexts(registry, "/subjects?deleted=true", String::clone).await?;
     let subjects = subjects.ok_or_else(|| registry.trouble(&"it does not serve GET /subjects"))?;
-    let key = |version: &Version| (version.subject.clone(), version.version);
-    let listed = of_all_contexts(registry, "/schemas?deleted=false", key).await?.unwrap_or_default();
+    let listed = live_versions(registry).await?.unwrap_or_default();
     let mut versions = Vec::new();
     for some in subjects.into_keys().collect::<Vec<_>>().chunks(AT_ONCE) {
         versions.extend(

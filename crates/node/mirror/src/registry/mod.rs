@@ -5,6 +5,6 @@ mod listing;
 mod rest;
 
 pub use facts::{Config, Schemas, Version, context};
-pub use listing::read;
 pub(crate) use listing::versions;
+pub use listing::{has_same_versions, read};
 pub use rest::Registry;

@@ -66,10 +66,13 @@ impl Registry {
         self.get(&format!("/subjects/{}/versions/{number}", escape(subject))).await
     }
 
-    /// Returns whether a scope has a read-only mode. Registries without modes refuse the request in various ways.
-    pub(super) async fn is_read_only(&self, scope: &str) -> Result<bool, Trouble> {
+    /// Returns the mode of a scope. It is empty for a registry without modes, which refuses the request in various ways.
+    ///
+    /// # Errors
+    /// The registry fails the request.
+    pub async fn mode(&self, scope: &str) -> Result<String, Trouble> {
         let answer = self.call(Method::GET, &scoped("/mode", scope), None).await?;
-        Ok(answer.is_ok_and(|body| body["mode"].as_str().is_some_and(|mode| mode.starts_with("READONLY"))))
+        Ok(answer.ok().and_then(|body| Some(body["mode"].as_str()?.to_owned())).unwrap_or_default())
     }
 
     /// Sets the mode of a context.

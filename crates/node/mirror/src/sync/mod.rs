@@ -15,7 +15,7 @@ mod whole;
 use crate::inventory::{self, Scope};
 use crate::plan::points::Points;
 use crate::settings::{REQUEST, Rules};
-use crate::source::{Source, trouble_asking, trouble_connecting};
+use crate::source::{SHARED_ID, Source, trouble_asking, trouble_connecting};
 use crate::status::{INTERVAL, SyncReport, Trouble};
 use journal::Journal;
 use ottla_client::Client;
@@ -174,7 +174,8 @@ impl<'a> Task<'a> {
         let found = source.cluster_id().await.map_err(|error| trouble_asking(&error))?;
         let admin = self.here.admin();
         if found == admin.describe(ClusterId).await.map_err(|error| trouble_here(&error))? {
-            return Err(Trouble::new("The source is this cluster itself.", "Name another one in bootstrap.servers."));
+            let cause = format!("The source is this cluster itself, or has its id {found}.");
+            return Err(Trouble::new(cause, format!("Check bootstrap.servers. {SHARED_ID}")));
         }
         match &rules.source_cluster_id {
             Some(id) if *id != found => {

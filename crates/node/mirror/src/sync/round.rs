@@ -1,6 +1,7 @@
 //! What the steps of one round share, and what they find.
 
 use super::journal::Journal;
+use crate::compare::BrokerServices;
 use crate::inventory::{Inventory, Scope, Topic};
 use crate::plan::topics::Side;
 use crate::registry::Registry;
@@ -34,6 +35,8 @@ pub struct Site {
     pub resolve: fn(&Mirror) -> Result<Mirror, Trouble>,
     /// Whether the brokers have their rights only because no ACL exists, so that a copied ACL could lock them out.
     pub relies_on_missing_acls: bool,
+    /// Returns what it has now beside the metadata.
+    pub services: Arc<dyn Fn() -> BrokerServices + Send + Sync>,
 }
 
 /// One round.

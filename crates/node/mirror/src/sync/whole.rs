@@ -156,7 +156,8 @@ fn differences(round: &Round<'_>, here: &Inventory) -> BTreeSet<Difference> {
             _ => ours.is_none_or(|topic| topic.settings.is_none()) || state.is_some_and(State::is_copy),
         }
     };
-    compare::compare(&round.source, here, round.rules).into_iter().filter(is_relevant).collect_tree()
+    let missing = (round.site.services)().missing(here, round.rules);
+    compare::compare(&round.source, here, round.rules).into_iter().chain(missing).filter(is_relevant).collect_tree()
 }
 
 /// Counts what both clusters have.

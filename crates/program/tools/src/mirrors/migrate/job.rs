@@ -63,7 +63,10 @@ impl Job {
         let source = source.admin();
         let source_id = source.describe(ClusterId).wait().map_err(|error| of_source(&error))?;
         if source_id == target.admin.describe(ClusterId).wait().map_err(refused)? {
-            return Err(Failure::new(format!("--from and --bootstrap-server name the same cluster, {source_id}")));
+            return Err(Failure::new(format!(
+                "--from and --bootstrap-server name the same cluster, {source_id}, or two with that id.\n{}",
+                ottla_mirror::source::SHARED_ID
+            )));
         }
         let mirrors = target.mirrors()?;
         let name = choose(&mirrors, &source_id, name)?;
