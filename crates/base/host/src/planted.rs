@@ -204,10 +204,22 @@ pub enum Bug {
     LateMirrorCommit,
     /// A planned switch ignores open transactions.
     HastySwitch,
+    /// A point of a backup keeps the commit markers of a transaction that it has only in part.
+    TornTransaction,
+    /// A backup's retention drops the records that only earlier points need.
+    ForgottenHistory,
+    /// A backup's writer does not look for missing packs.
+    UncheckedPacks,
+    /// A cluster that may be a copy owns the store without watching the token.
+    SkippedWatch,
+    /// A start keeps the store's token, which a copy of the stopped cluster knows too.
+    KeptToken,
+    /// An owner changes the store without reading the token first.
+    UnreadToken,
 }
 
 /// All of them.
-pub const ALL: [Bug; 94] = [
+pub const ALL: [Bug; 100] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -302,6 +314,12 @@ pub const ALL: [Bug; 94] = [
     Bug::UnlimitedOffsets,
     Bug::LateMirrorCommit,
     Bug::HastySwitch,
+    Bug::TornTransaction,
+    Bug::ForgottenHistory,
+    Bug::UncheckedPacks,
+    Bug::SkippedWatch,
+    Bug::KeptToken,
+    Bug::UnreadToken,
 ];
 
 /// Whether this build can plant bugs and play held locks: a debug build, or one with the feature `planted`.

@@ -5,6 +5,7 @@ use crate::judge::{BEAT, Judge, Verdict, WATCH};
 use crate::ledger::{Ledger, LedgerError};
 use crate::notes::{Notes, Place, Token};
 use bytes::Bytes;
+use ottla_host::planted::{self, Bug};
 use ottla_host::{Host, Monotonic};
 use ottla_objects::{Put, StoreError};
 use parking_lot::Mutex;
@@ -227,7 +228,7 @@ impl Shared {
 
     async fn renew_lease(&self) -> Result<(), StoreError> {
         let began = self.host.clock.monotonic();
-        if self.confirmed.lock().is_some_and(|at| began.since(at) < LEASE) {
+        if self.confirmed.lock().is_some_and(|at| began.since(at) < LEASE) || planted::active(Bug::UnreadToken) {
             return Ok(());
         }
         let token = self.read_token().await?;

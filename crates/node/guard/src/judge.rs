@@ -2,6 +2,7 @@
 
 use crate::notes::{Notes, Place, Rank, Token};
 use ottla_host::Monotonic;
+use ottla_host::planted::{self, Bug};
 use std::time::Duration;
 
 /// Time between two tokens.
@@ -79,11 +80,12 @@ impl Judge {
             return Verdict::Stale;
         }
         let is_first = token.is_none() && self.notes.stored.is_none();
-        if !is_original && !is_first && unchanged < WATCH {
+        if !is_original && !is_first && unchanged < WATCH && !planted::active(Bug::SkippedWatch) {
             self.notes.awaited = self.notes.awaited.max(fresh);
             return Verdict::Watch;
         }
         // A start advances the token, so that a copy of the stopped cluster is stale from then on.
+        let fresh = if planted::active(Bug::KeptToken) { 0 } else { fresh };
         let is_current = |token: &Token| token.rank.number >= fresh && !self.is_due(token, unchanged);
         if token.is_some_and(is_current) { Verdict::Own } else { Verdict::Advance }
     }

@@ -1,6 +1,7 @@
 //! Guards of a cluster and of its copies, on simulated time.
 
 use crate::{BEAT, Guard, Ledger, LedgerError, Notes, Place, Standing, TokenObject, WATCH};
+use ottla_host::planted::{Bug, plant};
 use ottla_host::tasks::TaskHandle;
 use ottla_host::{BoxFuture, Host};
 use ottla_objects::testing::{Faults, FaultyStore, MemoryStore, Rates};
@@ -215,4 +216,27 @@ fn change_fails_soon_if_the_store_hangs() {
         assert!(matches!(confirmed, Some(Err(StoreError::Failed(why))) if why.contains("has not responded")));
         assert_eq!(owner.standing(), Standing::Owner);
     });
+}
+
+#[test]
+fn former_owner_changes_nothing_once_the_store_has_another_token() {
+    story(async |live| {
+        let owner = live.start("live", 1).await;
+        let token = r#"{"rank":{"generation":1,"number":1},"writer":"other","site":"","boot":""}"#;
+        live.store.put(&key("token"), whole(token.into()), Put::Replace).await.unwrap();
+        assert!(owner.guard.protect(live.store.clone()).delete(&key("token")).await.is_err());
+    });
+}
+
+#[test]
+fn stories_catch_the_planted_bugs() {
+    let stories: [(Bug, fn()); 3] = [
+        (Bug::SkippedWatch, fresh_copy_stays_stale_when_the_live_cluster_and_its_token_are_gone),
+        (Bug::KeptToken, restart_needs_no_wait_and_makes_a_copy_of_the_stopped_cluster_stale),
+        (Bug::UnreadToken, former_owner_changes_nothing_once_the_store_has_another_token),
+    ];
+    for (bug, story) in stories {
+        let _planted = plant(bug);
+        assert!(std::panic::catch_unwind(story).is_err(), "{bug:?} is not caught");
+    }
 }

@@ -290,6 +290,9 @@ fn world_of(bug: Bug) -> Option<World> {
         | Bug::SourceWatermark
         | Bug::EarlyStop
         | Bug::LateMirrorCommit => return None,
+        Bug::TornTransaction | Bug::ForgottenHistory | Bug::UncheckedPacks => return None,
+        // The simulated clusters of `ottla-guard` plant these.
+        Bug::SkippedWatch | Bug::KeptToken | Bug::UnreadToken => return None,
         // Tests of `ottla-mirror` and `ottla-replica` plant these.
         Bug::ListedTruncation | Bug::AppendAfterStop | Bug::UnlimitedOffsets | Bug::HastySwitch => return None,
         // The simulated clusters of `ottla-broker` plant these.
