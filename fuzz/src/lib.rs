@@ -68,6 +68,7 @@ pub const TARGETS: &[Target] = &[
     ("schema_protobuf", schema_protobuf),
     ("iceberg_manifest", iceberg_manifest),
     ("json_scanners", json_scanners),
+    ("backup_object", backup_object),
 ];
 
 thread_local! {
@@ -78,6 +79,11 @@ thread_local! {
 /// A manifest or a manifest list of an Iceberg table.
 pub fn iceberg_manifest(data: &[u8]) {
     IS_ACCEPTED.set(ottla_lake::readers::is_manifest(data));
+}
+
+/// An envelope, a state, an index or a chunk of a backup.
+pub fn backup_object(data: &[u8]) {
+    IS_ACCEPTED.set(ottla_backup::readers::is_backup_object(data));
 }
 
 /// Puts the CRC of a batch right, so that an input reaches what lies behind the check of it.

@@ -240,6 +240,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "backups": backups.run,
     "backups-short": backups.run_short,
     "backup-figures": backups.run_figures,
+    "backup-growth": backups.run_growth,
     "rules": rules.run,
     "rules-short": _part(rules.run, "schemas"),
     "rules-figures": rules.run_figures,
@@ -272,7 +273,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java",
-    "drill"}
+    "drill", "backup-growth"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["answers", "backups-short", "temporary-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "terminal", "java-plugins-short", "tier-short", "mirrors-short",

@@ -101,6 +101,7 @@ const SUITES: &[(&str, &str)] = &[
     ("Figures of mirrors beside MirrorMaker", "interop/run mirror-figures"),
     ("Backups: a cluster that is lost after 20 kills, and Apache Kafka as a source", "interop/run backups --rounds 20"),
     ("Figures of backups beside a mirror", "interop/run backup-figures"),
+    ("A restore from 6,000 points costs at most twice that from 600", "interop/run backup-growth --rounds 30"),
     ("Share groups: 30 kills", "interop/run share --only kills --rounds 30"),
     ("Figures of share groups and streams groups", "interop/run share-figures streams-groups-figures"),
     ("Comparison with Apache Kafka and the floor", "cargo run --release -p ottla-bench -- compare --rounds 5"),

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import apache, figures, lost, stored, tiered
+from . import apache, figures, growth, lost, stored, tiered
 
 PARTS: dict[str, Callable[[pathlib.Path, int], dict[str, Callable[[], None]]]] = {
     "rehearsal": lost.rehearsal,
@@ -30,6 +30,11 @@ def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) 
 def run_figures(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `backup-figures`."""
     return bool(tally.check("a backup and a restore beside a mirror", functools.partial(figures.measure, folder, min(options.megabytes, 2000))))
+
+
+def run_growth(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `backup-growth`."""
+    return bool(tally.check("a restore from ten times the points", functools.partial(growth.measure, folder, 20 * options.rounds)))
 
 
 @processes.scope()

@@ -109,6 +109,7 @@ const PURE: &[&str] = &[
     "search/plan",
     "search/sheet",
     "search/value",
+    "backup/writer/cut",
     "mirror/compare",
     "mirror/plan",
     "connect/assign",

@@ -6,7 +6,9 @@
 mod archive;
 mod error;
 mod format;
+pub mod hosted;
 pub mod platform;
+pub mod readers;
 pub mod restore;
 pub mod settings;
 pub mod status;

@@ -37,7 +37,13 @@ pub struct Platform {
 /// Returns the schedule for the topics that `selection` matches.
 #[must_use]
 pub fn schedule(selection: String) -> Schedule {
-    Schedule { interval: INTERVAL, retention_ms: Some(RETENTION_MS), selection: Some(selection), is_of_tier: true }
+    Schedule {
+        interval: INTERVAL,
+        retention_ms: Some(RETENTION_MS),
+        selection: Some(selection),
+        registry: None,
+        is_of_tier: true,
+    }
 }
 
 /// Reads the last value of each key, and stops the connectors. Every node of `new_cluster` gets the same records, also while the

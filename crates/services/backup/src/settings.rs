@@ -1,5 +1,6 @@
 //! The settings of a backup, in a node's file or in that of `ottla backup` and `ottla restore`.
 
+use crate::hosted::HostedRegistry;
 use ottla_host::Disk;
 use ottla_host::setting::{Fault, Kind, Setting, Settings, Valid, nearest};
 use ottla_mirror::settings::Patterns;
@@ -15,12 +16,28 @@ pub const PREFIX: &str = "ottla.backup.";
 pub const LOCATION: &str = "ottla.backup.location";
 /// The setting that selects the topics.
 pub const TOPICS: &str = "ottla.backup.topics";
+/// The setting that names the registry into which a restore imports hosted schemas.
+pub const TARGET_REGISTRY_URL: &str = "ottla.backup.target.schema.registry.url";
+pub(crate) const REGISTRY_URL: &str = "ottla.backup.schema.registry.url";
+/// How the settings of the registry that is backed up begin, and those of the registry that is restored.
+const REGISTRY: &str = "ottla.backup.schema.registry.";
+const TARGET_REGISTRY: &str = "ottla.backup.target.schema.registry.";
 const PAIR_ID: &str = "ottla.backup.encryption.key.pair.id";
 const PAIRS: &str = "ottla.backup.encryption.key.pairs";
 const ENCRYPTS: &str = "ottla.backup.encryption.enabled";
 /// The retention of a backup for which no writer has named one.
 pub(crate) const RETENTION_MS: i64 = 7 * 24 * 3_600_000;
 const STORE_ROWS: &[Setting] = ottla_objects::store_rows!("ottla.backup.");
+const REGISTRY_ROWS: &[Setting] = &[
+    Setting::new(REGISTRY_URL, Kind::String, "").null()
+        .doc("URLs, separated by commas, of a schema registry to back up that keeps no topic in the cluster. Its TLS settings begin with `ottla.backup.schema.registry.ssl.`. An empty value drops the schemas from later points."),
+    Setting::new("ottla.backup.schema.registry.basic.auth.user.info", Kind::Password, "").null()
+        .doc("`user:password` for the registry in `ottla.backup.schema.registry.url`."),
+    Setting::new(TARGET_REGISTRY_URL, Kind::String, "").null()
+        .doc("URLs of the registry into which `ottla restore` imports the schemas of a hosted registry. Its TLS settings begin with `ottla.backup.target.schema.registry.ssl.`."),
+    Setting::new("ottla.backup.target.schema.registry.basic.auth.user.info", Kind::Password, "").null()
+        .doc("`user:password` for the registry in `ottla.backup.target.schema.registry.url`."),
+];
 
 ottla_host::settings! {
     /// The values as they were given.
@@ -49,6 +66,8 @@ pub struct BackupConfig {
     pub location: Location,
     /// What the writer does.
     pub schedule: Schedule,
+    /// Where a restore imports the schemas of a hosted registry.
+    pub target_registry: Option<HostedRegistry>,
     pub(crate) pairs: Vec<PairFiles>,
     /// The id of the pair for new objects.
     pub(crate) active_pair: Option<String>,
@@ -63,6 +82,8 @@ pub struct Schedule {
     pub retention_ms: Option<i64>,
     /// Regular expressions of the topics.
     pub selection: Option<String>,
+    /// The hosted registry whose schemas each point has.
+    pub registry: Option<HostedRegistry>,
     /// Whether it belongs to tiered storage, which saves the groups, ACLs and quotas itself.
     pub is_of_tier: bool,
 }
@@ -70,7 +91,7 @@ pub struct Schedule {
 impl BackupConfig {
     /// Returns the declarations.
     pub fn rows() -> impl Iterator<Item = &'static Setting> {
-        Rows::ROWS.iter().chain(STORE_ROWS)
+        Rows::ROWS.iter().chain(REGISTRY_ROWS).chain(STORE_ROWS)
     }
 
     /// Makes the location if it is a directory whose parent exists. Without its parent, a file system is probably not mounted.
@@ -98,6 +119,11 @@ impl BackupConfig {
         given.retain(|name, _| name.starts_with(PREFIX));
         let rows = Rows::read(&given)?;
         let pairs = rows.pairs.iter().map(|id| PairFiles::take(PAIRS, id, &mut given)).collect::<Result<_, _>>()?;
+        let [registry, target_registry] =
+            [REGISTRY, TARGET_REGISTRY].map(|prefix| HostedRegistry::read(prefix, &given));
+        given.retain(|name, _| {
+            [REGISTRY, TARGET_REGISTRY].iter().all(|prefix| !name.starts_with(&format!("{prefix}ssl.")))
+        });
         let names = || BackupConfig::rows().map(|row| row.name);
         if let Some(unknown) = given.keys().find(|name| names().all(|known| known != *name)) {
             let hint = nearest(unknown, names()).map(|known| format!("; did you mean {known}?"));
@@ -121,7 +147,14 @@ impl BackupConfig {
         let interval = Duration::from_millis(rows.interval_ms);
         Ok(Some(BackupConfig {
             location: Location::parse(&rows.location, &StoreSettings::read(STORE_ROWS, LOCATION, &given)?)?,
-            schedule: Schedule { interval, retention_ms: rows.retention_ms, selection: rows.topics, is_of_tier: false },
+            schedule: Schedule {
+                interval,
+                retention_ms: rows.retention_ms,
+                selection: rows.topics,
+                registry,
+                is_of_tier: false,
+            },
+            target_registry,
             pairs,
             active_pair: rows.pair_id.filter(|_| rows.encrypts),
         }))

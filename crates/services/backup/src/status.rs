@@ -160,7 +160,7 @@ impl Summary {
             current_ms: point.began_ms,
             retention_ms: state.retention_ms.unwrap_or(RETENTION_MS),
             selection: state.selection.clone(),
-            bytes: state.packs.iter().map(|pack| pack.size).sum(),
+            bytes: state.packs.iter().map(|pack| pack.size).fold(0, u64::saturating_add),
             topics: point.topics.len(),
             lacks: point.lacks.clone(),
             deleted: state.deleted.clone(),
@@ -186,7 +186,7 @@ pub fn listing(archive: &Archive) -> BoxFuture<'_, Result<Option<Listing>, Backu
         let topics = loaded.state.point.iter().flat_map(|point| &point.topics).map(|(name, topic)| ListedTopic {
             name: name.clone(),
             partitions: topic.spans.len(),
-            offsets: topic.spans.iter().map(|span| span.end - span.start).sum(),
+            offsets: topic.offsets(),
         });
         Ok(Summary::of(&loaded.state).map(|summary| Listing {
             summary,

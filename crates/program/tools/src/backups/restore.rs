@@ -7,7 +7,7 @@ use crate::output::progress::{Amount, Progress};
 use crate::{output, when};
 use ottla_backup::BackupError;
 use ottla_backup::restore::{CLIENT_ID, Event, Outline, Restore, Wish};
-use ottla_backup::settings::LOCATION;
+use ottla_backup::settings::{LOCATION, TARGET_REGISTRY_URL};
 use ottla_backup::status::{parse_time, time_text};
 use ottla_client::config::client::DEFAULT_API_TIMEOUT_MS;
 use ottla_health::words::{counted, span_ms};
@@ -43,6 +43,9 @@ pub struct Arguments {
     /// Neither compare nor add schemas.
     #[arg(long)]
     skip_schemas: bool,
+    /// The registry that gets the schemas of a hosted one, with their ids.
+    #[arg(long, value_name = "URL", conflicts_with = "skip_schemas")]
+    schema_registry_url: Option<String>,
     #[command(flatten)]
     store: StoreOptions,
     #[command(flatten)]
@@ -54,7 +57,8 @@ fn topic_name(name: &str) -> Result<String, String> {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let opened = arguments.store.open(&arguments.bootstrap, &[(LOCATION, arguments.from.as_ref())])?;
+    let flags = [(LOCATION, arguments.from.as_ref()), (TARGET_REGISTRY_URL, arguments.schema_registry_url.as_ref())];
+    let opened = arguments.store.open(&arguments.bootstrap, &flags)?;
     let mut settings = client_settings(&arguments.bootstrap)?;
     settings.insert("client.id".to_owned(), CLIENT_ID.to_owned());
     let client = connection::client(&settings, connection::timeout(&settings, &DEFAULT_API_TIMEOUT_MS))?;
@@ -66,6 +70,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         skips_damage: arguments.skip_damaged,
         skips_existing: arguments.skip_existing,
         skips_schemas: arguments.skip_schemas,
+        registry: opened.config.target_registry.clone(),
     };
     output::line(format_args!("Reading the backup in {}.", opened.backups.location()));
     let restore = opened.runtime.block_on(Restore::prepare(&opened.backups, &client, wish)).map_err(explained)?;
@@ -83,6 +88,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     };
     opened.runtime.block_on(restore.run(&report)).map_err(explained)?;
     progress.line(match (outline.topics.len(), outline.groups) {
+        (0, 0) if outline.imports_schemas => "Restored the schemas.".to_owned(),
         (0, 0) => "Nothing was changed.".to_owned(),
         (0, groups) => format!("Restored the offsets of {}. Clients can start.", counted(groups, "group")),
         (topics, _) => format!("Restored {}. Clients can start.", counted(topics, "topic")),
@@ -91,7 +97,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn print_outline(outline: &Outline) {
-    let Outline { cluster_id, point_ms, topics, groups, acls } = outline;
+    let Outline { cluster_id, point_ms, topics, groups, acls, .. } = outline;
     let age = span_ms(when::now_ms().saturating_sub(*point_ms).max(0));
     let counts = [counted(topics.len(), "topic"), counted(*groups, "group"), counted(*acls, "ACL")].join(", ");
     output::line(format_args!(

@@ -69,7 +69,7 @@ impl Catalog {
         self.locked.clone().filter(|_| spans.any(|span| !self.holes(span).is_empty())).map_or(Ok(()), Err)
     }
 
-    fn add(&mut self, piece: Piece) {
+    pub(crate) fn add(&mut self, piece: Piece) {
         let pieces = self.pieces.entry(piece.extent.stretch.history).or_default();
         pieces.insert(pieces.partition_point(|other| other.extent.stretch.from < piece.extent.stretch.from), piece);
     }

@@ -152,9 +152,12 @@ impl Archive {
 
     /// Returns the names of the objects in a folder.
     pub(crate) async fn names(&self, folder: &str) -> Result<Vec<String>, BackupError> {
+        self.names_after(folder, None).await
+    }
+
+    pub(super) async fn names_after(&self, folder: &str, mut after: Option<Key>) -> Result<Vec<String>, BackupError> {
         let folder = self.path(folder);
         let mut names = Vec::new();
-        let mut after = None;
         loop {
             let page = self.store.list(Some(&folder), after.as_ref()).await?;
             let inside = page.iter().filter_map(|listed| listed.key.as_str().get(folder.as_str().len() + 1..));

@@ -2,6 +2,7 @@
 
 use super::folder::{Archive, PACKS};
 use crate::error::BackupError;
+use crate::format::bounds::{OUT_OF_BOUNDS, are_in_bounds};
 use crate::format::envelope::{Envelope, Header, Opener, from_json, to_json};
 use crate::format::pack::{Chunk, Extent, Pack, covering};
 use bytes::Bytes;
@@ -87,7 +88,12 @@ impl Archive {
     fn parse_index(&self, key: &Key, bytes: &Bytes) -> Result<Index, BackupError> {
         let envelope = Envelope::read(key, bytes)?;
         let pack = OpenPack { key: key.clone(), opener: self.keyring.opener(&envelope.header)?, whole: None };
-        Ok(Index { pack, extents: from_json(key, &envelope.open(&self.keyring, &[])?)? })
+        let extents: Vec<Extent> = from_json(key, &envelope.open(&self.keyring, &[])?)?;
+        if are_in_bounds(&extents) {
+            Ok(Index { pack, extents })
+        } else {
+            Err(BackupError::damaged(key, OUT_OF_BOUNDS))
+        }
     }
 
     /// Reads ascending extents with one request. Returns the batches of each, or its damage.

@@ -2,6 +2,7 @@
 
 use super::folder::{Archive, BASES, STATES};
 use crate::error::BackupError;
+use crate::format::bounds::OUT_OF_BOUNDS;
 use crate::format::envelope::{Envelope, Header, from_json, to_json};
 use crate::format::pack::ObjectId;
 use crate::format::state::State;
@@ -9,7 +10,7 @@ use ottla_objects::{Key, Put, StoreError, whole};
 use std::ops::Range;
 
 /// The endings of the two copies of a base.
-pub(crate) const COPIES: [&str; 2] = [".a", ".b"];
+const COPIES: [&str; 2] = [".a", ".b"];
 /// The most bytes of a state or a base in the store.
 const OBJECT_BYTES_MAX: u64 = 1 << 28;
 /// The fewest states of one base, which limits the requests, and the most, which lets it expire.
@@ -35,6 +36,11 @@ pub(crate) struct Reference {
     states: u64,
 }
 
+/// Returns the id of a base by the name of one of its copies.
+pub(crate) fn base_id(name: &str) -> Option<ObjectId> {
+    COPIES.iter().find_map(|copy| ObjectId::parse(name.strip_suffix(copy)?))
+}
+
 impl Archive {
     pub(crate) fn state_key(&self, number: u64) -> Key {
         self.key(STATES, format_args!("{number:012}"))
@@ -42,7 +48,11 @@ impl Archive {
 
     /// Returns the numbers of all states, ascending.
     pub(crate) async fn state_numbers(&self) -> Result<Vec<u64>, BackupError> {
-        let names = self.names(STATES).await?;
+        self.numbers_after(None).await
+    }
+
+    async fn numbers_after(&self, number: Option<u64>) -> Result<Vec<u64>, BackupError> {
+        let names = self.names_after(STATES, number.map(|number| self.state_key(number))).await?;
         let mut numbers: Vec<u64> =
             names.iter().filter(|name| name.len() == 12).filter_map(|name| name.parse().ok()).collect();
         numbers.sort_unstable();
@@ -51,6 +61,15 @@ impl Archive {
 
     /// Returns the newest state that can be read, or one with the number 0 if the backup is empty.
     pub(crate) async fn newest(&self) -> Result<Loaded, BackupError> {
+        // The last base is near the newest state, so the states before it need no listing.
+        let bases = self.names(BASES).await?;
+        let near = bases.iter().filter_map(|name| base_id(name)).map(|id| id.state.saturating_sub(1)).max();
+        if let Some(last) = self.numbers_after(near).await?.pop() {
+            match self.state(last).await {
+                Err(BackupError::Damaged { .. }) => {}
+                state => return Ok(Loaded { state: state?, damage: Vec::new() }),
+            }
+        }
         let numbers = self.state_numbers().await?;
         match numbers.first().zip(numbers.last()) {
             Some((first, last)) => self.at_or_before(*last, *first).await,
@@ -117,7 +136,10 @@ impl Archive {
             base => base?,
         };
         let state: State = from_json(&key, &envelope.open(&self.keyring, &base.open(&self.keyring, &[])?)?)?;
-        if state.number == number { Ok(state) } else { Err(BackupError::damaged(&key, "is the copy of another one")) }
+        if state.number != number {
+            return Err(BackupError::damaged(&key, "is the copy of another one"));
+        }
+        if state.is_in_bounds() { Ok(state) } else { Err(BackupError::damaged(&key, OUT_OF_BOUNDS)) }
     }
 
     /// Creates a state. Of all writers that have read the state before it, only one succeeds.

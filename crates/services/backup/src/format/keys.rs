@@ -38,3 +38,17 @@ impl State {
         needs
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{KeyNeed, State};
+
+    #[test]
+    fn pack_that_names_no_key_pair_keeps_every_pair_in_use() {
+        let pack = serde_json::from_str(r#"{"id":{"state":1,"nonce":1},"index_at":1,"size":2}"#).unwrap();
+        let mut state = State { number: 9, oldest: 5, key_uses: [("old".to_owned(), 2)].into(), ..State::default() };
+        assert_eq!(state.key_needs()["old"], KeyNeed::Free);
+        state.packs.push(pack);
+        assert_eq!(state.key_needs()["old"], KeyNeed::NewestPoint);
+    }
+}

@@ -7,9 +7,11 @@
 //! CLUSTER/packs/N-ID        batches of many partitions, and then their index; it counts from state N on
 //! ```
 
+pub(crate) mod bounds;
 pub(crate) mod clock;
 pub(crate) mod envelope;
 pub(crate) mod keys;
+pub(crate) mod marker;
 pub(crate) mod pack;
 pub(crate) mod role;
 pub(crate) mod state;

@@ -5,6 +5,7 @@ use super::pack::{History, Pack};
 use super::role::Role;
 use crate::settings::RETENTION_MS;
 use ottla_host::CollectTree;
+use ottla_host::planted::{self, Bug};
 use ottla_mirror::inventory::Inventory;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,6 +100,9 @@ pub(crate) struct Point {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) offsets_topic_id: Option<String>,
     pub(crate) topics: BTreeMap<String, SavedTopic>,
+    /// The offsets of the commit markers that a restore turns into aborts, because the spans may have their transactions in part.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) withdrawn: BTreeMap<History, BTreeSet<i64>>,
     pub(crate) inventory: Inventory,
     /// A sentence for each thing that could not be read, and is missing or older.
     pub(crate) lacks: Vec<String>,
@@ -160,6 +164,18 @@ impl Point {
 
     pub(crate) fn spans(&self) -> impl Iterator<Item = &Span> {
         self.topics.values().flat_map(|topic| &topic.spans)
+    }
+}
+
+impl SavedTopic {
+    /// Returns the offsets from the starts of its partitions to their ends.
+    pub(crate) fn offsets(&self) -> i64 {
+        self.spans.iter().map(|span| span.end - span.start).fold(0, i64::saturating_add)
+    }
+
+    /// Returns false for an empty topic, and for one of a registry or of Connect. A new cluster has such topics by itself.
+    pub(crate) fn has_own_records(&self) -> bool {
+        self.role == Role::Records && self.offsets() > 0
     }
 }
 
@@ -230,7 +246,8 @@ impl State {
     pub(crate) fn needs(&self, oldest: Option<&Point>) -> BTreeMap<History, i64> {
         let copied = self.copies.values().flat_map(|copy| &copy.cursors).map(|cursor| cursor.history);
         let named = self.point.iter().flat_map(Point::spans).map(|span| span.history);
-        let all = copied.chain(named).chain(self.retired.keys().copied());
+        let retired = self.retired.keys().filter(|_| !planted::active(Bug::ForgottenHistory));
+        let all = copied.chain(named).chain(retired.copied());
         let mut needs: BTreeMap<History, i64> = all.map(|history| (history, 0)).collect_tree();
         needs.extend(oldest.into_iter().flat_map(Point::spans).map(|span| (span.history, span.start)));
         needs

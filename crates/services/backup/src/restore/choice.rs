@@ -7,17 +7,8 @@ use crate::error::BackupError;
 use crate::format::state::State;
 use crate::status::time_text;
 use ottla_host::CollectTree;
-use ottla_metadata::mirror;
-use ottla_mirror::inventory::{self, Inventory};
 use ottla_mirror::status::listed;
 use std::collections::BTreeSet;
-
-/// Returns the state that an interrupted run of the same command has begun with.
-pub(super) fn unfinished(here: &Inventory, family: &str) -> Option<u64> {
-    let mut copies =
-        here.topics.values().filter_map(inventory::Topic::mirror).filter(|own| own.state != mirror::State::Stopped);
-    copies.find_map(|own| own.mirror.strip_prefix(family)?.parse().ok())
-}
 
 pub(super) async fn resumed(
     archive: &Archive,

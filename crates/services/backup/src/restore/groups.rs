@@ -92,9 +92,9 @@ impl Restore {
                     .to_owned(),
             );
         }
-        if self.point.topics.values().all(|topic| topic.role != Role::Schemas) {
+        if saved.schemas.is_none() && self.point.topics.values().all(|topic| topic.role != Role::Schemas) {
             self.notes.push(
-                "The backup has no schemas, because no registry had its topic among those of the backup.".to_owned(),
+                "The backup has no schemas, because it has neither the topic of a registry nor ottla.backup.schema.registry.url.".to_owned(),
             );
         }
         self.notes.push(

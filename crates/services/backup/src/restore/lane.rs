@@ -1,6 +1,7 @@
 //! One partition of a restore, as numbers and bytes: which batches its leader gets next.
 
 use crate::archive::entries::Entry;
+use crate::format::marker::withdraw;
 use crate::format::state::Span;
 use bytes::Bytes;
 use ottla_client::TopicPartition;
@@ -8,6 +9,7 @@ use ottla_client::admin::ProducerState;
 use ottla_wire::Uuid;
 use ottla_wire::batch::{BatchBuilder, ControlKind, EndTxn, NewRecord, Producer, StoredBatches};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, ProducerEpoch};
+use std::collections::BTreeSet;
 
 /// A partition of the target, and what is on its way there.
 pub(super) struct Lane {
@@ -15,6 +17,8 @@ pub(super) struct Lane {
     pub(super) topic_id: Uuid,
     pub(super) leader: BrokerId,
     pub(super) span: Span,
+    /// The offsets of the commit markers that the point has withdrawn.
+    pub(super) withdrawn: BTreeSet<i64>,
     /// The end of the log, as its leader has confirmed it. It is negative until then.
     pub(super) confirmed: i64,
     /// The end of the log once it has `queued`.
@@ -41,7 +45,7 @@ impl Lane {
                 kept.start = kept.end;
             }
         }
-        self.queued.extend(first.map(|_| batches.slice(kept)));
+        self.queued.extend(first.map(|_| withdraw(batches.slice(kept), &self.withdrawn)));
         first
     }
 

@@ -4,6 +4,7 @@
 
 mod choice;
 mod groups;
+mod import;
 mod lane;
 mod offsets;
 mod plan;
@@ -20,7 +21,6 @@ use crate::archive::Backups;
 use crate::error::BackupError;
 use ottla_client::Client;
 use ottla_host::{Backoff, BoxFuture};
-use ottla_metadata::own_names::is_reserved_topic;
 use ottla_wire::ErrorCode;
 use records::Pass;
 use std::collections::BTreeSet;
@@ -34,6 +34,8 @@ const GROUPS_LEFT: &str = "the topics are back and take writes, but groups lack 
     GROUP --reset-offsets --from-file FILE --execute`, or the same with share-groups";
 const NOTHING_SAVED: &str = "the point has no topic to restore. `ottla backup --list` shows the deleted topics, which --until \
     or --topic brings back";
+const IMPORT_LEFT: &str =
+    "The registry may have some of the schemas, and take no others. The same command continues the import.";
 const PAUSE: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(2));
 /// The time without progress after which its cause is shown, and after which the restore gives up.
 const QUIET: Duration = Duration::from_secs(3);
@@ -64,6 +66,8 @@ pub struct Outline {
     pub groups: usize,
     /// The number of ACLs that come back.
     pub acls: usize,
+    /// Whether a registry gets the schemas of a hosted one.
+    pub imports_schemas: bool,
 }
 
 /// A topic of a restore.
@@ -81,6 +85,7 @@ pub struct OutlinedTopic {
 /// The steps in their order. Each may be repeated.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
+    Import,
     Create,
     Records,
     Schemas,
@@ -120,7 +125,7 @@ impl Restore {
         let topics = self.topics.iter().map(|(name, topic)| OutlinedTopic {
             name: name.clone(),
             partitions: topic.saved.spans.len(),
-            offsets: topic.saved.spans.iter().map(|span| span.end - span.start).sum(),
+            offsets: topic.saved.offsets(),
             bytes: topic.saved.spans.iter().map(|span| self.catalog.bytes(span)).sum(),
         });
         Outline {
@@ -129,6 +134,7 @@ impl Restore {
             topics: topics.collect(),
             groups: self.groups().len(),
             acls: if self.replaces_cluster() { self.point.inventory.acls.len() } else { 0 },
+            imports_schemas: self.import.is_some(),
         }
     }
 
@@ -136,20 +142,24 @@ impl Restore {
     /// are deleted again.
     pub fn run(mut self, report: &(dyn Fn(Event) + Sync)) -> BoxFuture<'_, Result<(), BackupError>> {
         Box::pin(async move {
-            if self.topics.is_empty()
-                && self.wish.topic.is_none()
-                && self.point.topics.keys().all(|name| is_reserved_topic(name))
-            {
+            let is_saved =
+                self.point.topics.iter().any(|(name, topic)| topic.has_own_records() || self.is_restored(name));
+            if self.topics.is_empty() && self.wish.topic.is_none() && self.import.is_none() && !is_saved {
                 return Err(BackupError::Refused(NOTHING_SAVED.to_owned()));
             }
-            let steps = [Step::Create, Step::Records, Step::Schemas, Step::Groups, Step::Access, Step::Open];
-            let steps = if self.topics.is_empty() { &[Step::Groups][..] } else { &steps };
+            let steps =
+                [Step::Import, Step::Create, Step::Records, Step::Schemas, Step::Groups, Step::Access, Step::Open];
+            let steps = if self.topics.is_empty() { &[Step::Import, Step::Groups][..] } else { &steps };
             let is_new = self.topics.values().all(|topic| topic.state.is_none());
             let mut course = Course::default();
             for &step in steps {
                 let result = self.persist(step, &mut course, report).await;
                 std::mem::take(&mut course.notes).into_iter().for_each(|note| report(Event::Note(note)));
                 let Err(error) = result else { continue };
+                if step == Step::Import {
+                    report(Event::Note(IMPORT_LEFT.to_owned()));
+                    return Err(error);
+                }
                 let is_futile =
                     is_new && step <= Step::Schemas && !error.is_retriable() && !matches!(error, BackupError::Store(_));
                 report(Event::Note(match is_futile && self.undo().await.is_ok() {
@@ -219,6 +229,11 @@ impl Restore {
             report(Event::Progress { done, total });
         };
         match step {
+            Step::Import => {
+                if let Some(import) = &self.import {
+                    import.run().await?;
+                }
+            }
             Step::Create => course.notes.extend(self.create_topics().await?),
             Step::Records => Pass::new(self, &course.damaged, &mut course.notes).run(&progress).await?,
             Step::Schemas => self.write_schemas().await?,

@@ -1,9 +1,10 @@
 //! Decides all that a restore will do. It changes nothing, so a dry run and every refusal leave the cluster as it was.
 
-use super::choice::{chosen, resumed, unfinished};
+use super::choice::{chosen, resumed};
+use super::import::SchemaImport;
 use super::schemas;
 use super::settings::{self, Content, Restored};
-use super::wish::Wish;
+use super::wish::{Wish, unfinished};
 use crate::archive::catalog::{Catalog, offsets_of};
 use crate::archive::entries::{self, Entry};
 use crate::archive::{Archive, Backups};
@@ -38,6 +39,8 @@ pub struct Restore {
     pub(super) topics: BTreeMap<String, NewTopic>,
     /// The content of each registry's topic that the target has too.
     pub(super) schemas: BTreeMap<String, Vec<Entry>>,
+    /// None unless a registry that the operator has named lacks schemas of the point.
+    pub(super) import: Option<SchemaImport>,
     /// Whether the target is the very cluster that was backed up, or has taken its place in an earlier restore.
     pub(super) is_same_cluster: bool,
     /// The offsets that an earlier run has not given to their groups, although it has brought their topics back.
@@ -66,7 +69,7 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
     }
     let rules = Rules::read(&Configs::new()).expect("the defaults are valid");
     let here = inventory::take(&admin, None, Scope { rules: &rules, topics: &|_| true, position_topics: &[] }).await?;
-    let archive = wish.archive(backups, &here, &|family| unfinished(&here, family).is_some()).await?;
+    let archive = wish.archive(backups, &here).await?;
     let newest = archive.newest().await?;
     let incomplete =
         || BackupError::Refused(format!("the first point of the backup in {} is not complete", archive.location()));
@@ -95,13 +98,14 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
         catalog: Catalog::default(),
         topics: BTreeMap::new(),
         schemas: BTreeMap::new(),
+        import: None,
         is_same_cluster: false,
         missed_groups: BTreeMap::new(),
         notes,
     };
     restore.choose_topics(&family)?;
     if restore.topics.is_empty() {
-        restore.missed_groups = restore.find_missed_groups(&family).await?;
+        restore.find_missed_groups(&family, newest.state.oldest).await?;
     } else {
         restore.is_same_cluster = was_restored || restore.find_same_cluster().await?;
         restore.check_visible().await?;
@@ -111,6 +115,7 @@ pub(super) async fn prepare(backups: &Backups, client: &Client, wish: Wish) -> R
         restore.choose_settings(admin.list(Brokers::all()).await?.len());
         restore.schema_additions().await?;
     }
+    Box::pin(restore.plan_import()).await?;
     Ok(restore)
 }
 
@@ -154,9 +159,8 @@ impl Restore {
 
     /// A client that has outlived its cluster creates its topic anew, and that must not pass for a restored one.
     fn check_existing(&self, existing: &[&String]) -> Result<(), BackupError> {
-        let is_restored =
-            |name: &str| self.here.topics[name].mirror().is_some_and(|own| own.mirror.starts_with(RESTORE_PREFIX));
-        let others: Vec<_> = existing.iter().filter(|name| !self.is_original(name) && !is_restored(name)).collect();
+        let others: Vec<_> =
+            existing.iter().filter(|name| !self.is_original(name) && !self.is_restored(name)).collect();
         if others.is_empty() || self.wish.skips_existing {
             return Ok(());
         }
@@ -272,6 +276,15 @@ impl Restore {
         }
     }
 
+    /// Returns whether a topic of the target comes from a restore.
+    pub(super) fn is_restored(&self, name: &str) -> bool {
+        self.here
+            .topics
+            .get(name)
+            .and_then(inventory::Topic::mirror)
+            .is_some_and(|own| own.mirror.starts_with(RESTORE_PREFIX))
+    }
+
     /// Returns whether a topic of the target is the very one that was backed up.
     pub(super) fn is_original(&self, name: &str) -> bool {
         self.here
@@ -309,7 +322,7 @@ pub(super) fn schemas_unusable(why: &dyn std::fmt::Display) -> BackupError {
     BackupError::Refused(format!("the schemas cannot be restored, which needs {SCHEMA_RIGHTS}: {why}"))
 }
 
-fn schemas_refused(why: &dyn std::fmt::Display) -> BackupError {
+pub(super) fn schemas_refused(why: &dyn std::fmt::Display) -> BackupError {
     BackupError::Refused(format!(
         "the schemas cannot be restored: {why}. Restore into a cluster with an empty registry, or use --skip-schemas if the records need none"
     ))

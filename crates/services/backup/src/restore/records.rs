@@ -78,7 +78,7 @@ impl<'a> Pass<'a> {
     }
 
     async fn find_leaders(&mut self) -> Result<(), BackupError> {
-        let Restore { client, topics, .. } = self.restore;
+        let Restore { client, topics, point, .. } = self.restore;
         client.refresh_metadata().await?;
         let due: Vec<_> = topics.iter().filter(|(_, topic)| topic.state.is_some_and(|state| state.is_copy())).collect();
         let wanted: Vec<Topic> = due.iter().map(|(name, _)| Topic::named(*name)).collect();
@@ -88,9 +88,19 @@ impl<'a> Pass<'a> {
                 let place = TopicPartition::new(name, index as i32);
                 let leader = found.partitions.get(index).and_then(|partition| partition.leader);
                 let leader = leader.ok_or_else(|| refused(&place, ErrorCode::LEADER_NOT_AVAILABLE, None))?;
+                let withdrawn = point.withdrawn.get(&span.history).cloned().unwrap_or_default();
                 self.lanes.insert(
                     span.history,
-                    Lane { place, topic_id: found.id, leader, span: *span, confirmed: -1, end: -1, queued: Vec::new() },
+                    Lane {
+                        place,
+                        topic_id: found.id,
+                        leader,
+                        span: *span,
+                        withdrawn,
+                        confirmed: -1,
+                        end: -1,
+                        queued: Vec::new(),
+                    },
                 );
             }
         }

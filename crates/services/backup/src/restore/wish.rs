@@ -3,11 +3,11 @@
 use crate::archive::states::Loaded;
 use crate::archive::{Archive, Backups};
 use crate::error::BackupError;
-use crate::format::state::State;
+use crate::format::state::{SavedTopic, State};
+use crate::hosted::HostedRegistry;
 use crate::status::time_text;
-use ottla_metadata::mirror::RESTORE_PREFIX;
-use ottla_metadata::own_names::is_reserved_topic;
-use ottla_mirror::inventory::Inventory;
+use ottla_metadata::mirror::{self, RESTORE_PREFIX};
+use ottla_mirror::inventory::{self, Inventory};
 
 /// The options of a restore.
 #[derive(Clone, Default, Debug)]
@@ -26,6 +26,15 @@ pub struct Wish {
     pub skips_existing: bool,
     /// Whether the schemas are neither compared nor added.
     pub skips_schemas: bool,
+    /// The registry that gets the schemas of a hosted one.
+    pub registry: Option<HostedRegistry>,
+}
+
+/// Returns the state that an interrupted run of the same command has begun with.
+pub(super) fn unfinished(here: &Inventory, family: &str) -> Option<u64> {
+    let mut copies =
+        here.topics.values().filter_map(inventory::Topic::mirror).filter(|own| own.state != mirror::State::Stopped);
+    copies.find_map(|own| own.mirror.strip_prefix(family)?.parse().ok())
 }
 
 impl Wish {
@@ -40,16 +49,11 @@ impl Wish {
         format!("{RESTORE_PREFIX}{:08x}-", ottla_wire::batch::crc(text.as_bytes()))
     }
 
-    /// Returns the only backup of a location that has something to restore. `is_unfinished` tells by a family whether the
-    /// operator has chosen that backup for an interrupted run.
-    pub(super) async fn archive(
-        &self,
-        backups: &Backups,
-        here: &Inventory,
-        is_unfinished: &(dyn Fn(&str) -> bool + Sync),
-    ) -> Result<Archive, BackupError> {
+    /// Returns the only backup of a location that has something to restore, or the one of an interrupted run.
+    pub(super) async fn archive(&self, backups: &Backups, here: &Inventory) -> Result<Archive, BackupError> {
         let mut all = backups.find(self.cluster_id.as_deref()).await?;
-        if let Some(at) = all.iter().position(|archive| all.len() == 1 || is_unfinished(&self.family(archive))) {
+        let is_chosen = |archive: &Archive| all.len() == 1 || unfinished(here, &self.family(archive)).is_some();
+        if let Some(at) = all.iter().position(is_chosen) {
             return Ok(all.remove(at));
         }
         let mut fitting = Vec::new();
@@ -64,11 +68,18 @@ impl Wish {
                 point.topics.len(),
                 time_text(point.completed_ms)
             ));
-            // A new cluster with the settings of the lost one has begun its own backup, with the topics of its servers.
-            let is_wanted = |name: &String| self.topic.as_ref().map_or(!is_reserved_topic(name), |topic| topic == name);
-            changes_nothing &=
+            let is_wanted = |name: &String| self.topic.as_ref().is_none_or(|topic| topic == name);
+            let is_present =
                 point.topics.keys().filter(|name| is_wanted(name)).all(|name| here.topics.contains_key(name));
-            if point.topics.keys().chain(state.deleted.iter().map(|topic| &topic.name)).any(is_wanted) {
+            changes_nothing &= is_present;
+            // A new cluster with the settings of the lost one has begun its own backup, with the topics of its servers.
+            let is_just_begun = self.topic.is_none()
+                && archive.cluster_id() == here.cluster_id
+                && is_present
+                && state.deleted.is_empty()
+                && !point.topics.values().any(SavedTopic::has_own_records);
+            if !is_just_begun && point.topics.keys().chain(state.deleted.iter().map(|topic| &topic.name)).any(is_wanted)
+            {
                 fitting.push(archive);
             }
         }

@@ -1,5 +1,6 @@
 //! One attempt at a point, as numbers: which partitions are copied how far, and what a break in a copy leads to.
 
+use super::cut::{EndReads, TransactionWatch};
 use super::survey::Survey;
 use super::task::{Phase, Task};
 use crate::archive::catalog::offsets_of;
@@ -25,6 +26,7 @@ pub(super) struct Attempt {
     pub(super) is_disturbed: bool,
     /// The partitions whose leaders may have successors with more records.
     pub(super) doubts: BTreeMap<TopicPartition, LeaderDoubt>,
+    pub(super) reads: EndReads,
     /// The offsets that the source has deleted before they were copied.
     missed: Vec<String>,
 }
@@ -32,13 +34,15 @@ pub(super) struct Attempt {
 impl Attempt {
     /// Plans the copies. The last point was current at `current_ms`.
     pub(super) fn plan(state: &mut State, survey: Survey, current_ms: i64) -> Attempt {
-        let Survey { began_ms, inventory, leaders, .. } = survey;
+        let Survey { began_ms, inventory, leaders, reads, .. } = survey;
         state.copies.retain(|name, copy| inventory.topics.get(name).is_some_and(|topic| is_copy_of(copy, topic)));
         let mut tasks = Vec::new();
         for (name, topic) in &inventory.topics {
             for (index, partition) in topic.partitions.iter().enumerate() {
                 let mut task = task(state, name, topic, index, began_ms);
                 task.is_stale = is_stale(state, &task, topic, current_ms..began_ms);
+                let first_end = reads.ends.get(&task.place()).and_then(|ends| ends.first());
+                task.watch = first_end.map(|from| TransactionWatch { from: *from, parts: Vec::new() });
                 match leaders.get(&task.place()).zip(partition.start.and(partition.end)) {
                     Some((led, target)) => {
                         task = Task { leader: led.leader.0, epoch: led.leader_epoch.0, target, ..task }
@@ -50,7 +54,8 @@ impl Attempt {
         }
         let starts: Vec<i64> = inventory.partitions().map(|(_, partition)| partition.start.unwrap_or(0)).collect();
         let doubts = leaders.into_iter().filter_map(|(place, end)| Some((place, end.doubt?))).collect();
-        let mut attempt = Attempt { began_ms, inventory, tasks, doubts, is_disturbed: false, missed: Vec::new() };
+        let mut attempt =
+            Attempt { began_ms, inventory, tasks, doubts, reads, is_disturbed: false, missed: Vec::new() };
         for (index, start) in starts.into_iter().enumerate() {
             if attempt.tasks[index].phase == Phase::Done {
                 attempt.begin_at(index, start);
@@ -106,6 +111,7 @@ impl Attempt {
             if !is_gap(&start) {
                 truncated.extend((task.phase != Phase::MissedTombstones).then(|| task.place()));
                 task.cursor = state.new_cursor();
+                task.watch.iter_mut().for_each(|watch| watch.parts.clear());
                 task.is_stale = false;
                 task.is_renewed = true;
                 self.is_disturbed = true;

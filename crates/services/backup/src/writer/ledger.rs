@@ -7,6 +7,7 @@ use crate::format::pack::{ObjectId, Pack};
 use crate::format::state::State;
 use crate::status::time_text;
 use ottla_host::CollectTree;
+use ottla_host::planted::{self, Bug};
 use std::collections::BTreeSet;
 
 /// The newest state with the changes that the next one will have.
@@ -43,7 +44,7 @@ impl Ledger {
     }
 
     /// Compares the packs of the state with those in the store.
-    pub(super) async fn check_packs(&mut self) -> Result<(), BackupError> {
+    async fn check_packs(&mut self) -> Result<(), BackupError> {
         let stored: BTreeSet<ObjectId> =
             self.archive.names(PACKS).await?.iter().filter_map(|name| ObjectId::parse(name)).collect_tree();
         // A sweep would take the packs of missing states for leftovers.
@@ -91,18 +92,19 @@ impl Ledger {
         candidates.chain(&pack.key_pair).all(|pair| self.archive.keyring.has(pair))
     }
 
-    /// Reads the newest point from the store alone, as a restore does. If that fails, the point is written anew.
+    /// Reads the newest point from the store alone, as a restore does, and looks for its packs. What is missing is written anew.
     pub(super) async fn rehearse(&mut self) -> Result<(), BackupError> {
         let damage = match self.archive.newest().await {
             Ok(Loaded { damage, .. }) => damage.into_iter().next(),
             Err(error @ BackupError::Damaged { .. }) => Some(error),
             Err(error) => return Err(error),
         };
-        let Some(error) = damage else { return Ok(()) };
-        self.reference = None;
-        self.record(format!("The newest point is written anew, because {error}. Earlier points may be lost."));
-        self.commit().await?;
-        self.check_packs().await
+        if let Some(error) = damage {
+            self.reference = None;
+            self.record(format!("The newest point is written anew, because {error}. Earlier points may be lost."));
+            self.commit().await?;
+        }
+        if planted::active(Bug::UncheckedPacks) { Ok(()) } else { self.check_packs().await }
     }
 
     pub(super) fn record(&mut self, sentence: String) {

@@ -1,13 +1,15 @@
 //! Keeps a backup current: inside each broker, or as a process beside any Kafka cluster.
 //!
-//! `survey` reads what a point needs. `attempt`, `task` and `point` decide. `session` runs them, `shares` and `copier` move the
+//! `survey` reads what a point needs. `attempt`, `task`, `cut` and `point` decide. `session` runs them, `shares` and `copier` move the
 //! batches, and `upkeep` applies the retention.
 
 mod attempt;
 mod board;
 mod copier;
+mod cut;
 mod ledger;
 mod point;
+mod schemas;
 mod session;
 mod shares;
 mod survey;

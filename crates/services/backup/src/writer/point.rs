@@ -1,6 +1,7 @@
 //! Makes the point of a finished attempt. What could not be read comes from the point before, and is named.
 
 use super::attempt::Attempt;
+use super::cut::TransactionCut;
 use super::task::{Phase, Task};
 use crate::format::role::Role;
 use crate::format::state::{Point, SavedTopic, Span};
@@ -12,7 +13,10 @@ use ottla_mirror::settings::Patterns;
 use ottla_mirror::status::listed;
 use std::collections::BTreeMap;
 
-pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i64) -> Point {
+const IN_PART: &str = "A transaction with records in a partition that is behind is restored without those. To get only whole \
+    transactions, take a point from before that with --until.";
+
+pub(super) fn assemble(attempt: Attempt, cut: TransactionCut, former: Option<&Point>, completed_ms: i64) -> Point {
     let Attempt { began_ms, inventory, tasks, doubts, is_disturbed, .. } = attempt;
     let open = inventory
         .transactions
@@ -24,6 +28,13 @@ pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i
     if is_disturbed {
         notes.push("Retention or compaction ran throughout this point, so a few records may be newer than the groups' offsets.".to_owned());
     }
+    if !cut.unproven.is_empty() {
+        notes.push(format!(
+            "The last transaction of the producer ids {} may be restored in only some of its partitions. Take another point \
+             with --until. If all points say this, give the backup's login Describe on the transactional ids.",
+            listed(&cut.unproven)
+        ));
+    }
     let mut lacks = lacks(&inventory, &tasks);
     if let Some(doubt) = doubts.values().next() {
         lacks.push(format!("The newest records of {} may be missing: {doubt}.", listed(doubts.keys())));
@@ -34,6 +45,7 @@ pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i
         held_since_ms: None,
         offsets_topic_id: None,
         topics: BTreeMap::new(),
+        withdrawn: cut.withdrawn,
         inventory,
         lacks,
         notes,
@@ -48,8 +60,22 @@ pub(super) fn assemble(attempt: Attempt, former: Option<&Point>, completed_ms: i
             hold_positions(&mut point, former);
         }
     }
+    keep_former_aborts(&mut point, former);
+    if !doubts.is_empty() || point.spans().any(|span| span.behind_since_ms.is_some()) {
+        point.notes.push(IN_PART.to_owned());
+    }
     reduce(&mut point);
     point
+}
+
+/// A partition that could not be read has the span of the former point, and so its withdrawn markers.
+fn keep_former_aborts(point: &mut Point, former: Option<&Point>) {
+    let spans = point.topics.values().flat_map(|topic| &topic.spans);
+    for span in spans.filter(|span| span.behind_since_ms.is_some()) {
+        let withdrawn = former.and_then(|former| former.withdrawn.get(&span.history));
+        point.withdrawn.remove(&span.history);
+        point.withdrawn.extend(withdrawn.map(|offsets| (span.history, offsets.clone())));
+    }
 }
 
 /// Returns None for a topic that the login has never been allowed to read.
@@ -192,6 +218,7 @@ fn reduce(point: &mut Point) {
 pub(super) fn is_same(former: &Point, next: &Point) -> bool {
     former.completed_ms <= next.completed_ms
         && former.topics == next.topics
+        && former.withdrawn == next.withdrawn
         && former.inventory == next.inventory
         && former.lacks == next.lacks
 }

@@ -1,10 +1,12 @@
 //! Takes point after point, from one loaded state until the first error.
 
 use super::attempt::Attempt;
+use super::cut::TransactionCut;
 use super::ledger::Ledger;
 use super::point::{assemble, is_same, name_unmatched};
+use super::schemas::SchemaSource;
 use super::shares::Shares;
-use super::survey::survey;
+use super::survey::{SurveyScope, survey};
 use super::task::Task;
 use super::team::Team;
 use super::upkeep::Upkeep;
@@ -29,6 +31,9 @@ const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the newest point is read as a restore would read it.
 const REHEARSAL_INTERVAL: Duration = Duration::from_secs(60);
+/// The fewest and the most further reads of the ends while producers use transactions.
+const FURTHER_READS_MIN: usize = 8;
+const FURTHER_READS_MAX: usize = 64;
 
 /// What the sessions of a writer share.
 pub(super) struct Site {
@@ -49,6 +54,8 @@ pub(super) struct Session<'a> {
     pub(super) ledger: Ledger,
     shares: Shares,
     upkeep: Upkeep,
+    schemas: SchemaSource,
+    further_reads: usize,
     /// The last point has all that was committed before this time.
     current_ms: i64,
     rehearsed_at: Monotonic,
@@ -67,6 +74,8 @@ impl<'a> Session<'a> {
             ledger,
             shares: Shares::new(&site.archive, &site.client),
             upkeep: Upkeep::default(),
+            schemas: SchemaSource::new(site.archive.host(), site.schedule.registry.as_ref())?,
+            further_reads: 0,
             current_ms,
             rehearsed_at: site.archive.host().clock.monotonic(),
         };
@@ -120,9 +129,8 @@ impl<'a> Session<'a> {
         self.adopt_settings().await?;
         let selection = self.selection();
         for left in (0..ATTEMPTS).rev() {
-            let state = &self.ledger.state;
-            let survey =
-                Box::pin(survey(archive.host(), &client.admin(), state, schedule, selection.as_deref())).await?;
+            let scope = SurveyScope { schedule, selection: selection.as_deref(), further_reads: self.further_reads };
+            let survey = Box::pin(survey(archive.host(), &client.admin(), &self.ledger.state, scope)).await?;
             if survey.inventory.cluster_id != self.site.cluster_id {
                 let other = survey.inventory.cluster_id;
                 return Err(BackupError::Refused(format!(
@@ -132,10 +140,14 @@ impl<'a> Session<'a> {
             let offsets_topic_id = survey.offsets_topic_id.clone();
             let mut attempt = Attempt::plan(&mut self.ledger.state, survey, self.current_ms);
             Box::pin(self.copy(&mut attempt)).await?;
-            let is_disturbed = attempt.is_disturbed;
+            let cut = attempt.reads.cut(&attempt.tasks);
+            self.further_reads = next_reads(self.further_reads, &cut);
+            // Another attempt would wait for a lasting transaction again.
+            let is_disturbed = attempt.is_disturbed || !(cut.unproven.is_empty() || attempt.reads.has_lasting);
             let former = self.ledger.state.point.as_ref();
-            let mut point = assemble(attempt, former, self.ledger.next_time_ms());
+            let mut point = assemble(attempt, cut, former, self.ledger.next_time_ms());
             point.offsets_topic_id = offsets_topic_id;
+            Box::pin(self.schemas.add_to(&mut point, former)).await;
             if let Some(selection) = selection.as_ref().filter(|_| !schedule.is_of_tier) {
                 name_unmatched(&mut point, selection);
             }
@@ -246,6 +258,15 @@ impl<'a> Session<'a> {
             let starts = client.admin().describe(LogOffsets::of(attempt.broken(), At::Earliest)).await?;
             attempt.mend(&mut self.ledger.state, &|place| Some((*starts.get(place)?.as_ref().ok()?)?.offset));
         }
+    }
+}
+
+/// Each further read is a chance to find a producer between two commits.
+fn next_reads(last: usize, cut: &TransactionCut) -> usize {
+    match (cut.is_busy, cut.unproven.is_empty()) {
+        (false, _) => 0,
+        (true, true) => (last / 2).max(FURTHER_READS_MIN),
+        (true, false) => (last * 4).clamp(2 * FURTHER_READS_MIN, FURTHER_READS_MAX),
     }
 }
 

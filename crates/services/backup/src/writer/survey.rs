@@ -3,14 +3,15 @@
 //! 1. The positions of groups and source connectors, and then the ends of the partitions. The inventory reads both. All output
 //!    for the input before a position lies below those ends.
 //! 2. The ends again, once each transaction that was open at the first ends has its marker. So a transaction that was committed
-//!    before the point began is in it whole.
+//!    before the point began is in it whole. Further reads in between let `cut` keep each later one whole or not at all.
 //! 3. The end of the schemas, so that each record's schema is included.
 
+use super::cut::{EndReads, ListedState};
 use crate::error::BackupError;
 use crate::format::role::Role;
 use crate::format::state::State;
 use crate::settings::{Schedule, TOPICS};
-use ottla_client::admin::{At, ByPartition, LogOffsets, Topics, TrueEnd, TrueEnds};
+use ottla_client::admin::{At, ByPartition, LogOffsets, TopicDescription, Topics, Transactions, TrueEnd, TrueEnds};
 use ottla_client::{Admin, TopicPartition};
 use ottla_host::{CollectTree, Host};
 use ottla_metadata::internal::OFFSETS;
@@ -25,6 +26,25 @@ use std::time::Duration;
 /// How long a point waits for open transactions. One that was committed has its markers long before.
 const TRANSACTIONS_WAIT: Duration = Duration::from_secs(15);
 const TRANSACTIONS_PAUSE: Duration = Duration::from_millis(100);
+/// The time for one of the further reads. After a failure, the point does without the rest of them.
+const SAMPLE_TIME: Duration = Duration::from_secs(2);
+
+/// What a survey covers.
+pub(super) struct SurveyScope<'a> {
+    pub(super) schedule: &'a Schedule,
+    /// The patterns of the topics, or None for all.
+    pub(super) selection: Option<&'a str>,
+    /// How often the ends are read after the wait for transactions, apart from the last time.
+    pub(super) further_reads: usize,
+}
+
+/// Reads the ends again and again, and the coordinators' transactions in between.
+struct EndSampler<'a> {
+    host: &'a Host,
+    admin: &'a Admin,
+    reads: EndReads,
+    can_list: bool,
+}
 
 /// A cluster at the beginning of a point.
 pub(super) struct Survey {
@@ -33,6 +53,7 @@ pub(super) struct Survey {
     pub(super) inventory: Inventory,
     /// The last end of each partition that has a leader.
     pub(super) leaders: BTreeMap<TopicPartition, TrueEnd>,
+    pub(super) reads: EndReads,
     /// None if `__consumer_offsets` does not exist, or if the writer may not describe it.
     pub(super) offsets_topic_id: Option<String>,
 }
@@ -41,9 +62,9 @@ pub(super) async fn survey(
     host: &Host,
     admin: &Admin,
     state: &State,
-    schedule: &Schedule,
-    selection: Option<&str>,
+    scope: SurveyScope<'_>,
 ) -> Result<Survey, BackupError> {
+    let SurveyScope { schedule, selection, further_reads } = scope;
     let began_ms = host.clock.wall().0;
     let refused = |fault: ottla_host::setting::Fault| BackupError::Refused(fault.0);
     let selection = Patterns::parse(TOPICS, selection.unwrap_or(".*")).map_err(refused)?;
@@ -57,8 +78,14 @@ pub(super) async fn survey(
             .await?;
     let is_restoring =
         |own: mirror::MirrorTopic| own.mirror.starts_with(RESTORE_PREFIX) && own.state != mirror::State::Stopped;
-    inventory.topics.retain(|_, topic| !topic.mirror().is_some_and(is_restoring));
+    let restoring = inventory.topics.iter().filter(|(_, topic)| topic.mirror().is_some_and(is_restoring));
+    let restoring: Vec<String> = restoring.map(|(name, _)| name.clone()).collect();
+    inventory.topics.retain(|name, _| !restoring.contains(name));
+    let mut sampler = EndSampler::new(host, admin, &inventory, &|topic| role(topic) != Role::SourceOffsets);
+    sampler.sample(1).await;
     await_transactions(host, admin, &mut inventory).await?;
+    sampler.sample(further_reads).await;
+    let listing = sampler.list().await;
     let mut leaders = true_ends(admin, &inventory, &|_| true).await?;
     leaders.extend(true_ends(admin, &inventory, &|topic| role(topic) == Role::Schemas).await?);
     let leaders = leaders.into_iter().filter_map(|(place, end)| Some((place, end.ok()?))).collect_tree();
@@ -66,7 +93,83 @@ pub(super) async fn survey(
     // A list, unlike a request by name, is no denial in the audit.
     let listed = admin.list(Topics::all()).await?;
     let offsets_topic_id = listed.iter().find(|topic| topic.name == OFFSETS.name).map(|topic| topic.id.to_string());
-    Ok(Survey { began_ms, inventory, leaders, offsets_topic_id })
+    let mut reads = sampler.finish(listing, &inventory, &leaders);
+    reads.is_shaken |= listed.iter().any(|topic| is_selected(&topic.name) && has_grown(topic, &inventory, &restoring));
+    Ok(Survey { began_ms, inventory, leaders, reads, offsets_topic_id })
+}
+
+/// Returns whether a topic has partitions that the inventory lacks.
+fn has_grown(topic: &TopicDescription, inventory: &Inventory, restoring: &[String]) -> bool {
+    let known = inventory.topics.get(&topic.name).map_or(0, |known| known.partitions.len());
+    !topic.is_internal && topic.partitions.len() > known && !restoring.contains(&topic.name)
+}
+
+impl<'a> EndSampler<'a> {
+    /// Takes the ends of the inventory as the first read. A mirror's partitions get their markers in no order, so no read of
+    /// them proves anything.
+    fn new(host: &'a Host, admin: &'a Admin, inventory: &Inventory, is_due: &dyn Fn(&str) -> bool) -> EndSampler<'a> {
+        let mut reads = EndReads::default();
+        for (name, topic) in &inventory.topics {
+            if is_due(name) && topic.mirror().is_none_or(|own| own.state == mirror::State::Stopped) {
+                let ends = (0..).zip(&topic.partitions).filter_map(|(index, it)| Some((index, it.end?)));
+                reads.ends.extend(ends.map(|(index, end)| (TopicPartition::new(name, index), vec![end])));
+            }
+        }
+        EndSampler { host, admin, reads, can_list: true }
+    }
+
+    async fn sample(&mut self, count: usize) {
+        for _ in 0..count {
+            let listing = self.list().await;
+            let wanted = LogOffsets::of(self.reads.ends.keys().cloned(), At::Latest);
+            let Some(Ok(found)) = self.host.within(SAMPLE_TIME, Box::pin(self.admin.describe(wanted))).await else {
+                return;
+            };
+            let end_of = |place: &TopicPartition| Some((*found.get(place)?.as_ref().ok()?)?.offset);
+            let Some(ends) = self.reads.ends.keys().map(end_of).collect::<Option<Vec<_>>>() else { return };
+            self.add(listing, ends);
+        }
+    }
+
+    /// A producer that is not listed proves nothing, because the login may lack the right to see it.
+    async fn list(&mut self) -> BTreeMap<i64, ListedState> {
+        const ONGOING: &str = "Ongoing";
+        if !self.can_list {
+            return BTreeMap::new();
+        }
+        let wanted = Transactions::all().in_state(ONGOING).in_state("PrepareCommit");
+        let listed = self.host.within(SAMPLE_TIME, Box::pin(self.admin.list(wanted))).await.and_then(Result::ok);
+        self.can_list = listed.is_some();
+        let state = |name: &str| if name == ONGOING { ListedState::Ongoing } else { ListedState::Committing };
+        listed.iter().flatten().map(|it| (it.producer.0, state(&it.state))).collect_tree()
+    }
+
+    fn add(&mut self, listing: BTreeMap<i64, ListedState>, ends: Vec<i64>) {
+        self.reads.listings.push(listing);
+        for (known, end) in self.reads.ends.values_mut().zip(ends) {
+            let last = known.last().copied().unwrap_or(0);
+            self.reads.is_shaken |= end < last;
+            known.push(end.max(last));
+        }
+    }
+
+    /// Adds the ends of the point as the last read.
+    fn finish(
+        mut self,
+        listing: BTreeMap<i64, ListedState>,
+        inventory: &Inventory,
+        leaders: &BTreeMap<TopicPartition, TrueEnd>,
+    ) -> EndReads {
+        let mut ends = Vec::new();
+        for place in self.reads.ends.keys() {
+            let first = inventory.partition(place);
+            let epoch = leaders.get(place).map(|last| last.leader_epoch.0);
+            self.reads.is_shaken |= epoch != first.map(|first| first.leader_epoch);
+            ends.push(first.and_then(|first| first.end).unwrap_or(0));
+        }
+        self.add(listing, ends);
+        EndReads { has_lasting: !inventory.transactions.is_empty(), ..self.reads }
+    }
 }
 
 fn exclusions(schedule: &Schedule) -> Configs {

@@ -3,6 +3,7 @@
 //! Nothing is copied under a new leader epoch before the source has shown that it continues the history. Its batch before
 //! our end must be our last one. If that batch is gone, its epoch must not end earlier (KIP-320).
 
+use super::cut::TransactionWatch;
 use crate::format::pack::{Chunk, Stretch};
 use crate::format::role::Role;
 use crate::format::state::{Cursor, Fingerprint};
@@ -29,6 +30,8 @@ pub(super) struct Task {
     /// It has begun a new history, which it does only once.
     pub(super) is_renewed: bool,
     pub(super) phase: Phase,
+    /// None if the transactions of the partition have no part in the point's cut.
+    pub(super) watch: Option<TransactionWatch>,
 }
 
 /// How far a task has come.
@@ -171,6 +174,9 @@ impl Task {
             }
             self.is_raised |= watermark > self.target;
             self.target = self.target.max(watermark);
+        }
+        if let (StoredHeader::Current(batch), Some(watch)) = (header, &mut self.watch) {
+            watch.observe(batch, bytes);
         }
         if self.is_compacted && cursor.role.is_none() {
             cursor.role = Role::of_batch(bytes);

@@ -5,7 +5,7 @@
 
 use super::ledger::Ledger;
 use crate::archive::packs::{Index, READ_BYTES, reads};
-use crate::archive::states::COPIES;
+use crate::archive::states::base_id;
 use crate::archive::{BASES, PACKS};
 use crate::error::BackupError;
 use crate::format::pack::{Chunk, Extent, History, ObjectId, Pack, joined};
@@ -21,7 +21,6 @@ const REWRITTEN_BYTES: usize = 16 << 20;
 const REVIEWS: i64 = 16;
 /// States after which replaced packs are deleted, also without a review.
 const SWEEP_STATES: u64 = 256;
-const CHECK_MS: u64 = 600_000;
 
 /// The work between two points.
 #[derive(Default)]
@@ -33,8 +32,6 @@ pub(super) struct Upkeep {
     /// The states of unfinished restores. Setting them lets a review begin.
     pub(super) restoring: Option<Vec<u64>>,
     swept: u64,
-    /// When the store was last searched for missing packs. Loading the state has done that too.
-    checked_ms: Option<i64>,
     /// Why the last sweep has left objects behind.
     pub(super) undeleted: Option<String>,
 }
@@ -49,10 +46,6 @@ struct Rewrite {
 impl Upkeep {
     /// Does at least one step of what is due, and further ones until `deadline`.
     pub(super) async fn work(&mut self, ledger: &mut Ledger, deadline: Option<Monotonic>) -> Result<(), BackupError> {
-        if ledger.now_ms().abs_diff(*self.checked_ms.get_or_insert(ledger.now_ms())) >= CHECK_MS {
-            self.checked_ms = None;
-            ledger.check_packs().await?;
-        }
         // Retention comes first, because it makes room in a full store.
         self.apply_retention(ledger, deadline).await?;
         merge(ledger).await
@@ -149,7 +142,7 @@ impl Upkeep {
         let first_base =
             archive.envelope(&archive.state_key(state.oldest)).await.ok().and_then(|oldest| oldest.header.base);
         for name in archive.names(BASES).await? {
-            let id = COPIES.iter().find_map(|copy| ObjectId::parse(name.strip_suffix(copy)?));
+            let id = base_id(&name);
             keys.extend(
                 id.zip(first_base).is_some_and(|(id, first)| id.state < first.state).then(|| archive.key(BASES, name)),
             );

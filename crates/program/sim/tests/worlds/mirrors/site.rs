@@ -45,6 +45,7 @@ pub(super) struct Site {
 struct Recipe {
     id: String,
     further: &'static str,
+    features: BTreeMap<String, i16>,
     store: Arc<MemoryStore>,
 }
 
@@ -66,7 +67,7 @@ impl Recipe {
             metadata_dir: PathBuf::from(DIR),
             controller: true,
             release: None,
-            features: BTreeMap::new(),
+            features: self.features.clone(),
             quorum: Quorum::Static,
             ignore_formatted: true,
             records: Vec::new(),
@@ -101,8 +102,19 @@ async fn connect(sim: &Sim, nodes: &[Node], from: &str) -> Client {
 impl Site {
     /// Formats and starts so many nodes, with `further` settings.
     pub(super) async fn start(sim: &Sim, name: &'static str, count: usize, further: &'static str) -> Site {
+        Site::start_with(sim, name, count, further, BTreeMap::new()).await
+    }
+
+    /// Like [`Site::start`], with the levels of some features.
+    pub(super) async fn start_with(
+        sim: &Sim,
+        name: &'static str,
+        count: usize,
+        further: &'static str,
+        features: BTreeMap<String, i16>,
+    ) -> Site {
         let nodes: Vec<_> = (1..=count).map(|number| sim.node(&format!("{name}{number}"))).collect();
-        let recipe = Recipe { id: format!("{name:A<21}Q"), further, store: Arc::default() };
+        let recipe = Recipe { id: format!("{name:A<21}Q"), further, features, store: Arc::default() };
         (0..count).for_each(|at| recipe.run(&nodes, at));
         let admin = connect(sim, &nodes, "operator").await;
         Site { sim: sim.clone(), name, nodes, admin, recipe }

@@ -3,11 +3,11 @@
 use super::scenes::{delete_records, named, play, restored};
 use super::vault::Vault;
 use crate::mirrors::site::{SECOND, Site};
-use ottla_backup::KeyNeed;
 use ottla_backup::restore::Wish;
 use ottla_backup::status::Summary;
 use ottla_backup::writer::Coverage;
-use ottla_client::admin::{Acl, AclFilter, At, Operation, ResourceKind};
+use ottla_backup::{BackupError, KeyNeed};
+use ottla_client::admin::{Acl, AclFilter, At, Group, Operation, ResourceKind};
 use ottla_client::{Offsets, Topic};
 use ottla_sim::Sim;
 
@@ -235,5 +235,65 @@ fn retired_key_pair_costs_only_the_points_that_need_it() {
         assert_eq!(board.report().summary.unwrap().missing_key_pairs, ["old"]);
         site.sim.sleep(60 * SECOND).await;
         assert_eq!(board.report().summary.unwrap().key_pairs["old"], KeyNeed::Free);
+    });
+}
+
+#[test]
+fn repeated_restore_names_a_damaged_point_a_deleted_group_and_later_commits() {
+    play("", async |site, vault| {
+        site.write("t", "a, b").await;
+        let commit =
+            async |offset| site.admin.admin().alter(Offsets::of("g").topic("t", At::Offset(offset))).await.unwrap();
+        commit(1).await;
+        vault.point(site).await;
+        site.admin.admin().delete(Topic::named("t")).await.unwrap();
+        let states = vault.keys("states");
+        vault.restore(site, named("t")).await.unwrap();
+        commit(2).await;
+        vault.point(site).await;
+        let notes = vault.restore(site, named("t")).await.unwrap();
+        assert!(notes.contains("keeps the offsets") && notes.contains("\nt,0,1"), "{notes}");
+        site.admin.admin().delete(Group::named("g")).await.unwrap();
+        assert!(vault.restore(site, named("t")).await.unwrap().contains("delete it again"));
+        vault.damage(states.last().unwrap()).await;
+        assert!(matches!(vault.restore(site, named("t")).await, Err(BackupError::Damaged { .. })));
+    });
+}
+
+#[test]
+fn name_of_a_topic_neither_hides_its_cluster_nor_empties_its_point() {
+    play("", async |other, vault| {
+        vault.point(other).await;
+        let site = Site::start(&other.sim, "west", 1, "").await;
+        site.create("__ledger", "").await;
+        site.write("__ledger", "a").await;
+        vault.writer(&site, "operator").once(Coverage::NewRecords).await.unwrap();
+        assert!(vault.restore(&site, Wish::default()).await.unwrap_err().to_string().contains("--cluster"));
+        vault
+            .restore(&site, Wish { cluster_id: Some(format!("{:A<21}Q", site.name)), ..Wish::default() })
+            .await
+            .unwrap();
+    });
+}
+
+#[test]
+fn revoked_acl_stays_away_for_a_point_of_an_earlier_release() {
+    Sim::run(1, async |sim| {
+        let site = Site::start(&sim, "east", 1, AUTHORIZER).await;
+        let vault = Vault::new(&sim);
+        site.create("t", "").await;
+        site.admin
+            .admin()
+            .create(Acl::allow("User:leaver").to(Operation::All).on(ResourceKind::Topic, "*"))
+            .await
+            .unwrap();
+        vault.point(&site).await;
+        vault.hide_field("offsets_topic_id").await;
+        let until_ms = Some(sim.wall().0);
+        site.admin.admin().delete(AclFilter::all()).await.unwrap();
+        site.admin.admin().delete(Topic::named("t")).await.unwrap();
+        vault.point(&site).await;
+        assert!(vault.restore(&site, Wish { until_ms, ..Wish::default() }).await.unwrap().contains("stay removed"));
+        assert_eq!(site.admin.admin().list(AclFilter::all()).await.unwrap(), []);
     });
 }

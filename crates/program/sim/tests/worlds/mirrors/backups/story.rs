@@ -8,6 +8,7 @@ use ottla_backup::restore::Wish;
 use ottla_client::{NewRecord, Offsets};
 use ottla_objects::testing::Rates;
 use ottla_sim::{Random, Sim, seeds};
+use ottla_wire::batch::ValidBatch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -66,7 +67,15 @@ async fn story(sim: Sim) {
     let mut restored = west.batches(PLAIN).await;
     // The abort marker of a transaction that was open is the only new batch.
     restored.pop_last();
-    assert!(restored.iter().eq(original.iter().take(restored.len())), "the batches differ");
+    // A point may withdraw a commit marker.
+    let is_marker = |bytes: &[u8]| ValidBatch::trusted(bytes).unwrap().is_control();
+    let is_equal = |(offset, bytes): (&i64, &Vec<u8>)| {
+        original[offset] == *bytes || (is_marker(bytes) && is_marker(&original[offset]))
+    };
+    assert!(
+        restored.keys().eq(original.keys().take(restored.len())) && restored.iter().all(is_equal),
+        "the batches differ"
+    );
     let values = west.read(PLAIN).await;
     assert!(values.values().all(|value| !value.starts_with("aborted")));
     let promised = promises.range(..summary.current_ms).next_back().unwrap().1;

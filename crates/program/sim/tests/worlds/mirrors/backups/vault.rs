@@ -28,7 +28,8 @@ pub(in crate::mirrors) struct Vault {
 
 impl Vault {
     pub(in crate::mirrors) fn new(sim: &Sim) -> Vault {
-        let schedule = Schedule { interval: 10 * SECOND, retention_ms: None, selection: None, is_of_tier: false };
+        let schedule =
+            Schedule { interval: 10 * SECOND, retention_ms: None, selection: None, registry: None, is_of_tier: false };
         Vault { sim: sim.clone(), store: Arc::default(), faults: Faults::default(), schedule, pairs: &[] }
     }
 
@@ -98,6 +99,23 @@ impl Vault {
 
     pub(super) fn keys(&self, folder: &str) -> Vec<Key> {
         self.store.keys().into_iter().filter(|key| key.as_str().contains(folder)).collect()
+    }
+
+    /// Renames a field in the newest state, which then lacks it like a state of an earlier release.
+    pub(super) async fn hide_field(&self, name: &str) {
+        let unpack = async |key: &Key, base: &[u8]| {
+            let bytes = self.store.get(key, 0..1 << 30).await.unwrap();
+            let (head, content) = bytes.split_at(9 + u32::from_be_bytes(bytes[5..9].try_into().unwrap()) as usize);
+            let decoder = zstd::Decoder::with_ref_prefix(&content[..content.len() - 4], base).unwrap();
+            (head.to_vec(), std::io::read_to_string(decoder).unwrap())
+        };
+        let base = unpack(&self.keys("bases").pop().unwrap(), &[]).await.1;
+        let key = self.keys("states").pop().unwrap();
+        let (mut bytes, json) = unpack(&key, base.as_bytes()).await;
+        assert!(json.contains(name));
+        bytes.extend(zstd::encode_all(json.replace(name, "hidden").as_bytes(), 0).unwrap());
+        bytes.extend(ottla_wire::batch::crc(&bytes).to_be_bytes());
+        self.store.put(&key, whole(bytes.into()), Put::Replace).await.unwrap();
     }
 
     /// Inverts the tenth byte of an object, which a second call undoes.
