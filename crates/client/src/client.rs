@@ -2,7 +2,7 @@
 
 use crate::cluster::{AddressError, Cluster, RequestError, Route};
 use crate::config::{Given, SettingError, Settings, Source, SourceError, admin, with_pem_files};
-use crate::connection::{Connection, Reply, Security, SecurityError};
+use crate::connection::{BearerToken, BrokerStatistics, Connection, Reply, Security, SecurityError, TokenCallback};
 use ottla_host::java::SystemProperties;
 use ottla_host::real::host_of_caller;
 use ottla_host::setting::Setting;
@@ -11,6 +11,7 @@ use ottla_host::{BoxFuture, Host, Runtime};
 use ottla_messages::api::Request;
 use ottla_wire::sasl::client::Login;
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io;
 use std::path::Path;
@@ -140,6 +141,12 @@ impl Client {
         self.cluster.open(&Route::Any, self.cluster.deadline()).await.map(drop)
     }
 
+    /// Returns what the client and its producers and consumers have exchanged with each broker, by `host:port`.
+    #[must_use]
+    pub fn statistics(&self) -> BTreeMap<String, BrokerStatistics> {
+        self.cluster.statistics()
+    }
+
     /// Flushes every producer, leaves every group and closes the connections. Errors of producers are found by their own
     /// `close`.
     pub async fn close(&self) {
@@ -182,6 +189,7 @@ pub struct Config {
     host: Option<Host>,
     connect_timeout: Option<Duration>,
     login: Option<Login>,
+    tokens: Option<TokenCallback>,
 }
 
 impl Config {
@@ -214,6 +222,20 @@ impl Config {
     /// by SCRAM, the client keeps the keys derived from the password and drops the password.
     pub fn login(mut self, login: Login) -> Config {
         self.login = Some(login);
+        self
+    }
+
+    /// Logs in by OAUTHBEARER with the tokens of `fetch`, in place of the `sasl.*` settings. It is called at a login once four
+    /// fifths of the last token's lifetime have passed. An error counts as a failed connection, which is tried again.
+    pub fn tokens<F, E>(mut self, fetch: impl Fn() -> F + Send + Sync + 'static) -> Config
+    where
+        F: Future<Output = Result<BearerToken, E>> + Send + 'static,
+        E: Display,
+    {
+        self.tokens = Some(Box::new(move || {
+            let fetching = fetch();
+            Box::pin(async move { fetching.await.map_err(|error| error.to_string()) })
+        }));
         self
     }
 
@@ -252,9 +274,11 @@ impl Config {
         let given = with_pem_files(given, &*host.disk)?;
         let settings = Settings::check(admin::ROWS, &given)?;
         let find = |name: &str| given.text(name).map(str::to_owned);
-        let security = match self.login {
-            Some(login) => Security::read_for(&find, &login)?,
-            None => Security::read_with(&find, &java)?,
+        let security = match (self.login, self.tokens) {
+            (Some(_), Some(_)) => return Err(SettingError::Conflict("call either login or tokens".to_owned()).into()),
+            (Some(login), None) => Security::read_for(&find, &login)?,
+            (None, Some(fetch)) => Security::read_for_tokens(&find, fetch)?,
+            (None, None) => Security::read_with(&find, &java)?,
         };
         let life = Arc::new(Life { given, users: Mutex::default(), refreshing: Mutex::default(), runtime });
         let cluster = Arc::new(Cluster::new(host, &settings, security)?);

@@ -30,7 +30,8 @@ pub use cluster::{
 #[doc(hidden)]
 pub use connection::audit;
 pub use connection::{
-    Broken, Call, CallError, Connection, Identity, Lookup, OpenError, Reply, Security, SecurityError,
+    BearerToken, Broken, BrokerStatistics, Call, CallError, Connection, Identity, Lookup, OpenError, Reply, Security,
+    SecurityError,
 };
 pub use consume::{
     Batch, CommitError, ConsumeError, Consumer, ConsumerBuilder, DataLoss, Event, Held, LossKind, MemberHandle,
@@ -40,7 +41,9 @@ pub use data::{DataError, Decode, Encode, Encoded, Place};
 pub use follow::{Following, Replay, TableError};
 pub use group::{Assignor, Closing, Committed, GroupMember, Partitions};
 pub use partition::{TopicPartition, by_topic};
-pub use produce::{Delivery, NewRecord, Producer, ProducerConfig, Receipt, SendError, partition_of_key};
+pub use produce::{
+    Delivery, NewRecord, Producer, ProducerConfig, ProducerStatistics, Receipt, SendError, partition_of_key,
+};
 pub use share::{
     AcknowledgeError, Acknowledgement, OwnedShareRecord, ShareConsumer, ShareConsumerBuilder, ShareRecord,
 };

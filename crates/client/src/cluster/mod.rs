@@ -25,7 +25,7 @@ pub(crate) use succession::{CheckGoal, CheckedLeader};
 pub(crate) use within::within;
 
 use crate::config::{Settings, admin, client};
-use crate::connection::{Connection, Identity, Security};
+use crate::connection::{BrokerStatistics, Connection, Identity, Security};
 use ottla_host::{Backoff, Host, Monotonic};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
@@ -122,6 +122,11 @@ impl Cluster {
     /// The clocks, tasks and chance of the client.
     pub(crate) fn host(&self) -> &Host {
         &self.host
+    }
+
+    /// Returns the totals of each address that was tried.
+    pub(crate) fn statistics(&self) -> BTreeMap<String, BrokerStatistics> {
+        self.nodes.statistics()
     }
 
     /// Now, for deadlines.

@@ -1,7 +1,7 @@
 //! Connections that everything in a client shares, by address. One that has broken is opened anew at its next use.
 
 use super::error::RequestError;
-use crate::connection::{Connection, Era, Identity, OpenError};
+use crate::connection::{BrokerStatistics, Connection, Era, Identity, OpenError, TrafficCounters};
 use ottla_host::{Backoff, Host, Monotonic};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -44,6 +44,8 @@ pub(crate) struct Nodes {
     era: Era,
     /// Lock order: a leaf.
     slots: Mutex<BTreeMap<(Address, Lane), Arc<Slot>>>,
+    /// Lock order: a leaf.
+    traffic: Mutex<BTreeMap<Address, Arc<TrafficCounters>>>,
 }
 
 /// A place for one connection. Whoever opens it holds the lock, and the others wait for the outcome.
@@ -62,7 +64,20 @@ struct State {
 
 impl Nodes {
     pub(crate) fn new(host: Host, identity: Identity, setup: Backoff, backoff: Backoff) -> Nodes {
-        Nodes { host, identity, setup, backoff, era: Era::default(), slots: Mutex::default() }
+        Nodes {
+            host,
+            identity,
+            setup,
+            backoff,
+            era: Era::default(),
+            slots: Mutex::default(),
+            traffic: Mutex::default(),
+        }
+    }
+
+    /// Returns the totals of each address that was tried, by `host:port`.
+    pub(crate) fn statistics(&self) -> BTreeMap<String, BrokerStatistics> {
+        self.traffic.lock().iter().map(|((host, port), traffic)| (format!("{host}:{port}"), traffic.read())).collect()
     }
 
     /// Returns the connection to an address, opened if there is none.
@@ -139,8 +154,9 @@ impl Nodes {
     async fn attempt(&self, address: &Address, deadline: Monotonic, time: Duration) -> Result<Connection, OpenError> {
         let deadline = deadline.min(self.host.clock.monotonic() + time);
         let era = self.era.now();
-        let open = Connection::open(&self.host, (&address.0, address.1), &self.identity, deadline).await?;
-        Ok(open.of(era))
+        let open = Connection::open(&self.host, (&address.0, address.1), &self.identity, deadline).await;
+        let traffic = self.traffic.lock().entry(address.clone()).or_default().clone();
+        Ok(open.inspect_err(|_| traffic.count_failed_connect())?.of(era).counted_in(traffic))
     }
 
     /// Ends all connections, also those that nobody shares. Requests on their way to shared ones get no answer.

@@ -130,7 +130,9 @@ pub const ROWS: &[Setting] = &[
     Setting::new("partitioner.availability.timeout.ms", Kind::Long, "0")
         .low()
         .refused("partitions whose leader does not answer get fewer records anyway"),
-    Setting::new("partitioner.class", Kind::Class, "").null().refused("give each record its partition instead"),
+    Setting::new("partitioner.class", Kind::Class, "")
+        .null()
+        .refused("pass a function to partitioner(), or give each record its partition"),
     Setting::new("transaction.two.phase.commit.enable", Kind::Boolean, "false")
         .low()
         .refused("transactions of other systems cannot take part"),

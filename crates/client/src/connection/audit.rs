@@ -3,6 +3,7 @@
 use super::Connection;
 use ottla_auth::audit::{Destination, Record, TOPIC, WRITER_ID};
 use ottla_host::{BoxFuture, Host};
+use ottla_messages::metadata::MetadataRequest;
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::{Codec, Compression};
@@ -34,20 +35,20 @@ pub struct Writer {
     host: Host,
     leaders: Arc<dyn Leaders>,
     index: i32,
-    /// The leader of the latest write, if that has succeeded. Lock order: a leaf.
-    kept: Mutex<Option<Leader>>,
+    /// The leader of the latest write, if that has succeeded, with the id of its cluster. Lock order: a leaf.
+    kept: Mutex<Option<(Leader, String)>>,
 }
 
 impl Destination for Writer {
     fn write<'a>(&'a self, records: &'a [Record]) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             let kept = self.kept.lock().take();
-            let leader = match kept {
-                Some(leader) => leader,
-                None => self.leaders.connect(self.index).await?,
+            let (leader, cluster_id) = match kept {
+                Some(kept) => kept,
+                None => self.connect().await?,
             };
-            self.produce(&leader, &self.batch(records)?).await?;
-            *self.kept.lock() = Some(leader);
+            self.produce(&leader, &self.batch(records, &cluster_id)?).await?;
+            *self.kept.lock() = Some((leader, cluster_id));
             Ok(())
         })
     }
@@ -59,12 +60,22 @@ impl Writer {
         Writer { host: host.clone(), leaders, index, kept: Mutex::default() }
     }
 
-    fn batch(&self, records: &[Record]) -> Result<Vec<u8>, String> {
+    async fn connect(&self) -> Result<(Leader, String), String> {
+        let leader = self.leaders.connect(self.index).await?;
+        let request = MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() };
+        let reply = leader.connection.call(&request, None, self.host.clock.monotonic() + RESPONSE_MAX).await;
+        let reply = reply.map_err(|error| error.to_string())?;
+        let cluster_id = reply.body().map_err(|error| error.to_string())?.cluster_id;
+        Ok((leader, cluster_id.ok_or("its leader does not name its cluster")?.into_owned()))
+    }
+
+    fn batch(&self, records: &[Record], cluster_id: &str) -> Result<Vec<u8>, String> {
         let timestamp = self.host.clock.wall().0;
         let mut builder = BatchBuilder::new(Offset(0)).compression(Compression::of(Codec::Gzip));
-        for Record { key, value } in records {
+        for event in records {
+            let value = event.value_in(cluster_id);
             let record =
-                NewRecord { timestamp, key: Some(key.as_bytes()), value: Some(value.as_bytes()), headers: &[] };
+                NewRecord { timestamp, key: Some(event.key.as_bytes()), value: Some(value.as_bytes()), headers: &[] };
             builder.append(&record).map_err(|error| error.to_string())?;
         }
         Ok(builder.finish())

@@ -13,6 +13,7 @@ mod login;
 mod negotiate;
 mod security;
 mod socket;
+mod traffic;
 
 use bell::Bell;
 use bytes::Bytes;
@@ -27,7 +28,8 @@ use ottla_messages::api::{Api, ApiKey, Request, VersionRange};
 use ottla_messages::frame::{Head, read_response, renumber};
 use ottla_wire::{ApiVersion, DecodeError, EncodeError, Encoder};
 use parking_lot::Mutex;
-pub use security::{Lookup, Security, SecurityError};
+pub(crate) use security::TokenCallback;
+pub use security::{BearerToken, Lookup, Security, SecurityError};
 use socket::Socket;
 use std::marker::PhantomData;
 use std::ops::Deref;
@@ -35,6 +37,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
+pub use traffic::BrokerStatistics;
+pub(crate) use traffic::TrafficCounters;
 
 /// Kafka's `socket.request.max.bytes`, which answers keep to as well.
 const ANSWER_BYTES_MAX: usize = 100 << 20;
@@ -79,6 +83,8 @@ pub struct Connection {
     expires: Option<Monotonic>,
     /// The era that it belongs to, if it ends with others.
     during: Option<During>,
+    /// The statistics of the client that it belongs to.
+    traffic: Option<Arc<TrafficCounters>>,
     bell: Arc<Bell>,
     /// Rings the bell.
     waker: Waker,
@@ -119,6 +125,7 @@ impl Connection {
             versions: Versions::default(),
             expires: None,
             during: None,
+            traffic: None,
             waker: Waker::from(bell.clone()),
             bell,
             socket: Mutex::new(Socket::new(stream, identity.answer_bytes_max)),
@@ -157,6 +164,12 @@ impl Connection {
     /// The connection as one that ends with an era.
     pub(crate) fn of(self, during: During) -> Connection {
         Connection { during: Some(during), ..self }
+    }
+
+    /// Returns the connection as one that counts in a client's statistics.
+    pub(crate) fn counted_in(self, traffic: Arc<TrafficCounters>) -> Connection {
+        traffic.count_connect();
+        Connection { traffic: Some(traffic), ..self }
     }
 
     /// Host and port of the peer.
@@ -274,6 +287,9 @@ impl Connection {
         }
         let id = socket.inflight.next_id();
         renumber(&mut frame, id);
+        if let Some(traffic) = &self.traffic {
+            traffic.count_request(frame.len() + regions.iter().map(Bytes::len).sum::<usize>());
+        }
         socket.send(frame.into(), &cuts, regions);
         note(&mut socket.inflight);
         Ok(id)
@@ -397,6 +413,10 @@ impl Waiting<'_> {
         let mut socket = connection.socket.lock();
         socket.drive(&mut Context::from_waker(&connection.waker), &connection.bell, self.id);
         if let Some(frame) = socket.inflight.take(self.id) {
+            if let Some(traffic) = &connection.traffic {
+                let waited = self.late.as_ref().map(|(since, _)| connection.host.clock.monotonic().since(*since));
+                traffic.count_response(frame.len(), waited.unwrap_or_default());
+            }
             return Poll::Ready(Ok(frame));
         }
         if let Some(broken) = socket.broken {
@@ -407,6 +427,7 @@ impl Waiting<'_> {
         let (since, late) = self.late.get_or_insert_with(|| (clock.monotonic(), tasks.sleep_until(self.deadline)));
         ready!(late.as_mut().poll(cx));
         connection.socket.lock().inflight.time_out(self.id, *since);
+        connection.traffic.iter().for_each(|traffic| traffic.count_timeout());
         Poll::Ready(Err(CallError::TimedOut { peer: connection.peer.clone(), api: self.api }))
     }
 }

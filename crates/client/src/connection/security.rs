@@ -4,7 +4,9 @@ mod bearer;
 pub(super) mod iam;
 mod kerberos;
 
+pub use bearer::BearerToken;
 pub(super) use bearer::NoToken;
+pub(crate) use bearer::TokenCallback;
 use bearer::Tokens;
 use iam::Iam;
 pub(super) use kerberos::Tickets;
@@ -130,8 +132,16 @@ impl Security {
 
     /// Like [`Security::read`], with the login of a user in place of the `sasl.*` settings.
     pub(crate) fn read_for(find: Lookup<'_>, user: &Login) -> Result<Security, SecurityError> {
-        let security =
-            Security::read_but_login(find, &|_| Ok(Credentials::OfUser(Arc::new(Mutex::new(user.clone())))))?;
+        Security::read_as(find, &Credentials::OfUser(Arc::new(Mutex::new(user.clone()))))
+    }
+
+    /// Like [`Security::read`], with the tokens of the program in place of the `sasl.*` settings.
+    pub(crate) fn read_for_tokens(find: Lookup<'_>, fetch: TokenCallback) -> Result<Security, SecurityError> {
+        Security::read_as(find, &Credentials::Fetched(Arc::new(Tokens::Callback { fetch, last: Default::default() })))
+    }
+
+    fn read_as(find: Lookup<'_>, credentials: &Credentials) -> Result<Security, SecurityError> {
+        let security = Security::read_but_login(find, &|_| Ok(credentials.clone()))?;
         // Without SASL, the requests would be made as somebody else.
         let reason = "needs security.protocol=SASL_SSL or SASL_PLAINTEXT".to_owned();
         if security.login.is_some() { Ok(security) } else { Err(SecurityError::Token { setting: "the login", reason }) }

@@ -6,6 +6,7 @@ use super::error::SendError;
 use super::options::Options;
 use super::partitioner::{Load, Sticky};
 use super::scope::Scope;
+use super::statistics::ProducerStatistics;
 use super::ticket::{Delivery, Ticket};
 use crate::cluster::Watch;
 use crate::partition::TopicPartition;
@@ -48,6 +49,7 @@ struct Front {
     /// The first failure since the last flush.
     failure: Option<SendError>,
     is_closed: bool,
+    totals: ProducerStatistics,
 }
 
 struct Topic {
@@ -150,12 +152,15 @@ impl Buffer {
         if front.is_closed {
             return Err(SendError::Closed);
         }
-        let Front { topics, places, filled, open, next_number, .. } = &mut *front;
+        let Front { topics, places, filled, open, next_number, totals, .. } = &mut *front;
         let Some(topic) = topics.get_mut(item.topic).filter(|topic| topic.is_known) else { return Ok(None) };
         let count = topic.places.len();
         let options = &self.options;
         let by_key = || options.partitioner.of_key(item.spread_by, count);
-        let (index, is_free) = match (item.partition, item.partition.map_or_else(by_key, |_| None)) {
+        let by_program =
+            || (options.own_partitioner.as_ref()?.0)(item.topic, item.record.key, i32::try_from(count).ok()?);
+        let named = item.partition.or_else(by_program);
+        let (index, is_free) = match (named, named.map_or_else(by_key, |_| None)) {
             (Some(partition), _) => {
                 let place = || TopicPartition::new(item.topic, partition);
                 let index = usize::try_from(partition).ok().filter(|index| *index < count);
@@ -189,6 +194,8 @@ impl Buffer {
         let size = last.builder.size();
         place.newest_bytes = size;
         last.held += item.size;
+        totals.records += 1;
+        totals.bytes += (size - before) as u64;
         let index = u32::try_from(last.builder.count() - 1).expect("a count is positive");
         let delivery = Delivery { ticket: last.ticket.clone(), index, timestamp: item.record.timestamp, since: now };
         if is_free {
@@ -295,7 +302,19 @@ impl Buffer {
         if let Some(scope) = &self.scope {
             scope.fail(error);
         }
-        self.front.lock().failure.get_or_insert_with(|| error.clone());
+        let mut front = self.front.lock();
+        front.totals.failures += 1;
+        front.failure.get_or_insert_with(|| error.clone());
+    }
+
+    pub(super) fn statistics(&self) -> ProducerStatistics {
+        let front = self.front.lock();
+        ProducerStatistics {
+            batches: front.next_number,
+            waiting_batches: front.open.len(),
+            waiting_bytes: self.options.memory.min(Semaphore::MAX_PERMITS) - self.room.available_permits(),
+            ..front.totals
+        }
     }
 
     /// Has batches leave at once until the result is dropped.

@@ -7,6 +7,7 @@ use super::prepared::Prepared;
 use super::record::NewRecord;
 use super::scope::Scope;
 use super::sender::{Identity, Sender};
+use super::statistics::ProducerStatistics;
 use super::ticket::Delivery;
 use crate::client::{Client, Finish};
 use crate::cluster::{Cluster, within};
@@ -94,6 +95,10 @@ impl Handle {
     /// Like [`Handle::written`]; returns the first failure since the last flush.
     pub(super) async fn flush(&self) -> Result<(), SendError> {
         self.buffer.flush().await
+    }
+
+    pub(super) fn statistics(&self) -> ProducerStatistics {
+        self.buffer.statistics()
     }
 
     /// Takes no more records.

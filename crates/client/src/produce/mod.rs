@@ -19,6 +19,7 @@ mod scope;
 mod sender;
 mod sequences;
 mod split;
+mod statistics;
 mod ticket;
 
 #[cfg(test)]
@@ -27,10 +28,12 @@ mod tests;
 pub use error::SendError;
 pub(crate) use handle::Handle;
 pub(crate) use options::Options;
+pub(crate) use partitioner::OwnPartitioner;
 pub use partitioner::partition_of_key;
 pub use record::{NewRecord, Receipt};
 pub(crate) use scope::Scope;
 pub(crate) use sender::Identity;
+pub use statistics::ProducerStatistics;
 pub use ticket::Delivery;
 
 use crate::client::{Client, ConnectError};
@@ -46,7 +49,7 @@ use std::sync::Arc;
 impl Client {
     /// Returns the settings of a producer, to be started.
     pub fn producer(&self) -> ProducerConfig {
-        ProducerConfig { client: self.clone(), given: Given::default() }
+        ProducerConfig { client: self.clone(), given: Given::default(), partitioner: None }
     }
 }
 
@@ -55,6 +58,7 @@ impl Client {
 pub struct ProducerConfig {
     client: Client,
     given: Given,
+    partitioner: Option<OwnPartitioner>,
 }
 
 impl ProducerConfig {
@@ -64,13 +68,24 @@ impl ProducerConfig {
         self
     }
 
+    /// Lets `choose` give a partition to each record that names none. It gets the topic, the bytes of the key and the number
+    /// of partitions. If it returns None, the setting `partitioner` decides.
+    ///
+    /// It runs under the producer's lock, so it must be quick and must not use the producer.
+    pub fn partitioner(
+        self,
+        choose: impl Fn(&str, Option<&[u8]>, i32) -> Option<i32> + Send + Sync + 'static,
+    ) -> ProducerConfig {
+        ProducerConfig { partitioner: Some(OwnPartitioner(Arc::new(choose))), ..self }
+    }
+
     /// Starts the producer.
     ///
     /// # Errors
     /// A setting is wrong, or the cluster gives no producer id.
     pub async fn start(self) -> Result<Producer, ConnectError> {
         let settings = self.client.settings(producer::ROWS, &self.given)?;
-        let options = Options::read(&settings, false)?;
+        let options = Options { own_partitioner: self.partitioner, ..Options::read(&settings, false)? };
         let identity = if options.is_idempotent { identify(self.client.cluster()).await? } else { NOBODY };
         let handle = Handle::start(self.client, options, identity, None);
         Ok(Producer { handle })
@@ -166,6 +181,12 @@ impl Producer {
     /// A record since the last flush was not written, also if its delivery was dropped.
     pub async fn flush(&self) -> Result<(), SendError> {
         self.handle.flush().await
+    }
+
+    /// Returns the totals and the backlog of this producer and its clones.
+    #[must_use]
+    pub fn statistics(&self) -> ProducerStatistics {
+        self.handle.statistics()
     }
 
     /// Takes no more records, and waits until every accepted one is written.

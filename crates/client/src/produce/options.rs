@@ -1,6 +1,6 @@
 //! How a producer works, read from its settings. Settings that contradict each other are refused as in Kafka.
 
-use super::partitioner::Partitioner;
+use super::partitioner::{OwnPartitioner, Partitioner};
 use crate::config::{SettingError, Settings, client, producer};
 use ottla_wire::codec::{Codec, Compression};
 use std::time::Duration;
@@ -29,6 +29,8 @@ pub(crate) struct Options {
     pub(super) in_flight_max: usize,
     pub(super) retries: u32,
     pub(super) partitioner: Partitioner,
+    /// It chooses before `partitioner`.
+    pub(crate) own_partitioner: Option<OwnPartitioner>,
     pub(super) is_adaptive: bool,
     /// The rack whose leaders come first, if there is one.
     pub(super) rack: Option<String>,
@@ -62,6 +64,7 @@ impl Options {
             in_flight_max,
             retries,
             partitioner: partitioner(settings),
+            own_partitioner: None,
             is_adaptive: settings.flag(&producer::PARTITIONER_ADAPTIVE),
             rack: rack(settings)?,
             answer_within,

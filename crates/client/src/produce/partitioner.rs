@@ -1,6 +1,8 @@
 //! Which partition a record goes to: the hash of its key, or one partition for a while (KIP-794).
 
 use ottla_host::Chance;
+use std::fmt;
+use std::sync::Arc;
 
 /// Seed of Kafka's murmur2.
 const SEED: u32 = 0x9747_b28c;
@@ -21,6 +23,19 @@ pub(super) enum Partitioner {
     Fnv1a,
     /// That of Sarama.
     Fnv1aRandom,
+}
+
+/// Gets the topic, the key and the number of partitions.
+type ChoosePartition = dyn Fn(&str, Option<&[u8]>, i32) -> Option<i32> + Send + Sync;
+
+/// A program's own choice of partitions.
+#[derive(Clone)]
+pub(crate) struct OwnPartitioner(pub(crate) Arc<ChoosePartition>);
+
+impl fmt::Debug for OwnPartitioner {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("OwnPartitioner")
+    }
 }
 
 impl Partitioner {

@@ -17,7 +17,7 @@ use crate::config::{Given, producer};
 use crate::data::Encode;
 use crate::group::{Committed, GroupMember};
 use crate::partition::TopicPartition;
-use crate::produce::{Delivery, Handle, NewRecord, Options, Receipt, Scope, SendError};
+use crate::produce::{Delivery, Handle, NewRecord, Options, OwnPartitioner, Receipt, Scope, SendError};
 use ottla_messages::api::ApiKey;
 use ottla_messages::end_txn;
 use ottla_wire::ApiVersion;
@@ -34,7 +34,7 @@ impl Client {
     /// Returns the settings of a producer that writes in transactions. An earlier producer with the same `id` is fenced when
     /// the new one starts, and its open transaction is aborted.
     pub fn transactional(&self, id: &str) -> TransactionalConfig {
-        TransactionalConfig { client: self.clone(), id: id.into(), given: Given::default() }
+        TransactionalConfig { client: self.clone(), id: id.into(), given: Given::default(), partitioner: None }
     }
 }
 
@@ -45,6 +45,7 @@ pub struct TransactionalConfig {
     client: Client,
     id: Arc<str>,
     given: Given,
+    partitioner: Option<OwnPartitioner>,
 }
 
 impl TransactionalConfig {
@@ -54,13 +55,22 @@ impl TransactionalConfig {
         self
     }
 
+    /// Like [`crate::ProducerConfig::partitioner`].
+    pub fn partitioner(
+        self,
+        choose: impl Fn(&str, Option<&[u8]>, i32) -> Option<i32> + Send + Sync + 'static,
+    ) -> TransactionalConfig {
+        TransactionalConfig { partitioner: Some(OwnPartitioner(Arc::new(choose))), ..self }
+    }
+
     /// Starts the producer, and fences earlier ones with its id.
     ///
     /// # Errors
     /// A setting is wrong, or the coordinator refuses the id.
     pub async fn start(self) -> Result<Transactional, ConnectError> {
         let settings = self.client.settings(producer::ROWS, &self.given)?;
-        let options = Options::read(&settings, true)?;
+        let mut options = Options::read(&settings, true)?;
+        options.own_partitioner = self.partitioner;
         let timeout_ms = i32::try_from(settings.number(&producer::TRANSACTION_TIMEOUT_MS)).unwrap_or(i32::MAX);
         let cluster = self.client.cluster().clone();
         let identity = coordinator::begin(&cluster, &self.id, timeout_ms, None).await?;

@@ -1,14 +1,19 @@
 //! Clients that log in to a real broker.
 
 use ottla_client::admin::{NewToken, TokenExpiry, Tokens, User};
-use ottla_client::{Client, ConnectError, NewRecord, RequestError, Start};
+use ottla_client::{BearerToken, Client, ConnectError, NewRecord, RequestError, Start};
 use ottla_testing::{Broker, ErrorCode};
 use ottla_wire::sasl::scram::ScramMechanism;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
 const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"a, 1\";";
+
+/// The header and payload of an unsigned token for alice, valid until 2100.
+const TOKEN: &str = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSIsImV4cCI6NDEwMjQ0NDgwMH0.";
 
 /// A broker whose clients log in, at another listener than the brokers.
 async fn broker() -> Broker {
@@ -100,12 +105,10 @@ async fn provider() -> String {
             while !head.ends_with("\r\n\r\n") {
                 stream.read_line(&mut head).await.unwrap();
             }
-            // The header and payload of an unsigned token for alice, valid until 2100.
-            let token = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSIsImV4cCI6NDEwMjQ0NDgwMH0.";
             let is_known = head.contains("Basic YXBwOnNlY3JldA==");
             let (status, body) = match is_known {
                 _ if std::mem::take(&mut is_starting) => ("503 Service Unavailable", String::new()),
-                true => ("200 OK", format!(r#"{{"access_token":"{token}","expires_in":3600}}"#)),
+                true => ("200 OK", format!(r#"{{"access_token":"{TOKEN}","expires_in":3600}}"#)),
                 false => ("401 Unauthorized", r#"{"error":"invalid_client"}"#.to_owned()),
             };
             let answer = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
@@ -115,12 +118,11 @@ async fn provider() -> String {
     url
 }
 
-#[tokio::test]
-async fn client_waits_for_its_provider_and_logs_in_by_its_token() {
+async fn broker_for_tokens() -> Broker {
     const MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;";
     const UNSIGNED: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.\
                             OAuthBearerUnsecuredValidatorCallbackHandler";
-    let broker = Broker::with(&[
+    Broker::with(&[
         ("listeners", "CLIENTS://127.0.0.1:0,PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0"),
         ("listener.security.protocol.map", "CLIENTS:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"),
         ("inter.broker.listener.name", "PLAINTEXT"),
@@ -128,7 +130,30 @@ async fn client_waits_for_its_provider_and_logs_in_by_its_token() {
         ("listener.name.clients.oauthbearer.sasl.jaas.config", MODULE),
         ("listener.name.clients.oauthbearer.sasl.server.callback.handler.class", UNSIGNED),
     ])
-    .await;
+    .await
+}
+
+#[tokio::test]
+async fn token_of_the_program_is_fetched_again_after_an_error_and_at_its_end() {
+    let broker = broker_for_tokens().await;
+    for (lifetime, further_calls) in [(Duration::from_secs(3600), 0), (Duration::ZERO, 1)] {
+        let calls = Arc::new(AtomicU32::new(0));
+        let counter = calls.clone();
+        let config = Client::config().bootstrap(broker.address()).set("security.protocol", "SASL_PLAINTEXT");
+        let config = config.tokens(move || {
+            let is_first = counter.fetch_add(1, Ordering::Relaxed) == 0;
+            async move { if is_first { Err("the vault starts") } else { Ok(BearerToken::new(TOKEN, lifetime)) } }
+        });
+        let client = config.connect().await.unwrap();
+        let before = calls.load(Ordering::Relaxed);
+        client.check_login().await.unwrap();
+        assert_eq!((calls.load(Ordering::Relaxed) - before).min(1), further_calls);
+    }
+}
+
+#[tokio::test]
+async fn client_waits_for_its_provider_and_logs_in_by_its_token() {
+    let broker = broker_for_tokens().await;
     let url = provider().await;
     let config = |secret: &str| {
         let config = Client::config().bootstrap(broker.address()).set("security.protocol", "SASL_PLAINTEXT");

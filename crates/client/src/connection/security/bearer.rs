@@ -1,10 +1,10 @@
-//! Tokens by which a client logs in with OAUTHBEARER: from a file, or from an identity provider that knows the client by a
-//! name and a secret (`sasl.oauthbearer.*`, KIP-768).
+//! Tokens by which a client logs in with OAUTHBEARER: from the program, from a file, or from an identity provider that knows
+//! the client by a name and a secret (`sasl.oauthbearer.*`, KIP-768).
 
 use super::{Lookup, SecurityError};
 use ottla_auth::oauth::{ACCESS_TOKEN, IssuedToken, TokenRequest};
 use ottla_host::java::SystemProperties;
-use ottla_host::{Host, Monotonic};
+use ottla_host::{BoxFuture, Host, Monotonic};
 use ottla_net::http::{HttpEndpoint, HttpError, Request};
 use ottla_wire::sasl::client::Login;
 use ottla_wire::sasl::jaas::LoginModule;
@@ -12,6 +12,7 @@ use ottla_wire::sasl::{ALLOWED_URLS, Secret};
 use parking_lot::Mutex;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// Setting with the place of the tokens.
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
@@ -20,12 +21,35 @@ const TOKEN_BYTES_MAX: u64 = 1 << 20;
 /// Part of a token's time after which another is fetched.
 const LIFETIME_USED: f64 = 0.8;
 
+/// A token for OAUTHBEARER that the program has fetched itself.
+#[derive(Clone, Debug)]
+pub struct BearerToken {
+    value: Secret,
+    lifetime: Duration,
+}
+
+impl BearerToken {
+    /// Returns a token that is valid for `lifetime` from now on.
+    pub fn new(value: impl Into<String>, lifetime: Duration) -> BearerToken {
+        BearerToken { value: Secret::new(value.into()), lifetime }
+    }
+}
+
+/// A program's function that returns a token, or the text of its error.
+pub(crate) type TokenCallback = Box<dyn Fn() -> BoxFuture<'static, Result<BearerToken, String>> + Send + Sync>;
+
 /// Where tokens come from.
 pub(in crate::connection) enum Tokens {
     /// A file, which is read at each login.
     File(PathBuf),
     /// An identity provider.
     Provider(Box<Provider>),
+    /// The program.
+    Callback {
+        fetch: TokenCallback,
+        /// The last token, and when it was requested. Logins wait here, so that they share one call.
+        last: tokio::sync::Mutex<Option<(BearerToken, Monotonic)>>,
+    },
 }
 
 /// An identity provider, and what the client is to it.
@@ -80,6 +104,17 @@ impl Tokens {
         match self {
             Tokens::File(path) => from_file(host, path).map(Login::Bearer).map_err(NoToken::Refused),
             Tokens::Provider(provider) => provider.token(host).await.map(Login::Bearer),
+            Tokens::Callback { fetch, last } => {
+                let mut last = last.lock().await;
+                let now = host.clock.monotonic();
+                last.take_if(|(token, since)| now.since(*since) >= token.lifetime.mul_f64(LIFETIME_USED));
+                let failed = |reason: String| NoToken::Unavailable(format!("the program gives no token: {reason}"));
+                let (token, _) = match &*last {
+                    Some(fresh) => fresh,
+                    None => &*last.insert((fetch().await.map_err(failed)?, now)),
+                };
+                Ok(Login::Bearer(token.value.clone()))
+            }
         }
     }
 }

@@ -92,3 +92,29 @@ async fn read_committed_shows_no_aborted_record_and_positions_pass_them() {
     }
     assert_eq!(reader.lag(&place), Some(0));
 }
+
+#[tokio::test]
+async fn own_partitioner_chooses_for_records_that_name_no_partition() {
+    let world = World::new("own-partitioner", 3).await;
+    let by_length = |_: &str, key: Option<&[u8]>, count: i32| Some(count - i32::try_from(key?.len()).ok()?);
+    let producer = world.client.producer().partitioner(by_length).start().await.unwrap();
+    let record = |key| NewRecord::to(&world.topic).key(key).value("x");
+    for (record, partition) in [(record("a"), 2), (record("abc"), 0), (record("a").partition(1), 1)] {
+        assert_eq!(producer.send(record).await.unwrap().partition, partition);
+    }
+    assert!(matches!(producer.send(record("")).await, Err(ottla_client::SendError::NoPartition { count: 3, .. })));
+    producer.send(NewRecord::to(&world.topic).value("x")).await.unwrap();
+}
+
+#[tokio::test]
+async fn statistics_show_the_backlog_of_a_producer_and_the_traffic_of_its_client() {
+    let world = World::new("statistics", 1).await;
+    let producer = world.client.producer().set("linger.ms", 60_000).start().await.unwrap();
+    drop(producer.enqueue(NewRecord::to(&world.topic).value(&"x".repeat(5000))).await.unwrap());
+    let waiting = producer.statistics();
+    assert!(waiting.records == 1 && waiting.waiting_batches == 1 && waiting.waiting_bytes >= 5000, "{waiting:?}");
+    producer.flush().await.unwrap();
+    let brokers = world.client.statistics();
+    let is_used = |it: &ottla_client::BrokerStatistics| it.connects > 0 && it.bytes_sent > 5000 && it.responses > 0;
+    assert!(brokers.values().any(is_used), "{brokers:?}");
+}
