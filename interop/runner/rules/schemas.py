@@ -39,7 +39,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         schema_id = int(self.path.split("/")[3]) if self.path.startswith("/schemas/ids/") else 0
         self.server.lookups.append(schema_id)
         self.server.is_open.wait()
-        subjects = self.server.subjects.get(schema_id)
+        # Like Karapace, it has no route that lists only the subjects.
+        has_route = self.path.partition("?")[0].endswith("/versions")
+        subjects = [{"subject": name, "version": 1} for name in self.server.subjects.get(schema_id, []) if has_route]
         body = b"" if self.server.is_down else json.dumps(subjects or {"error_code": 40403, "message": "Schema not found"}).encode()
         self.send_response(503 if self.server.is_down else 200 if subjects else 404)
         self.send_header("Content-Length", str(len(body)))

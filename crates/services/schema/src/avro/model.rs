@@ -87,6 +87,13 @@ impl AvroSchema {
     pub fn root(&self) -> TypeId {
         self.root
     }
+
+    /// Returns whether one of its unions has several branches besides null.
+    #[doc(hidden)]
+    pub fn has_choices(&self) -> bool {
+        let is_choice = |branches: &[TypeId]| branches.iter().filter(|it| self[**it].kind != Kind::Null).count() > 1;
+        self.types.iter().any(|of| matches!(&of.kind, Kind::Union(branches) if is_choice(branches)))
+    }
 }
 
 impl Index<TypeId> for AvroSchema {

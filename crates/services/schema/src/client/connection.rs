@@ -24,7 +24,7 @@ pub enum ClientError {
 }
 
 pub(super) struct Connection {
-    nodes: Nodes,
+    pub(super) nodes: Nodes,
     timeout: Duration,
     retries: u32,
     retry_wait: Duration,

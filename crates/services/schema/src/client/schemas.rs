@@ -11,7 +11,7 @@ use ottla_client::data::Part;
 use ottla_host::BoxFuture;
 use ottla_host::Host;
 use ottla_host::setting::{Fault, Settings};
-use ottla_net::http::escape;
+use ottla_net::http::{Nodes, escape};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -152,6 +152,18 @@ impl RegistryClient {
             Err(ClientError::Refused(_)) => Ok(false),
             found => found.map(|_| true),
         }
+    }
+
+    /// Returns the numbers of the versions of a subject.
+    #[doc(hidden)]
+    pub async fn versions(&self, host: &Host, subject: &str) -> Result<Vec<i32>, ClientError> {
+        self.connection.call(host, &format!("/subjects/{}/versions", escape(subject)), None).await
+    }
+
+    /// Returns the nodes with their logins, for other requests.
+    #[doc(hidden)]
+    pub fn nodes(&self) -> &Nodes {
+        &self.connection.nodes
     }
 
     /// Returns the text and the references of the schema with an id.

@@ -11,6 +11,12 @@ use ottla_host::Host;
 use ottla_net::http::escape;
 use serde::Deserialize;
 
+/// A version that has some schema.
+#[derive(Deserialize)]
+struct SchemaUse {
+    subject: String,
+}
+
 /// The id that a GUID has in one context.
 #[derive(Deserialize)]
 struct ContextId {
@@ -33,8 +39,9 @@ impl RegistryClient {
         let by_topic = naming.subject(topic, part, None);
         // With the subject, the registry finds the context in which a consumer would find the schema.
         let query = by_topic.as_ref().map(|subject| format!("?subject={}", escape(subject))).unwrap_or_default();
-        let target = format!("{}/subjects{query}", SchemaId::Number(number).target());
-        let subjects: Vec<String> = match self.connection.call(host, &target, None).await {
+        // Karapace has no route that lists only the subjects.
+        let target = format!("{}/versions{query}", SchemaId::Number(number).target());
+        let uses: Vec<SchemaUse> = match self.connection.call(host, &target, None).await {
             Err(ClientError::Refused(_)) => Err(ClientError::Refused(format!("the registry has no schema {number}"))),
             found => found,
         }?;
@@ -45,7 +52,7 @@ impl RegistryClient {
                 names.iter().filter_map(|name| naming.subject(topic, part, Some(name))).collect()
             }
         };
-        let has = |wanted: &str| subjects.iter().any(|subject| without_context(subject) == without_context(wanted));
+        let has = |wanted: &str| uses.iter().any(|used| without_context(&used.subject) == without_context(wanted));
         let first = wanted
             .first()
             .ok_or_else(|| ClientError::Refused(format!("schema {number} has no record name for its subject")))?;

@@ -3,13 +3,13 @@
 use super::avro_read::AvroJson;
 use super::avro_walk::Walk;
 use super::budget::{Budget, WRITTEN_BYTES_MAX, too_long};
-use super::{avro_write, json_schema, json_text, protobuf_read, protobuf_write};
-use crate::avro::AvroSchema;
+use super::{avro_write, json_schema, json_text, protobuf_outline, protobuf_read, protobuf_write};
+use crate::avro::{self, AvroSchema};
 use crate::frame::write_message_path;
 use crate::json::JsonSchema;
 use crate::{Format, InvalidSchema, Schema};
-use prost_reflect::FileDescriptor;
 use prost_reflect::prost::Message;
+use prost_reflect::{FileDescriptor, MessageDescriptor};
 use serde_json::Value;
 
 /// The text of a value may have this fraction of the memory for its tree.
@@ -61,14 +61,17 @@ impl Codec {
             Codec::Protobuf(file) => {
                 let of = file.messages().next().ok_or("the schema has no message")?;
                 write_message_path(&of, out);
-                let message = protobuf_write::message(&of, value, &mut Budget::default())?;
-                let bytes = message.encoded_len();
-                if bytes > WRITTEN_BYTES_MAX {
-                    return Err(too_long(WRITTEN_BYTES_MAX));
-                }
-                out.reserve(bytes);
-                message.encode(out).map_err(|error| error.to_string())
+                write_protobuf(&of, value, out)
             }
+        }
+    }
+
+    /// Returns a text that two schemas share if they give the same bytes the same meaning, in whichever registry.
+    pub fn identity(&self) -> String {
+        match self {
+            Codec::Avro(schema) => avro::print(schema, avro::Layout::Resolved),
+            Codec::Json(schema) => schema.normalized(),
+            Codec::Protobuf(file) => protobuf_outline::outline(file),
         }
     }
 
@@ -94,6 +97,17 @@ impl Codec {
         }
         String::from_utf8(text).map_err(|error| error.to_string())
     }
+}
+
+/// Appends a message without its position in its file.
+pub fn write_protobuf(of: &MessageDescriptor, value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
+    let message = protobuf_write::message(of, value, &mut Budget::default())?;
+    let bytes = message.encoded_len();
+    if bytes > WRITTEN_BYTES_MAX {
+        return Err(too_long(WRITTEN_BYTES_MAX));
+    }
+    out.reserve(bytes);
+    message.encode(out).map_err(|error| error.to_string())
 }
 
 fn read_avro(schema: &AvroSchema, payload: &[u8], memory_max: usize) -> Result<Value, String> {

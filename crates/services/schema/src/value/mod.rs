@@ -7,13 +7,14 @@ mod budget;
 mod codec;
 mod json_schema;
 mod json_text;
+mod protobuf_outline;
 mod protobuf_read;
 mod protobuf_write;
 mod real;
 
 pub use avro_read::AvroJson;
 pub use avro_write::{WrittenDefault, write_default};
-pub use codec::Codec;
+pub use codec::{Codec, write_protobuf};
 pub use json_text::checked_json;
 pub use protobuf_read::{protobuf_key_text, read_protobuf_fields};
 
