@@ -27,6 +27,8 @@ pub enum InputError {
     NotNumber { typed: String, kind: &'static str },
     #[error("{field} {why}.")]
     Misfit { field: String, why: String },
+    #[error("The schema has no message {name}. Its messages are: {known}.")]
+    UnknownMessage { name: String, known: String },
     #[error("There is no isolation {0}. Use read_committed or read_uncommitted.")]
     UnknownIsolation(String),
     #[error("{topic} has no partition {partition}. Its last one is {last}.")]

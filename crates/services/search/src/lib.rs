@@ -31,4 +31,4 @@ pub use originals::{Correction, ORIGINALS_MAX, Original};
 pub use query::{KeyScope, Query, Start, time};
 pub use run::{Found, Limits, Searches};
 pub use spans::{Spans, spans};
-pub use value::Audience;
+pub use value::{Audience, ChosenSchema};

@@ -4,7 +4,7 @@ use super::cursor::Cursor;
 use super::error::{InputError, SearchError};
 use crate::display::Format;
 use crate::filter::hint;
-use crate::value::Audience;
+use crate::value::{Audience, ChosenSchema};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
@@ -29,6 +29,10 @@ pub struct Query {
     pub key_format: Format,
     /// How values are decoded.
     pub value_format: Format,
+    /// The schema of keys that name none.
+    pub key_schema: Option<ChosenSchema>,
+    /// The schema of values that name none.
+    pub value_schema: Option<ChosenSchema>,
     /// Whether records of aborted and open transactions are left out.
     pub is_committed: bool,
     /// Whether records that only tiered storage has are left out, unless `start` names a time or an offset.
@@ -76,6 +80,8 @@ impl Query {
             text.trim().parse().map_err(|_| InputError::NotNumber { typed: text, kind: "partition's number" })
         };
         Ok(Query {
+            key_schema: None,
+            value_schema: None,
             topic: topic.to_owned(),
             start: start(&text("from"), text("at").trim())?,
             partition: given("partition").map(partition).transpose()?,

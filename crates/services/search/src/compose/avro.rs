@@ -7,7 +7,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_host::CollectTree;
 use ottla_schema::avro::{AvroSchema, Field, Kind, Type, TypeId};
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Write};
 
 /// Unions inside of unions can be tried in exponentially many ways.
 const STEPS_MAX: usize = 1 << 20;
@@ -16,12 +17,37 @@ const BYTES_PER_STEP: usize = 64;
 struct Encoder<'s> {
     schema: &'s AvroSchema,
     steps: usize,
+    /// The branches that the record had, by their paths.
+    named: &'s BTreeMap<String, String>,
+    takes_first: bool,
+    /// The path of the present part. It stays empty if no branch is named.
+    path: String,
+    /// The paths of `named` that were reached.
+    reached: BTreeSet<&'s str>,
+    /// Whether several branches fit a part for which none is named.
+    has_guessed: bool,
 }
 
-pub(super) fn encoded(schema: &AvroSchema, tree: &Tree) -> Result<Value, Misfit> {
-    let mut encoder = Encoder { schema, steps: 0 };
+pub(super) fn encoded(
+    schema: &AvroSchema,
+    tree: &Tree,
+    named: &BTreeMap<String, String>,
+    takes_first: bool,
+) -> Result<Value, Misfit> {
+    let reached = BTreeSet::new();
+    let mut encoder =
+        Encoder { schema, steps: 0, named, takes_first, path: String::new(), reached, has_guessed: false };
     let value = encoder.value(schema.root(), tree);
-    if encoder.steps > STEPS_MAX { Err(too_costly()) } else { value }
+    if encoder.steps > STEPS_MAX {
+        return Err(too_costly());
+    }
+    // An edit has moved the parts, so the names may belong to those that were guessed.
+    match named.keys().find(|path| encoder.has_guessed && !encoder.reached.contains(path.as_str())) {
+        Some(path) if value.is_ok() => Err(Misfit::new(format!(
+            "no longer has {path:.100}, whose branch its type names; correct the branches there"
+        ))),
+        Some(_) | None => value,
+    }
 }
 
 fn too_costly() -> Misfit {
@@ -37,18 +63,32 @@ impl Encoder<'_> {
             (Kind::Union(branches), _) => self.union(branches, tree),
             (Kind::Record { fields, .. }, Tree::Object(members)) => self.record(fields, members),
             (Kind::Array(of), Tree::List(items)) => {
-                let item = |(at, item)| self.value(*of, item).map_err(|misfit| misfit.in_item(at));
+                let count = items.len();
+                let item = |(at, item)| {
+                    self.part(format_args!("[{at}/{count}]"), *of, item).map_err(|misfit| misfit.in_item(at))
+                };
                 items.iter().enumerate().map(item).collect()
             }
             (Kind::Map(of), Tree::Object(entries)) => {
                 let mut map = Map::new();
                 for (key, item) in entries {
-                    map.insert(key.clone(), self.value(*of, item).map_err(|misfit| misfit.in_field(key))?);
+                    let item = self.part(format_args!(".{key}"), *of, item);
+                    map.insert(key.clone(), item.map_err(|misfit| misfit.in_field(key))?);
                 }
                 Ok(map.into())
             }
             _ => scalar(of, tree).ok_or_else(|| Misfit::expected(&expectation(of), tree)),
         }
+    }
+
+    fn part(&mut self, step: fmt::Arguments<'_>, id: TypeId, tree: &Tree) -> Result<Value, Misfit> {
+        let outer = self.path.len();
+        if !self.named.is_empty() {
+            let _ = self.path.write_fmt(step);
+        }
+        let value = self.value(id, tree);
+        self.path.truncate(outer);
+        value
     }
 
     fn record(&mut self, fields: &[Field], members: &[(String, Tree)]) -> Result<Value, Misfit> {
@@ -57,7 +97,8 @@ impl Encoder<'_> {
         for (name, member) in members {
             let unknown = || Misfit::unknown(name, fields.iter().map(|field| field.name.as_str()));
             let of = *types.get(name.as_str()).ok_or_else(unknown)?;
-            record.insert(name.clone(), self.value(of, member).map_err(|misfit| misfit.in_field(name))?);
+            let member = self.part(format_args!(".{name}"), of, member);
+            record.insert(name.clone(), member.map_err(|misfit| misfit.in_field(name))?);
         }
         match fields.iter().find(|field| field.default.is_none() && !record.contains_key(&field.name)) {
             Some(field) => Err(Misfit::new("is missing, and the schema has no default for it").in_field(&field.name)),
@@ -65,28 +106,66 @@ impl Encoder<'_> {
         }
     }
 
-    /// Takes the first branch that fits. A value may also name its branch: `{"long": 1}`.
+    /// Takes the branch that the record had, or else the first that fits. A value may also name its branch: `{"long": 1}`.
     fn union(&mut self, branches: &[TypeId], tree: &Tree) -> Result<Value, Misfit> {
         let schema = self.schema;
-        let mut tries: Vec<(TypeId, &Tree)> = branches.iter().map(|branch| (*branch, tree)).collect();
-        tries.sort_by_key(|(branch, _)| reluctance(&schema[*branch]));
-        if let Some([(name, inner)]) = tree.as_object() {
-            tries.extend(branches.iter().find(|it| schema[**it].full_name() == *name).map(|branch| (*branch, inner)));
-        }
-        let mut deepest: Option<Misfit> = None;
-        for (branch, tree) in tries {
-            match self.value(branch, tree) {
-                Ok(Value::Null) => return Ok(Value::Null),
-                Ok(value) => return Ok(Value::from_iter([(schema[branch].full_name(), value)])),
-                Err(misfit) if misfit.path.len() > deepest.as_ref().map_or(0, |it| it.path.len()) => {
-                    deepest = Some(misfit)
-                }
-                Err(_) => {}
+        let find = |name: &str| branches.iter().copied().find(|branch| schema[*branch].full_name() == name);
+        let tagged = if let Some([(name, inner)]) = tree.as_object() { find(name).zip(Some(inner)) } else { None };
+        if let Some((path, name)) = self.named.get_key_value(&self.path) {
+            self.reached.insert(path);
+            let lacking = || Misfit::new(format!("was a {name:.100}, which the schema does not have there"));
+            let written = find(name).ok_or_else(lacking).and_then(|branch| self.branch(branch, tree));
+            // An edit may change the type of a plain value. A wrong field must not make a record another one.
+            if written.is_ok() || tree.as_object().is_some() && tagged.is_none() {
+                return written;
             }
         }
+        let mut fitting = Vec::new();
+        let mut misfits = Vec::new();
+        let mut order = branches.to_vec();
+        order.sort_by_key(|branch| reluctance(&schema[*branch]));
+        for branch in order {
+            match self.branch(branch, tree) {
+                Ok(value) => fitting.push((&schema[branch], value)),
+                Err(misfit) => misfits.push(misfit),
+            }
+            let may_have_rival = !self.named.is_empty() || !self.takes_first && tree.as_object().is_some();
+            if !fitting.is_empty() && !may_have_rival {
+                break;
+            }
+        }
+        self.has_guessed |= fitting.len() > 1;
+        refuse_rivals(fitting.iter().map(|(of, _)| *of), tree)?;
+        if let Some((_, value)) = fitting.into_iter().next() {
+            return Ok(value);
+        }
+        match tagged.map(|(branch, inner)| self.branch(branch, inner)) {
+            Some(Ok(value)) => return Ok(value),
+            failed => misfits.extend(failed.and_then(Result::err)),
+        }
         let choices = || branches.iter().take(8).map(|it| expectation(&schema[*it])).collect::<Vec<_>>().join(", or ");
+        let deepest = misfits.into_iter().rev().filter(|it| !it.path.is_empty()).max_by_key(|it| it.path.len());
         Err(deepest.unwrap_or_else(|| Misfit::expected(&choices(), tree)))
     }
+
+    fn branch(&mut self, branch: TypeId, tree: &Tree) -> Result<Value, Misfit> {
+        let value = self.value(branch, tree)?;
+        Ok(if value.is_null() { value } else { Value::from_iter([(self.schema[branch].full_name(), value)]) })
+    }
+}
+
+/// Fails if several records fit an object, unless only the first has just its fields.
+fn refuse_rivals<'t>(fitting: impl Iterator<Item = &'t Type>, tree: &Tree) -> Result<(), Misfit> {
+    let members = tree.as_object().map_or(0, <[_]>::len);
+    let is_exact = |of: &Type| matches!(&of.kind, Kind::Record { fields, .. } if fields.len() == members);
+    let records: Vec<&Type> = fitting.filter(|of| matches!(of.kind, Kind::Record { .. })).collect();
+    let [first, others @ ..] = &records[..] else { return Ok(()) };
+    if others.is_empty() || is_exact(first) && !others.iter().any(|of| is_exact(of)) {
+        return Ok(());
+    }
+    let names: Vec<String> = records.iter().map(|of| of.full_name()).collect();
+    let advice = format!("name one, as in {{\"{:.100}\": {{…}}}}", names[0]);
+    Err(Misfit::new(format!("fits the types {}; {advice}", listed(names.iter().map(String::as_str)))))
 }
 
 /// Returns the steps that a part takes apart from its inner parts.

@@ -58,6 +58,8 @@ fn with<T>(codec: &Arc<Codec>, audience: Audience, rules: &[String], work: impl 
         audience,
         mask,
         schemas: Some(&schemas),
+        local: [None; 2],
+        fingerprints: &Default::default(),
         missing: RefCell::default(),
     })
 }

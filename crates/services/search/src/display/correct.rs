@@ -1,11 +1,12 @@
 //! Changes one field of a key or value, and keeps all else as it is stored.
 
-use super::decode::{Decoder, Payload};
+use super::decode::Decoder;
 use super::format::Format;
 use super::record::RawRecord;
 use crate::compose::{avro_field, protobuf_field};
 use crate::error::InputError;
 use crate::value::json;
+use crate::value::schema::Payload;
 use ottla_client::data::Part;
 use serde_json::Value;
 use std::ops::Range;

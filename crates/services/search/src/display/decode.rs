@@ -5,21 +5,28 @@ use super::line::without_escapes;
 use super::mask::Mask;
 use super::record::{Body, Hit, MASKED, RawRecord, Shown};
 use super::{internal, workers};
-use crate::value::{Audience, Tree, avro, json, members, message_pack, protobuf};
+use crate::value::record_type::{RecordType, fingerprint};
+use crate::value::schema::Payload;
+use crate::value::{Audience, ChosenSchema, Tree, json, members, message_pack, protobuf};
 use ottla_client::data::Part;
-use ottla_schema::avro::AvroSchema;
-use ottla_schema::client::{CacheError, ClientError, KnownSchemas, SchemaId, read_message_path};
-use ottla_schema::protobuf::message_at;
+use ottla_schema::client::{CacheError, ClientError, KnownSchemas, SchemaId};
 use ottla_schema::value::Codec;
 use ottla_wire::batch::Header;
-use prost_reflect::MessageDescriptor;
+use parking_lot::Mutex;
 use std::borrow::Cow;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 /// The most schemas that one pass over some records asks for.
 const MISSING_MAX: usize = 16;
 
 const NO_REGISTRY: &str = "no registry is named (--registry, or ottla.console.schema.registry.url for the console)";
+
+/// Ends the format of a key or value that was decoded with a schema of the query.
+pub(crate) const LOCAL_SCHEMA: &str = "local schema";
+
+/// The fingerprints of the schemas that records have named. Lock order: a leaf.
+pub(crate) type Fingerprints = Mutex<BTreeMap<SchemaId, String>>;
 
 /// Decodes the records of one topic.
 pub(crate) struct Decoder<'d> {
@@ -30,6 +37,9 @@ pub(crate) struct Decoder<'d> {
     pub(crate) mask: &'d Mask,
     /// None if there is no registry.
     pub(crate) schemas: Option<&'d KnownSchemas>,
+    /// The schemas of keys and of values that name none.
+    pub(crate) local: [Option<&'d ChosenSchema>; 2],
+    pub(crate) fingerprints: &'d Fingerprints,
     /// The schemas that records have named and that are not in `schemas`. The caller fetches them and decodes again.
     pub(crate) missing: RefCell<Vec<SchemaId>>,
 }
@@ -54,13 +64,6 @@ pub(crate) enum Content<'a> {
     Masked,
 }
 
-/// The payload of a key or value that names a schema.
-pub(super) enum Payload<'s> {
-    Avro(&'s AvroSchema),
-    Protobuf(MessageDescriptor),
-    Json,
-}
-
 impl<'d> Decoder<'d> {
     /// Returns the format that was chosen for keys or values.
     pub(crate) fn format(&self, part: Part) -> Format {
@@ -68,6 +71,10 @@ impl<'d> Decoder<'d> {
             Part::Key => self.key_format,
             Part::Value => self.value_format,
         }
+    }
+
+    fn local(&self, part: Part) -> Option<&'d ChosenSchema> {
+        self.local[usize::from(part == Part::Value)]
     }
 
     /// Returns true if every text that decoding could find in the key or value also stands in its bytes.
@@ -78,6 +85,7 @@ impl<'d> Decoder<'d> {
         let is_binary = matches!(bytes.first(), Some(..b' ' | 0xff)) || self.may_be_message_pack(bytes);
         matches!(self.format(part), Format::Detect | Format::Json | Format::Text)
             && !is_binary
+            && self.local(part).is_none()
             && !self.mask.touches(part)
             && !workers::may_have_secrets(bytes)
             && memchr::memchr(b'\\', bytes).is_none()
@@ -100,6 +108,9 @@ impl<'d> Decoder<'d> {
 
     /// Returns why the schema that the value names cannot be used. Most numbers of 8 bytes only seem to name one.
     pub(crate) fn schema_fault(&self, record: &RawRecord<'_>) -> Option<String> {
+        if self.local(Part::Value).is_some() {
+            return self.with_schema(record, Part::Value)?.err();
+        }
         record.value.filter(|bytes| bytes.len() != size_of::<i64>() && self.value_format == Format::Detect)?;
         self.payload(record, Part::Value)?.1.err()
     }
@@ -116,13 +127,35 @@ impl<'d> Decoder<'d> {
     pub(crate) fn shown(&self, record: &RawRecord<'_>, part: Part) -> Shown {
         let Decoded { content, format, has_schema, remark } = self.decode(record, part);
         let size = record.part(part).map_or(0, <[u8]>::len);
-        Shown { body: content.into_body(self.audience), format: format.into_owned(), has_schema, size, remark }
+        let body = content.into_body(self.audience);
+        let is_typed = has_schema && remark.is_none() && self.audience == Audience::People;
+        let mut record_type = is_typed.then(|| self.record_type(record, part)).flatten().map(Box::new);
+        // The path of a branch may have the key of a masked map.
+        if let Some(found) = record_type.as_mut().filter(|_| self.mask.touches(part))
+            && body.text().is_some_and(|text| text.contains(MASKED))
+        {
+            found.branches.clear();
+        }
+        Shown { body, format: format.into_owned(), has_schema, size, remark, record_type }
+    }
+
+    fn record_type(&self, record: &RawRecord<'_>, part: Part) -> Option<RecordType> {
+        if let Some(local) = self.local(part) {
+            return local.open(record.part(part)?).map(|(payload, bytes)| payload.record_type(&local.codec, bytes));
+        }
+        let (id, framed) = self.payload(record, part)?;
+        let (payload, bytes) = framed.ok()?;
+        let codec = self.schema(id).ok()?;
+        let fingerprint = Some(self.fingerprints.lock().entry(id).or_insert_with(|| fingerprint(codec)).clone());
+        Some(RecordType { fingerprint, ..payload.record_type(codec, bytes) })
     }
 
     /// Returns the schemas that a record names and that are not known yet.
     pub(crate) fn missing_schemas(&self, record: &RawRecord<'_>) -> Vec<SchemaId> {
         for part in [Part::Key, Part::Value].into_iter().filter(|part| self.format(*part) == Format::Detect) {
-            self.payload(record, part);
+            if self.local(part).is_none() {
+                self.payload(record, part);
+            }
         }
         self.missing.take()
     }
@@ -188,21 +221,30 @@ impl<'d> Decoder<'d> {
     }
 
     fn with_schema<'a>(&self, record: &RawRecord<'a>, part: Part) -> Option<Result<Decoded<'a>, String>> {
+        if let Some(local) = self.local(part) {
+            let opened = local.open(record.part(part)?).filter(|(_, bytes)| bytes.len() <= json::BYTES_MAX);
+            let read = opened.and_then(|(payload, bytes)| self.read(&payload, bytes, LOCAL_SCHEMA));
+            return Some(read.ok_or_else(|| format!("Its {part} does not follow the schema of the file.")));
+        }
         let (id, framed) = self.payload(record, part)?;
         let name = match id {
             SchemaId::Number(id) => format!("schema {id}"),
             SchemaId::Guid(guid) => format!("schema {guid:032x}"),
         };
         let read = framed.and_then(|(payload, bytes)| {
-            let tree = |tree| Content::Tree(tree, None);
-            let (language, content) = match payload {
-                Payload::Avro(schema) => ("Avro", avro::read(schema, bytes, self.audience).map(tree)),
-                Payload::Protobuf(message) => ("Protobuf", protobuf::read(&message, bytes, self.audience).map(tree)),
-                Payload::Json => ("JSON", read_as(Format::Json, bytes).map(|decoded| decoded.content)),
-            };
-            Ok(Decoded::new(content.ok_or("its bytes do not follow that schema")?, format!("{language}, {name}")))
+            self.read(&payload, bytes, &name).ok_or_else(|| "its bytes do not follow that schema".to_owned())
         });
         Some(read.map_err(|why| format!("It seems to name {name}, but {why}.")))
+    }
+
+    fn read<'a>(&self, payload: &Payload<'_>, bytes: &'a [u8], schema: &str) -> Option<Decoded<'a>> {
+        let tree = || payload.read(bytes, self.audience).map(|tree| Content::Tree(tree, None));
+        let (language, content) = match payload {
+            Payload::Avro(_) => ("Avro", tree()?),
+            Payload::Protobuf(_) => ("Protobuf", tree()?),
+            Payload::Json => ("JSON", read_as(Format::Json, bytes)?.content),
+        };
+        Some(Decoded::new(content, format!("{language}, {schema}")))
     }
 
     /// Returns the schema that a key or value names, and the bytes that follow this schema.
@@ -218,14 +260,8 @@ impl<'d> Decoder<'d> {
         if bytes.len() > json::BYTES_MAX {
             return Some((id, Err("it is too large to be decoded".to_owned())));
         }
-        let payload = self.schema(id).and_then(|schema| match schema {
-            Codec::Avro(schema) => Ok(Payload::Avro(schema)),
-            Codec::Json(_) => Ok(Payload::Json),
-            Codec::Protobuf(file) => {
-                let message = read_message_path(&mut frame).ok().and_then(|path| message_at(file, &path));
-                message.map(Payload::Protobuf).ok_or_else(|| "that schema does not have its message".to_owned())
-            }
-        });
+        let unknown = || "that schema does not have its message".to_owned();
+        let payload = self.schema(id).and_then(|codec| Payload::of(codec, &mut frame).ok_or_else(unknown));
         Some((id, payload.map(|payload| (payload, if header.is_some() { bytes } else { frame }))))
     }
 

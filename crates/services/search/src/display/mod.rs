@@ -12,8 +12,9 @@ mod tests;
 mod workers;
 
 pub use crate::value::json::tokens as json_tokens;
+pub use crate::value::record_type::RecordType;
 pub(crate) use correct::correct;
-pub(crate) use decode::{Content, Decoder};
+pub(crate) use decode::{Content, Decoder, Fingerprints, LOCAL_SCHEMA};
 pub use format::Format;
 pub use line::{LINE_BYTES, is_hidden, with_codes};
 pub(crate) use mask::Mask;

@@ -1,5 +1,6 @@
 //! A record as it is stored, and as it is shown.
 
+use crate::value::record_type::RecordType;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
 use ottla_client::Record;
@@ -53,6 +54,8 @@ pub struct Shown {
     pub size: usize,
     /// Why it was not read in the format that was chosen, or that it seems to have.
     pub remark: Option<String>,
+    /// For people, what its JSON does not say about a value with a schema.
+    pub record_type: Option<Box<RecordType>>,
 }
 
 /// The content of a key, a value or a header.
@@ -108,6 +111,9 @@ impl Hit {
         let mut out = format!(r#"{{"partition":{partition},"offset":{offset},"timestamp":{timestamp}"#);
         for (name, shown) in [("key", key), ("value", value)] {
             let _ = write!(out, r#","{name}":{},"{name}_format":{}"#, shown.body.to_json(), quoted(&shown.format));
+            if let Some(record_type) = &shown.record_type {
+                let _ = write!(out, r#","{name}_type":{}"#, record_type.to_json());
+            }
         }
         out + r#","headers":"# + &self.headers_json() + "}"
     }

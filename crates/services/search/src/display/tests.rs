@@ -39,6 +39,8 @@ fn with<T>(rules: &str, value_format: Format, work: impl FnOnce(Decoder<'_>) -> 
         audience: Audience::People,
         mask,
         schemas: Some(&SCHEMAS),
+        local: [None; 2],
+        fingerprints: &Default::default(),
         missing,
     })
 }

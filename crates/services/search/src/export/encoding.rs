@@ -1,24 +1,19 @@
 //! The choice between a schema and a plain format.
 
-use crate::compose::compose;
+use crate::compose::Composer;
 use crate::display::Format;
 use crate::error::InputError;
+use crate::value::ChosenSchema;
 use ottla_client::data::Part;
-use ottla_schema::value::Codec;
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 /// How typed keys or values become bytes.
 #[derive(Clone)]
 pub enum Encoding {
     /// Without a schema.
     Plain(Format),
-    /// With a schema of the registry.
-    Schema {
-        /// The id that the bytes begin with.
-        id: i32,
-        /// The schema.
-        codec: Arc<Codec>,
-    },
+    /// With a schema.
+    Schema(ChosenSchema),
 }
 
 impl Encoding {
@@ -26,12 +21,16 @@ impl Encoding {
     pub fn encode(&self, part: Part, typed: &str) -> Result<Vec<u8>, InputError> {
         match self {
             Encoding::Plain(format) => format.encode(typed),
-            Encoding::Schema { id, codec } => compose(codec, *id, part, typed),
+            Encoding::Schema(schema) => {
+                let (codec, messages) = (&*schema.codec, schema.messages());
+                Composer { codec, id: schema.id, messages, branches: &BTreeMap::new(), takes_first: false }
+                    .bytes(part, typed)
+            }
         }
     }
 
     /// Returns its schema.
-    pub fn codec(&self) -> Option<&Codec> {
-        if let Encoding::Schema { codec, .. } = self { Some(codec) } else { None }
+    pub fn schema(&self) -> Option<&ChosenSchema> {
+        if let Encoding::Schema(schema) = self { Some(schema) } else { None }
     }
 }

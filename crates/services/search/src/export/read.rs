@@ -1,17 +1,17 @@
 //! Reads a record from its line of JSON.
 
-use super::encoding::Encoding;
-use crate::display::{Format, MASKED};
+use super::error::{LineError, base64, wrong};
+use super::part::Exported;
+use crate::display::MASKED;
 use crate::error::InputError;
 use crate::value::json;
-use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_client::data::Part;
 use ottla_schema::value::checked_json;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-const MEMBERS: &str = "partition partitions offset timestamp headers key key_format key_base64 key_hash \
-    value value_format value_base64 value_hash precision";
+const MEMBERS: &str = "topic partition partitions offset timestamp headers key key_format key_type key_base64 key_hash \
+    value value_format value_type value_base64 value_hash precision";
 /// The first integer that a 64-bit float lacks. A line with long numbers has it, to show a program that has rounded them.
 pub(super) const PRECISION: &str = "9007199254740993";
 
@@ -32,25 +32,6 @@ pub struct Line<'a> {
     pub headers: Vec<OwnedHeader>,
 }
 
-/// The key or the value in a line.
-#[derive(Debug)]
-pub struct Exported<'a> {
-    part: Part,
-    json: &'a str,
-    origin: Origin,
-    /// The bytes that it was decoded from, unless `json` has been edited since.
-    stored: Option<Vec<u8>>,
-}
-
-/// The format from which a key or value was decoded.
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Origin {
-    Plain(Format),
-    Schema(i32),
-    /// A format that can only be read.
-    Other,
-}
-
 /// A header with its own bytes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OwnedHeader {
@@ -67,28 +48,6 @@ struct HeaderMembers {
     name_base64: Option<String>,
     value: Option<String>,
     base64: Option<String>,
-}
-
-/// Why a line is no record.
-#[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "each variant has its text")]
-pub enum LineError {
-    #[error(transparent)]
-    Input(#[from] InputError),
-    #[error("A record is an object with the member value.")]
-    NoRecord,
-    #[error("A record has no member {0:?}. Its fields belong into value.")]
-    UnknownMember(String),
-    #[error("{name} is wrong: {why}.")]
-    Member { name: String, why: String },
-    #[error("The {0} was decoded from a format that cannot be written. Leave it unchanged, or remove {0}_format.")]
-    Unwritable(Part),
-    #[error("The {0} has a part that the console has masked. Export the record with ottla consume.")]
-    Masked(Part),
-    #[error(
-        "A program has rounded its long numbers, as jq does before 1.7. Delete the member precision to accept that."
-    )]
-    Rounded,
 }
 
 /// The names of an object, each with the text of its value.
@@ -112,13 +71,14 @@ impl<'a> Line<'a> {
         if members.text("precision").is_some_and(|digits| digits != PRECISION) {
             return Err(LineError::Rounded);
         }
+        let headers = headers(members.text("headers").unwrap_or("[]"))?;
         Ok(Line {
             partition: members.get("partition")?,
             partitions: members.get("partitions")?,
             timestamp: members.get("timestamp")?,
-            key: members.part(Part::Key)?,
-            value: members.part(Part::Value)?,
-            headers: headers(members.text("headers").unwrap_or("[]"))?,
+            key: members.part(Part::Key, &headers)?,
+            value: members.part(Part::Value, &headers)?,
+            headers,
         })
     }
 }
@@ -137,55 +97,26 @@ impl<'a> Members<'a> {
         self.text(name).map_or(Ok(None), |text| serde_json::from_str(text).map_err(|why| wrong(name, &why)))
     }
 
-    fn part(&self, part: Part) -> Result<Exported<'a>, LineError> {
+    fn part(&self, part: Part, headers: &[OwnedHeader]) -> Result<Exported<'a>, LineError> {
         let json = self.text(&part.to_string()).unwrap_or("null");
         let format: Option<String> = self.get(&format!("{part}_format"))?;
         // Only the console's lines have a format and lack the number of partitions.
         if format.is_some() && self.text("partitions").is_none() && json.contains(&format!("\"{MASKED}\"")) {
             return Err(LineError::Masked(part));
         }
-        let is_edited = self.get::<i32>(&format!("{part}_hash"))?.is_some_and(|written| written != hash(json));
         let name = format!("{part}_base64");
-        let stored = self.get::<String>(&name)?.filter(|_| !is_edited).map(|text| base64(&name, &text)).transpose()?;
-        Ok(Exported { stored, ..Exported::new(part, json, format.as_deref()) })
+        let mut exported = Exported::new(part, json, format.as_deref());
+        exported.record_type = self.get(&format!("{part}_type"))?;
+        exported.stored = self.get::<String>(&name)?.map(|text| base64(&name, &text)).transpose()?;
+        exported.is_edited = self.get::<i32>(&format!("{part}_hash"))?.is_some_and(|written| written != hash(json));
+        exported.has_id_header = has_id_header(headers, part);
+        Ok(exported)
     }
 }
 
-impl<'a> Exported<'a> {
-    pub(super) fn new(part: Part, json: &'a str, format: Option<&str>) -> Exported<'a> {
-        let origin = format.filter(|label| *label != "null").map_or(Origin::Plain(Format::Detect), |label| {
-            let plain = Format::ALL.iter().find(|(.., own)| *own == label).map(|(format, ..)| Origin::Plain(*format));
-            plain.or_else(|| label.split_once(", schema ")?.1.parse().ok().map(Origin::Schema)).unwrap_or(Origin::Other)
-        });
-        Exported { part, json, origin, stored: None }
-    }
-
-    /// Returns the id of the schema with which it was decoded.
-    pub fn schema_id(&self) -> Option<i32> {
-        if let Origin::Schema(id) = self.origin { Some(id) } else { None }
-    }
-
-    /// Returns its bytes in an encoding, or None for null. [`Format::Detect`] stands for the format that it had.
-    pub fn bytes(&self, encoding: &Encoding) -> Result<Option<Vec<u8>>, LineError> {
-        let target = match encoding {
-            Encoding::Plain(Format::Detect) => self.origin,
-            Encoding::Plain(format) => Origin::Plain(*format),
-            Encoding::Schema { id, .. } => Origin::Schema(*id),
-        };
-        if self.stored.is_some() && (target == self.origin || self.origin == Origin::Other) {
-            return Ok(self.stored.clone());
-        }
-        Ok(Some(match target {
-            _ if self.json == "null" => return Ok(None),
-            _ if self.origin == Origin::Plain(Format::Bytes) => {
-                base64(&self.part.to_string(), &json::unquoted(self.json))?
-            }
-            Origin::Plain(Format::Protobuf) | Origin::Other => return Err(LineError::Unwritable(self.part)),
-            Origin::Plain(format @ (Format::Json | Format::MessagePack)) => format.encode(self.json)?,
-            Origin::Plain(format) => format.encode(&json::unquoted(self.json))?,
-            Origin::Schema(_) => encoding.encode(self.part, self.json)?,
-        }))
-    }
+/// Returns whether a header names the schema of a key or value.
+pub(crate) fn has_id_header(headers: &[OwnedHeader], part: Part) -> bool {
+    headers.iter().any(|header| header.name == format!("__{part}_schema_id").as_bytes())
 }
 
 /// Reads the list of headers in a line.
@@ -209,12 +140,4 @@ pub fn field_text(text: &str, name: &str) -> Option<String> {
 pub(super) fn hash(text: &str) -> i32 {
     let plain = json::read(text).map_or_else(|_| text.to_owned(), |tree| tree.to_string());
     ottla_wire::batch::crc(plain.as_bytes()).cast_signed()
-}
-
-fn base64(name: &str, text: &str) -> Result<Vec<u8>, LineError> {
-    BASE64_STANDARD.decode(text).map_err(|_| wrong(name, &"it is not Base64"))
-}
-
-fn wrong(name: &str, why: &dyn ToString) -> LineError {
-    LineError::Member { name: name.to_owned(), why: why.to_string() }
 }

@@ -1,6 +1,6 @@
 use super::{Encoding, Inspection, Line};
 use crate::display::{Format, Mask, RawRecord};
-use crate::{Audience, Matcher, Query};
+use crate::{Audience, ChosenSchema, Matcher, Query};
 use ottla_schema::client::{KnownSchemas, SchemaId};
 use ottla_schema::value::Codec;
 use proptest::prelude::{any, prop_oneof, proptest};
@@ -22,14 +22,14 @@ fn inspected<T>(value: Option<&[u8]>, work: impl Fn(&Inspection<'_>) -> T) -> T 
 fn line(value: Option<&[u8]>) -> String {
     inspected(value, |inspection| {
         let mut out = Vec::new();
-        inspection.write_line(1, &mut out);
+        inspection.write_line(None, 1, &mut out);
         String::from_utf8(out).unwrap()
     })
 }
 
 fn taken_back(line: &str) -> Option<Vec<u8>> {
     let value = Line::read(line).unwrap().value;
-    let schema = value.schema_id().map(|id| Encoding::Schema { id, codec: codec() });
+    let schema = value.schema_id().map(|id| Encoding::Schema(ChosenSchema::new(Some(id), codec())));
     value.bytes(&schema.unwrap_or(Encoding::Plain(Format::Detect))).unwrap()
 }
 
@@ -46,7 +46,7 @@ fn ordinary_value_has_the_line_of_the_console_and_comes_back() {
 
 #[test]
 fn value_that_its_text_would_change_carries_its_bytes() {
-    for value in [&b"{\n}"[..], b" [1] ", b"\x08\x01", b"\0\0\0\0\x01\x04\x02", b"\0\0\0\0\x01\0"] {
+    for value in [&b"{\n}"[..], b" [1] ", b"\x08\x01", b"\0\0\0\0\x01\x04\x82\0", b"\0\0\0\0\x01\0"] {
         assert!(line(Some(value)).contains("value_base64"));
         assert_eq!(taken_back(&line(Some(value))).unwrap(), value);
     }

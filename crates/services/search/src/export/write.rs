@@ -1,9 +1,11 @@
 //! One record for a caller that reads a topic itself: its filter, its decoding and its line of JSON.
 
 use super::encoding::Encoding;
-use super::read::{Exported, PRECISION, hash};
+use super::part::Exported;
+use super::read::{PRECISION, hash};
 use crate::display::{Body, Format, Hit, RawRecord, json_tokens, may_have_secrets};
 use crate::matcher::{Matcher, Pass};
+use crate::value::ChosenSchema;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_client::Record;
 use ottla_client::data::Part;
@@ -39,10 +41,11 @@ impl<'a> Inspection<'a> {
         self.pass.decoder.hit(&self.record)
     }
 
-    /// Appends the line for a topic with that many `partitions`. Returns why a key or value was not decoded.
+    /// Appends the line for a topic with that many `partitions`, which it names if a `topic` is given. Returns why a key or
+    /// value was not decoded.
     ///
     /// The line may have stored bytes, so it is only for readers from whom no mask hides anything.
-    pub fn write_line(&self, partitions: i32, out: &mut Vec<u8>) -> Option<String> {
+    pub fn write_line(&self, topic: Option<&str>, partitions: i32, out: &mut Vec<u8>) -> Option<String> {
         append(out, &["{\"partition\":"], &self.record.partition);
         append(out, &[",\"offset\":"], &self.record.offset);
         append(out, &[",\"timestamp\":"], &self.record.timestamp);
@@ -63,6 +66,7 @@ impl<'a> Inspection<'a> {
             out.push(b'}');
         }
         append(out, &["],\"partitions\":"], &partitions);
+        topic.into_iter().for_each(|topic| append(out, &[",\"topic\":"], &topic));
         extend(out, &["}\n"]);
         of_value.or(of_key)
     }
@@ -81,7 +85,12 @@ impl<'a> Inspection<'a> {
         }
         let json = shown.body.to_json();
         append(out, &[&json, ",\"", name, "_format\":"], &shown.format);
-        if self.encoded(&Exported::new(part, &json, Some(&shown.format))).as_deref() != Some(stored) {
+        let mut exported = Exported::new(part, &json, Some(&shown.format));
+        if let Some(record_type) = shown.record_type {
+            append(out, &[",\"", name, "_type\":"], &record_type);
+            exported.record_type = Some(*record_type);
+        }
+        if self.encoded(&exported).as_deref() != Some(stored) {
             append(out, &[",\"", name, "_base64\":"], &BASE64_STANDARD.encode(stored));
             append(out, &[",\"", name, "_hash\":"], &hash(&json));
         }
@@ -111,7 +120,7 @@ impl<'a> Inspection<'a> {
         let encoding = match exported.schema_id() {
             Some(id) => {
                 let codec = self.pass.decoder.schemas?.get(&SchemaId::Number(id))?.clone().ok()?;
-                Encoding::Schema { id, codec }
+                Encoding::Schema(ChosenSchema::new(Some(id), codec))
             }
             None => Encoding::Plain(Format::Detect),
         };

@@ -23,6 +23,8 @@ fn with<T>(rules: &[&str], value: &[u8], work: impl FnOnce(&Decoder<'_>, &RawRec
             audience: Audience::Programs,
             mask: &mask,
             schemas: Some(&schemas),
+            local: [None; 2],
+            fingerprints: &Default::default(),
             missing,
         },
         &record,

@@ -4,7 +4,7 @@ use super::error::{InputError, SearchError};
 use super::filter::{Filter, Pasted, TooCostly};
 use super::plan::{HITS_BYTES_MAX, Searched, Window};
 use super::query::Query;
-use crate::display::{Decoder, Format, Hit, Mask, RawRecord};
+use crate::display::{Decoder, Fingerprints, Format, Hit, Mask, RawRecord};
 use crate::value::Audience;
 use ottla_client::consume::RangeRecords;
 use ottla_client::data::Part;
@@ -26,6 +26,7 @@ pub struct Matcher {
     pasted_key: Option<Pasted>,
     filter: Filter,
     mask: Mask,
+    fingerprints: Fingerprints,
 }
 
 /// One pass over some records.
@@ -46,7 +47,14 @@ impl Matcher {
         }
         let pasted_key = query.key.as_deref().filter(|_| query.audience == Audience::People).map(Pasted::new);
         let filter = Filter::parse(&query.filter, query.audience)?;
-        Ok(Matcher { query: query.clone(), key: query.key_bytes()?, pasted_key, filter, mask })
+        Ok(Matcher {
+            query: query.clone(),
+            key: query.key_bytes()?,
+            pasted_key,
+            filter,
+            mask,
+            fingerprints: Fingerprints::default(),
+        })
     }
 
     /// Begins a pass.
@@ -54,7 +62,10 @@ impl Matcher {
         let Query { topic, key_format, value_format, .. } = &self.query;
         let (key_format, value_format, missing) = (*key_format, *value_format, RefCell::default());
         let audience = self.query.audience;
-        let decoder = Decoder { topic, key_format, value_format, audience, mask: &self.mask, schemas, missing };
+        let local = [self.query.key_schema.as_ref(), self.query.value_schema.as_ref()];
+        let Matcher { mask, fingerprints, .. } = self;
+        let decoder =
+            Decoder { topic, key_format, value_format, audience, mask, schemas, local, fingerprints, missing };
         Pass { matcher: self, decoder, is_dropped, remark: None }
     }
 }

@@ -7,7 +7,8 @@ use proptest::prelude::{any, prop, proptest};
 type Logs = Vec<Vec<Option<bool>>>;
 
 fn hit(partition: i32, offset: i64) -> Hit {
-    let null = Shown { body: Body::Null, format: String::new(), has_schema: false, size: 0, remark: None };
+    let null =
+        Shown { body: Body::Null, format: String::new(), has_schema: false, size: 0, remark: None, record_type: None };
     let timestamp = offset * i64::from(partition + 1);
     Hit { partition, offset, timestamp, key: null.clone(), value: null, headers: Vec::new() }
 }

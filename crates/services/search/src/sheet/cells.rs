@@ -1,6 +1,5 @@
 //! Reads numbers, truth values and dates as spreadsheets write them. A cell with two meanings is an error.
 
-use super::csv::DIGITS_MAX;
 use crate::value::logical::{Clock, Dial};
 use crate::value::{Number, Tree, json};
 use jiff::civil::DateTime;
@@ -11,6 +10,8 @@ use jiff::tz::TimeZone;
 const DATES: [&str; 8] =
     ["%Y-%m-%d", "%d.%m.%Y", "%Y/%m/%d", "%d-%b-%Y", "%d %b %Y", "%d %B %Y", "%b %d, %Y", "%B %d, %Y"];
 const TIMES: [&str; 7] = ["", "T%H:%M:%S%.f", "T%H:%M", " %H:%M:%S%.f", " %H:%M", " %I:%M:%S %p", " %I:%M %p"];
+/// A spreadsheet rounds an integer with more digits.
+pub(super) const DIGITS_MAX: usize = 15;
 /// An earlier year was written with two digits, so its century is unknown.
 const YEAR_MIN: i16 = 100;
 const TRUE: [&str; 6] = ["true", "wahr", "vrai", "verdadero", "vero", "waar"];
@@ -29,6 +30,19 @@ pub struct Locale {
     pub date_format: Option<String>,
     /// The zone of times that have none.
     pub zone: Option<TimeZone>,
+    /// Whether the file has one column, so that its delimiter says nothing about its numbers.
+    pub has_one_column: bool,
+    /// Whether each cell shows its own type, as in an export, where an apostrophe marks text.
+    pub is_typed: bool,
+}
+
+/// What is known of the decimal mark of a column.
+#[derive(Clone, Copy)]
+pub(super) enum DecimalMark {
+    Known(char),
+    /// Commas separate the cells, so a point is no mark of thousands.
+    Customary,
+    Unknown,
 }
 
 /// What a column holds.
@@ -45,11 +59,14 @@ pub(super) enum Kind {
     Any,
 }
 
-/// The kind that all cells of a column have had so far, for a column to which no schema gives one.
+/// What all cells of a column have shown so far: its decimal mark, and its kind if no schema gives one.
 #[derive(Clone, Copy, Default)]
 pub struct Guess {
     pub(super) kind: Option<Kind>,
     is_final: bool,
+    /// Whether a cell is a number only with a decimal point, and the same for a comma.
+    has_point: bool,
+    pub(super) has_comma: bool,
 }
 
 /// Why a cell cannot be read. Each text continues a sentence that ends with the cell.
@@ -69,40 +86,82 @@ pub(super) enum Unclear {
 
 impl Guess {
     /// The guess for a column that stays text, whatever it has.
-    pub const TEXT: Guess = Guess { kind: Some(Kind::Text), is_final: true };
+    pub const TEXT: Guess = Guess { kind: Some(Kind::Text), is_final: true, has_point: false, has_comma: false };
 
     /// Takes a cell into account. Returns true if it is the first that differs in kind, which makes the column text.
     pub fn see(&mut self, cell: &str, locale: &Locale) -> bool {
         let word = cell.trim();
-        let kind = match word {
-            _ if word.is_empty() || self.is_final => return false,
-            _ if truth(word).is_some() => Kind::Bool,
-            _ if word.starts_with(char::is_alphabetic) => Kind::Text,
-            _ if locale.is_quantity(word) => Kind::Number,
-            _ if word.starts_with(['[', '{']) && json::read(word).is_ok() => Kind::Any,
-            _ => Kind::Text,
-        };
+        if word.contains(['.', ',']) && word.ends_with(|letter: char| letter.is_ascii_digit()) {
+            let [point, comma] = ['.', ','].map(|mark| with_mark(word, mark).is_some());
+            self.has_point |= point && !comma;
+            self.has_comma |= comma && !point;
+        }
+        if word.is_empty() || self.is_final {
+            return false;
+        }
+        let kind = locale.kind_of(word);
         if *self.kind.get_or_insert(kind) != kind {
-            *self = Guess::TEXT;
+            *self = Guess { kind: Some(Kind::Text), is_final: true, ..*self };
         }
         self.is_final
+    }
+
+    /// Returns whether the column has only text, or nothing.
+    pub fn is_text(&self) -> bool {
+        self.kind.is_none_or(|kind| kind == Kind::Text)
+    }
+
+    /// Returns whether a heading looks like the cells below it, and not like a name.
+    pub fn is_like(&self, heading: &str, locale: &Locale) -> bool {
+        let kind = locale.kind_of(heading);
+        let is_time = || locale.local_time(heading).is_some() || heading.parse::<jiff::Timestamp>().is_ok();
+        self.kind.is_none_or(|own| own == kind) && (kind != Kind::Text || is_time())
     }
 }
 
 impl Locale {
+    /// Decides on the decimal mark of a column. `has_commas` is true if any column of the file has decimal commas.
+    pub(super) fn mark(&self, kind: Kind, column: Guess, has_commas: bool) -> DecimalMark {
+        let is_customary = self.delimiter == ',' && !self.has_one_column && !has_commas && kind != Kind::Integer;
+        match (self.decimal, column.has_point, column.has_comma) {
+            (Some(mark), ..) => DecimalMark::Known(mark),
+            (None, true, false) => DecimalMark::Known('.'),
+            (None, false, true) => DecimalMark::Known(','),
+            (None, false, false) if is_customary => DecimalMark::Customary,
+            (None, ..) => DecimalMark::Unknown,
+        }
+    }
+
     /// Returns the value of a cell. A cell that is not of its kind stays text, which the schema then refuses.
-    pub(super) fn read(&self, kind: Kind, cell: &str) -> Result<Tree, Unclear> {
+    pub(super) fn read(&self, kind: Kind, mark: DecimalMark, cell: &str) -> Result<Tree, Unclear> {
+        let marked = cell.strip_prefix('\'').filter(|_| self.is_typed);
+        let cell = marked.unwrap_or(cell);
         let word = cell.trim();
+        let as_number = || Ok(number(word, mark)?.map(|digits| Tree::Number(Number::spelled(&digits))));
         let read = match kind {
             Kind::Text => None,
             Kind::Word | Kind::Time(Dial::Time) => Some(word.into()),
             Kind::Integer if word.contains("E+") => return Err(Unclear::Rounded),
-            Kind::Integer | Kind::Number => self.number(word)?.map(|digits| Tree::Number(Number::spelled(&digits))),
+            Kind::Integer | Kind::Number => as_number()?,
             Kind::Bool => truth(word).or_else(|| answer(word)).map(Tree::from),
             Kind::Time(dial) => Some(self.time(dial, word)?),
-            Kind::Any => json::read(word).ok(),
+            Kind::Any if !self.is_typed => json::read(word).ok(),
+            Kind::Any if marked.is_some() || !is_literal(cell) => None,
+            Kind::Any if word.starts_with(['[', '{']) => json::read(word).ok(),
+            Kind::Any if word.contains("E+") => return Err(Unclear::Rounded),
+            Kind::Any => as_number()?.or_else(|| truth(word).map(Tree::from)),
         };
         Ok(read.unwrap_or_else(|| cell.into()))
+    }
+
+    fn kind_of(&self, word: &str) -> Kind {
+        match word {
+            _ if truth(word).is_some() => Kind::Bool,
+            _ if word.starts_with(char::is_alphabetic) => Kind::Text,
+            _ if self.is_quantity(word) => Kind::Number,
+            _ if is_list_or_object(word) => Kind::Any,
+            _ => Kind::Text,
+        }
     }
 
     /// Returns false for digits that are rather a code: 007, +4930, 1e5, 10.100.100.100, 555 123, a long id, or 1,2.
@@ -113,20 +172,8 @@ impl Locale {
             || !word.contains(['.', ',']) && (digits.len() > DIGITS_MAX || word.contains(' '));
         let is_list = word.matches('.').count() > 1 && !word.contains(',')
             || self.delimiter == ',' && word.contains(',') && !word.contains('.');
-        !is_code && (!is_list || self.decimal.is_some()) && !matches!(self.number(word), Ok(None))
-    }
-
-    /// Returns a number as JSON spells it.
-    fn number(&self, word: &str) -> Result<Option<String>, Unclear> {
-        if let Some(mark) = self.decimal {
-            return Ok(with_mark(word, mark));
-        }
-        // Spreadsheets separate cells by semicolons where the comma is the decimal mark.
-        let may_have_comma = word.contains(',') || self.delimiter == ';';
-        match (with_mark(word, '.'), with_mark(word, ',')) {
-            (Some(point), Some(comma)) if point != comma && may_have_comma => Err(Unclear::Mark),
-            (point, comma) => Ok(point.or(comma)),
-        }
+        let mark = self.decimal.map_or(DecimalMark::Unknown, DecimalMark::Known);
+        !is_code && (!is_list || self.decimal.is_some()) && !matches!(number(word, mark), Ok(None))
     }
 
     fn time(&self, dial: Dial, word: &str) -> Result<Tree, Unclear> {
@@ -161,6 +208,30 @@ impl Locale {
     }
 }
 
+/// Returns a number as JSON spells it.
+fn number(word: &str, mark: DecimalMark) -> Result<Option<String>, Unclear> {
+    let has_two_meanings = match mark {
+        DecimalMark::Known(mark) => return Ok(with_mark(word, mark)),
+        DecimalMark::Customary => word.contains(','),
+        DecimalMark::Unknown => true,
+    };
+    match (with_mark(word, '.'), with_mark(word, ',')) {
+        (Some(point), Some(comma)) if point != comma && has_two_meanings => Err(Unclear::Mark),
+        (point, comma) => Ok(point.or(comma)),
+    }
+}
+
+/// Returns whether the cell of an export is more than text unless it is marked.
+pub(super) fn is_literal(cell: &str) -> bool {
+    let word = cell.trim();
+    let is_number = !word.starts_with(char::is_alphabetic) && !matches!(number(word, DecimalMark::Unknown), Ok(None));
+    is_number || truth(word).is_some() || is_list_or_object(word)
+}
+
+fn is_list_or_object(word: &str) -> bool {
+    word.starts_with(['[', '{']) && json::read(word).is_ok()
+}
+
 fn truth(word: &str) -> Option<bool> {
     let is_in = |words: &[&str]| words.iter().any(|known| known.eq_ignore_ascii_case(word));
     if is_in(&TRUE) { Some(true) } else { is_in(&FALSE).then_some(false) }
@@ -186,7 +257,7 @@ fn with_mark(word: &str, mark: char) -> Option<String> {
     let (first, others) = groups.split_first()?;
     let is_grouped = (1..=3).contains(&first.len()) && !first.starts_with('0') && others.iter().all(|it| it.len() == 3);
     let whole = groups.concat();
-    let is_number = (others.is_empty() || is_grouped)
+    let is_number = (others.is_empty() || is_grouped && exponent.is_empty())
         && digits.ends_with(|letter: char| letter.is_ascii_digit())
         && whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit())
         && exponent.get(1..).is_none_or(|power| power.parse::<i16>().is_ok());

@@ -1,11 +1,11 @@
 //! CSV as RFC 4180 has it, with cells that a spreadsheet neither runs nor converts.
 
+use super::cells::{DIGITS_MAX, is_literal};
+
 /// The byte order mark, without which Excel does not read UTF-8.
 pub const START: &str = "\u{feff}";
 /// The first columns of records whose fields have columns too.
 pub const RECORD_COLUMNS: [&str; 4] = ["partition", "offset", "timestamp", "key"];
-/// A spreadsheet rounds an integer with more digits.
-pub(super) const DIGITS_MAX: usize = 15;
 
 /// Returns a line with its end.
 pub fn line<T: AsRef<str>>(cells: impl IntoIterator<Item = T>) -> String {
@@ -13,11 +13,39 @@ pub fn line<T: AsRef<str>>(cells: impl IntoIterator<Item = T>) -> String {
 }
 
 /// An apostrophe marks a cell as text. A text that begins with one gets another, so a program can always remove the first.
-fn cell(text: &str) -> String {
+pub(super) fn cell(text: &str) -> String {
     if is_plain_integer(text) {
         return text.to_owned();
     }
-    let is_marked = text.starts_with(['\'', '\t', '\r', '\n']) || is_formula(text) || is_converted(text);
+    quoted(text, needs_mark(text))
+}
+
+/// Returns the cell of a field that is a string. It is marked whenever it would be read as anything else.
+pub(super) fn text_cell(text: &str) -> String {
+    quoted(text, needs_mark(text) || is_literal(text))
+}
+
+/// Returns the cell of JSON that is no string. A number that a spreadsheet would round is marked.
+pub(super) fn json_cell(json: &str) -> String {
+    let is_bare = !json.contains([',', '"', '\r', '\n', ';', '\t']) && !is_fragile_number(json);
+    if is_bare { json.trim().to_owned() } else { quoted(json, is_fragile_number(json)) }
+}
+
+/// Returns true for long integers, and for numbers that are out of a spreadsheet's range or look as if it had rounded them.
+pub(super) fn is_fragile_number(json: &str) -> bool {
+    let digits = json.trim_start_matches('-');
+    let exponent = digits.split_once(['e', 'E']).map(|(_, exponent)| exponent.parse::<i16>());
+    digits.starts_with(|letter: char| letter.is_ascii_digit())
+        && (digits.bytes().take_while(u8::is_ascii_digit).count() > DIGITS_MAX
+            || digits.contains("E+")
+            || exponent.is_some_and(|exponent| !matches!(exponent, Ok(-300..=300))))
+}
+
+fn needs_mark(text: &str) -> bool {
+    text.starts_with(['\'', '\t', '\r', '\n']) || is_formula(text) || is_converted(text)
+}
+
+fn quoted(text: &str, is_marked: bool) -> String {
     format!("\"{}{}\"", if is_marked { "'" } else { "" }, text.replace('"', "\"\""))
 }
 

@@ -1,13 +1,12 @@
 //! Turns the cells of a row into the JSON of a value.
 
-use super::cells::{Guess, Kind, Locale};
-use super::schemas::Type;
+use super::cells::{DecimalMark, Guess, Kind, Locale};
+use super::schemas::{EmptyCell, Type};
 use crate::error::InputError;
-use crate::value::Tree;
-use ottla_schema::value::Codec;
+use crate::value::{ChosenSchema, Tree};
 
 /// The most names that lead to a field. Further dots belong to the last name.
-const DEPTH_MAX: usize = 64;
+pub(super) const DEPTH_MAX: usize = 64;
 
 /// Which cell fills which field.
 pub struct Layout {
@@ -32,13 +31,14 @@ struct Node {
     cell: Option<Cell>,
     inner: Vec<Node>,
     /// What stands for it if all its cells are empty.
-    empty: Option<Tree>,
+    empty: EmptyCell,
 }
 
 struct Cell {
     column: usize,
     heading: String,
     kind: Kind,
+    mark: DecimalMark,
 }
 
 /// Returns whether a heading means a name: `Order ID` means `order_id` and `orderId`.
@@ -50,10 +50,17 @@ pub fn is_same_name(heading: &str, name: &str) -> bool {
 
 impl Layout {
     /// Finds the field of each column. A column that the schema lacks is refused when a value is encoded.
-    pub fn new(sources: &[Source<'_>], codec: Option<&Codec>, locale: Locale) -> Result<Layout, InputError> {
+    pub fn new(sources: &[Source<'_>], schema: Option<&ChosenSchema>, locale: Locale) -> Result<Layout, InputError> {
+        let has_commas = sources.iter().any(|source| source.guess.has_comma);
         let mut root = Node::default();
         for source in sources {
-            root.insert(&codec.map_or(Type::Unknown, Type::of), &steps(source.name), source)?;
+            let cell = |declared: Option<Kind>| {
+                let guessed = if locale.is_typed { Some(Kind::Any) } else { source.guess.kind };
+                let kind = declared.or(guessed).unwrap_or(Kind::Text);
+                let mark = locale.mark(kind, source.guess, has_commas);
+                Cell { column: source.column, heading: source.name.to_owned(), kind, mark }
+            };
+            root.insert(&schema.map_or(Type::Unknown, Type::of), &steps(source.name), &cell)?;
         }
         Ok(Layout { root, locale })
     }
@@ -66,7 +73,8 @@ impl Layout {
     /// Returns a cell as its field has it, so that `1001.0` and `1001` give one key. None if the cell is empty.
     pub fn text(&self, column: usize, cells: &[String]) -> Option<String> {
         let text = cells.get(column).filter(|text| !text.trim().is_empty())?;
-        let value = self.locale.read(self.root.kind(column).unwrap_or(Kind::Text), text).ok()?;
+        let (kind, mark) = self.root.cell(column).map_or((Kind::Text, DecimalMark::Unknown), |it| (it.kind, it.mark));
+        let value = self.locale.read(kind, mark, text).ok()?;
         if let Some(whole) = value.as_number().and_then(|number| number.whole::<i64>()) {
             return Some(whole.to_string());
         }
@@ -82,23 +90,40 @@ impl Layout {
     }
 
     fn field(&self, node: &Node, cells: &[String]) -> Result<Option<Tree>, InputError> {
-        let has_inner = node.inner.iter().any(|inner| inner.is_filled(cells));
-        let Some((cell, text)) = node.cell.as_ref().and_then(|cell| Some((cell, cell.text(cells)?))) else {
-            return if has_inner { self.object(node, cells).map(Some) } else { Ok(node.empty.clone()) };
+        let has_inner = node.inner.iter().any(|inner| inner.is_filled(cells, &self.locale));
+        let Some((cell, text)) = node.cell.as_ref().and_then(|cell| Some((cell, cell.text(cells, &self.locale)?)))
+        else {
+            return match (&node.empty, &node.cell) {
+                _ if has_inner => self.object(node, cells).map(Some),
+                (EmptyCell::Value(value), _) => Ok(Some(value.clone())),
+                (EmptyCell::Refused, Some(cell)) => Err(InputError::Misfit {
+                    field: cell.heading.clone(),
+                    why: "is empty, which Protobuf would store as 0 or false; fill it, or make the field optional"
+                        .into(),
+                }),
+                (EmptyCell::Absent | EmptyCell::Refused, _) => Ok(None),
+            };
         };
         let misfit = |why: String| InputError::Misfit { field: cell.heading.clone(), why };
         if has_inner {
             return Err(misfit("has a value, and so has a column of one of its fields".to_owned()));
         }
-        self.locale.read(cell.kind, text).map(Some).map_err(|why| misfit(format!("is \"{text:.60}\", {why}")))
+        self.locale
+            .read(cell.kind, cell.mark, text)
+            .map(Some)
+            .map_err(|why| misfit(format!("is \"{text:.60}\", {why}")))
     }
 }
 
 impl Node {
-    fn insert(&mut self, of: &Type<'_>, steps: &[String], source: &Source<'_>) -> Result<(), InputError> {
+    fn insert(
+        &mut self,
+        of: &Type<'_>,
+        steps: &[String],
+        cell: &dyn Fn(Option<Kind>) -> Cell,
+    ) -> Result<(), InputError> {
         let Some((step, rest)) = steps.split_first() else {
-            let kind = of.kind().or(source.guess.kind).unwrap_or(Kind::Text);
-            let earlier = self.cell.replace(Cell { column: source.column, heading: source.name.to_owned(), kind });
+            let earlier = self.cell.replace(cell(of.kind()));
             let twice = |cell: Cell| Err(InputError::Misfit { field: cell.heading, why: "has two columns".to_owned() });
             return earlier.map_or(Ok(()), twice);
         };
@@ -108,27 +133,28 @@ impl Node {
         let inner = declared.map(|(_, inner)| inner.clone()).or_else(|| of.entry()).unwrap_or(Type::Unknown);
         let at = self.inner.iter().position(|node| node.name == *name).unwrap_or(self.inner.len());
         if at == self.inner.len() {
-            let empty = inner.empty().filter(|_| declared.is_some() || matches!(of, Type::Unknown));
+            let empty =
+                if declared.is_some() || matches!(of, Type::Unknown) { inner.empty() } else { EmptyCell::Absent };
             self.inner.push(Node { name: name.clone(), empty, ..Node::default() });
         }
-        self.inner[at].insert(&inner, rest, source)
+        self.inner[at].insert(&inner, rest, cell)
     }
 
-    fn kind(&self, column: usize) -> Option<Kind> {
-        let own = self.cell.as_ref().filter(|cell| cell.column == column).map(|cell| cell.kind);
-        own.or_else(|| self.inner.iter().find_map(|inner| inner.kind(column)))
+    fn cell(&self, column: usize) -> Option<&Cell> {
+        let own = self.cell.as_ref().filter(|cell| cell.column == column);
+        own.or_else(|| self.inner.iter().find_map(|inner| inner.cell(column)))
     }
 
-    fn is_filled(&self, cells: &[String]) -> bool {
-        self.cell.as_ref().is_some_and(|cell| cell.text(cells).is_some())
-            || self.inner.iter().any(|it| it.is_filled(cells))
+    fn is_filled(&self, cells: &[String], locale: &Locale) -> bool {
+        self.cell.as_ref().is_some_and(|cell| cell.text(cells, locale).is_some())
+            || self.inner.iter().any(|it| it.is_filled(cells, locale))
     }
 }
 
 impl Cell {
-    fn text<'c>(&self, cells: &'c [String]) -> Option<&'c str> {
+    fn text<'c>(&self, cells: &'c [String], locale: &Locale) -> Option<&'c str> {
         let text = cells.get(self.column)?.as_str();
-        (!if self.kind == Kind::Text { text } else { text.trim() }.is_empty()).then_some(text)
+        (!if self.kind == Kind::Text || locale.is_typed { text } else { text.trim() }.is_empty()).then_some(text)
     }
 }
 

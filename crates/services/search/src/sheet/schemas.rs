@@ -2,9 +2,9 @@
 
 use super::cells::Kind;
 use crate::compose::wrapped;
-use crate::value::Tree;
 use crate::value::logical::{Clock, Decimal};
 use crate::value::well_known::WellKnown;
+use crate::value::{ChosenSchema, Tree};
 use ottla_schema::avro::{AvroSchema, Kind as Avro, TypeId};
 use ottla_schema::json::Subschema;
 use ottla_schema::protobuf::declared_name;
@@ -22,16 +22,27 @@ pub(super) enum Type<'s> {
     Json { schema: Subschema<'s>, is_required: bool },
 }
 
-/// Returns the names of the outermost fields of a schema.
-pub fn field_names(codec: &Codec) -> Vec<String> {
-    Type::of(codec).fields().into_iter().map(|(name, _)| name).collect()
+/// What stands for a field whose cells are all empty.
+#[derive(Default)]
+pub(super) enum EmptyCell {
+    /// The field is left out, so that its default applies.
+    #[default]
+    Absent,
+    Value(Tree),
+    /// A field that is left out would be read as a value that nobody has typed.
+    Refused,
+}
+
+/// Returns the names of the outermost fields of a schema, or of the first message that its records may be.
+pub fn field_names(schema: &ChosenSchema) -> Vec<String> {
+    Type::of(schema).fields().into_iter().map(|(name, _)| name).collect()
 }
 
 impl<'s> Type<'s> {
-    pub(super) fn of(codec: &'s Codec) -> Type<'s> {
-        match codec {
+    pub(super) fn of(chosen: &'s ChosenSchema) -> Type<'s> {
+        match &*chosen.codec {
             Codec::Avro(schema) => Type::Avro(schema, schema.root()),
-            Codec::Protobuf(file) => file.messages().next().map_or(Type::Unknown, Type::Message),
+            Codec::Protobuf(_) => chosen.messages().first().cloned().map_or(Type::Unknown, Type::Message),
             Codec::Json(schema) => Type::Json { schema: schema.root(), is_required: true },
         }
     }
@@ -98,16 +109,34 @@ impl<'s> Type<'s> {
         }
     }
 
-    /// Returns what an empty cell stands for. With None the field is left out, so that its default applies.
-    pub(super) fn empty(&self) -> Option<Tree> {
+    /// Returns what an empty cell stands for.
+    pub(super) fn empty(&self) -> EmptyCell {
         let is_nullable = match self {
             Type::Unknown => true,
-            Type::Message(_) | Type::Field(_) | Type::Json { is_required: false, .. } => return None,
+            Type::Field(field) if is_zero_if_absent(field) => return EmptyCell::Refused,
+            Type::Message(_) | Type::Field(_) | Type::Json { is_required: false, .. } => return EmptyCell::Absent,
             Type::Avro(schema, id) => branches(schema, *id).iter().any(|branch| schema[*branch].kind == Avro::Null),
             Type::Json { schema, .. } => json_types(*schema).any(|name| name == "null"),
         };
-        if is_nullable { Some(Tree::Null) } else { (self.kind() == Some(Kind::Text)).then(|| "".into()) }
+        match self.kind() {
+            _ if is_nullable => EmptyCell::Value(Tree::Null),
+            Some(Kind::Text) => EmptyCell::Value("".into()),
+            Some(_) | None => EmptyCell::Absent,
+        }
     }
+}
+
+/// Returns whether a reader sees a number, false or a real constant if the field is left out.
+fn is_zero_if_absent(field: &FieldDescriptor) -> bool {
+    let has_zero = match field.kind() {
+        Protobuf::String | Protobuf::Bytes | Protobuf::Message(_) => false,
+        Protobuf::Enum(of) => {
+            let zero = of.default_value().name().to_uppercase();
+            !["UNSPECIFIED", "UNKNOWN", "UNSET", "UNDEFINED", "NONE"].iter().any(|word| zero.contains(word))
+        }
+        _ => true,
+    };
+    has_zero && !field.is_list() && !field.supports_presence()
 }
 
 fn branches(schema: &AvroSchema, id: TypeId) -> Vec<TypeId> {

@@ -1,4 +1,5 @@
 use super::{Guess, Layout, Locale, Row, Source, delimiter_of};
+use crate::ChosenSchema;
 use ottla_schema::value::Codec;
 use ottla_schema::{Format, Schema};
 
@@ -25,7 +26,8 @@ fn first(schema: Option<(Format, &str)>, locale: Locale, csv: &str) -> String {
         sources.push(Source { column, name, guess });
     }
     let codec = schema.map(|(format, text)| Codec::new(Schema::parse(format, text, &[]).unwrap()).unwrap());
-    let value = Layout::new(&sources, codec.as_ref(), locale).and_then(|layout| layout.value(&rows[1]));
+    let schema = codec.map(|codec| ChosenSchema::new(None, codec.into()));
+    let value = Layout::new(&sources, schema.as_ref(), locale).and_then(|layout| layout.value(&rows[1]));
     value.unwrap_or_else(|error| error.to_string())
 }
 
@@ -51,7 +53,7 @@ fn schema_gives_each_column_its_name_and_kind() {
         order("Zip Code,total,id,tags.a,tags.b\n1,,007,2,"),
         r#"{"zip_code":"1","total":null,"id":7,"tags":{"a":"2"}}"#
     );
-    let protobuf = "syntax = \"proto3\"; message M { string a = 1; bool b = 2; int32 c = 3; }";
+    let protobuf = "syntax = \"proto3\"; message M { string a = 1; bool b = 2; optional int32 c = 3; }";
     let json = r#"{"properties":{"a":{"type":["null","string"]},"b":{"type":"boolean"},"c":{"type":"integer"}}}"#;
     for schema in [(Format::Protobuf, protobuf), (Format::Json, json)] {
         assert_eq!(first(Some(schema), Locale::default(), "a,b,c\n1,1,"), r#"{"a":"1","b":true}"#);
@@ -81,6 +83,23 @@ fn cell_with_two_meanings_needs_an_option() {
     let locale = Locale { decimal: Some(','), date_format: Some("%m/%d/%Y".into()), zone, ..Locale::default() };
     let value = first(Some((Format::Avro, ORDER)), locale, "total;at\n1.234;1/2/2026 3:04 PM");
     assert_eq!(value, r#"{"total":1234,"at":"2026-01-02T15:04:00Z"}"#);
+}
+
+#[test]
+fn decimal_mark_is_decided_once_for_each_column() {
+    assert_eq!(order("id\ttotal\n25.000\t25.000\n1.000.000\t0.5"), r#"{"id":25000,"total":25.000}"#);
+    assert_eq!(order("id,total\n1,25.000"), r#"{"id":1,"total":25.000}"#);
+    for unclear in ["id\ttotal\n1\t25.000\n2\t12", "id,total\n25.000,1", "id\ttotal\n1\t25.000\n1\t0.5\n1\t0,5"] {
+        assert!(order(unclear).contains("--decimal"), "{unclear}");
+    }
+}
+
+#[test]
+fn empty_cell_never_becomes_the_zero_of_protobuf() {
+    let schema = "syntax = 'proto3'; message M { string a = 1; int32 n = 2; E e = 3; } enum E { E_UNSPECIFIED = 0; }";
+    let read = |csv| first(Some((Format::Protobuf, schema)), Locale::default(), csv);
+    assert_eq!(read("a,n,e\n,0,"), r#"{"n":0}"#);
+    assert!(read("a,n,e\nx,,").starts_with("n is empty"));
 }
 
 #[test]

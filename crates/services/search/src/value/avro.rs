@@ -16,7 +16,7 @@ const INTEGER_BYTES: usize = 16;
 const INTEGER_DIGITS: usize = 38;
 
 #[derive(Clone, Copy)]
-struct Reader(Audience);
+pub(super) struct Reader(pub(super) Audience);
 
 /// Returns None unless the bytes are exactly one value of the schema.
 pub(crate) fn read(schema: &AvroSchema, bytes: &[u8], audience: Audience) -> Option<Tree> {

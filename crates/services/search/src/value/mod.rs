@@ -1,16 +1,20 @@
 //! Reads the encodings of keys and values into one kind of tree, which keeps every digit of a number.
 
 pub(crate) mod avro;
+mod avro_branches;
 pub(crate) mod json;
 pub(crate) mod logical;
 pub(crate) mod members;
 pub(crate) mod message_pack;
 mod number;
 pub(crate) mod protobuf;
+pub(crate) mod record_type;
+pub(crate) mod schema;
 mod tree;
 pub(crate) mod well_known;
 
 pub(crate) use number::Number;
+pub use schema::ChosenSchema;
 pub(crate) use tree::Tree;
 
 /// Who reads the result of a search.
