@@ -4,8 +4,10 @@ import functools
 import pathlib
 
 from ..tally import Tally
-from . import figures, reading, schemas, writing
+from . import figures, random_copies, reading, schemas, writing
 from .user import started
+
+EDIT = "an edit of random records changes one field in another cluster"
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -14,6 +16,9 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         checks = {check.__name__.replace("_", " "): check for check in (*writing.CHECKS, *reading.CHECKS, *schemas.CHECKS)}
         passed = [tally.check(f"terminal: {name}", functools.partial(check, user))
                   for name, check in checks.items() if (options.only or "") in name]
+    if (options.only or "") in EDIT:
+        with started(folder / "source", options.server) as source, started(folder / "target", options.server) as target:
+            passed.append(tally.check(f"terminal: {EDIT}", lambda: random_copies.edit_changes_one_field(source, target, options.rounds)))
     return all(passed)
 
 

@@ -46,6 +46,23 @@ def csv_has_every_field_and_no_formula(user: User) -> None:
     equal([value["a"] for value in user.values("sheet-copy")], ["=1+1", "007"])
 
 
+def csv_keeps_numbers_and_texts_apart(user: User) -> None:
+    user.create("kinds", "kinds-copy")
+    user.run("ottla produce kinds", json_lines([{"a": -0.75, "b": "1.10", "c": "true"}, {"a": "12", "b": 2**60, "c": True}]))
+    contains(user.run("ottla consume kinds --format csv | tee kinds.csv").decode(), ",-0.75,")
+    user.run("ottla produce kinds-copy --file kinds.csv")
+    equal(user.values("kinds-copy"), user.values("kinds"))
+
+
+def several_topics_name_their_records(user: User) -> None:
+    user.create("left", "right")
+    user.run("ottla produce left --literal-value a; ottla produce right --literal-value b")
+    for options in "", "--follow --limit 2":
+        equal([(it["topic"], it["value"]) for it in user.records(f"left right {options}")], [("left", "a"), ("right", "b")])
+    rows = csv.DictReader(user.run("ottla consume left right --format csv").decode("utf-8-sig").splitlines())
+    equal([row["topic"] for row in rows], ["left", "right"])
+
+
 def follower_reads_a_new_partition(user: User) -> None:
     user.create("live")
     user.run("ottla produce live", b"a\nb\n")
@@ -66,4 +83,5 @@ def records_that_vanish_meanwhile_fail_the_export(user: User) -> None:
 
 
 CHECKS = [options_select_records_in_the_order_of_time, copy_has_the_same_bytes, csv_has_every_field_and_no_formula,
-          follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export]
+          follower_reads_a_new_partition, records_that_vanish_meanwhile_fail_the_export, csv_keeps_numbers_and_texts_apart,
+          several_topics_name_their_records]

@@ -1,4 +1,6 @@
 """Records with schemas, between our commands and those with the names of Confluent's scripts."""
+import json
+
 from ..expect import contains, equal
 from .user import User
 
@@ -47,4 +49,43 @@ def missing_registry_is_never_silent(user: User) -> None:
     contains(user.refused(f"kafka-avro-console-consumer --topic {alone} --from-beginning --skip-message-on-error {wrong}"), "not available")
 
 
-CHECKS = [all_commands_agree_in_each_language, scripts_take_ids_references_and_keys, missing_registry_is_never_silent]
+def message_is_never_guessed(user: User) -> None:
+    user.create("refunds")
+    user.register("refunds-value", "PROTOBUF", 'syntax = "proto3"; message Payment { int32 n = 1; } message Refund { string why = 1; int32 n = 2; }')
+    for options, typed in ("", b'{"n": 1}'), ("--format csv", b"n\n1\n"):
+        contains(user.refused(f"ottla produce refunds {options}", typed), "--message")
+        user.run(f"ottla produce refunds {options} --message Refund", typed)
+    user.run("ottla produce refunds --format csv", b"why,n\nlate,1\n")
+    equal([record["value_type"]["name"] for record in user.records("refunds")], ["Refund"] * 3)
+    user.register("orders-value", "AVRO", AVRO)
+    contains(user.refused("ottla consume refunds | ottla produce orders --dry-run"), "has the type Refund, which orders-value lacks")
+
+
+def local_schema_gives_the_bare_payload(user: User) -> None:
+    user.run("mkdir -p protos/shop; cat >protos/shop/order.proto", PROTOBUF.encode())
+    user.run("cat >protos/shop/sale.proto", b'syntax = "proto3"; import "shop/order.proto"; message Sale { Order order = 1; }')
+    user.run("cat >order.avsc", AVRO.encode())
+    for topic, file, typed, payload in [("bare-avro", "order.avsc", ORDER, b"\x0412\x06"),
+                                        ("bare-proto", "protos/shop/sale.proto", b'{"order":%s}' % ORDER, b"\x0a\x06\x0a\x0212\x10\x03")]:
+        user.create(topic)
+        user.run(f"ottla produce {topic} --schema {file}", typed)
+        user.run(f"ottla consume {topic} --schema {file} | ottla produce {topic} --schema {file}")
+        equal(user.run(f"ottla consume {topic} --format raw"), (payload + b"\n") * 2)
+        equal(user.values(f"{topic} --schema {file}"), [json.loads(typed)] * 2)
+
+
+def subjects_are_kept_from_the_terminal(user: User) -> None:
+    user.run("cat >kept.avsc; sed s/int/boolean/ kept.avsc >other.avsc", AVRO.encode())
+    user.run("ottla schemas register a/b kept.avsc; ottla schemas check a/b kept.avsc")
+    contains(user.run("ottla schemas check a/b other.avsc --json || true").decode(), '"compatible":false')
+    contains(user.refused("ottla schemas register a/b other.avsc"), "incompatible")
+    assert {"subject": "a/b"} in json.loads(user.run("ottla schemas list --json"))
+    [version] = json.loads(user.run("ottla schemas --json list a/b"))
+    for named in "a/b", "a/b 1", f"--id {version['id']}":
+        equal(json.loads(user.run(f"ottla schemas show {named}")), json.loads(AVRO))
+    user.run("ottla schemas delete a/b 1; ottla schemas delete a/b --permanent")
+    contains(user.refused("ottla schemas show a/b"), "not found")
+
+
+CHECKS = [all_commands_agree_in_each_language, scripts_take_ids_references_and_keys, missing_registry_is_never_silent,
+          message_is_never_guessed, local_schema_gives_the_bare_payload, subjects_are_kept_from_the_terminal]

@@ -43,7 +43,8 @@ def broken_pipe_is_continued_without_a_gap_or_a_double(user: User) -> None:
 
 def doubtful_input_is_named(user: User) -> None:
     user.create("doubtful", options="--config retention.ms=60000")
-    contains(user.refused("ottla produce doubtful", b'{\n"a": 1\n}'), "jq -c")
+    contains(user.refused("ottla produce doubtful", b'[\n{"a": 1}\n]'), "jq -c")
+    contains(user.refused("ottla produce doubtful --format csv", b"a\tb\nx\t25.000\ny\t12\n"), "--decimal")
     contains(user.refused("ottla produce doubtful", b'{"key": 1, "value": 2}'), "--format records")
     contains(user.refused("ottla produce doubtful --format csv", b"partition,offset,timestamp,key,value\n0,0,,a,"), "empty or null")
     contains(user.run("ottla produce doubtful --format records 2>&1", b'{"timestamp": 1, "value": 1}').decode(), "retention.ms")
@@ -54,5 +55,24 @@ def refusal_of_the_broker_names_its_line(user: User) -> None:
     contains(user.refused("ottla produce strict --format records", b'{"timestamp": 1, "value": 1}'), "Line 1 was not acknowledged")
 
 
+def file_without_names_keeps_its_first_row(user: User) -> None:
+    user.create("nameless")
+    for rows in b"6.2,red\n5.8,blue\n", b"Ada,1985\nBo,1990\n":
+        contains(user.refused("ottla produce nameless --format csv", rows), "--columns")
+    user.run("ottla produce nameless --columns size,colour", b"6.2,red\n")
+    user.run("ottla produce nameless --format csv", b"land,2020,2021\nDE,1,2\n")
+    equal(user.values("nameless"), [{"size": 6.2, "colour": "red"}, {"land": "DE", "2020": 1, "2021": 2}])
+
+
+def one_record_needs_no_file(user: User) -> None:
+    user.create("single")
+    user.run("ottla produce single --literal-key a --literal-value one --header h=1; ottla produce single --literal-key a --tombstone")
+    user.run("ottla produce single --literal-key b", b'{\n  "x": "} \\"",\n  "y": [\n    1\n  ]\n}\n\n{"x": 2}\n')
+    contains(user.refused("ottla produce single", b'{\n  "x": 1 2\n}'), "line 1: The value that begins here is not JSON")
+    equal([(it["key"], it["value"], len(it["headers"])) for it in user.records("single")],
+          [("a", "one", 1), ("a", None, 0), ("b", {"x": '} "', "y": [1]}, 0), ("b", {"x": 2}, 0)])
+
+
 CHECKS = [spreadsheets_give_the_records_of_a_clean_file, wrong_file_sends_nothing, broken_pipe_is_continued_without_a_gap_or_a_double,
-          refusal_of_the_broker_names_its_line, column_of_mixed_kinds_is_named, doubtful_input_is_named]
+          refusal_of_the_broker_names_its_line, column_of_mixed_kinds_is_named, doubtful_input_is_named,
+          file_without_names_keeps_its_first_row, one_record_needs_no_file]

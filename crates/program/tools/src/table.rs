@@ -56,10 +56,14 @@ tools! {
     /// Move replicas between brokers and log directories.
     ReassignPartitions => topics::reassign_partitions,
 
-    /// Print the records of a topic, decoded and filtered, as text, JSON or CSV.
+    /// Print the records of topics, decoded and filtered, as text, JSON or CSV.
     Consume => terminal::consume,
     /// Write lines, JSON or CSV to a topic, encoded with its schema.
     Produce => terminal::produce,
+    /// List, show, register, check and delete the schemas of a registry.
+    Schemas => terminal::schemas,
+    /// List, apply, pause, resume, restart and delete connectors.
+    Connectors => terminal::connectors,
     /// Keep the address and the login of a cluster under a name, for --profile.
     Profile => terminal::profile,
 

@@ -13,5 +13,5 @@ pub(crate) use consumer::{Change, Consumer, Subscription, wait_for_topic};
 pub(crate) use options::Options;
 pub(crate) use producer::{Listener, Producer, Written};
 pub(crate) use record::Record;
-pub(crate) use settings::Settings;
+pub(crate) use settings::{CONNECT_PREFIX, Settings};
 pub(crate) use stop::Stop;

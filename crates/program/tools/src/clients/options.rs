@@ -144,7 +144,8 @@ impl Given {
     fn warn(&self) {
         let rows = client::ROWS.iter().chain(consumer::ROWS);
         let known: BTreeSet<&str> = rows.map(|row| row.name).collect_tree();
-        for key in self.settings.keys().filter(|key| !known.contains(key.as_str()) && !super::registry::is_setting(key))
+        for key in
+            self.settings.keys().filter(|key| !known.contains(key.as_str()) && !super::settings::is_for_server(key))
         {
             output::note(format_args!("WARN The setting {key} does nothing here."));
         }

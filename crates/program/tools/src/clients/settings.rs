@@ -17,6 +17,13 @@ pub(crate) struct Settings {
 
 /// Settings that say nothing here: bytes are sent as they are.
 const IGNORED: [&str; 2] = ["key.serializer", "value.serializer"];
+/// What the names of the settings for Connect begin with.
+pub(crate) const CONNECT_PREFIX: &str = "connect.";
+
+/// Returns whether a setting of a profile is meant for the registry or for Connect.
+pub(super) fn is_for_server(name: &str) -> bool {
+    super::registry::is_setting(name) || name.starts_with(CONNECT_PREFIX)
+}
 
 impl Settings {
     /// Checks settings, and names those that do nothing here.
@@ -24,8 +31,7 @@ impl Settings {
         let mut given = Given::default();
         settings.iter().for_each(|(name, value)| given.set(name, value));
         config::Settings::check(producer::ROWS, &given).map_err(Failure::of)?;
-        for (name, _) in given.iter().filter(|(name, _)| !IGNORED.contains(name) && !super::registry::is_setting(name))
-        {
+        for (name, _) in given.iter().filter(|(name, _)| !IGNORED.contains(name) && !is_for_server(name)) {
             let row = client::ROWS.iter().chain(producer::ROWS).find(|row| row.name == name);
             if row.is_none_or(|row| matches!(row.effect, Effect::None(_))) {
                 output::note(format_args!("WARN The setting {name} does nothing here."));

@@ -1,11 +1,17 @@
-//! The brokers and the schema registry of the commands that decode and encode records.
+//! The brokers, the schema registry and the Connect workers that the commands of a developer's day call.
 
+use crate::clients::CONNECT_PREFIX;
 use crate::clients::registry::{LOCAL_URL, URL};
 use crate::connection::{Bootstrap, Properties, named_brokers};
-use crate::failure::Failure;
+use crate::failure::{Failure, While};
+use ottla_net::http::header::HeaderValue;
+use ottla_net::http::{Nodes, basic};
 
 /// The first node of `ottla` without a command, which has its registry at [`LOCAL_URL`].
 const QUICK_START: [&str; 2] = ["localhost:9092", "127.0.0.1:9092"];
+const LOCAL_CONNECT: &str = "http://localhost:8083";
+/// The setting that names the workers.
+pub(super) const CONNECT_URL: &str = "connect.url";
 
 /// The options that name a cluster.
 #[derive(clap::Args, Debug)]
@@ -16,6 +22,20 @@ pub(super) struct Endpoints {
     /// The schema registry; without it, schema.registry.url of --command-config, or port 8081 for the broker localhost:9092.
     #[arg(long, value_name = "URL")]
     registry: Option<String>,
+}
+
+/// The option that names Connect.
+#[derive(clap::Args, Debug)]
+pub(super) struct ConnectOption {
+    /// The workers of Connect; without it, connect.url of --command-config, or port 8083 for the broker localhost:9092.
+    #[arg(long, value_name = "URL")]
+    connect: Option<String>,
+}
+
+impl ConnectOption {
+    pub(super) fn add_to(&self, settings: &mut Properties) {
+        settings.extend(self.connect.clone().map(|url| (CONNECT_URL.to_owned(), url)));
+    }
 }
 
 impl Endpoints {
@@ -32,7 +52,36 @@ pub(super) fn registry_settings(settings: &Properties) -> Option<Properties> {
     if settings.contains_key(URL) {
         return Some(settings.clone());
     }
-    let is_local = named_brokers(settings)?.split(',').any(|broker| QUICK_START.contains(&broker));
     let local = [(URL, LOCAL_URL), ("max.retries", "0")];
-    is_local.then(|| local.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
+    is_quick_start(settings).then(|| local.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
+}
+
+/// Returns the workers that are named, or else that of the quick start, which gets no login.
+pub(super) fn connect_nodes(settings: &Properties) -> Result<Nodes, Failure> {
+    let named = settings.get(CONNECT_URL).map(String::as_str);
+    let unknown =
+        || Failure::new(format!("no Connect is known; name it with --connect, or as {CONNECT_URL} in the profile"));
+    let urls = named.or(is_quick_start(settings).then_some(LOCAL_CONNECT)).ok_or_else(unknown)?;
+    let find = |name: &str| named.and(settings.get(&format!("{CONNECT_PREFIX}{name}"))).cloned();
+    let authorization = match (find("basic.auth.user.info"), find("bearer.auth.token")) {
+        (Some(login), _) => {
+            let wrong =
+                || Failure::new(format!("{CONNECT_PREFIX}basic.auth.user.info must have the form user:password"));
+            Some(login.split_once(':').map(|(user, password)| basic(user, password)).ok_or_else(wrong)?)
+        }
+        (None, Some(token)) => Some(
+            HeaderValue::try_from(format!("Bearer {token}"))
+                .during(|| format!("use {CONNECT_PREFIX}bearer.auth.token"))?,
+        ),
+        (None, None) => None,
+    };
+    let mut nodes = Nodes::default();
+    for url in urls.split(',') {
+        nodes.add(url.trim(), &find, authorization.clone()).during(|| format!("use {CONNECT_URL}"))?;
+    }
+    Ok(nodes)
+}
+
+fn is_quick_start(settings: &Properties) -> bool {
+    named_brokers(settings).is_some_and(|brokers| brokers.split(',').any(|broker| QUICK_START.contains(&broker)))
 }

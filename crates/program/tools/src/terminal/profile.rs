@@ -1,6 +1,6 @@
 //! `ottla profile`: keeps the address and the login of a cluster under a name.
 
-use super::endpoints::Endpoints;
+use super::endpoints::{CONNECT_URL, ConnectOption, Endpoints, connect_nodes};
 use crate::clients::registry::{Registry, URL};
 use crate::common::profiles::{Name, Profiles};
 use crate::connection::named_brokers;
@@ -8,7 +8,7 @@ use crate::failure::{Failure, While};
 use crate::output::{self, json};
 use serde_json::json;
 
-/// Keep the brokers, the login and the registry of a cluster under a name, for `ottla --profile NAME`.
+/// Keep the brokers, the login, the registry and Connect of a cluster under a name, for `ottla --profile NAME`.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
     #[command(subcommand)]
@@ -23,6 +23,8 @@ enum Command {
         name: Name,
         #[command(flatten)]
         endpoints: Endpoints,
+        #[command(flatten)]
+        connect: ConnectOption,
         /// Replace a profile of this name.
         #[arg(long)]
         replace: bool,
@@ -51,7 +53,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         Command::Add { name, replace: false, .. } if profiles.file(name).exists() => {
             return Err(Failure::new(format!("the profile {name} exists; add --replace to replace it")));
         }
-        Command::Add { name, endpoints, .. } => add(&profiles, name, endpoints)?,
+        Command::Add { name, endpoints, connect, .. } => add(&profiles, name, endpoints, connect)?,
         Command::List => list(&profiles)?,
         Command::Use { name, .. } => {
             profiles.set_default(name.as_ref())?;
@@ -66,12 +68,16 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn add(profiles: &Profiles, name: &Name, endpoints: &Endpoints) -> Result<(), Failure> {
+fn add(profiles: &Profiles, name: &Name, endpoints: &Endpoints, connect: &ConnectOption) -> Result<(), Failure> {
     let mut settings = endpoints.settings()?;
+    connect.add_to(&mut settings);
     let brokers = named_brokers(&settings).unwrap_or_default().to_owned();
     crate::connection::check_addresses("--bootstrap-server", &brokers)?;
     if settings.contains_key(URL) {
         Registry::new(&settings)?;
+    }
+    if settings.contains_key(CONNECT_URL) {
+        connect_nodes(&settings)?;
     }
     // The profile is used from any folder.
     for (setting, path) in
@@ -92,13 +98,15 @@ fn list(profiles: &Profiles) -> Result<(), Failure> {
     for name in profiles.names()? {
         let settings = profiles.read(&name)?;
         let brokers = named_brokers(&settings).unwrap_or_default();
-        let registry = settings.get(URL).map(|urls| urls.split(',').map(without_login).collect::<Vec<_>>().join(","));
+        let [registry, connect] = [URL, CONNECT_URL]
+            .map(|it| Some(settings.get(it)?.split(',').map(without_login).collect::<Vec<_>>().join(",")));
         let is_default = default.as_ref() == Some(&name);
         json::item(|| {
             json!({
                 "profile": name.to_string(),
                 "bootstrap_servers": brokers,
                 "registry": registry,
+                "connect": connect,
                 "default": is_default,
             })
         });

@@ -31,6 +31,8 @@ cluster-mirrors --describe | | []
 configs --describe --topic 007 | /0/value | "-1"
 configs --describe --user ada | /0/quotas/producer_byte_rate | 5.0
 configs --describe --topic missing | | fails
+connectors list | | fails
+connectors status missing | | fails
 consumer-groups --list | /0/group | "g"
 consumer-groups --describe --group g | /0/current_offset | 1
 consumer-groups --describe --group g | /0/consumer_id | null
@@ -49,6 +51,9 @@ metadata-quorum describe --status | /voters | [1]
 metadata-quorum describe --replication | /0/lag | 0
 profile list | /0/profile | "test"
 reassign-partitions --list | | []
+schemas list | | fails
+schemas show missing | | fails
+schemas check missing node.properties | | fails
 share-groups --list | /0/group | "s"
 share-groups --describe --group s | /0/start_offset | 0
 share-groups --inspect --group s | /0/first_unfinished_offset | 0

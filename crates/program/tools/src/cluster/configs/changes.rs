@@ -2,7 +2,7 @@
 
 use super::Arguments;
 use crate::failure::Failure;
-use crate::properties;
+use crate::{output, properties};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -22,6 +22,7 @@ impl Changes {
         };
         if let Some(text) = &arguments.add_config {
             added.extend(pairs(text)?);
+            note_lost_class(text);
         }
         let valid = |letter: char| letter.is_ascii_alphanumeric() || "$._-".contains(letter);
         if let Some(name) = added.keys().find(|name| !name.chars().all(valid)) {
@@ -44,7 +45,7 @@ fn pairs(text: &str) -> Result<Vec<(String, String)>, Failure> {
         parts.pop();
     }
     let pair = |part: &&str| match split(part, '=')[..] {
-        [name, value] => Some((name.trim().to_owned(), value.replace(['[', ']'], "").trim().to_owned())),
+        [name, value] => Some((name.trim().to_owned(), ungrouped(value.trim()).to_owned())),
         _ => None,
     };
     parts.iter().map(pair).collect::<Option<Vec<_>>>().ok_or_else(|| {
@@ -55,16 +56,43 @@ fn pairs(text: &str) -> Result<Vec<(String, String)>, Failure> {
     })
 }
 
+/// Removes the brackets that enclose a whole value. All others belong to it, as in the pattern `[a-z-]+`.
+fn ungrouped(value: &str) -> &str {
+    let Some(inner) = value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) else { return value };
+    let mut depth = 0;
+    let is_one_group = inner.chars().all(|letter| {
+        depth += i32::from(letter == '[') - i32::from(letter == ']');
+        depth >= 0
+    });
+    if is_one_group { inner.trim() } else { value }
+}
+
+/// A pattern that is one class of letters looks like a group.
+fn note_lost_class(text: &str) {
+    for part in split(text, ',') {
+        if let Some((name, value)) = part.split_once('=').map(|(name, value)| (name.trim(), value.trim()))
+            && name.ends_with(".pattern")
+            && ungrouped(value) != value
+            && !ungrouped(value).contains([',', '=', '['])
+        {
+            let kept = ungrouped(value);
+            output::note(format_args!(
+                "{name} becomes {kept}, because brackets group a value. To keep them, write [{value}]."
+            ));
+        }
+    }
+}
+
 /// Splits at each separator that stands outside of brackets.
 fn split(text: &str, separator: char) -> Vec<&str> {
-    let mut in_brackets = false;
+    let mut depth = 0_usize;
     text.split(|letter: char| {
         match letter {
-            '[' => in_brackets = true,
-            ']' => in_brackets = false,
+            '[' => depth += 1,
+            ']' => depth = depth.saturating_sub(1),
             _ => {}
         }
-        letter == separator && !in_brackets
+        letter == separator && depth == 0
     })
     .collect()
 }
@@ -88,6 +116,12 @@ mod tests {
             read("SCRAM-SHA-256=[iterations=8192,password=secret]"),
             expected([("SCRAM-SHA-256", "iterations=8192,password=secret")])
         );
+    }
+
+    #[test]
+    fn brackets_within_a_value_stay() {
+        assert_eq!(read("a=[a-z-]+,b=[a-z][0-9]"), expected([("a", "[a-z-]+"), ("b", "[a-z][0-9]")]));
+        assert_eq!(read("a=[[a-z]{2,9}],b=1"), expected([("a", "[a-z]{2,9}"), ("b", "1")]));
     }
 
     #[test]

@@ -1,16 +1,20 @@
 //! The options of `ottla consume`.
 
+use crate::failure::Failure;
 use crate::terminal::endpoints::Endpoints;
+use crate::terminal::schema_file::{SchemaFiles, option};
 use crate::{units, when};
+use ottla_client::data::Part;
 use ottla_search::display::Format;
-use ottla_search::{Audience, KeyScope, Query, Start};
+use ottla_search::{Audience, ChosenSchema, KeyScope, Query, Start};
 
-/// Print the records of a topic, decoded. It joins no group, and stops at the end unless it follows.
+/// Print the records of topics, decoded. It joins no group, and stops at the end unless it follows.
 #[derive(clap::Args, Debug)]
 pub struct Arguments {
-    /// The topic to read.
-    pub(super) topic: String,
-    /// Begin with this many of the newest records that match.
+    /// The topics to read, one after the other.
+    #[arg(required = true, value_name = "TOPIC")]
+    pub(super) topics: Vec<String>,
+    /// Begin with this many of the newest records that match, in each topic.
     #[arg(long, value_name = "COUNT", conflicts_with = "until")]
     pub(super) last: Option<usize>,
     /// Only records from this time on: -1h, -2d, 2026-12-23 in UTC, or 2026-12-23T03:57+01:00.
@@ -49,6 +53,8 @@ pub struct Arguments {
     /// Read values in one of these formats.
     #[arg(long, value_name = "FORMAT", value_parser = Format::named)]
     value_format: Option<Format>,
+    #[command(flatten)]
+    schemas: SchemaFiles,
     /// Also print the records of open and aborted transactions.
     #[arg(long)]
     uncommitted: bool,
@@ -72,10 +78,11 @@ pub(super) enum Style {
 }
 
 impl Arguments {
-    /// Returns the search as the console would run it.
-    pub(super) fn query(&self) -> Query {
-        Query {
-            topic: self.topic.clone(),
+    /// Returns the search as the console would run it, without its topic.
+    pub(super) fn query(&self) -> Result<Query, Failure> {
+        Ok(Query {
+            key_schema: self.schema(Part::Key)?,
+            value_schema: self.schema(Part::Value)?,
             start: self.offset.map(Start::Offset).or(self.since.map(Start::Time)).unwrap_or(Start::Oldest),
             partition: self.partition,
             key: self.key.clone(),
@@ -86,7 +93,18 @@ impl Arguments {
             is_committed: !self.uncommitted,
             audience: Audience::People,
             ..Query::default()
+        })
+    }
+
+    fn schema(&self, part: Part) -> Result<Option<ChosenSchema>, Failure> {
+        let schema = self.schemas.read(part)?;
+        if schema.is_none() && self.schemas.message(part).is_some() {
+            let (message, file) = (option(part, "message"), option(part, "schema"));
+            return Err(Failure::new(format!(
+                "{message} needs {file}; a record with the id of a schema names its message"
+            )));
         }
+        Ok(schema)
     }
 
     /// Returns whether a record of this time is wanted. Producers set the times, so a log may have them in any order.

@@ -1,36 +1,52 @@
 //! Writes records to standard output.
 
-use super::arguments::Style;
+use super::arguments::{Arguments, Style};
 use super::sheet::Sheet;
 use super::source::{Event, Outcome, Source};
 use crate::failure::While;
 use ottla_search::display::{Body, Hit, with_codes};
+use ottla_search::sheet::RecordWriter;
 use std::io::{ErrorKind, IsTerminal, Write, stdout};
 use std::ops::ControlFlow;
 
 /// The output is written when it has this size, and before each wait for records.
 const BUFFER_BYTES: usize = 64 << 10;
+const TOPIC: &str = "topic";
 
 /// The output of the command.
 pub(super) struct Printer {
     style: Style,
-    pub(super) sheet: Sheet,
+    table: Sheet,
+    csv: RecordWriter,
+    /// The longest name of a topic. With only one topic, no record names it.
+    topic_width: Option<usize>,
     pub(super) printed: u64,
-    limit: Option<u64>,
+    pub(super) limit: Option<u64>,
     out: Vec<u8>,
     is_terminal: bool,
 }
 
 impl Printer {
-    pub(super) fn new(style: Style, limit: Option<u64>) -> Printer {
+    pub(super) fn new(style: Style, arguments: &Arguments) -> Printer {
+        let Arguments { topics, follow, limit, .. } = arguments;
+        let topic_width = (topics.len() > 1).then(|| topics.iter().map(String::len).fold(TOPIC.len(), usize::max));
+        let mut csv = RecordWriter::default();
+        (csv.has_whole_values, csv.extra) = (*follow, topic_width.map(|_| TOPIC));
         Printer {
             style,
-            sheet: Sheet::default(),
+            table: Sheet::new(*follow),
+            csv,
+            topic_width,
             printed: 0,
-            limit,
+            limit: *limit,
             out: Vec::new(),
             is_terminal: stdout().is_terminal(),
         }
+    }
+
+    /// Makes columns for a record that will be printed.
+    pub(super) fn see(&mut self, hit: &Hit) {
+        if self.style == Style::Csv { self.csv.see(hit) } else { self.table.see(hit) }
     }
 
     /// Returns whether the names of the columns are still to be printed.
@@ -41,7 +57,10 @@ impl Printer {
     pub(super) fn take(&mut self, source: &Source<'_>, event: Event<'_>) -> Outcome {
         let Event::Match { value, inspection } = event else { return self.flush(source) };
         let remark = match self.style {
-            Style::Json => inspection.write_line(source.partition_count(), &mut self.out),
+            Style::Json => {
+                let topic = self.topic_width.map(|_| source.name());
+                inspection.write_line(topic, source.partition_count(), &mut self.out)
+            }
             Style::Raw => {
                 self.out.extend_from_slice(value.unwrap_or_default());
                 self.out.push(b'\n');
@@ -65,16 +84,19 @@ impl Printer {
     }
 
     fn write(&mut self, source: &Source<'_>, hit: &Hit) {
-        if self.style == Style::Text {
-            return self.out.extend(text(hit).bytes());
+        let topic_width = self.topic_width;
+        let front = |name: &str| topic_width.map_or(String::new(), |width| format!("{name:width$}  "));
+        if self.needs_columns() {
+            let head = if self.style == Style::Csv { self.csv.head() } else { front(TOPIC) + &self.table.table_head() };
+            self.out.extend(head.bytes());
         }
-        let is_csv = self.style == Style::Csv;
-        if self.printed == 0 {
-            self.out.extend(if is_csv { self.sheet.csv_head() } else { self.sheet.table_head() }.bytes());
-        }
-        match self.sheet.cells(hit) {
-            Some(cells) if is_csv => self.out.extend(ottla_search::sheet::csv::line(cells).bytes()),
-            Some(cells) => self.out.extend(self.sheet.table_line(&cells).bytes()),
+        let row = match self.style {
+            Style::Csv => self.csv.row(hit, source.name()),
+            Style::Table => self.table.cells(hit).map(|cells| front(source.name()) + &self.table.table_line(&cells)),
+            Style::Text | Style::Json | Style::Raw => Some(front(source.name()) + &text(hit)),
+        };
+        match row {
+            Some(row) => self.out.extend(row.bytes()),
             None => {
                 source.gap("Records are left out, because their schema came or went while they were read.".to_owned())
             }

@@ -1,4 +1,4 @@
-//! Records as the rows of CSV or of a table, with a column for each field of their values.
+//! Records as the rows of a table, with a column for each field of their values.
 
 use ottla_search::display::{Body, Hit, with_codes};
 use ottla_search::sheet::{Columns, csv};
@@ -15,7 +15,7 @@ const VALUE_WIDTH_MAX: usize = 100;
 pub(super) struct Sheet {
     fields: Columns,
     /// Whether there is a column for values that have no fields, or a field without a column.
-    pub(super) has_whole_values: bool,
+    has_whole_values: bool,
     /// The widest cell of each column before `value`.
     widths: Vec<usize>,
     value_width: usize,
@@ -23,6 +23,11 @@ pub(super) struct Sheet {
 }
 
 impl Sheet {
+    /// Records that are not seen beforehand need the column for whole values.
+    pub(super) fn new(has_whole_values: bool) -> Sheet {
+        Sheet { has_whole_values, ..Sheet::default() }
+    }
+
     /// Makes room for a record.
     pub(super) fn see(&mut self, hit: &Hit) {
         self.fields.add(&hit.value.body.fields(), COLUMNS_MAX);
@@ -65,21 +70,17 @@ impl Sheet {
         (cells, hit.value.body.text().filter(|_| !is_held).map(String::from))
     }
 
-    fn names(&self, prefix: &str) -> Vec<String> {
+    fn names(&self) -> Vec<String> {
         let mut names: Vec<String> = csv::RECORD_COLUMNS.map(str::to_owned).into();
-        names.extend(self.fields.names().iter().map(|name| format!("{prefix}{name}")));
+        names.extend(self.fields.names().iter().cloned());
         names.extend(self.has_whole_values.then(|| "value".to_owned()));
         names.push("headers".to_owned());
         names
     }
 
-    pub(super) fn csv_head(&self) -> String {
-        csv::START.to_owned() + &csv::line(self.names("value."))
-    }
-
     /// Returns the line of names, for which it widens the columns.
     pub(super) fn table_head(&mut self) -> String {
-        let mut names = self.names("");
+        let mut names = self.names();
         names.pop_if(|_| !self.has_headers);
         for (width, name) in self.widths.iter_mut().chain([&mut self.value_width]).zip(&names) {
             *width = cut(name, CELL_WIDTH_MAX).width().max(*width);

@@ -33,7 +33,7 @@ pub(super) struct Source<'a> {
     pub(super) progress: Progress,
     query: Query,
     matcher: Arc<Matcher>,
-    fetcher: Fetcher,
+    fetcher: &'a Fetcher,
     topic: TopicDescription,
     /// How far the stored records are read, which is where `tail` begins.
     positions: RefCell<BTreeMap<i32, Position>>,
@@ -63,34 +63,41 @@ pub(super) enum Event<'a> {
 /// Whether the reader wants more.
 pub(super) type Outcome = Result<ControlFlow<()>, Failure>;
 
+/// Checks the filter, and connects.
+pub(super) fn connect(arguments: &Arguments, query: &Query) -> Result<Fetcher, Failure> {
+    let settings = arguments.endpoints.settings()?;
+    let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
+    let registry = registry_settings(&settings).as_ref().map(RegistryClient::new).transpose().map_err(Failure::of)?;
+    let schemas = registry.map(|registry| Arc::new(SchemaCache::new(&runtime.host(), registry)));
+    let searches = Searches::new(runtime.host(), Masks::default(), schemas);
+    // A page takes a wrong expression for plain text. In a script, that would look like a topic without matches.
+    searches.matcher(&Query { audience: Audience::Programs, ..query.clone() }).map_err(Failure::of)?;
+    let client = admin_client(named_brokers(&settings).unwrap_or_default(), &settings)?;
+    Ok(Fetcher { client, searches, runtime, is_committed: query.is_committed })
+}
+
 impl<'a> Source<'a> {
-    /// Checks the filter, and connects.
-    pub(super) fn open(arguments: &'a Arguments) -> Result<Source<'a>, Failure> {
-        let settings = arguments.endpoints.settings()?;
-        let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
-        let registry =
-            registry_settings(&settings).as_ref().map(RegistryClient::new).transpose().map_err(Failure::of)?;
-        let schemas = registry.map(|registry| Arc::new(SchemaCache::new(&runtime.host(), registry)));
-        let searches = Searches::new(runtime.host(), Masks::default(), schemas);
-        let query = arguments.query();
-        // A page takes a wrong expression for plain text. In a script, that would look like a topic without matches.
-        searches.matcher(&Query { audience: Audience::Programs, ..query.clone() }).map_err(Failure::of)?;
-        let client = admin_client(named_brokers(&settings).unwrap_or_default(), &settings)?;
+    /// Describes the topic of a query.
+    pub(super) fn open(arguments: &'a Arguments, fetcher: &'a Fetcher, query: Query) -> Result<Source<'a>, Failure> {
         let describe = |amount: Amount| {
             format!("{} of {} offsets read", count(amount.done.cast_signed()), count(amount.total.cast_signed()))
         };
         Ok(Source {
             arguments,
             progress: Progress::beside_output(describe),
-            matcher: searches.matcher(&query).map_err(Failure::of)?,
-            topic: describe_topic(&client, &query.topic)?,
-            fetcher: Fetcher { client, searches, runtime, is_committed: query.is_committed },
+            matcher: fetcher.searches.matcher(&query).map_err(Failure::of)?,
+            topic: describe_topic(&fetcher.client, &query.topic)?,
+            fetcher,
             query,
             positions: RefCell::default(),
             tail: None,
             remarks: RefCell::default(),
             has_gaps: Cell::new(false),
         })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.query.topic
     }
 
     pub(super) fn partition_count(&self) -> i32 {
@@ -128,7 +135,7 @@ impl<'a> Source<'a> {
 
     /// Returns records that were written since the last call, also those of new partitions.
     pub(super) fn new_records(&mut self) -> Result<Vec<Batch>, Failure> {
-        let name = &self.arguments.topic;
+        let name = &self.query.topic;
         let start = || TailReader::start(&self.fetcher.client, self.query.is_committed);
         let mut tail = self.tail.take().map_or_else(start, Ok)?;
         let assigned = tail.0.assignment();
@@ -137,7 +144,7 @@ impl<'a> Source<'a> {
                 tail.add(&place, self.positions.get_mut().remove(&place.partition).unwrap_or(Position::at(0)));
             }
         }
-        let batches = tail.round(&|sentence| self.gap(sentence))?;
+        let batches = tail.round(self.arguments.topics.len(), &|sentence| self.gap(sentence))?;
         let topic = describe_topic(&self.fetcher.client, name)?;
         if std::mem::replace(&mut self.topic, topic).id != self.topic.id {
             return Err(Failure::new(format!("the topic {name} was deleted and created again")));
@@ -189,7 +196,7 @@ impl<'a> Source<'a> {
 
     /// Searches backwards, and returns the ends of the partitions that hold the newest `count` matches.
     fn newest(&self, all: Cursor, mut count: usize) -> Result<Cursor, Failure> {
-        let Fetcher { client, searches, runtime, .. } = &self.fetcher;
+        let Fetcher { client, searches, runtime, .. } = self.fetcher;
         let mut starts = BTreeMap::new();
         let mut rest = all.clone();
         while count > 0 && !rest.is_empty() {
@@ -237,7 +244,7 @@ impl<'a> Source<'a> {
     fn read_stored(&self, wanted: &Cursor, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
         let known = || self.fetcher.searches.schemas().map(SchemaCache::known);
         let mut schemas = known();
-        Merge::new(&self.fetcher, &self.query.topic, wanted).run(&mut |step| match step {
+        Merge::new(self.fetcher, &self.query.topic, wanted).run(&mut |step| match step {
             Step::Record(record) if self.arguments.follow && !self.pass(record) => Ok(ControlFlow::Continue(())),
             Step::Record(record) => self.inspect(record, &mut schemas, reader),
             Step::Fetching { offsets_left } => {
@@ -294,7 +301,8 @@ impl<'a> Source<'a> {
     pub(super) fn remark(&self, sentence: String) {
         let mut remarks = self.remarks.borrow_mut();
         if remarks.len() < REMARKS_MAX && !remarks.contains(&sentence) {
-            self.progress.line(printable(&sentence));
+            let topic = if self.arguments.topics.len() > 1 { format!("{}: ", self.name()) } else { String::new() };
+            self.progress.line(printable(&(topic + &sentence)));
             remarks.insert(sentence);
             if remarks.len() == REMARKS_MAX {
                 self.progress.line("Further warnings are not shown.");

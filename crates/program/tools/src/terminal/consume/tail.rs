@@ -25,14 +25,16 @@ impl TailReader {
     }
 
     /// Returns the next records, which may be none. `gap` gets a sentence for those that cannot be read.
-    pub(super) fn round(&mut self, gap: &dyn Fn(String)) -> Result<Vec<Batch>, Failure> {
+    /// The time of a round is shared by the readers of that many `topics`.
+    pub(super) fn round(&mut self, topics: usize, gap: &dyn Fn(String)) -> Result<Vec<Batch>, Failure> {
         let size = |record: Record<'_>| {
             size_of_val(&record) + record.key.into_iter().chain(record.value).map(<[u8]>::len).sum::<usize>()
         };
+        let time = ROUND_TIME / u32::try_from(topics).unwrap_or(u32::MAX);
         let begun = Instant::now();
         let mut batches = Vec::new();
         let mut bytes = 0;
-        while let Some(left) = ROUND_TIME.checked_sub(begun.elapsed()).filter(|_| bytes < ROUND_BYTES) {
+        while let Some(left) = time.checked_sub(begun.elapsed()).filter(|_| bytes < ROUND_BYTES) {
             match self.0.next_event_within(left).wait() {
                 Ok(Some(Event::Records(held))) => {
                     bytes += held.records().map(size).sum::<usize>();

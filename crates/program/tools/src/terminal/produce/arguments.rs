@@ -1,6 +1,7 @@
 //! The options of `ottla produce`.
 
 use crate::terminal::endpoints::Endpoints;
+use crate::terminal::schema_file::SchemaFiles;
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
 use ottla_search::display::Format;
@@ -22,6 +23,15 @@ pub struct Arguments {
     /// The field or column that becomes the key, such as id or customer.id.
     #[arg(long, value_name = "FIELD")]
     pub(super) key: Option<String>,
+    /// This text as the key of every record.
+    #[arg(long, value_name = "TEXT", conflicts_with = "key", allow_hyphen_values = true)]
+    pub(super) literal_key: Option<String>,
+    /// Write one record with this value, and read no input.
+    #[arg(long, value_name = "TEXT", conflicts_with_all = ["file", "format", "from_line"], allow_hyphen_values = true)]
+    pub(super) literal_value: Option<String>,
+    /// Write one record without a value, which deletes --literal-key from a compacted topic.
+    #[arg(long, requires = "literal_key", conflicts_with_all = ["file", "format", "from_line", "literal_value"])]
+    pub(super) tombstone: bool,
     /// A header for every record; may be repeated.
     #[arg(long, value_name = "NAME=VALUE", value_parser = header)]
     pub(super) header: Vec<OwnedHeader>,
@@ -29,8 +39,10 @@ pub struct Arguments {
     #[arg(long)]
     pub(super) partition: Option<i32>,
     /// The subject whose latest schema encodes the values; TOPIC-value without it.
-    #[arg(long, conflicts_with = "value_format")]
+    #[arg(long, conflicts_with_all = ["value_format", "schema"])]
     pub(super) subject: Option<String>,
+    #[command(flatten)]
+    pub(super) schemas: SchemaFiles,
     /// Write keys without a schema, as json, text, int, long, double, msgpack or bytes (from hexadecimal).
     #[arg(long, value_name = "FORMAT", value_parser = Format::named)]
     pub(super) key_format: Option<Format>,
@@ -52,6 +64,9 @@ pub struct Arguments {
     /// CSV: the line with the names of the columns.
     #[arg(long, value_name = "LINE")]
     pub(super) names_line: Option<u64>,
+    /// CSV: the names of the columns, for a file that has none.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with = "names_line")]
+    pub(super) columns: Vec<String>,
     /// CSV: the decimal mark, for numbers such as 1,234.
     #[arg(long, value_name = "MARK", value_parser = [".", ","])]
     pub(super) decimal: Option<String>,
@@ -76,7 +91,7 @@ pub struct Arguments {
 pub(super) enum Shape {
     /// A value in each line.
     Lines,
-    /// A value of JSON in each line, or a record as `ottla consume` prints it.
+    /// A value of JSON in each line or indented, or a record as `ottla consume` prints it.
     Json,
     /// A line of names, and a value in each row.
     Csv,
@@ -85,10 +100,21 @@ pub(super) enum Shape {
 }
 
 impl Arguments {
+    /// Returns whether the options have the only record.
+    pub(super) fn has_record(&self) -> bool {
+        self.tombstone || self.literal_value.is_some()
+    }
+
     /// Returns how a file with this delimiter spells its cells.
     pub(super) fn locale(&self, delimiter: char) -> Locale {
         let decimal = self.decimal.as_ref().and_then(|mark| mark.parse().ok());
-        Locale { delimiter, decimal, date_format: self.date_format.clone(), zone: self.time_zone.clone() }
+        Locale {
+            delimiter,
+            decimal,
+            date_format: self.date_format.clone(),
+            zone: self.time_zone.clone(),
+            ..Locale::default()
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use crate::clients::wait_for_topic;
 use crate::connection::Properties;
 use crate::failure::Failure;
 use crate::{output, when};
-use ottla_client::admin::{Configs, LogOffsets};
+use ottla_client::admin::{Authorized, Configs, LogOffsets, Operation, Operations};
 use ottla_client::consume::ReadRange;
 use ottla_client::{At, Client, RequestError, Topic, TopicPartition, Wait};
 use ottla_schema::client::SchemaId;
@@ -26,6 +26,8 @@ pub(super) struct Destination<'a> {
     arguments: &'a Arguments,
     /// None until the topic exists.
     partitions: Option<i32>,
+    /// What the user may do. A check that needs more is left out, so that no audit log counts it as a denial.
+    rights: Operations,
     /// The largest batch that the topic takes.
     pub(super) batch_bytes_max: usize,
     /// The largest record that is sent.
@@ -47,7 +49,11 @@ impl<'a> Destination<'a> {
             Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => None,
             count => Some(count.map_err(Failure::of)?),
         };
-        let described = partitions.map(|_| client.admin().describe(Configs::topic(&arguments.topic)).wait());
+        let rights = partitions.map(|_| client.admin().describe(Authorized::topic(&arguments.topic)).wait());
+        let rights = rights.transpose().map_err(Failure::of)?.unwrap_or(Operations::NONE);
+        let described = rights
+            .allows(Operation::DescribeConfigs)
+            .then(|| client.admin().describe(Configs::topic(&arguments.topic)).wait());
         let of_topic = described.map(if_permitted).transpose()?.unwrap_or_default();
         let setting = |name: &str| of_topic.iter().find(|setting| setting.name == name)?.value.as_deref();
         let of_batch = setting("max.message.bytes").and_then(|bytes| bytes.parse().ok());
@@ -62,6 +68,7 @@ impl<'a> Destination<'a> {
         Ok(Destination {
             arguments,
             partitions,
+            rights,
             batch_bytes_max: of_batch.unwrap_or(USUAL_BYTES_MAX),
             record_bytes_max: limits.min().unwrap_or(USUAL_BYTES_MAX),
             is_compacted: setting("cleanup.policy").is_some_and(|policy| policy.contains("compact")),
@@ -72,6 +79,9 @@ impl<'a> Destination<'a> {
 
     /// Looks whether the newest values name a schema, for a topic whose schema was not found.
     pub(super) fn look_for_schema(&mut self, client: &Client) -> Result<(), Failure> {
+        if !self.rights.allows(Operation::Read) {
+            return Ok(());
+        }
         let places =
             || (0..self.partitions.unwrap_or(0)).map(|number| TopicPartition::new(&self.arguments.topic, number));
         let offsets = |at| client.admin().describe(LogOffsets::of(places(), at)).wait().map_err(Failure::of);
@@ -115,7 +125,7 @@ impl<'a> Destination<'a> {
         }
         if self.is_compacted && draft.key.is_none() {
             return Err(Fault::Line(format!(
-                "The record has no key, which the compacted topic {topic} needs. Use --key."
+                "The record has no key, which the compacted topic {topic} needs. Use --key or --literal-key."
             )));
         }
         if draft.timestamp.zip(self.kept_from_ms.get()).is_some_and(|(time, kept_from)| (0..kept_from).contains(&time))

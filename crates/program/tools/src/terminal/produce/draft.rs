@@ -1,6 +1,7 @@
 //! A record that was read from the input, or the reason why a line is none.
 
 use crate::failure::Failure;
+use crate::survey::printable;
 use ottla_search::export::OwnedHeader;
 use std::borrow::Cow;
 
@@ -31,6 +32,14 @@ impl<'a> Draft<'a> {
     pub(super) fn of_value(value: impl Into<Cow<'a, [u8]>>) -> Draft<'a> {
         Draft { value: Some(value.into()), ..Draft::default() }
     }
+
+    /// Replaces the key if one is given. The new key chooses the partition.
+    pub(super) fn with_key(self, key: Option<&[u8]>) -> Draft<'a> {
+        match key {
+            Some(key) => Draft { key: Some(key.to_vec()), partition: None, ..self },
+            None => self,
+        }
+    }
 }
 
 impl<E: std::error::Error> From<E> for Fault {
@@ -40,6 +49,14 @@ impl<E: std::error::Error> From<E> for Fault {
 }
 
 impl Fault {
+    /// Returns the failure that names the place of a wrong record.
+    pub(super) fn at(self, place: &str) -> Failure {
+        match self {
+            Fault::Line(why) => Failure::new(format!("{place}: {}", printable(&why))),
+            Fault::Run(failure) => failure,
+        }
+    }
+
     /// The fault of a record that lacks the field of --key.
     pub(super) fn no_key(field: &str) -> Fault {
         Fault::Line(format!("{field} is missing or empty, and --key needs it."))

@@ -5,10 +5,14 @@ use super::draft::Fault;
 use crate::clients::registry::{Registry, URL};
 use crate::connection::Properties;
 use crate::failure::{Failure, While};
+use crate::output;
+use crate::survey::printable;
 use crate::terminal::endpoints::registry_settings;
+use crate::terminal::schema_file::option;
 use ottla_client::data::Part;
 use ottla_schema::client::{ClientError, Registered, SchemaId, Wanted};
 use ottla_schema::value::Codec;
+use ottla_search::ChosenSchema;
 use ottla_search::display::Format;
 use ottla_search::export::{Encoding, Exported};
 use ottla_search::sheet::field_names;
@@ -28,10 +32,14 @@ pub(super) struct Encodings {
 
 /// The encoding of the keys or of the values.
 pub(super) struct Choice {
+    part: Part,
     subject: String,
     pub(super) encoding: Encoding,
-    /// For exported records, by the id of the schema that they had.
-    by_id: RefCell<BTreeMap<i32, Encoding>>,
+    /// Whether the user has named the schema, so that records of another type may be converted to it.
+    is_named: bool,
+    message: Option<String>,
+    /// For exported records, by the id and the fingerprint of the schema that they had.
+    known: RefCell<BTreeMap<(i32, String), Arc<Encoding>>>,
 }
 
 impl Encodings {
@@ -42,9 +50,9 @@ impl Encodings {
         // A local broker may well have no registry. One that the user has named must respond.
         let registry =
             registry.filter(|registry| settings.contains_key(URL) || has_subject(registry, &subject).is_ok());
-        let key = Choice::find(registry.as_ref(), format!("{}-key", arguments.topic), arguments.key_format)?;
-        let value = Choice::find(registry.as_ref(), subject, arguments.value_format)?;
-        if arguments.subject.is_some() && value.encoding.codec().is_none() {
+        let key = Choice::find(registry.as_ref(), arguments, Part::Key, format!("{}-key", arguments.topic))?;
+        let value = Choice::find(registry.as_ref(), arguments, Part::Value, subject)?;
+        if arguments.subject.is_some() && value.encoding.schema().is_none() {
             return Err(Failure::new(format!(
                 "the subject {} is not found; check --subject and --registry",
                 value.subject
@@ -62,7 +70,7 @@ impl Encodings {
     pub(super) fn key(&self, text: &str) -> Result<Vec<u8>, Fault> {
         let encoding = &self.key.encoding;
         Ok(encoding.encode(Part::Key, text).or_else(|error| {
-            let [field] = &encoding.codec().map(field_names).unwrap_or_default()[..] else { return Err(error) };
+            let [field] = &encoding.schema().map(field_names).unwrap_or_default()[..] else { return Err(error) };
             let in_field = |json: &str| encoding.encode(Part::Key, &format!("{{{}:{json}}}", serde_json::json!(field)));
             in_field(text).or_else(|_| in_field(&serde_json::json!(text).to_string()))
         })?)
@@ -70,38 +78,73 @@ impl Encodings {
 
     /// Returns the bytes of an exported key or value.
     pub(super) fn exported(&self, part: Part, exported: &Exported<'_>) -> Result<Option<Vec<u8>>, Fault> {
+        self.with_encoding(part, exported, |encoding| Ok(exported.bytes(encoding)?))
+    }
+
+    /// Calls `write` with the encoding that keeps the type of an exported key or value.
+    pub(super) fn with_encoding<T>(
+        &self,
+        part: Part,
+        exported: &Exported<'_>,
+        write: impl FnOnce(&Encoding) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
         let choice = if part == Part::Key { &self.key } else { &self.value };
-        let Some(id) = exported.schema_id().filter(|_| choice.is_open() || choice.encoding.codec().is_some()) else {
-            return Ok(exported.bytes(&choice.encoding)?);
-        };
-        let mut by_id = choice.by_id.borrow_mut();
-        if !by_id.contains_key(&id) {
-            let advice = format!(
-                "register it as {} in the registry of --registry, or write plain JSON with --{part}-format json",
-                choice.subject
-            );
-            let unknown =
-                |why: &str| Fault::Run(Failure::new(format!("a {part} had schema {id}, but {why}; {advice}")));
-            let registry = self.registry.as_ref().ok_or_else(|| unknown("no registry is known"))?;
-            if by_id.len() == SCHEMAS_MAX {
-                by_id.clear();
-            }
-            by_id.insert(id, choice.of_id(registry, id).map_err(|error| unknown(&error.to_string()))?);
+        let uses_registry = choice.is_open() || choice.encoding.schema().is_some_and(|schema| schema.id.is_some());
+        let id = exported.schema_id().filter(|_| uses_registry);
+        let found = id.map(|id| choice.of_export(self.registry.as_ref(), id, exported)).transpose()?;
+        let encoding = found.as_deref().unwrap_or(&choice.encoding);
+        if !choice.is_named && encoding.schema().is_some_and(|schema| !exported.may_have_type_in(schema)) {
+            let (name, subject) = (exported.type_name().unwrap_or_default(), &choice.subject);
+            let convert = if part == Part::Value { ", or convert it with --subject" } else { "" };
+            return Err(Fault::Line(format!(
+                "The {part} has the type {name}, which {subject} lacks. Register its schema there{convert}."
+            )));
         }
-        Ok(exported.bytes(&by_id[&id])?)
+        write(encoding)
     }
 }
 
 impl Choice {
-    fn find(registry: Option<&Registry>, subject: String, format: Option<Format>) -> Result<Choice, Failure> {
-        let doing = || format!("fetch the schema of {subject}");
-        let encoding = match registry {
-            Some(registry) if format.is_none() && has_subject(registry, &subject).during(doing)? => {
-                version(registry, &subject, &Wanted::Latest).during(doing)?
-            }
-            Some(_) | None => Encoding::Plain(format.unwrap_or_default()),
+    fn find(
+        registry: Option<&Registry>,
+        arguments: &Arguments,
+        part: Part,
+        subject: String,
+    ) -> Result<Choice, Failure> {
+        let format = if part == Part::Key { arguments.key_format } else { arguments.value_format };
+        let local = arguments.schemas.read(part)?;
+        let mut choice = Choice {
+            part,
+            subject,
+            encoding: Encoding::Plain(format.unwrap_or_default()),
+            is_named: local.is_some() || part == Part::Value && arguments.subject.is_some(),
+            message: arguments.schemas.message(part).map(str::to_owned),
+            known: RefCell::default(),
         };
-        Ok(Choice { subject, encoding, by_id: RefCell::default() })
+        let doing = || format!("fetch the schema of {}", choice.subject);
+        let schema = match registry {
+            _ if local.is_some() => local,
+            Some(registry) if format.is_none() && has_subject(registry, &choice.subject).during(doing)? => {
+                Some(choice.with_message(version(registry, &choice.subject, &Wanted::Latest).during(doing)?)?)
+            }
+            Some(_) | None => None,
+        };
+        match schema {
+            Some(schema) => choice.encoding = Encoding::Schema(schema),
+            None if choice.message.is_some() => {
+                let (message, file) = (option(part, "message"), option(part, "schema"));
+                return Err(Failure::new(format!("{message} needs the subject {} or {file}", choice.subject)));
+            }
+            None => {}
+        }
+        Ok(choice)
+    }
+
+    fn with_message(&self, schema: ChosenSchema) -> Result<ChosenSchema, Failure> {
+        match &self.message {
+            Some(name) => schema.with_message(name).map_err(Failure::of),
+            None => Ok(schema),
+        }
     }
 
     /// Returns whether neither a schema nor an option gives it a format.
@@ -109,24 +152,66 @@ impl Choice {
         matches!(self.encoding, Encoding::Plain(Format::Detect))
     }
 
-    /// A record keeps its schema, unless the topic has a subject that lacks it, as in a cluster with other ids.
-    fn of_id(&self, registry: &Registry, id: i32) -> Result<Encoding, ClientError> {
+    fn of_export(&self, registry: Option<&Registry>, id: i32, exported: &Exported<'_>) -> Result<Arc<Encoding>, Fault> {
+        let name = (id, exported.fingerprint().unwrap_or_default().to_owned());
+        let mut known = self.known.borrow_mut();
+        if let Some(encoding) = known.get(&name) {
+            return Ok(Arc::clone(encoding));
+        }
+        let Choice { part, subject, .. } = self;
+        let unknown = |why: &str| {
+            Fault::Run(Failure::new(format!(
+                "a {part} had schema {id}, but {why}; register it as {subject} in the registry of --registry, as \
+                 ottla schemas register does, or write plain JSON with --{part}-format json"
+            )))
+        };
+        let registry = registry.ok_or_else(|| unknown("no registry is known"))?;
+        let encoding = match self.same_schema(registry, id, exported).map_err(|error| unknown(&error.to_string()))? {
+            Some(schema) => Encoding::Schema(self.with_message(schema).map_err(Fault::Run)?),
+            None if self.is_open() => return Err(unknown("this registry has another schema under that id")),
+            None => {
+                output::note(printable(&format!(
+                    "{subject} lacks the records' schema {id}, so its latest one is used."
+                )));
+                self.encoding.clone()
+            }
+        };
+        if known.len() == SCHEMAS_MAX {
+            known.clear();
+        }
+        Ok(Arc::clone(known.entry(name).or_insert(Arc::new(encoding))))
+    }
+
+    /// Looks for the schema that a record had. An id only says where to look first, since each registry has its own.
+    fn same_schema(
+        &self,
+        registry: &Registry,
+        id: i32,
+        exported: &Exported<'_>,
+    ) -> Result<Option<ChosenSchema>, ClientError> {
+        let Registry { client, host, runtime } = registry;
         if self.is_open() {
-            let schema =
-                registry.runtime.block_on(registry.client.schema_to_read(&registry.host, SchemaId::Number(id)))?;
-            return encoding(Registered { id, schema });
+            let schema = runtime.block_on(client.schema_to_read(host, SchemaId::Number(id)))?;
+            return Ok(Some(chosen(Registered { id, schema })?).filter(|schema| exported.has_schema(schema)));
         }
-        match version(registry, &self.subject, &Wanted::Id(id)) {
-            Err(ClientError::Refused(_)) => Ok(self.encoding.clone()),
-            found => found,
+        let others = exported.fingerprint().map(|_| runtime.block_on(client.versions(host, &self.subject)));
+        let others = others.transpose()?.unwrap_or_default().into_iter().rev().map(Wanted::Number);
+        for wanted in std::iter::once(Wanted::Id(id)).chain(others) {
+            match version(registry, &self.subject, &wanted) {
+                Ok(schema) if exported.has_schema(&schema) => return Ok(Some(schema)),
+                Ok(_) | Err(ClientError::Refused(_)) => {}
+                Err(outage @ ClientError::Unavailable(_)) => return Err(outage),
+            }
         }
+        Ok(None)
     }
 
     /// Returns the words that name its schema in a report.
     pub(super) fn words(&self) -> String {
-        match &self.encoding {
-            Encoding::Schema { .. } => format!(", with the schema of {}", self.subject),
-            Encoding::Plain(_) => String::new(),
+        match self.encoding.schema().map(|schema| schema.id) {
+            Some(Some(_)) => format!(", with the schema of {}", self.subject),
+            Some(None) => ", with the schema of --schema".to_owned(),
+            None => String::new(),
         }
     }
 }
@@ -135,10 +220,10 @@ fn has_subject(registry: &Registry, subject: &str) -> Result<bool, ClientError> 
     registry.runtime.block_on(registry.client.has_subject(&registry.host, subject))
 }
 
-fn version(registry: &Registry, subject: &str, wanted: &Wanted) -> Result<Encoding, ClientError> {
-    encoding(registry.runtime.block_on(registry.client.version(&registry.host, subject, wanted))?.1)
+fn version(registry: &Registry, subject: &str, wanted: &Wanted) -> Result<ChosenSchema, ClientError> {
+    chosen(registry.runtime.block_on(registry.client.version(&registry.host, subject, wanted))?.1)
 }
 
-fn encoding(Registered { id, schema }: Registered) -> Result<Encoding, ClientError> {
-    Ok(Encoding::Schema { id, codec: Arc::new(Codec::new(schema)?) })
+fn chosen(Registered { id, schema }: Registered) -> Result<ChosenSchema, ClientError> {
+    Ok(ChosenSchema::new(Some(id), Arc::new(Codec::new(schema)?)))
 }

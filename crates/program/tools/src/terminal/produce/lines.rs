@@ -3,6 +3,7 @@
 use super::arguments::{Arguments, Shape};
 use super::draft::{Draft, Fault, Taker};
 use super::encodings::Encodings;
+use super::indented;
 use super::input::Input;
 use crate::failure::Failure;
 use ottla_client::data::Part;
@@ -20,7 +21,16 @@ pub(super) fn read(
     let mut lines = input.lines()?;
     let mut is_decided = arguments.format == Some(Shape::Lines);
     let is_plain = encodings.value.is_open() && arguments.key.is_none();
+    let mut is_indented = false;
     while lines.advance()? {
+        let number = lines.number;
+        if !is_decided && begins_indented(lines.line.trim_ascii(), shape == Shape::Lines && is_plain) {
+            is_indented = true;
+            shape = if shape == Shape::Records { shape } else { Shape::Json };
+        }
+        if is_indented && !lines.line.trim_ascii().is_empty() {
+            indented::join(&mut lines)?;
+        }
         let content = lines.line.trim_ascii();
         if !is_decided && !lines.line.is_empty() {
             is_decided = true;
@@ -33,18 +43,23 @@ pub(super) fn read(
         if shape == Shape::Lines && is_plain && is_decided {
             take(lines.number, Ok(Draft::of_value(lines.line.as_slice())))?;
         } else if !content.is_empty() {
-            take(lines.number, draft(&lines.line, shape, arguments.key.as_deref(), encodings))?;
+            take(number, draft(&lines.line, shape, arguments.key.as_deref(), encodings))?;
         }
     }
     Ok(())
+}
+
+/// Returns whether the first line opens an object that it does not close. In plain text, only a lone brace says so.
+fn begins_indented(first: &[u8], is_plain: bool) -> bool {
+    first == b"{" || !is_plain && matches!(first, [b'{', .., b',' | b'{' | b'['])
 }
 
 /// Returns the shape that the first line shows, or why the user has to name one.
 fn settle(shape: Shape, first: &str, arguments: &Arguments) -> Result<Shape, &'static str> {
     match arguments.format {
         _ if Line::is_one(first) => Ok(Shape::Records),
-        _ if matches!(first, "{" | "[") => {
-            Err("JSON needs one line for each record, as jq -c writes it. For plain text, add --format lines.")
+        _ if first == "[" => {
+            Err("It is a list, which jq -c '.[]' splits into lines. For plain text, add --format lines.")
         }
         None if shape == Shape::Json && first.starts_with('[') => {
             Err("It is a list, which jq -c '.[]' splits into lines. If each line is a list, add --format json.")
@@ -56,7 +71,13 @@ fn settle(shape: Shape, first: &str, arguments: &Arguments) -> Result<Shape, &'s
     }
 }
 
-fn draft(line: &[u8], shape: Shape, key: Option<&str>, encodings: &Encodings) -> Result<Draft<'static>, Fault> {
+/// Makes a record of a line. `key` names the field that becomes its key.
+pub(super) fn draft(
+    line: &[u8],
+    shape: Shape,
+    key: Option<&str>,
+    encodings: &Encodings,
+) -> Result<Draft<'static>, Fault> {
     let text =
         str::from_utf8(line).map_err(|_| Fault::Line("It is not UTF-8. Name its encoding with --encoding.".into()))?;
     let text = if shape == Shape::Lines { text } else { text.trim_start_matches('\u{feff}').trim() };
@@ -76,9 +97,7 @@ fn draft(line: &[u8], shape: Shape, key: Option<&str>, encodings: &Encodings) ->
             Shape::Records => field_text(text, &format!("value.{inner}")),
             Shape::Lines | Shape::Json | Shape::Csv => field_text(text, field).or_else(|| field_text(text, inner)),
         };
-        draft.key = Some(encodings.key(&found.ok_or_else(|| Fault::no_key(field))?)?);
-        // The new key chooses the partition.
-        draft.partition = None;
+        draft = draft.with_key(Some(&encodings.key(&found.ok_or_else(|| Fault::no_key(field))?)?));
     }
     Ok(draft)
 }

@@ -6,6 +6,8 @@ mod arguments;
 mod destination;
 mod draft;
 mod encodings;
+mod export_rows;
+mod indented;
 mod input;
 mod lines;
 mod rows;
@@ -19,13 +21,13 @@ use crate::connection::{Properties, admin_client, named_brokers};
 use crate::failure::Failure;
 use crate::output;
 use crate::output::progress::{Amount, Progress};
-use crate::survey::printable;
 use arguments::Shape;
 use destination::Destination;
-use draft::{Fault, Taker};
+use draft::{Draft, Fault, Taker};
 use encodings::Encodings;
 use input::Input;
-use ottla_client::{Client, Topic, Wait};
+use ottla_client::admin::Authorized;
+use ottla_client::{Client, Wait};
 use ottla_health::words::{bytes, exact};
 use ottla_metadata::own_names::SCHEMAS_TOPIC;
 use sender::Sender;
@@ -42,6 +44,8 @@ struct Job<'a> {
     /// None unless the input is CSV.
     sheet: Option<Sheet>,
     encodings: Encodings,
+    /// The bytes of --literal-key.
+    key: Option<Vec<u8>>,
     destination: Destination<'a>,
 }
 
@@ -50,11 +54,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let input = Input::open(arguments.file.as_deref(), arguments.encoding)?;
     let settings = arguments.endpoints.settings()?;
     let client = admin_client(named_brokers(&settings).unwrap_or_default(), &settings)?;
-    if arguments.file.is_none() && std::io::stdin().is_terminal() {
+    if arguments.file.is_none() && !arguments.has_record() && std::io::stdin().is_terminal() {
         output::note("Type a record in each line, and end with Ctrl-D.");
     }
     let mut job = Job::prepare(arguments, input, &client, &settings)?;
-    if job.input.is_file() || arguments.dry_run {
+    if job.input.is_file() || arguments.dry_run || arguments.has_record() {
         let count = job.check().map_err(|why| Failure::new(format!("{why}\nNothing was sent.").trim_start()))?;
         if arguments.dry_run {
             job.report("Would write", count);
@@ -69,7 +73,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 fn shape(arguments: &Arguments) -> Shape {
     let extension = arguments.file.as_ref().and_then(|file| file.extension()?.to_str()).map(str::to_ascii_lowercase);
     arguments.format.unwrap_or(match extension.as_deref() {
-        _ if arguments.delimiter.is_some() => Shape::Csv,
+        _ if arguments.has_record() => Shape::Lines,
+        _ if arguments.delimiter.is_some() || !arguments.columns.is_empty() => Shape::Csv,
         Some("csv" | "tsv") => Shape::Csv,
         Some("json" | "jsonl" | "ndjson") => Shape::Json,
         _ => Shape::Lines,
@@ -92,7 +97,7 @@ impl<'a> Job<'a> {
         if encodings.value.is_open() {
             destination.look_for_schema(client)?;
         }
-        if encodings.lacks_registry() && client.admin().describe(Topic::named(SCHEMAS_TOPIC)).wait().is_ok() {
+        if encodings.lacks_registry() && client.admin().describe(Authorized::topic(SCHEMAS_TOPIC)).wait().is_ok() {
             output::note("This cluster has a schema registry. Without its address in --registry, no schema is used.");
         }
         let mut sheet = None;
@@ -100,9 +105,11 @@ impl<'a> Job<'a> {
             input.make_file()?;
             rows::settle_encoding(&mut input)?;
             let progress = Progress::beside_output(|amount| bytes_done(amount, "read"));
-            sheet = Some(Sheet::survey(&input, arguments, encodings.value.encoding.codec(), &progress)?);
+            sheet = Some(Sheet::survey(&input, arguments, &encodings.value.encoding, &progress)?);
         }
-        Ok(Job { arguments, input, sheet, encodings, destination })
+        let key = arguments.literal_key.as_deref().map(|text| encodings.key(text)).transpose();
+        let key = key.map_err(|fault| fault.at("--literal-key"))?;
+        Ok(Job { arguments, input, sheet, encodings, key, destination })
     }
 
     fn read(&self, progress: &Progress, take: Taker<'_>) -> Result<(), Failure> {
@@ -111,10 +118,17 @@ impl<'a> Job<'a> {
             if line < self.arguments.from_line {
                 return Ok(());
             }
-            take(line, draft.and_then(|draft| self.destination.admit(draft)))
+            take(line, draft.and_then(|draft| self.destination.admit(draft.with_key(self.key.as_deref()))))
         };
+        if let Some(text) = &self.arguments.literal_value {
+            return admit(
+                1,
+                lines::draft(text.as_bytes(), Shape::Lines, self.arguments.key.as_deref(), &self.encodings),
+            );
+        }
         match &self.sheet {
             Some(sheet) => sheet.read(&self.input, &self.encodings, admit),
+            None if self.arguments.tombstone => admit(1, Ok(Draft::default())),
             None => lines::read(&self.input, shape(self.arguments), self.arguments, &self.encodings, admit),
         }
     }
@@ -163,9 +177,9 @@ impl<'a> Job<'a> {
     }
 
     fn failure(&self, line: u64, fault: Fault) -> Failure {
-        match fault {
-            Fault::Line(why) => Failure::new(format!("{}, line {line}: {}", self.input.name, printable(&why))),
-            Fault::Run(failure) => failure,
+        match self.arguments.has_record() {
+            true => fault.at("the record"),
+            false => fault.at(&format!("{}, line {line}", self.input.name)),
         }
     }
 

@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use crate::output;
 use crate::survey::printable;
 use encoding_rs::WINDOWS_1252;
-use ottla_search::sheet::{Row, delimiter_of, is_same_name};
+use ottla_search::sheet::{Row, delimiter_of, is_export, is_same_name};
 
 /// The most lines of a title.
 const TITLE_LINES_MAX: u64 = 20;
@@ -20,8 +20,10 @@ pub(super) struct Head {
     pub(super) delimiter: char,
     /// Whether a space follows each delimiter, as in a file that was typed.
     pub(super) is_spaced: bool,
-    /// The line on which it ends.
+    /// The line on which it ends, or 0 for the names of --columns.
     pub(super) line: u64,
+    /// Whether an option or a known name shows that it is no row of data.
+    pub(super) is_certain: bool,
 }
 
 /// One pass over the rows.
@@ -78,13 +80,19 @@ impl Head {
             expected.iter().any(|known| is_same_name(name, known) || name.starts_with(&format!("{known}.")))
         };
         while let Some(Cells { cells, delimiter, .. }) = rows.next()? {
+            if !arguments.columns.is_empty() {
+                let names = arguments.columns.iter().map(|name| name.trim().to_owned()).collect();
+                let is_spaced = cells.iter().skip(1).all(|cell| cell.starts_with(' '));
+                return Ok(Head { names, delimiter, is_spaced, line: 0, is_certain: true });
+            }
             let names: Vec<String> = cells.iter().map(|name| name.trim().to_owned()).collect();
             let is_title = names.len() > 1 && names[1..].iter().all(String::is_empty);
-            let is_head =
-                arguments.names_line.is_some() || names.iter().any(is_expected) || expected.is_empty() && !is_title;
+            let is_certain = arguments.names_line.is_some() || names.iter().any(is_expected) || is_export(&names);
             let is_spaced = cells.iter().skip(1).all(|name| name.starts_with(' '));
-            let head = Head { names, delimiter, is_spaced, line: rows.lines.number };
-            if (is_head || head.is_export()) && heads.iter().all(|above| above.width() < head.width()) {
+            let head = Head { names, delimiter, is_spaced, line: rows.lines.number, is_certain };
+            if (is_certain || expected.is_empty() && !is_title)
+                && heads.iter().all(|above| above.width() < head.width())
+            {
                 if !heads.is_empty() {
                     output::note(format_args!(
                         "Line {} has the names of the columns. The lines above it are left out.",
@@ -108,13 +116,9 @@ impl Head {
         self.names.iter().filter(|name| !name.is_empty()).count()
     }
 
-    /// Returns whether `ottla consume` has written it.
-    pub(super) fn is_export(&self) -> bool {
-        let columns = ottla_search::sheet::csv::RECORD_COLUMNS;
-        let is_other = |name: &String| matches!(name.as_str(), "" | "value" | "headers") || name.starts_with("value.");
-        self.names
-            .split_at_checked(columns.len())
-            .is_some_and(|(first, others)| first == columns && others.iter().all(is_other))
+    /// Returns where the names are.
+    pub(super) fn place(&self) -> String {
+        if self.line == 0 { "--columns".to_owned() } else { format!("line {}", self.line) }
     }
 }
 

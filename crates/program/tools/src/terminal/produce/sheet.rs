@@ -3,6 +3,7 @@
 use super::arguments::Arguments;
 use super::draft::{Draft, Fault, Taker};
 use super::encodings::Encodings;
+use super::export_rows::{ExportReader, timestamp};
 use super::input::Input;
 use super::rows::{Cells, Head, Rows};
 use crate::failure::Failure;
@@ -10,33 +11,45 @@ use crate::output::progress::Progress;
 use crate::survey::printable;
 use ottla_client::data::Part;
 use ottla_schema::value::Codec;
-use ottla_search::export;
-use ottla_search::sheet::{Guess, Layout, Locale, Source, csv, field_names, is_same_name};
-
-const NO_VALUE: &str = "Its value may be empty or null, which deletes a key. Remove the row, or copy with JSON lines.";
+use ottla_search::ChosenSchema;
+use ottla_search::export::{self, Encoding, LineError};
+use ottla_search::sheet::{Guess, Layout, Locale, Source, csv, field_names, is_export, is_same_name, is_typed_export};
 
 /// What the columns of a file mean.
 pub(super) struct Sheet {
     head: Head,
-    is_export: bool,
+    origin: Origin,
+    /// That of the values, with the message that the columns show.
+    encoding: Encoding,
     layout: Layout,
     /// The column of --key.
     key: Option<usize>,
     skipped: Vec<usize>,
 }
 
+/// Who has written a file.
+enum Origin {
+    Anyone,
+    Export(Box<ExportReader>),
+    /// An earlier release, whose rows do not name their types.
+    UntypedExport,
+}
+
 impl Sheet {
-    /// Reads the names, and all cells if the schema may leave the kind of a column open.
+    /// Reads the names, and all cells for the decimal mark and the kind of each column.
     pub(super) fn survey(
         input: &Input,
         arguments: &Arguments,
-        codec: Option<&Codec>,
+        encoding: &Encoding,
         progress: &Progress,
     ) -> Result<Sheet, Failure> {
-        let fields = codec.map(field_names).unwrap_or_default();
-        let head = Head::find(input, arguments, &[&fields, arguments.key.as_slice()].concat())?;
+        let candidates = encoding.schema().map(each_message).unwrap_or_default();
+        let expected: Vec<String> = candidates.iter().flat_map(field_names).chain(arguments.key.clone()).collect();
+        let head = Head::find(input, arguments, &expected)?;
+        let at_head = |why: String| Failure::new(format!("{}, {}: {}", input.name, head.place(), printable(&why)));
         let key = arguments.key.as_deref().map(|name| column(&head, name)).transpose()?;
-        let locale = arguments.locale(head.delimiter);
+        let (has_one_column, is_typed) = (head.names.len() == 1, is_typed_export(&head.names));
+        let locale = Locale { has_one_column, is_typed, ..arguments.locale(head.delimiter) };
         let mut sources = sources(&head);
         let skipped = arguments.skip_columns.iter().map(|name| column(&head, name)).collect::<Result<Vec<_>, _>>()?;
         sources.retain(|source| !skipped.contains(&source.column));
@@ -44,16 +57,29 @@ impl Sheet {
             let column = column(&head, name)?;
             sources.iter_mut().filter(|source| source.column == column).for_each(|source| source.guess = Guess::TEXT);
         }
-        if matches!(codec, None | Some(Codec::Json(_))) {
-            guess(input, &head, &locale, &mut sources, progress)?;
-        } else {
-            // The key may have a column that the value lacks.
-            let is_field = |name: &str| name.contains('.') || fields.iter().any(|field| is_same_name(name, field));
-            sources.retain(|source| Some(source.column) != key || is_field(source.name));
+        let is_open = candidates.iter().all(|schema| matches!(*schema.codec, Codec::Json(_)));
+        let remarks = guess(input, &head, &locale, &mut sources, progress)?;
+        if !head.is_certain && looks_like_data(&sources, &locale) {
+            let why = "It looks like the rows below it. Name the columns with --columns, or add --names-line";
+            return Err(at_head(format!("{why} {} if it has their names.", head.line)));
         }
-        let layout = Layout::new(&sources, codec, locale);
-        let layout = layout.map_err(|why| Failure::new(format!("{}, line {}: {why}", input.name, head.line)))?;
-        Ok(Sheet { is_export: head.is_export(), head, layout, key, skipped })
+        remarks.iter().filter(|_| is_open && !is_typed).for_each(|remark| progress.line(printable(remark)));
+        let mut encoding = encoding.clone();
+        let origin = match is_typed {
+            true => Origin::Export(Box::new(ExportReader::new(&sources, locale.clone()))),
+            false if is_export(&head.names) => Origin::UntypedExport,
+            false => Origin::Anyone,
+        };
+        if !is_typed && let Some(schema) = only_message(candidates, &sources, key).map_err(at_head)? {
+            encoding = Encoding::Schema(schema);
+        }
+        let schema = encoding.schema().filter(|_| !is_typed);
+        if let Some(fields) = schema.filter(|_| !is_open).map(field_names) {
+            // The key may have a column that the value lacks.
+            sources.retain(|source| Some(source.column) != key || is_field(source.name, &fields));
+        }
+        let layout = Layout::new(&sources, schema, locale).map_err(|why| at_head(why.to_string()))?;
+        Ok(Sheet { head, origin, encoding, layout, key, skipped })
     }
 
     /// Makes one pass.
@@ -63,12 +89,10 @@ impl Sheet {
 
     fn draft(&self, cells: &[String], encodings: &Encodings) -> Result<Draft<'static>, Fault> {
         self.check(cells)?;
-        let mut draft = match self.is_export {
-            true => self.exported(cells, encodings)?,
-            false => {
-                let value = encodings.value.encoding.encode(Part::Value, &self.layout.value(cells)?)?;
-                Draft::of_value(value)
-            }
+        let mut draft = match &self.origin {
+            Origin::Anyone => Draft::of_value(self.encoding.encode(Part::Value, &self.layout.value(cells)?)?),
+            Origin::Export(reader) => reader.draft(&self.head.names, cells, encodings)?,
+            Origin::UntypedExport => self.untyped(cells, encodings)?,
         };
         if let Some(column) = self.key {
             let text = self.layout.text(column, cells).ok_or_else(|| Fault::no_key(&self.head.names[column]))?;
@@ -78,12 +102,13 @@ impl Sheet {
     }
 
     fn check(&self, cells: &[String]) -> Result<(), Fault> {
-        let Head { names, line, .. } = &self.head;
+        let names = &self.head.names;
         let is_unnamed = |at: &usize| !cells[*at].trim().is_empty() && names.get(*at).is_none_or(String::is_empty);
         if let Some(at) = (0..cells.len()).filter(|at| !self.skipped.contains(at)).find(is_unnamed) {
             return Err(Fault::Line(format!(
-                "Cell {} has no name in line {line}. Quote cells with the delimiter, or use --names-line or --delimiter.",
-                at + 1
+                "Cell {} has no name in {}. Quote cells with the delimiter, or use --names-line or --delimiter.",
+                at + 1,
+                self.head.place()
             )));
         }
         if let Some(name) = names.iter().skip(cells.len()).find(|name| !name.is_empty()) {
@@ -95,24 +120,19 @@ impl Sheet {
         Ok(())
     }
 
-    /// Reads a row that `ottla consume` has written.
-    fn exported(&self, cells: &[String], encodings: &Encodings) -> Result<Draft<'static>, Fault> {
+    fn untyped(&self, cells: &[String], encodings: &Encodings) -> Result<Draft<'static>, Fault> {
         let filled = || self.head.names.iter().zip(cells).filter(|(_, cell)| !cell.is_empty());
         let cell = |name: &str| filled().find(|(own, _)| *own == name).map(|(_, cell)| cell.as_str());
         let value = match cell("value") {
             None if filled().any(|(name, _)| name.starts_with("value.")) => self.layout.value(cells)?,
-            None => return Err(Fault::Line(NO_VALUE.to_owned())),
+            None => return Err(LineError::NoValue.into()),
             Some(whole) => whole.to_owned(),
-        };
-        let time = |text| {
-            ottla_search::time(text)
-                .ok_or_else(|| Fault::Line("timestamp must be a time such as 2026-12-23T02:57:00Z.".into()))
         };
         Ok(Draft {
             key: cell("key").map(|text| encodings.key(text)).transpose()?,
-            value: Some(encodings.value.encoding.encode(Part::Value, &value)?.into()),
+            value: Some(self.encoding.encode(Part::Value, &value)?.into()),
             headers: export::headers(cell("headers").unwrap_or("[]"))?,
-            timestamp: cell("timestamp").map(time).transpose()?,
+            timestamp: cell("timestamp").map(timestamp).transpose()?,
             ..Draft::default()
         })
     }
@@ -120,7 +140,7 @@ impl Sheet {
 
 /// Returns the columns that belong to the value.
 fn sources(head: &Head) -> Vec<Source<'_>> {
-    let prefix = if head.is_export() { "value." } else { "" };
+    let prefix = if is_export(&head.names) { "value." } else { "" };
     let named = head.names.iter().enumerate().filter(|(_, name)| !name.is_empty());
     named
         .filter_map(|(column, name)| Some(Source { column, name: name.strip_prefix(prefix)?, guess: Guess::default() }))
@@ -132,32 +152,77 @@ fn column(head: &Head, name: &str) -> Result<usize, Failure> {
     let similar = || head.names.iter().position(|own| is_same_name(own.trim_start_matches("value."), name));
     let unknown = || {
         Failure::new(format!(
-            "there is no column {name}; line {} has {:.500}",
-            head.line,
+            "there is no column {name}; {} has {:.500}",
+            head.place(),
             printable(&head.names.join(", "))
         ))
     };
     exact.or_else(similar).ok_or_else(unknown)
 }
 
+/// Returns whether the names may be a row of data. Whole numbers are names if they are successive years, or if a word
+/// stands above a column of another kind.
+fn looks_like_data(sources: &[Source<'_>], locale: &Locale) -> bool {
+    let (alike, others): (Vec<_>, Vec<_>) = sources.iter().partition(|it| it.guess.is_like(it.name, locale));
+    let Some(numbers) = alike.iter().map(|it| it.name.parse::<u32>().ok()).collect::<Option<Vec<_>>>() else {
+        return true;
+    };
+    let counts_on = numbers.len() > 1 && numbers.windows(2).all(|pair| pair[0].abs_diff(pair[1]) == 1);
+    let are_years = counts_on && numbers.iter().all(|number| (1800..2200).contains(number));
+    !numbers.is_empty() && !are_years && others.iter().all(|it| it.guess.is_text())
+}
+
+/// Returns a schema once for each message that its records may be.
+fn each_message(schema: &ChosenSchema) -> Vec<ChosenSchema> {
+    match &schema.message_names()[..] {
+        [] => vec![schema.clone()],
+        names => names.iter().filter_map(|name| schema.clone().with_message(name).ok()).collect(),
+    }
+}
+
+/// Returns the only message that has all columns. Without one, the first row will show what is wrong.
+fn only_message(
+    mut all: Vec<ChosenSchema>,
+    sources: &[Source<'_>],
+    key: Option<usize>,
+) -> Result<Option<ChosenSchema>, String> {
+    all.retain(|schema| {
+        let fields = field_names(schema);
+        let has = |source: &Source<'_>| is_field(source.name.split('.').next().unwrap_or_default(), &fields);
+        !sources.is_empty() && sources.iter().all(|source| Some(source.column) == key || has(source))
+    });
+    if all.len() > 1 {
+        let names: Vec<&str> = all.iter().flat_map(ChosenSchema::message_names).collect();
+        return Err(format!("The columns fit the messages {}. Name one with --message.", names.join(", ")));
+    }
+    Ok(all.pop())
+}
+
+fn is_field(name: &str, fields: &[String]) -> bool {
+    name.contains('.') || fields.iter().any(|field| is_same_name(name, field))
+}
+
+/// Shows each cell to the guess of its column. Returns a sentence for each column that a cell has made text.
 fn guess(
     input: &Input,
     head: &Head,
     locale: &Locale,
     sources: &mut [Source<'_>],
     progress: &Progress,
-) -> Result<(), Failure> {
+) -> Result<Vec<String>, Failure> {
+    let mut remarks = Vec::new();
     for_each_row(input, head, &mut |row| {
         for source in sources.iter_mut() {
             let cell = row.cells.get(source.column).map_or("", String::as_str);
             if source.guess.see(cell, locale) {
                 let why = format!("line {} has \"{cell:.60}\", unlike the lines above", row.line);
-                progress.line(printable(&format!("Without a type from a schema, {} is text: {why}.", source.name)));
+                remarks.push(format!("Without a type from a schema, {} is text: {why}.", source.name));
             }
         }
         input.show(progress, row.line);
         Ok(())
-    })
+    })?;
+    Ok(remarks)
 }
 
 fn for_each_row(
@@ -165,13 +230,13 @@ fn for_each_row(
     head: &Head,
     take: &mut dyn FnMut(&Cells) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let is_export = head.is_export();
+    let is_untyped_export = is_export(&head.names) && !is_typed_export(&head.names);
     let mut rows = Rows::behind(input, head.line, Some(head.delimiter))?;
     while let Some(mut row) = rows.next()? {
         for cell in row.cells.iter_mut().skip(1).filter(|cell| head.is_spaced && cell.starts_with(' ')) {
             cell.remove(0);
         }
-        if is_export {
+        if is_untyped_export {
             row.cells.iter_mut().for_each(csv::unmark);
         }
         take(&row)?;

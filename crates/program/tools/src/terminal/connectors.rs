@@ -1,0 +1,184 @@
+//! `ottla connectors`: the connectors of Ottla's or Kafka's Connect.
+
+use super::endpoints::{ConnectOption, connect_nodes};
+use super::rest::{RestServer, cell, printable_lines, segment};
+use crate::connection::Bootstrap;
+use crate::failure::{Failure, While};
+use crate::output::{self, json};
+use ottla_host::real::Runtime;
+use ottla_net::http::{Method, StatusCode};
+use serde_json::{Map, Value, json};
+use std::path::{Path, PathBuf};
+
+/// List, apply, pause, resume, restart and delete connectors.
+#[derive(clap::Args, Debug)]
+#[command(mut_args(|option| option.global(true)), mut_arg("bootstrap_server", |option| option.short('b')))]
+pub struct Arguments {
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    #[command(flatten)]
+    connect: ConnectOption,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum Command {
+    /// List the connectors with their states.
+    List,
+    /// Print the state of a connector and of each task, and why one has failed.
+    Status(Named),
+    /// Create a connector from a file, or replace its settings.
+    Apply {
+        /// Properties, or JSON with the settings or with "name" and "config".
+        file: PathBuf,
+        /// The name of the connector, if the file has none.
+        #[arg(long)]
+        name: Option<String>,
+    },
+    /// Pause a connector and its tasks.
+    Pause(Named),
+    /// Resume a connector that is paused or stopped.
+    Resume(Named),
+    /// Restart a connector and its tasks.
+    Restart {
+        #[command(flatten)]
+        connector: Named,
+        /// Only what has failed.
+        #[arg(long)]
+        only_failed: bool,
+    },
+    /// Delete a connector. Its offsets and its topics stay.
+    Delete(Named),
+}
+
+#[derive(clap::Args, Debug)]
+struct Named {
+    /// The name of the connector.
+    name: String,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
+    let mut settings = arguments.bootstrap.settings()?;
+    arguments.connect.add_to(&mut settings);
+    let (nodes, runtime) = (connect_nodes(&settings)?, Runtime::start(1).during(|| "start a thread".to_owned())?);
+    let server = RestServer { title: "Connect", option: "--connect", nodes: &nodes, runtime: &runtime };
+    // Connect accepts these at once, and its workers then carry them out.
+    let (Named { name }, method, action, done) = match &arguments.command {
+        Command::List => return list(&server),
+        Command::Status(Named { name }) => return status(&server, name),
+        Command::Apply { file, name } => return apply(&server, file, name.as_deref()),
+        Command::Pause(connector) => (connector, Method::PUT, "/pause".to_owned(), "Pausing"),
+        Command::Resume(connector) => (connector, Method::PUT, "/resume".to_owned(), "Resuming"),
+        Command::Restart { connector, only_failed } => {
+            (connector, Method::POST, format!("/restart?includeTasks=true&onlyFailed={only_failed}"), "Restarting")
+        }
+        Command::Delete(connector) => (connector, Method::DELETE, String::new(), "Deleted"),
+    };
+    server.call(method, &(path(name)? + &action), None)?;
+    output::line(format_args!("{done} the connector {name}."));
+    Ok(())
+}
+
+fn path(name: &str) -> Result<String, Failure> {
+    Ok(format!("/connectors/{}", segment(name)?))
+}
+
+fn tasks(status: &Value) -> &[Value] {
+    status["tasks"].as_array().map_or(&[], Vec::as_slice)
+}
+
+fn summary(name: &str, status: &Value) -> Value {
+    let task =
+        |it: &Value| json!({ "task": it["id"], "state": it["state"], "worker": it["worker_id"], "trace": it["trace"] });
+    let own = &status["connector"];
+    json!({
+        "connector": name,
+        "type": status["type"],
+        "state": own["state"],
+        "worker": own["worker_id"],
+        "trace": own["trace"],
+        "tasks": tasks(status).iter().map(task).collect::<Value>(),
+    })
+}
+
+fn list(server: &RestServer<'_>) -> Result<(), Failure> {
+    let found = server.call(Method::GET, "/connectors?expand=status", None)?;
+    let mut all: Vec<_> = found.as_object().ok_or_else(|| server.unexpected())?.iter().collect();
+    all.sort_by_key(|(name, _)| *name);
+    let mut rows = Vec::new();
+    for (name, expanded) in all {
+        let status = &expanded["status"];
+        let count = |state: &str| tasks(status).iter().filter(|task| task["state"] == state).count().to_string();
+        let [connector, kind, state] = [&json!(name), &status["type"], &status["connector"]["state"]].map(cell);
+        rows.push([connector, kind, state, tasks(status).len().to_string(), count("RUNNING"), count("FAILED")]);
+        json::item(|| summary(name, status));
+    }
+    output::table(&["CONNECTOR", "TYPE", "STATE", "TASKS", "RUNNING", "FAILED"], &rows);
+    Ok(())
+}
+
+fn status(server: &RestServer<'_>, name: &str) -> Result<(), Failure> {
+    let status = server.call(Method::GET, &format!("{}/status", path(name)?), None)?;
+    let own = status.get("connector").ok_or_else(|| server.unexpected())?;
+    let mut parts = vec![("connector".to_owned(), own)];
+    parts.extend(tasks(&status).iter().map(|task| (format!("task {}", task["id"]), task)));
+    let rows = parts.iter().map(|(part, of)| [part.clone(), cell(&of["state"]), cell(&of["worker_id"])]);
+    output::table(&["PART", "STATE", "WORKER"], &Vec::from_iter(rows));
+    for (part, trace) in parts.iter().filter_map(|(part, of)| Some((part, of["trace"].as_str()?))) {
+        output::line(format_args!("\n{part}: {}", printable_lines(trace)));
+    }
+    json::whole(|| summary(name, &status));
+    Ok(())
+}
+
+fn apply(server: &RestServer<'_>, file: &Path, name: Option<&str>) -> Result<(), Failure> {
+    let (name, config) = definition(&crate::text::read(file)?, name).during(|| format!("use {}", file.display()))?;
+    let reply = server.send(Method::PUT, &format!("{}/config", path(&name)?), Some(&config.into()))?;
+    let done = if reply.status == StatusCode::CREATED { "Created" } else { "Updated" };
+    server.accepted(reply)?;
+    output::line(format_args!("{done} the connector {name}."));
+    Ok(())
+}
+
+/// Returns the name and the settings of a connector. Nothing in the file is left out.
+fn definition(text: &str, given: Option<&str>) -> Result<(String, Map<String, Value>), String> {
+    let mut config: Map<String, Value> = match text.trim_start().starts_with('{') {
+        true => serde_json::from_str(text).map_err(|why| format!("it is not JSON: {why}"))?,
+        false => {
+            let properties = ottla_host::properties::parse(text).map_err(|why| why.to_string())?;
+            properties.into_iter().map(|(name, value)| (name, value.into())).collect()
+        }
+    };
+    let mut names: Vec<Value> = given.map(Value::from).into_iter().chain(config.get("name").cloned()).collect();
+    if let Some(inner) = config.get("config").and_then(Value::as_object).cloned() {
+        // The last two are what Connect adds when it describes a connector.
+        if let Some(other) = config.keys().find(|it| !matches!(it.as_str(), "name" | "config" | "tasks" | "type")) {
+            return Err(format!("{other} stands outside of config; move or remove it"));
+        }
+        names.extend(inner.get("name").cloned());
+        config = inner;
+    }
+    names.dedup();
+    match &names[..] {
+        [Value::String(name)] => Ok((name.clone(), config)),
+        [first, second, ..] => Err(format!("the connector has the two names {first} and {second}")),
+        _ => Err("the connector has no name; add the setting name, or --name".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::definition;
+
+    #[test]
+    fn file_has_one_name_and_nothing_is_left_out() {
+        for text in ["name=a\ntopics=t", r#"{"name":"a","topics":"t"}"#, r#"{"name":"a","config":{"topics":"t"}}"#] {
+            let (name, config) = definition(text, None).unwrap();
+            assert_eq!((name.as_str(), config["topics"].as_str()), ("a", Some("t")));
+            assert!(definition(text, Some("b")).unwrap_err().contains("two names"));
+        }
+        assert!(definition("topics=t", None).unwrap_err().contains("--name"));
+        assert!(definition(r#"{"name":"a","config":{},"initial_state":"PAUSED"}"#, None).is_err());
+    }
+}
