@@ -1,15 +1,17 @@
 """What an auditor and an operator expect. Each story builds on those before it."""
 import json
+import pathlib
 import re
 from collections.abc import Callable
 
 from .. import cache
-from ..expect import contains
+from ..expect import contains, equal
 from ..processes import Process
-from ..programs import ottla_binary
+from ..programs import REPOSITORY, ottla_binary
 from ..servers import listens, write_properties
 from ..site import kafka
 from ..team import Browser
+from ..terminal.user import User
 from ..waiting import until
 from .world import PASSWORD, TOPIC, World, call
 
@@ -84,7 +86,8 @@ def servers_inside_and_outside_of_the_broker_write_the_same_topic(world: World) 
     assert len(world.expect("registry dana POST /subjects/{subject}/versions orders-value done")) == 1
     file = world.folder / "proxy.properties"
     write_properties(file, {f"client.{name}": value for name, value in world.login("proxy").items()} | {
-        "bootstrap.servers": world.users.address, "listeners": world.proxy, "schema.registry.url": "", "ottla.audit.enable": "true"})
+        "bootstrap.servers": world.users.address, "listeners": world.proxy, "schema.registry.url": world.registry, "ottla.audit.enable": "true",
+        "schema.registry.basic.auth.user.info": f"proxy:{PASSWORD}"})
     world.acl("--allow-principal User:proxy --topic *")
     cluster = re.findall("cluster.id=(.*)", (world.broker.data / "meta.properties").read_text())[0]
     with Process([ottla_binary(), "kafka-rest", str(file)], world.folder / "proxy.log") as proxy:
@@ -93,6 +96,27 @@ def servers_inside_and_outside_of_the_broker_write_the_same_topic(world: World) 
         world.expect(f"broker proxy Produce {TOPIC} denied")
         world.acl(f"--allow-principal User:proxy --operation Write --topic {TOPIC}")
         world.expect("proxy dana POST /v3/clusters/{cluster_id}/topics web done")
+        record = {"value": {"type": "AVRO", "schema": '"long"', "data": 1}}
+        assert call("dana", "POST", f"{world.proxy}/v3/clusters/{cluster}/topics/web/records", record) == 200
+        [event] = world.expect("proxy dana register schema web-value web done")
+        assert event["metadata"]["tenant_uid"] == cluster, event
+
+
+def tutorial_with_the_least_rights_logs_no_denial(world: World) -> None:
+    """The commands are those of the page, from its first topic to its schema."""
+    world.acl("--allow-principal User:tess --producer --consumer --topic tutorial- --group readers --resource-pattern-type prefixed")
+    until("the ACLs hold", lambda: "Created" in world.run("dana", "topics --create --topic tutorial-probe"))
+    until("the broker has them", lambda: "tutorial-probe" in world.run("tess", "topics --list"))
+    folder = world.folder / "tutorial"
+    (folder / "bin").mkdir(parents=True)
+    (folder / "bin" / "ottla").symlink_to(pathlib.Path(ottla_binary()).absolute())
+    write_properties(folder / "tess.properties", world.login("tess") | {"schema.registry.url": world.registry, "basic.auth.user.info": f"tess:{PASSWORD}"})
+    page = (REPOSITORY / "docs/start/tutorial.md").read_text().partition("## Write and read")[2].partition("## Find a record")[0]
+    commands = re.sub(r" (greetings|orders)(?![.\w])", r" tutorial-\1", "".join(re.findall("```sh\n(.*?)```", page, re.DOTALL)))
+    cache.debian_program("jq", "jq")
+    User(folder, world.users.address, world.registry).run(f"ottla profile add lane --command-config tess.properties\n{commands}")
+    world.expect("registry tess POST /subjects/{subject}/versions tutorial-orders-value done")
+    equal(world.log_lines("audit of", "tess", 'result="denied'), [])
 
 
 def console_shows_the_history_of_a_topic_a_group_and_a_user(world: World) -> None:
@@ -184,6 +208,7 @@ OF_OTTLA: list[Story] = [
     secrets_never_appear_and_names_stay_text,
     servers_inside_and_outside_of_the_broker_write_the_same_topic,
     console_shows_the_history_of_a_topic_a_group_and_a_user,
+    tutorial_with_the_least_rights_logs_no_denial,
     authorizer_logger_has_kafkas_lines,
     changed_file_holds_for_open_connections_and_a_wrong_one_is_a_finding,
     no_log_level_hides_who_has_set_it,

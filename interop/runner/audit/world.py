@@ -39,7 +39,7 @@ class World:
     def start(self) -> None:
         self.groups.write_text("ops=User:dana\nguests=User:eve\n")
         listeners = f"PLAINTEXT://{self.broker.address},USERS://{self.users.address}"
-        passwords = " ".join(f'user_{name}="{PASSWORD}"' for name in ("dana", "eve", "proxy"))
+        passwords = " ".join(f'user_{name}="{PASSWORD}"' for name in ("dana", "eve", "proxy", "tess"))
         self.broker.add_settings({
             "listeners": listeners, "advertised.listeners": listeners, "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
             "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",

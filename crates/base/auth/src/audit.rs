@@ -12,7 +12,7 @@ mod outlet;
 mod repeats;
 mod trail;
 
-pub use event::{Activity, Actor, Event, Object, Outcome};
+pub use event::{Activity, Actor, DETAIL_BYTES_MAX, Event, Object, Outcome};
 pub use outlet::{Backlog, Destination, Outlet, Record};
 pub use trail::Trail;
 

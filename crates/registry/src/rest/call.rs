@@ -61,8 +61,10 @@ impl Call<'_> {
     /// schemas. All may read a subject without a topic, and a context.
     pub(super) fn may(&self, subject: &str, right: Right) -> bool {
         let on_all = if right == Right::Read { Right::Read } else { Right::Write };
-        topic_of_subject(subject).map_or(right == Right::Read, |topic| self.rights.has(topic, right))
-            || self.rights.has(&self.site.topic, on_all)
+        match topic_of_subject(subject) {
+            Some(topic) => self.rights.has(&self.site.topic, on_all) || self.rights.has(topic, right),
+            None => right == Right::Read || self.rights.has(&self.site.topic, on_all),
+        }
     }
 
     pub(super) fn may_read(&self, subject: &str) -> bool {

@@ -5,7 +5,6 @@ use super::request::BODY_BYTES_MAX;
 use super::settings::RestConfig;
 use super::state::Service;
 use ottla_host::{Host, Tasks};
-use ottla_web::audit::Audit;
 use ottla_web::confluent::{Listener, tls_setting};
 use ottla_web::login::StoredUsers;
 use ottla_web::{Limits, Port, Ports};
@@ -20,7 +19,6 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(5);
 pub struct RestProxy {
     service: Arc<Service>,
     ports: Ports,
-    audit: Audit,
 }
 
 impl RestProxy {
@@ -45,7 +43,6 @@ impl RestProxy {
     ) -> Result<RestProxy, String> {
         let service = Arc::new(Service::new(host, config, stored)?);
         let limits = Limits { connections: config.options.connections_max, body_bytes: BODY_BYTES_MAX };
-        let audit = Audit::new(host, "proxy", config.options.has_audit_topic.then_some(&config.client));
         let mut opened = BTreeMap::new();
         let order = ottla_web::opening_order(config.listeners.iter().map(|listener| &listener.origin));
         for at in order {
@@ -57,9 +54,9 @@ impl RestProxy {
         }
         let mut ports = Ports::default();
         for (port, endpoint) in opened.into_values() {
-            ports.serve(waiting, port, audit.around(Arc::new(endpoint)));
+            ports.serve(waiting, port, service.audit.around(Arc::new(endpoint)));
         }
-        Ok(RestProxy { service, ports, audit })
+        Ok(RestProxy { service, ports })
     }
 
     /// Returns the method and the path of each route.
@@ -77,7 +74,7 @@ impl RestProxy {
     /// Closes the ports, and ends the consumer instances.
     pub async fn stop(self) {
         self.ports.close();
-        self.audit.close().await;
+        self.service.audit.close().await;
         self.service.host.within(STOP_TIME_MAX, self.service.instances.close()).await;
     }
 }

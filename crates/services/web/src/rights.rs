@@ -93,8 +93,17 @@ impl Rights {
             return Ok(false);
         }
         let operations = in_time(user, operations(&user.client, &wanted)).await?;
+        let needs_rehearsal = |(topic, right): &(String, Right)| {
+            operations.get(topic) == Some(&None) && matches!(right, Right::Write | Right::Configure)
+        };
+        // The brokers audit a rehearsal that they deny, so it waits until the other rights have proved insufficient.
+        let rehearses = wanted.iter().all(needs_rehearsal);
         for (topic, right) in wanted {
             let has = match (operations.get(&topic), right) {
+                (Some(None), Right::Write | Right::Configure) if !rehearses => {
+                    self.known.lock().remove(&(topic, right));
+                    continue;
+                }
                 (Some(Some(bits)), right) => right.operations().iter().any(|one| bits >> (*one as i8) & 1 == 1),
                 (Some(None), Right::Read) => true,
                 (Some(None), Right::Write | Right::Configure) => {
@@ -112,7 +121,8 @@ impl Rights {
     /// # Errors
     /// The brokers do not respond.
     pub async fn check(&self, topic: &str, right: Right) -> Result<bool, RequestError> {
-        Ok(self.has(topic, right) || (self.learn().await? && self.has(topic, right)))
+        while !self.has(topic, right) && self.learn().await? {}
+        Ok(self.has(topic, right))
     }
 
     /// Returns the caller's operations on the state of a service, as [`state_rights`] does.
@@ -242,6 +252,10 @@ pub async fn state_rights(admin: &Admin, topic: Option<&str>) -> Result<Operatio
 /// # Errors
 /// The brokers do not respond.
 pub async fn has_authorizer(admin: &Admin) -> Result<bool, RequestError> {
+    // Without an authorizer, everybody has every right. Asking for them causes no denial in the audit.
+    if !admin.describe(Authorized::cluster()).await?.allows(Operation::Describe) {
+        return Ok(true);
+    }
     match admin.list(AclFilter::all().kind(ResourceKind::Cluster)).await {
         Err(error) if error.code() == Some(ErrorCode::SECURITY_DISABLED) => Ok(false),
         Err(error) if error.code() != Some(ErrorCode::CLUSTER_AUTHORIZATION_FAILED) => Err(error),

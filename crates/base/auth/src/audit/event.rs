@@ -7,7 +7,8 @@ use std::net::IpAddr;
 /// The longest texts that a request can put into an event.
 const NAME_BYTES_MAX: usize = 300;
 const REASON_BYTES_MAX: usize = 1_000;
-const DETAIL_BYTES_MAX: usize = 4_000;
+/// A longer [`Event::detail`] is cut.
+pub const DETAIL_BYTES_MAX: usize = 4_000;
 
 /// Something that was done or refused. Equal events are repeats of each other.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]

@@ -73,6 +73,14 @@ struct Queue {
 }
 
 impl Record {
+    /// Returns the JSON with the id of its cluster in `metadata.tenant_uid`. A server may learn that id only when it connects.
+    #[must_use]
+    pub fn value_in(&self, cluster_id: &str) -> String {
+        // No text of a client can hold this, because JSON escapes its quotes.
+        const METADATA: &str = r#""metadata":{"#;
+        self.value.replacen(METADATA, &format!(r#"{METADATA}"tenant_uid":{},"#, serde_json::json!(cluster_id)), 1)
+    }
+
     fn size(&self) -> usize {
         self.key.len() + self.value.len()
     }

@@ -23,7 +23,7 @@ impl Destination for Arc<Topic> {
             if self.is_down.load(Ordering::Relaxed) {
                 return Err("no leader".to_owned());
             }
-            self.values.lock().extend(records.iter().map(|record| record.value.clone()));
+            self.values.lock().extend(records.iter().map(|record| record.value_in("west")));
             Ok(())
         })
     }
@@ -50,6 +50,18 @@ fn repeated_refusals_are_counted_and_repeated_changes_are_not() {
         let count = |text: &String| serde_json::from_str::<Value>(text).unwrap()["count"].take();
         assert_eq!(Vec::from_iter(topic.values.lock().iter().map(count)), [1, 1, 1, 49]);
         assert!(trail.record(denial("eve", 0)));
+    });
+}
+
+#[test]
+fn event_names_its_cluster_whatever_its_texts_are() {
+    Sim::run(1, async |sim: Sim| {
+        let topic = Arc::new(Topic::default());
+        let trail = Trail::with_topic(&sim.node("a").host(), "a".to_owned(), &|_| Box::new(topic.clone()));
+        trail.record(Event { detail: r#""metadata":{"#.to_owned(), ..Event::default() });
+        trail.flush().await;
+        let event: Value = serde_json::from_str(&topic.values.lock()[0]).unwrap();
+        assert_eq!([&event["metadata"]["tenant_uid"], &event["message"]], ["west", r#""metadata":{"#]);
     });
 }
 

@@ -94,6 +94,11 @@ impl Broker {
         self.shown.metrics.register(collector);
     }
 
+    /// Lets the survey of health see the other servers of this process. `list` returns `NAME: REASON` for each that is down.
+    pub fn report_outages(&self, list: fn() -> Vec<String>) {
+        self.server.cx.server_outages.get_or_init(|| list);
+    }
+
     /// Starts to send traces, if the settings name a collector.
     pub(super) fn trace_to(&mut self, collector: Option<Collector>) {
         let Some(collector) = collector else { return };

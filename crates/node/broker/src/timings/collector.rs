@@ -1,14 +1,18 @@
 //! An OpenTelemetry collector, which takes OTLP over HTTP.
 
+use super::protobuf::Field;
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
-use ottla_net::http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
-use ottla_net::http::{HeaderMap, HttpEndpoint, Method, request};
+use ottla_net::http::header::{CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER};
+use ottla_net::http::{HeaderMap, HttpEndpoint, HttpError, Method, Response, request};
 use parking_lot::Mutex;
 use std::time::Duration;
 
-/// Time that the collector has for one export. A failed export is not repeated.
+/// Time that the collector has for one export. A late export is not repeated, because its sums might count twice.
 const EXPORT_MAX: Duration = Duration::from_secs(10);
+/// The pause before the first repetition, which then doubles, and the longest that a collector can demand.
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// What a collector gets.
 #[derive(Clone, Copy)]
@@ -17,11 +21,23 @@ pub(crate) struct Signal {
     /// Begins the names of its settings.
     prefix: &'static str,
     path: &'static str,
+    /// How often an export is repeated after a failure that OTLP calls retryable.
+    repetitions: u32,
 }
 
-pub(crate) const TRACES: Signal = Signal { noun: "traces", prefix: "ottla.traces.", path: "/v1/traces" };
+/// Traces are samples, and the next ones follow within a second.
+pub(crate) const TRACES: Signal =
+    Signal { noun: "traces", prefix: "ottla.traces.", path: "/v1/traces", repetitions: 0 };
 pub(crate) const CLIENT_METRICS: Signal =
-    Signal { noun: "metrics of clients", prefix: "ottla.telemetry.", path: "/v1/metrics" };
+    Signal { noun: "metrics of clients", prefix: "ottla.telemetry.", path: "/v1/metrics", repetitions: 4 };
+
+/// Why an export has not arrived as a whole.
+#[derive(PartialEq, Debug)]
+enum ExportError {
+    /// It may be repeated, after at least this pause.
+    Retryable(String, Duration),
+    Final(String),
+}
 
 /// The collector that the settings name.
 pub(crate) struct Collector {
@@ -59,18 +75,29 @@ impl Collector {
         Ok(Some(Collector { signal, url: format!("{base}{path}"), endpoint, headers, failure: Mutex::default() }))
     }
 
-    /// Returns whether the collector has taken `body`. It warns once for each series of failures.
-    pub(crate) async fn export(&self, host: &Host, body: Vec<u8>) -> bool {
-        let Signal { noun, prefix, path } = self.signal;
-        let mut request = request(Method::POST, path, body).expect("the path needs no escapes");
+    /// Sends `body`, or returns why the collector has not taken all of it. It warns once for each series of failures.
+    pub(crate) async fn export(&self, host: &Host, body: Vec<u8>) -> Result<(), String> {
+        let mut request = request(Method::POST, self.signal.path, body).expect("the path needs no escapes");
         request.headers_mut().clone_from(&self.headers);
-        let failure = match self.endpoint.call(host, request, EXPORT_MAX).await {
-            Ok(response) if response.status().is_success() => None,
-            Ok(response) => Some(format!("it responds with status {}", response.status())),
-            Err(error) => Some(error.to_string()),
+        let mut repetition = 0;
+        let outcome = loop {
+            match judge(self.endpoint.call(host, request.clone(), EXPORT_MAX).await) {
+                Ok(()) => break Ok(()),
+                Err(ExportError::Retryable(_, demanded)) if repetition < self.signal.repetitions => {
+                    host.sleep(demanded.clamp(FIRST_PAUSE * (1 << repetition), PAUSE_MAX)).await;
+                    repetition += 1;
+                }
+                Err(ExportError::Retryable(reason, _) | ExportError::Final(reason)) => break Err(reason),
+            }
         };
-        let earlier = std::mem::replace(&mut *self.failure.lock(), failure.clone());
-        match (earlier, &failure) {
+        self.note(outcome.as_ref().err());
+        outcome
+    }
+
+    fn note(&self, failure: Option<&String>) {
+        let Signal { noun, prefix, .. } = self.signal;
+        let earlier = std::mem::replace(&mut *self.failure.lock(), failure.cloned());
+        match (earlier, failure) {
             (None, Some(reason)) => tracing::warn!(
                 collector = self.url,
                 reason,
@@ -79,13 +106,41 @@ impl Collector {
             (Some(_), None) => tracing::info!(collector = self.url, "the collector takes {noun} again"),
             (Some(_), Some(_)) | (None, None) => {}
         }
-        failure.is_none()
     }
 
     /// Returns why the last export has failed, if it has.
     pub(crate) fn failure(&self) -> Option<String> {
         self.failure.lock().clone()
     }
+}
+
+/// Applies the rules of OTLP over HTTP to the outcome of one attempt.
+fn judge(called: Result<Response, HttpError>) -> Result<(), ExportError> {
+    let response = called.map_err(|error| match error {
+        HttpError::Connect(_) | HttpError::Broken(_) => ExportError::Retryable(error.to_string(), Duration::ZERO),
+        HttpError::TimedOut | HttpError::TooLong | HttpError::Refused { .. } => ExportError::Final(error.to_string()),
+    })?;
+    let status = || format!("it responds with status {}", response.status());
+    match response.status().as_u16() {
+        200..300 => rejection(response.body()).map_or(Ok(()), |reason| Err(ExportError::Final(reason))),
+        429 | 502..=504 => {
+            let seconds = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+            Err(ExportError::Retryable(status(), Duration::from_secs(seconds.unwrap_or(0))))
+        }
+        _ => Err(ExportError::Final(status())),
+    }
+}
+
+/// Reads `partial_success`, whose fields are the number of rejected items and a message. With none rejected, it only warns.
+fn rejection(body: &[u8]) -> Option<String> {
+    let partial = find_field(body, 1)?.content?;
+    let count = find_field(partial, 1)?.as_number().filter(|count| *count > 0)?;
+    let message = find_field(partial, 2).and_then(|field| field.content).unwrap_or_default();
+    Some(format!("it has rejected {count} of the items: {:.300}", String::from_utf8_lossy(message)))
+}
+
+fn find_field(mut message: &[u8], number: u64) -> Option<Field<'_>> {
+    std::iter::from_fn(|| Field::take(&mut message)).find(|field| field.number == number)
 }
 
 /// Returns the headers of an export, or None if `text` is no list of `name=value`.
@@ -101,7 +156,22 @@ fn headers(text: &str) -> Option<HeaderMap> {
 
 #[cfg(test)]
 mod tests {
-    use super::headers;
+    use super::{Duration, ExportError, RETRY_AFTER, headers, judge};
+    use ottla_net::http::response;
+
+    #[test]
+    fn export_has_arrived_only_if_no_item_is_rejected() {
+        let judged = |status: u16, body: &[u8]| {
+            let mut response = response(status.try_into().unwrap(), "application/x-protobuf", body.to_vec());
+            response.headers_mut().insert(RETRY_AFTER, 7.into());
+            judge(Ok(response))
+        };
+        assert_eq!([judged(200, b""), judged(200, b"\x0a\x04\x12\x02no")], [Ok(()), Ok(())]);
+        let rejected = ExportError::Final("it has rejected 3 of the items: no".to_owned());
+        assert_eq!(judged(200, b"\x0a\x06\x08\x03\x12\x02no"), Err(rejected));
+        assert!(matches!(judged(503, b""), Err(ExportError::Retryable(_, pause)) if pause == Duration::from_secs(7)));
+        assert!(matches!(judged(400, b""), Err(ExportError::Final(_))));
+    }
 
     #[test]
     fn headers_are_pairs_whose_values_may_have_equals_signs() {

@@ -70,6 +70,12 @@ impl<'a> Field<'a> {
             whole: &start[..start.len() - rest.len()],
         })
     }
+
+    /// Returns its value if it is a varint.
+    pub(crate) fn as_number(&self) -> Option<u64> {
+        let mut rest = self.whole;
+        take_varint(&mut rest).filter(|tag| tag & 7 == 0).and_then(|_| take_varint(&mut rest))
+    }
 }
 
 fn take_varint(rest: &mut &[u8]) -> Option<u64> {

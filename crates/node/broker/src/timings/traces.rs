@@ -88,7 +88,7 @@ impl Traces {
             host.sleep(INTERVAL).await;
             let timelines = std::mem::take(&mut self.queue.lock().timelines);
             if !timelines.is_empty() {
-                let is_sent = collector.export(&host, otlp::encode(&host, &origin, &timelines)).await;
+                let is_sent = collector.export(&host, otlp::encode(&host, &origin, &timelines)).await.is_ok();
                 if is_sent { &self.sent } else { &self.failed }.add(timelines.len() as u64);
             }
         }

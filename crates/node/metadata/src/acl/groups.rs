@@ -59,6 +59,11 @@ impl Members {
         Some(())
     }
 
+    /// Returns each group with each of its members.
+    pub fn pairs(&self) -> impl Iterator<Item = (&Principal, &Principal)> {
+        self.0.iter().flat_map(|(member, memberships)| memberships.iter().map(move |one| (&one.group, member)))
+    }
+
     /// Returns the groups of a principal.
     #[must_use]
     pub fn groups_of(&self, principal: &Principal) -> &[Membership] {

@@ -15,6 +15,7 @@ pub(crate) mod lake;
 mod logging;
 mod logins;
 mod nodes;
+mod outages;
 mod quick;
 pub(crate) mod registry;
 pub(crate) mod rest;

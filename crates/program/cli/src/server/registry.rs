@@ -196,7 +196,10 @@ pub(super) async fn serve(
         match service::serve::<Registry, _>(runtime.host(), &config, &mut stop).await {
             Ok(ended) => break ended,
             Err(RegistryError::Setting(text)) => break Err(hidden(&registry.source, &text)),
-            Err(error) => tracing::error!(%error, "the schema registry is down and starts again in {RESTART_PAUSE:?}"),
+            Err(error) => {
+                tracing::error!(%error, "the schema registry is down and starts again in {RESTART_PAUSE:?}");
+                super::outages::begin(Registry::TITLE, registry.source.hide(&error.to_string()));
+            }
         }
         if let Ok(ended) = tokio::time::timeout(RESTART_PAUSE, &mut stop).await {
             break ended;

@@ -1,7 +1,7 @@
 //! Starts the schema registry, the REST proxy or the console, as a process of its own or inside a broker.
 
 use super::logging::{self, LogFormat};
-use super::{daemon, logins};
+use super::{daemon, logins, outages};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use ottla_broker::Broker;
@@ -126,6 +126,7 @@ pub(super) async fn serve<S: Service, T>(
         reason = &mut stop => return Ok(reason),
         started = Box::pin(S::start(&*host.tasks, host.clone(), config, None)) => started?,
     };
+    outages::end(S::TITLE);
     service.announce(since.elapsed());
     let ended = tokio::select! {
         biased;

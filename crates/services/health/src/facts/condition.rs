@@ -43,6 +43,8 @@ pub struct Condition {
     pub clock: Option<ClockSkew>,
     /// The log directories whose disks hang.
     pub hung_dirs: Vec<String>,
+    /// The servers in its process that are down, each as `NAME: REASON`.
+    pub servers_down: Vec<String>,
 }
 
 /// A broker's clock that it does not trust.
@@ -95,6 +97,7 @@ impl Condition {
             refused_groups: after("refused-groups ").map(str::to_owned),
             clock: after("clock ").and_then(clock_skew),
             hung_dirs: text.lines().filter_map(|line| line.strip_prefix("hung-dir ")).map(str::to_owned).collect(),
+            servers_down: text.lines().filter_map(|it| it.strip_prefix("server-down ")).map(str::to_owned).collect(),
             journal_bytes: after("journal ").and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
         }
     }

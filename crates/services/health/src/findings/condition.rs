@@ -85,6 +85,18 @@ pub(super) fn renewals(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
+pub(super) fn servers(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        for (server, reason) in broker.condition.servers_down.iter().filter_map(|outage| outage.split_once(": ")) {
+            let sentence = format!("The {server} of broker {} is down", broker.id);
+            let evidence = format!("It starts again by itself, at the latest with its next request. Cause: {reason}");
+            let command = "grep 'is down' BROKER-LOG";
+            let finding = Finding::new(Kind::ServerDown, Severity::Critical, &sentence, &evidence, command);
+            findings.push(finding.about(Subject::Broker(broker.id)));
+        }
+    }
+}
+
 pub(super) fn schema_checks(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
         let Some(reason) = &broker.condition.schema_check else { continue };

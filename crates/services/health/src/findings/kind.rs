@@ -107,6 +107,10 @@ kinds! {
     ConnectUnknown = "connect-unknown",
     /// The schema registry does not respond.
     RegistrySilent = "registry-silent",
+    /// A server inside a broker has failed, and has not started again.
+    ServerDown = "server-down",
+    /// Retention deletes the state of the registry or of Connect.
+    StateTopicExpires = "state-topic-expires",
     /// A broker cannot check the schemas of records.
     SchemaCheckStopped = "schema-check-stopped",
     /// The subscribed metrics of clients reach no collector.

@@ -31,6 +31,8 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     condition::clocks,
     condition::compactions,
     condition::renewals,
+    condition::servers,
+    services::expiring_state,
     condition::schema_checks,
     condition::groups_files,
     condition::audits,

@@ -1,8 +1,9 @@
 //! Rules about jobs, and about the servers beside the brokers.
 
 use super::{Affected, Finding, Kind, Object, Severity};
-use crate::facts::{Facts, Server};
+use crate::facts::{Facts, Server, Subject};
 use crate::jobs::{self, JobState};
+use ottla_metadata::own_names::SCHEMAS_TOPIC;
 
 const ASK_CONNECT: &str = "curl WORKER-URL/connectors";
 const ASK_REGISTRY: &str = "curl REGISTRY-URL/subjects";
@@ -39,6 +40,19 @@ pub(super) fn silent(facts: &Facts, findings: &mut Vec<Finding>) {
         let evidence = "Records with a schema cannot be decoded unless that schema is cached. Start the registry, or \
                         correct ottla.console.schema.registry.url.";
         findings.push(Finding::new(Kind::RegistrySilent, Severity::Warning, sentence, evidence, ASK_REGISTRY));
+    }
+}
+
+/// A topic that was deleted comes back on demand, with the default policy.
+pub(super) fn expiring_state(facts: &Facts, findings: &mut Vec<Finding>) {
+    let has_state = |name: &str| name == SCHEMAS_TOPIC || name.starts_with("__ottla_connect_");
+    for topic in facts.topics.iter().filter(|it| has_state(&it.name) && it.settings.is_some_and(|it| it.deletes)) {
+        let sentence = format!("Retention deletes the state in {}", topic.name);
+        let evidence = "Its server does not start with this cleanup.policy. If the topic was deleted, save what the running \
+                        server still has before you restart it, or restore the topic from a backup.";
+        let command = format!("ottla configs --alter --topic {} --add-config cleanup.policy=compact", topic.name);
+        let finding = Finding::new(Kind::StateTopicExpires, Severity::Critical, &sentence, evidence, &command);
+        findings.push(finding.about(Subject::Topic(topic.name.clone())));
     }
 }
 

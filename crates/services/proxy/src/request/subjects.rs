@@ -8,9 +8,11 @@ use ottla_host::Monotonic;
 use ottla_schema::Schema;
 use ottla_schema::client::Wanted;
 use ottla_schema::value::Codec;
+use ottla_web::audit::{Activity, Actor, Event, Object, Outcome, address_of, outcome_of};
 use ottla_web::login::User;
 use ottla_web::{Right, Rights, topic_of_subject};
 use parking_lot::Mutex;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +23,7 @@ const RIGHTS_AGE_MAX: Duration = Duration::from_secs(5);
 pub(crate) struct Subjects {
     pub(crate) service: Arc<Service>,
     user: Arc<User>,
+    from: Option<IpAddr>,
     topic: String,
     /// With the time of their first use. A leaf lock.
     rights: Mutex<Option<(Monotonic, Arc<Rights>)>>,
@@ -29,7 +32,8 @@ pub(crate) struct Subjects {
 impl Subjects {
     pub(crate) fn of(call: &Call) -> Subjects {
         let topic = call.name("topic_name").to_owned();
-        Subjects { service: call.service.clone(), user: call.user.clone(), topic, rights: Mutex::default() }
+        let from = address_of(call.request.extensions());
+        Subjects { service: call.service.clone(), user: call.user.clone(), from, topic, rights: Mutex::default() }
     }
 
     /// Returns the version to write with. Where ACLs hold, the user must be allowed to write the topic and to read the
@@ -40,10 +44,10 @@ impl Subjects {
         naming: Option<&Naming>,
         wanted: &Wanted,
     ) -> Result<Writer, RestError> {
-        let Service { schemas, known_schemas, .. } = &*self.service;
+        let known_schemas = &self.service.known_schemas;
         let place = (self.topic.as_str(), part);
         if !self.service.has_authorizer(&self.user).await? {
-            return schemas.writer(place, naming, wanted).await;
+            return self.register(part, naming, wanted).await;
         }
         if !self.rights().check(&self.topic, Right::Write).await? {
             return Err(RestError::new(FORBIDDEN, format_args!("Not authorized to access topics: [{}]", self.topic)));
@@ -58,7 +62,7 @@ impl Subjects {
             return self.check_readable(&writer.schema.subject).await.map(|()| writer);
         };
         if topic_of_subject(&subject) == Some(&self.topic) {
-            return schemas.writer(place, Some(&Naming::Subject(subject)), wanted).await;
+            return self.register(part, Some(&Naming::Subject(subject)), wanted).await;
         }
         self.check_readable(&subject).await?;
         match known_schemas.writer(place, Some(&Naming::Subject(subject)), wanted).await {
@@ -68,6 +72,38 @@ impl Subjects {
             )),
             writer => writer,
         }
+    }
+
+    /// Returns a version, which is registered if its text is new. The audit then names the user, whom the registry does not see.
+    async fn register(&self, part: Part, naming: Option<&Naming>, wanted: &Wanted) -> Result<Writer, RestError> {
+        let Service { schemas, known_schemas, audit, .. } = &*self.service;
+        let place = (self.topic.as_str(), part);
+        match Box::pin(known_schemas.writer(place, naming, wanted)).await {
+            Err(error) if error.code == SCHEMA_REFUSED && matches!(wanted, Wanted::Text(..)) => {}
+            known => return known,
+        }
+        let written = Box::pin(schemas.writer(place, naming, wanted)).await;
+        let (subject, detail, outcome) = match &written {
+            Ok(Writer { schema, .. }) => {
+                (Some(schema.subject.clone()), format!("version {}, id {}", schema.version, schema.id), Outcome::Done)
+            }
+            Err(error) => {
+                let subject = self.subject(part, naming, wanted).ok().flatten();
+                (subject, String::new(), outcome_of(error.status(), error.status().to_string()))
+            }
+        };
+        let subject = subject.map(|name| Object::new("subject", name));
+        audit.trail().record(Event {
+            service: "proxy",
+            action: "register schema".to_owned(),
+            activity: Activity::Create,
+            actor: Actor { from: self.from, ..self.user.actor() },
+            objects: subject.into_iter().chain([Object::new("topic", &self.topic)]).collect(),
+            detail,
+            outcome,
+            ..Event::default()
+        });
+        written
     }
 
     /// Returns the subject, or None if only the registry knows the record after which it is named.

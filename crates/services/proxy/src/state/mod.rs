@@ -21,6 +21,7 @@ use ottla_net::http::header::HeaderValue;
 use ottla_schema::client::{RegistryClient, SchemaCache};
 use ottla_search::Searches;
 use ottla_search::display::Masks;
+use ottla_web::audit::Audit;
 use ottla_web::login::{LoginRequirement, Logins, StoredUsers, User};
 use ottla_web::{Parsers, has_authorizer};
 use parking_lot::Mutex;
@@ -40,6 +41,7 @@ const AUTHORIZER_AGE_MAX: Duration = Duration::from_secs(5);
 pub(crate) struct Service {
     pub(crate) host: Host,
     pub(crate) config: RestConfig,
+    pub(crate) audit: Audit,
     pub(crate) logins: Logins,
     pub(crate) producers: Producers,
     pub(crate) schemas: Schemas,
@@ -61,6 +63,7 @@ impl Service {
         Ok(Service {
             host: host.clone(),
             config: config.clone(),
+            audit: Audit::new(host, "proxy", config.options.has_audit_topic.then_some(&config.client)),
             logins: Logins::new(host, &config.client, &config.given, stored)?,
             producers: Producers::new(&config.producer),
             schemas: Schemas { cache: cache.clone(), keeps_nulls: config.options.keeps_nulls },

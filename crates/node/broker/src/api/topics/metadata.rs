@@ -115,8 +115,13 @@ async fn named<'a>(cx: &RequestContext, call: &Asking<'_>, names: &BTreeSet<&str
     let refused = if missing.is_empty() { BTreeMap::new() } else { create(cx, call, &missing).await };
     let image: Arc<Image> = cx.cluster.image().clone();
     let mut topics = Vec::with_capacity(names.len());
+    let asks_for_rights = call.request.include_topic_authorized_operations && !call.request.allow_auto_topic_creation;
     for name in names {
-        if !call.may(cx, Resource::Topic(name)) {
+        let is_allowed = match asks_for_rights {
+            true => cx.access.reports(call.peer, Operation::Describe, Resource::Topic(name)),
+            false => call.may(cx, Resource::Topic(name)),
+        };
+        if !is_allowed {
             topics.push(ResponseTopic { is_internal: false, ..error(name, ErrorCode::TOPIC_AUTHORIZATION_FAILED) });
             continue;
         }

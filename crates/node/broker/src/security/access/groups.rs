@@ -2,7 +2,7 @@
 
 use crate::security::audit::Audit;
 use arc_swap::ArcSwap;
-use ottla_auth::audit::{Activity, Event, Object};
+use ottla_auth::audit::{Activity, DETAIL_BYTES_MAX, Event, Object};
 use ottla_host::Host;
 use ottla_metadata::acl::Members;
 use parking_lot::Mutex;
@@ -31,8 +31,6 @@ struct Readings {
     /// Whether the latest content was applied or refused.
     is_decided: bool,
     refusal: Option<String>,
-    /// The text that is in force.
-    applied: String,
 }
 
 impl GroupsFile {
@@ -43,8 +41,8 @@ impl GroupsFile {
     /// Reads the file at the start.
     pub(crate) fn load(&self) -> Result<(), String> {
         let content = self.read();
-        let applied = self.apply(&content)?;
-        *self.readings.lock() = Readings { latest: Some(content), is_decided: true, refusal: None, applied };
+        self.apply(&content)?;
+        *self.readings.lock() = Readings { latest: Some(content), is_decided: true, refusal: None };
         Ok(())
     }
 
@@ -73,9 +71,8 @@ impl GroupsFile {
         } else if !readings.is_decided {
             readings.is_decided = true;
             match self.apply(&content) {
-                Ok(text) => {
-                    self.record(audit, &readings.applied, &text);
-                    readings.applied = text;
+                Ok(before) => {
+                    self.record(audit, &before);
                     readings.refusal = None;
                 }
                 Err(reason) => {
@@ -86,18 +83,12 @@ impl GroupsFile {
         }
     }
 
-    /// Records the lines that differ.
-    fn record(&self, audit: &Audit, before: &str, after: &str) {
-        let [before, after] = [before, after].map(|text| BTreeSet::from_iter(text.lines()));
-        let added = after.difference(&before).map(|line| format!("+{line}"));
-        let removed = before.difference(&after).map(|line| format!("-{line}"));
-        let detail = Vec::from_iter(added.chain(removed)).join(" ");
-        let objects = vec![Object::new("file", self.path.display())];
-        audit.trail.record(Event {
-            objects,
-            detail,
-            ..audit.event("change groups", Activity::Update, audit.this_node())
-        });
+    fn record(&self, audit: &Audit, before: &Members) {
+        for detail in changes(before, &self.members.load()) {
+            let objects = vec![Object::new("file", self.path.display())];
+            let event = audit.event("change groups", Activity::Update, audit.this_node());
+            audit.trail.record(Event { objects, detail, ..event });
+        }
     }
 
     fn read(&self) -> Content {
@@ -105,8 +96,8 @@ impl GroupsFile {
         bytes.ok_or_else(|| "there is no such file".to_owned())
     }
 
-    /// Returns the text that is now in force.
-    fn apply(&self, content: &Content) -> Result<String, String> {
+    /// Returns the members that were in force before.
+    fn apply(&self, content: &Content) -> Result<Arc<Members>, String> {
         let unusable = |reason: &dyn std::fmt::Display| {
             format!("ottla.groups.file={} cannot be used: {reason}", self.path.display())
         };
@@ -118,7 +109,37 @@ impl GroupsFile {
             return Err(unusable(&"it is empty; for no groups, write a line with #"));
         }
         let members = Members::parse(&text).map_err(|fault| unusable(&fault))?;
-        self.members.store(Arc::new(members));
-        Ok(text)
+        Ok(self.members.swap(Arc::new(members)))
+    }
+}
+
+/// Names each member who has joined or left a group, in as many details as that takes.
+fn changes(before: &Members, after: &Members) -> Vec<String> {
+    let [before, after] = [before, after].map(|members| BTreeSet::from_iter(members.pairs()));
+    let joined = after.difference(&before).map(|pair| ('+', pair));
+    let mut details: Vec<String> = Vec::new();
+    for (sign, (group, member)) in joined.chain(before.difference(&after).map(|pair| ('-', pair))) {
+        let change = format!("{sign}{}={member}", group.as_str().strip_prefix("Group:").unwrap_or_default());
+        match details.last_mut().filter(|detail| detail.len() + change.len() < DETAIL_BYTES_MAX) {
+            Some(detail) => detail.extend([" ", &change]),
+            None => details.push(change),
+        }
+    }
+    details
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DETAIL_BYTES_MAX, Members, changes};
+
+    #[test]
+    fn change_of_a_large_group_names_each_member_who_has_joined_or_left() {
+        let staff: String = (0..1000).map(|number| format!("User:person-{number};")).collect();
+        let group = |members: &str| Members::parse(&format!("staff={members}")).unwrap();
+        let swapped = changes(&group(&format!("{staff}User:bob")), &group(&format!("{staff}User:zoe")));
+        assert_eq!(swapped, ["+staff=User:zoe -staff=User:bob"]);
+        let all = changes(&group(""), &group(&staff));
+        assert!(all.iter().all(|detail| detail.len() <= DETAIL_BYTES_MAX));
+        assert_eq!(all.concat().matches('+').count(), 1000);
     }
 }

@@ -132,7 +132,18 @@ impl Access {
     pub(crate) fn allows(&self, caller: &impl Caller, operation: Operation, resource: Resource<'_>) -> bool {
         self.check(caller, operation, resource, |decision| match decision.verdict.allows() {
             true => tracing::debug!(target: LOGGER, "{decision}"),
-            false => self.log_denial(caller, decision),
+            false => {
+                self.log_denial(decision);
+                self.audit_denial(caller, operation, resource, decision.reason());
+            }
+        })
+    }
+
+    /// Like [`Access::allows`], for a caller that asks which rights it has. A denial is its answer, and no event of the audit.
+    pub(crate) fn reports(&self, caller: &impl Caller, operation: Operation, resource: Resource<'_>) -> bool {
+        self.check(caller, operation, resource, |decision| match decision.verdict.allows() {
+            true => tracing::debug!(target: LOGGER, "{decision}"),
+            false => self.log_denial(decision),
         })
     }
 
@@ -278,13 +289,12 @@ impl Access {
     }
 
     #[cold]
-    fn log_denial(&self, caller: &impl Caller, decision: &Decision<'_>) {
+    fn log_denial(&self, decision: &Decision<'_>) {
         let line = decision.to_string();
         if tracing::enabled!(target: LOGGER, Level::DEBUG)
             || self.denials.lock().is_news(self.cluster.host.clock.monotonic(), &line)
         {
             tracing::info!(target: LOGGER, "{line}");
         }
-        self.audit_denial(caller, decision.operation, decision.resource, decision.reason());
     }
 }

@@ -2,6 +2,7 @@
 //! port to a separate process that needs it.
 
 use super::port::{HeldPort, with_ports};
+use crate::server::outages;
 use crate::server::service::{self, EMBEDDED_THREADS, RESTART_PAUSE, Service};
 use ottla_broker::Broker;
 use ottla_console::{Neighbour, Presence};
@@ -169,6 +170,7 @@ impl Part {
                 Err(error) => error.to_string(),
             };
             tracing::error!(error, "the {} is down, and can start again in {RESTART_PAUSE:?}", S::TITLE);
+            outages::begin(S::TITLE, error);
             self.port.drop_first_connection();
             if let Ok(end) = tokio::time::timeout(RESTART_PAUSE, &mut end).await {
                 return end;
@@ -179,6 +181,7 @@ impl Part {
     /// Frees the port. The server has stopped and left its group by now, so its successor never meets it.
     async fn finish<S: Service, T>(self, end: End<T>, stop: Pin<&mut impl Future<Output = T>>) -> T {
         self.port.close();
+        outages::end(S::TITLE);
         drop(self.offer);
         match end {
             End::Stopped(result) => result,

@@ -2,13 +2,14 @@
 //! or down costs metrics and nothing else.
 
 mod instances;
+mod outcomes;
 mod payload;
 #[cfg(test)]
 mod tests;
 
 use crate::timings::collector::Collector;
 use instances::{Demand, Instances};
-use ottla_host::metric::{Counter, Metric, Scrape, Unit};
+use ottla_host::metric::Scrape;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::push_telemetry::PushTelemetryRequest;
 use ottla_metadata::settings::client_metrics::Subscription;
@@ -16,6 +17,7 @@ use ottla_metadata::settings::describe::Configs;
 use ottla_metadata::{ConfigResource, Image};
 use ottla_wire::codec::{CodecError, decompress};
 use ottla_wire::{ErrorCode, Uuid};
+use outcomes::{ReportOutcome, ReportOutcomes};
 use parking_lot::Mutex;
 use payload::Labels;
 use std::collections::VecDeque;
@@ -23,14 +25,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use tokio::sync::Notify;
 
 /// Bytes that may wait for the collector. The oldest metrics make room for newer ones.
-const QUEUE_BYTES_MAX: usize = 16 << 20;
-
-const REPORTS: Metric = Metric::counter(
-    "ottla_client_telemetry_total",
-    Unit::Count,
-    "Reports of clients that were sent, that failed at the collector, or that were dropped because too many waited",
-)
-.with_labels(&["outcome"]);
+const QUEUE_BYTES_MAX: usize = payload::EXPORT_BYTES_MAX;
 
 /// Lock order: each lock is a leaf.
 #[derive(Default)]
@@ -40,9 +35,7 @@ pub(crate) struct Telemetry {
     instances: Mutex<Instances>,
     queue: Mutex<Queue>,
     queued: Notify,
-    sent: Counter,
-    failed: Counter,
-    dropped: Counter,
+    outcomes: ReportOutcomes,
 }
 
 #[derive(Default)]
@@ -89,6 +82,18 @@ impl Telemetry {
         bytes_max: usize,
         now: Monotonic,
     ) -> Result<(), ErrorCode> {
+        let queued = self.enqueue(image, client, request, bytes_max, now);
+        queued.inspect_err(|code| self.outcomes.count(ReportOutcome::Refused(*code), now))
+    }
+
+    fn enqueue(
+        &self,
+        image: &Arc<Image>,
+        client: &Reporter,
+        request: &PushTelemetryRequest<'_>,
+        bytes_max: usize,
+        now: Monotonic,
+    ) -> Result<(), ErrorCode> {
         if client.id.is_zero() {
             return Err(ErrorCode::INVALID_REQUEST);
         }
@@ -107,7 +112,8 @@ impl Telemetry {
         })?;
         let export = payload::labelled(&metrics, &client.labels)?;
         if !export.is_empty() {
-            self.dropped.add(self.queue.lock().push(export));
+            let dropped = self.queue.lock().push(export);
+            (0..dropped).for_each(|_| self.outcomes.count(ReportOutcome::Dropped, now));
             self.queued.notify_one();
         }
         Ok(())
@@ -116,12 +122,19 @@ impl Telemetry {
     /// Exports for as long as the task runs. Each report goes by itself, so that a malformed one spoils no other.
     pub(crate) async fn forward(self: Arc<Telemetry>, host: Host) {
         let Some(collector) = self.collector.get() else { return };
+        // One export at a time would bound the reports by the collector's latency.
+        let exports = || Box::pin(self.export_all(&host, collector));
+        tokio::join!(exports(), exports(), exports(), exports());
+    }
+
+    async fn export_all(&self, host: &Host, collector: &Collector) {
         loop {
             let next = self.queue.lock().pop();
             match next {
                 Some(export) => {
-                    let is_sent = collector.export(&host, export).await;
-                    if is_sent { &self.sent } else { &self.failed }.add(1);
+                    let failure = collector.export(host, export).await.err();
+                    let outcome = failure.map_or(ReportOutcome::Sent, ReportOutcome::Failed);
+                    self.outcomes.count(outcome, host.clock.monotonic());
                 }
                 None => self.queued.notified().await,
             }
@@ -129,7 +142,7 @@ impl Telemetry {
     }
 
     /// Returns why subscribed metrics do not reach a collector.
-    pub(crate) fn trouble(&self, image: &Arc<Image>) -> Option<String> {
+    pub(crate) fn trouble(&self, image: &Arc<Image>, now: Monotonic) -> Option<String> {
         let count = stored(image).count();
         match self.collector.get() {
             _ if count == 0 => None,
@@ -137,15 +150,16 @@ impl Telemetry {
             Some(_) if self.subscriptions(image).len() < count => {
                 Some("the pattern of a subscription cannot be read".to_owned())
             }
-            Some(collector) => collector.failure().map(|reason| format!("its collector fails: {reason}")),
+            Some(collector) => {
+                let failure = collector.failure().map(|reason| format!("its collector fails: {reason}"));
+                failure.or_else(|| self.outcomes.recent_loss(now))
+            }
         }
     }
 
     pub(crate) fn collect(&self, scrape: &mut Scrape<'_>) {
         if self.has_collector() {
-            for (outcome, counter) in [("sent", &self.sent), ("failed", &self.failed), ("dropped", &self.dropped)] {
-                scrape.put(&REPORTS, &[outcome], counter.get() as f64);
-            }
+            self.outcomes.collect(scrape);
         }
     }
 
@@ -163,7 +177,8 @@ impl Telemetry {
 
 impl Queue {
     /// Returns how many exports have made room.
-    fn push(&mut self, export: Vec<u8>) -> u64 {
+    fn push(&mut self, mut export: Vec<u8>) -> u64 {
+        export.shrink_to_fit();
         self.bytes += export.capacity();
         self.exports.push_back(export);
         let mut dropped = 0;

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 /// The field for the list, for the resource in each item, for the attributes of that, and for the key of each attribute.
 const FIRST: u64 = 1;
-/// The Java client sends a resource for each metric, and each gets the labels.
-const EXPORT_BYTES_MAX: usize = 4 << 20;
+/// The Java client sends a resource for each metric, and each gets the labels. A larger export could not be queued.
+pub(super) const EXPORT_BYTES_MAX: usize = 16 << 20;
 
 /// What the broker knows about a client, by the names of KIP-714.
 pub(crate) type Labels = BTreeMap<&'static str, String>;

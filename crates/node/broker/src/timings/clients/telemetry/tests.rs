@@ -1,6 +1,6 @@
 use super::instances::{Demand, Instances};
 use super::payload::{Labels, labelled};
-use super::{PushTelemetryRequest, QUEUE_BYTES_MAX, Queue, Subscription};
+use super::{Arc, Image, PushTelemetryRequest, QUEUE_BYTES_MAX, Queue, Reporter, Subscription, Telemetry};
 use crate::timings::protobuf::Message;
 use ottla_host::Monotonic;
 use ottla_wire::{ErrorCode, Uuid};
@@ -66,4 +66,16 @@ fn neither_labels_nor_a_silent_collector_take_unbounded_memory() {
     assert_eq!(labelled(&[10, 0].repeat(1000), &labels(&"x".repeat(30_000))), Err(ErrorCode::TELEMETRY_TOO_LARGE));
     let mut queue = Queue::default();
     assert_eq!([(); 3].map(|()| queue.push(vec![0; QUEUE_BYTES_MAX / 2])), [0, 0, 1]);
+}
+
+#[test]
+fn refused_report_is_a_loss_for_a_quarter_of_an_hour() {
+    let telemetry = Telemetry::default();
+    let image = Arc::new(Image::default());
+    let client = Reporter { id: Uuid([1; 16]), labels: labels("shop") };
+    let subscription_id = telemetry.subscribe(&image, &client, Monotonic(0)).unwrap().id;
+    let request = PushTelemetryRequest { subscription_id, metrics: vec![0; 9].into(), ..Default::default() };
+    assert_eq!(telemetry.push(&image, &client, &request, 8, Monotonic(0)), Err(ErrorCode::TELEMETRY_TOO_LARGE));
+    let loss = |minutes: u64| telemetry.outcomes.recent_loss(Monotonic(minutes * 60_000_000_000));
+    assert!(loss(14).unwrap().contains("telemetry.max.bytes") && loss(15).is_none());
 }
