@@ -1,7 +1,7 @@
 //! What all tabs of a topic, a group or a broker have at their top: the name, a summary, buttons and tabs.
 
 use super::menus::{self, Item};
-use super::sections::{cells, obstacles};
+use super::sections::{cells, obstacles, own_topics};
 use crate::cluster::facts::{BrokerFacts, Facts, GroupFacts, GroupKind, TopicFacts, TopicSettings};
 use crate::parts::PageAddress;
 use crate::parts::number::{bytes, count, counted, span_ms};
@@ -54,10 +54,16 @@ impl TopicHead {
     pub(crate) async fn load(cx: &PageContext, name: &str) -> Result<TopicHead, Problem> {
         let rights = cx.rights(Resource::Topic(name)).await?;
         let view = cx.view().await?;
-        Ok(match view.topic(name) {
+        let mut head = match view.topic(name) {
             Some(topic) => TopicHead::of(&view, topic, rights),
             None => TopicHead { name: name.to_owned(), rights, summary: String::new(), obstacles: Vec::new() },
-        })
+        };
+        if let Some(content) = own_topics::content(cx, name) {
+            head.summary = format!("Holds {content}. {}", head.summary);
+            head.obstacles
+                .extend(["/write", "/grow", "/empty", "/delete"].map(|path| (path, own_topics::reason(content))));
+        }
+        Ok(head)
     }
 
     pub(crate) fn of(facts: &Facts, topic: &TopicFacts, rights: Rights) -> TopicHead {

@@ -1,6 +1,7 @@
 //! What pages are made of. Each part is a pure function that returns markup.
 
 mod address;
+pub(crate) mod amount;
 pub(crate) mod copy;
 pub(crate) mod export;
 pub(crate) mod form;

@@ -180,8 +180,11 @@ async fn downloads_and_copies_keep_all_digits_and_run_no_formula() {
         assert!(text.contains(&format!(r#"{numbers},"card":"••••""#)), "{text}");
     }
     let csv = site.get("/topics/t/download?as=csv").await.text;
-    let row = format!(r#""2023-11-14T22:13:20.000Z",0,0,"'=1+1","text","{{{}"#, numbers.replace('"', "\"\""));
-    assert!(csv.starts_with("\u{feff}\"time\",") && csv.lines().nth(1).unwrap().starts_with(&row), "{csv}");
+    let row = format!(r#"0,0,"2023-11-14T22:13:20.000Z","'=1+1","{{{}"#, numbers.replace('"', "\"\""));
+    assert!(csv.starts_with("\u{feff}\"partition\",") && csv.lines().nth(1).unwrap().starts_with(&row), "{csv}");
+    assert!(site.get("/topics/t/records?columns=a,c").await.text.contains("download?as=csv&amp;columns=a"));
+    let csv = site.get("/topics/t/download?as=csv&columns=a,c").await.text;
+    assert!(csv.contains(r#""value.a","value.c""#) && csv.contains(r#",1.10,"'12345678901234567890123","#), "{csv}");
 }
 
 #[tokio::test]

@@ -181,7 +181,7 @@ async fn check(cx: &PageContext, searches: &Searches, target: &str) -> Result<()
     if !cx.rights(Resource::Topic(target)).await?.allows(Operation::Write) {
         return Err(Problem::forbidden(format!("Nothing was sent, because you may not write to {target}.")));
     }
-    Ok(())
+    crate::pages::sections::own_topics::guard(cx, target)
 }
 
 /// In its own topic a record keeps its partition, so that it follows the others of its key, whatever partitioner they had.

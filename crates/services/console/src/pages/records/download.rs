@@ -1,81 +1,69 @@
 //! Downloads: the hits of a search as lines of JSON or as CSV, and one key or value.
 
-use super::{one, source};
+use super::{layout, one, source};
+use crate::parts::PageAddress;
 use crate::visit::{Answer, Outcome, PageContext, Problem};
-use jiff::Timestamp;
 use ottla_client::data::Part;
 use ottla_net::http::header::{CONTENT_DISPOSITION, HeaderValue};
 use ottla_net::http::{Sink, StatusCode, escape, streamed};
-use ottla_search::display::{Body, Hit, may_have_secrets};
-use ottla_search::sheet::csv;
+use ottla_search::display::{Hit, may_have_secrets};
+use ottla_search::sheet::RecordWriter;
 use ottla_search::{Found, Limits, Query};
 use std::io;
 
 /// Between two parts of a download, other searches get their turn.
 const PART: Limits = Limits { hits: 2000, time: std::time::Duration::from_secs(2) };
-const COLUMNS: [&str; 9] =
-    ["time", "partition", "offset", "key", "key format", "value", "value format", "headers", "remark"];
 
 /// The kind of file that has the hits.
-#[derive(Clone, Copy)]
 enum File {
     JsonLines,
-    Csv,
+    Csv(RecordWriter),
 }
 
 impl File {
+    /// Returns CSV with the fields that the page shows as columns.
+    fn csv(place: &PageAddress) -> File {
+        let mut writer = RecordWriter::with_fields(layout::chosen(place));
+        writer.extra = Some("remark");
+        File::Csv(writer)
+    }
+
     /// Returns the lines of a part. A part without any sends white space, and that write ends the search if the browser has left.
-    fn lines(self, found: &Found) -> String {
+    fn lines(&self, found: &Found) -> String {
         let lines: String = match self {
             File::JsonLines => {
                 let remarks = found.remarks.iter().map(|remark| serde_json::json!({ "remark": remark }).to_string());
                 found.hits.iter().map(Hit::to_json).chain(remarks).map(|line| line + "\n").collect()
             }
-            File::Csv => {
-                let remark = |remark: &String| csv::line([""; COLUMNS.len() - 1].into_iter().chain([remark.as_str()]));
-                found.hits.iter().map(row).chain(found.remarks.iter().map(remark)).collect()
+            File::Csv(writer) => {
+                let row = |hit: &Hit| {
+                    let remarks = Vec::from_iter([&hit.key, &hit.value].iter().filter_map(|it| it.remark.as_deref()));
+                    writer.row(hit, &remarks.join(" ")).expect("the file has a column for whole values")
+                };
+                found.hits.iter().map(row).chain(found.remarks.iter().map(|remark| writer.extra_row(remark))).collect()
             }
         };
         match self {
             _ if !lines.is_empty() || found.rest.is_empty() => lines,
             File::JsonLines => " ".to_owned(),
-            File::Csv => "\r\n".to_owned(),
+            File::Csv(_) => "\r\n".to_owned(),
         }
     }
-}
-
-fn row(hit: &Hit) -> String {
-    let text = |body: &Body| body.text().unwrap_or_default().into_owned();
-    let time =
-        Timestamp::from_millisecond(hit.timestamp).map_or_else(|_| hit.timestamp.to_string(), |at| format!("{at:.3}"));
-    let headers: Vec<String> = hit.headers.iter().map(|(name, body)| format!("{name}: {}", text(body))).collect();
-    let remarks: Vec<&str> = [&hit.key, &hit.value].iter().filter_map(|shown| shown.remark.as_deref()).collect();
-    csv::line([
-        if hit.timestamp < 0 { String::new() } else { time },
-        hit.partition.to_string(),
-        hit.offset.to_string(),
-        text(&hit.key.body),
-        hit.key.format.clone(),
-        text(&hit.value.body),
-        hit.value.format.clone(),
-        headers.join("\n"),
-        remarks.join(" "),
-    ])
 }
 
 /// Sends all hits among the records that the topic has now. A failure breaks the connection, so that no cut file looks whole.
 pub(super) async fn hits(cx: &PageContext) -> Outcome {
     let (query, searches, client) = (source::query(cx)?, source::searches(cx)?, cx.client().await?);
     let mut found = Box::pin(searches.find(&client, &query, PART)).await?;
-    let file = if cx.query("as") == "csv" { File::Csv } else { File::JsonLines };
+    let file = if cx.query("as") == "csv" { File::csv(&cx.place) } else { File::JsonLines };
     let (extension, media_type) = match file {
         File::JsonLines => ("jsonl", "application/x-ndjson"),
-        File::Csv => ("csv", "text/csv; charset=utf-8"),
+        File::Csv(_) => ("csv", "text/csv; charset=utf-8"),
     };
     let name = format!("attachment; filename*=UTF-8''{}.{extension}", escape(&query.topic));
     let mut response = streamed(StatusCode::OK, media_type, move |sink: Sink| async move {
-        if matches!(file, File::Csv) {
-            sink.send(csv::START.to_owned() + &csv::line(COLUMNS)).await;
+        if let File::Csv(writer) = &file {
+            sink.send(writer.head()).await;
         }
         loop {
             sink.send(file.lines(&found)).await;

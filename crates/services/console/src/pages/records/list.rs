@@ -251,7 +251,7 @@ fn status(place: &PageAddress, progress: &Progress) -> Markup {
         @if *hits > 0 {
             span.end {
                 a.link href=(link("/download")) { "Download JSON" }
-                a.link href=(link("/download?as=csv")) { "Download CSV" }
+                a.link href=(passing(place, link("/download?as=csv"), &[COLUMNS])) { "Download CSV" }
                 @if place.may_change { a.link href=(link("/send-again")) { @if is_narrowed { "Send all hits again…" } @else { "Send all again…" } } }
             }
         }

@@ -35,7 +35,14 @@ pub(crate) const SAMPLES: &[Sample] = &[
 
 fn shown(body: Body, format: &str) -> Shown {
     let size = if let Body::Json(text) | Body::Text(text) = &body { text.len() } else { 6 };
-    Shown { body, format: format.to_owned(), has_schema: format.contains("schema"), size, remark: None }
+    Shown {
+        body,
+        format: format.to_owned(),
+        has_schema: format.contains("schema"),
+        size,
+        remark: None,
+        record_type: None,
+    }
 }
 
 fn order(number: i64) -> Hit {

@@ -2,8 +2,9 @@
 
 use crate::pages::heads::{BrokerHead, GroupHead, TopicHead};
 use crate::pages::sections::action::{Command, Question, lacks};
-use crate::pages::sections::obstacles;
+use crate::pages::sections::{obstacles, own_topics};
 use crate::parts::PageAddress;
+use crate::parts::amount::in_unit_of;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::{bytes, span_ms};
 use crate::parts::table::{self, Column, Key, Row};
@@ -84,7 +85,8 @@ pub(crate) async fn show(cx: &PageContext, owner: Owner) -> Outcome {
         BrokerHead::load(cx, name).await?;
     }
     let settings = describe(cx, owner).await?;
-    let obstacle = obstacles::of_metadata(&*cx.view().await?);
+    let of_state = guard_state(cx, owner, cx.query("name")).err().map(|problem| problem.text);
+    let obstacle = obstacles::of_metadata(&*cx.view().await?).or(of_state);
     let body = |rights: Rights| {
         render(
             place,
@@ -204,6 +206,11 @@ fn forms(place: &PageAddress, data: &Data, setting: &Setting) -> Markup {
             (form::confirm(&data.name))
         }
     };
+    let field = match unit(&setting.name) {
+        Some("ms") => field.hint("Milliseconds, or a time such as 3 d or 2 h 30 min."),
+        Some("bytes") => field.hint("Bytes, or a size such as 500 MB or 1 GiB."),
+        Some(_) | None => field,
+    };
     let change = html! {
         @if setting.is_sensitive { (field.password()) } @else { (field.text()) }
         @if data.owner == Owner::Broker {
@@ -230,7 +237,8 @@ fn forms(place: &PageAddress, data: &Data, setting: &Setting) -> Markup {
 }
 
 pub(crate) async fn change(cx: &PageContext, owner: Owner) -> Outcome {
-    let (name, value, whose) = (cx.field("name"), cx.field("value").trim(), whose(cx, owner)?);
+    let (name, whose) = (cx.field("name"), whose(cx, owner)?);
+    let value = &*in_unit_of(name, cx.field("value").trim());
     let is_secret = find(&describe(cx, owner).await?, name)?.setting.is_sensitive;
     let shown = if is_secret { HIDDEN } else { value };
     cx.audit(format_args!("{name}={shown}{}", if whose.is_empty() { " for all brokers" } else { "" }));
@@ -255,10 +263,17 @@ pub(crate) async fn reset(cx: &PageContext, owner: Owner) -> Outcome {
 
 /// Returns the name of the owner of a change; nothing for all brokers. Checks the confirmation of a dangerous one.
 fn whose(cx: &PageContext, owner: Owner) -> Result<&str, Problem> {
+    guard_state(cx, owner, cx.field("name"))?;
     if is_destructive(cx.field("name")) {
         cx.confirmed(cx.name())?;
     }
     Ok(if owner == Owner::Broker && cx.field("scope") == ALL { "" } else { cx.name() })
+}
+
+/// Refuses the settings that delete the state of a server. The brokers themselves judge those of the audit topic.
+fn guard_state(cx: &PageContext, owner: Owner, setting: &str) -> Result<(), Problem> {
+    let is_guarded = owner == Owner::Topic && is_destructive(setting) && cx.name() != ottla_web::audit::TOPIC;
+    if is_guarded { own_topics::guard(cx, cx.name()) } else { Ok(()) }
 }
 
 fn is_destructive(name: &str) -> bool {

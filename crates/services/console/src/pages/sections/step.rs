@@ -34,6 +34,7 @@ impl Step {
             | Kind::MemoryFull
             | Kind::SchemaCheckStopped
             | Kind::TelemetryLost
+            | Kind::ServerDown
             | Kind::StrayLogs
             | Kind::ClockWrong
             | Kind::DiskMoveFailed => own("See the broker"),
@@ -58,6 +59,7 @@ impl Step {
                 topic("Keep records longer", "/settings?name=retention.ms")
             }
             Kind::GroupNearRetentionSize => topic("Keep records longer", "/settings?name=retention.bytes"),
+            Kind::StateTopicExpires => own("See the topic"),
             Kind::GroupBeyondEnd => own("See the group"),
             Kind::GroupBehind => own("See the member"),
             Kind::GroupIdleMembers => own("See the members"),

@@ -3,7 +3,9 @@
 use crate::pages::heads::TopicHead;
 use crate::pages::sections::action::{Command, Question, all_done, lacks};
 use crate::pages::sections::obstacles::{self, unless};
+use crate::pages::sections::own_topics;
 use crate::parts::PageAddress;
+use crate::parts::amount::in_unit_of;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::number::counted;
 use crate::parts::text::visible;
@@ -81,7 +83,8 @@ pub(super) async fn create(cx: &PageContext) -> Outcome {
     let further = pairs(cx.field("settings"))?;
     let keep = keep.filter(|(name, _)| further.iter().all(|(other, _)| other != name));
     for (name, value) in keep.into_iter().chain(further) {
-        topic = topic.set(name, value);
+        let value = in_unit_of(name, value);
+        topic = topic.set(name, &value);
         command = command.option("--config", &format!("{name}={value}"));
     }
     cx.admin().await?.create(topic).await?;
@@ -145,6 +148,7 @@ pub(super) async fn grow(cx: &PageContext) -> Outcome {
     let (name, count) = (cx.name(), cx.number::<i32>("partitions")?);
     cx.confirmed(name)?;
     cx.audit(format_args!("to {count} partitions"));
+    own_topics::guard(cx, name)?;
     cx.admin().await?.alter(Topic::named(name).partitions(count)).await?;
     let command = of_existing("--alter", name).option("--partitions", &count.to_string());
     Ok(Answer::done(cx.place.topic(name), format!("{name} has {count} partitions."), command.text(cx)))
@@ -167,6 +171,7 @@ pub(super) fn render_empty(place: &PageAddress, data: &Data) -> Page {
 pub(super) async fn empty(cx: &PageContext) -> Outcome {
     let name = cx.name();
     cx.confirmed(name)?;
+    own_topics::guard(cx, name)?;
     let count = partitions(cx, name).await?;
     let places = (0..).take(count).map(|partition| TopicPartition::new(name, partition));
     let records = places.fold(Records::default(), |records, place| records.and_before(place, -1));
@@ -207,6 +212,7 @@ pub(super) fn render_delete(place: &PageAddress, data: &Data) -> Page {
 pub(super) async fn delete(cx: &PageContext) -> Outcome {
     let name = cx.name();
     cx.confirmed(name)?;
+    own_topics::guard(cx, name)?;
     cx.admin().await?.delete(Topic::named(name)).await?;
     let command = of_existing("--delete", name).text(cx);
     Ok(Answer::done(cx.place.link("/topics"), format!("The topic {name} is deleted."), command))

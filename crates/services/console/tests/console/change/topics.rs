@@ -133,3 +133,18 @@ async fn replication_factor_beyond_the_brokers_is_not_offered() {
     }
     shows(&site.post(path, &[("factor", "2"), ("confirm", "orders")]).await, 400, "Nothing was changed");
 }
+
+#[tokio::test]
+async fn topic_with_the_state_of_a_server_is_marked_and_kept() {
+    let site = Site::start().await;
+    for topic in ["_schemas", "connect-offsets"] {
+        site.client.admin().create(Topic::named(topic)).await.unwrap();
+        let page = site.get(&format!("/topics/{topic}/delete")).await.words();
+        assert!(page.contains("Holds ") && page.contains("could destroy") && !page.contains("to confirm"), "{page}");
+        let fields = [("confirm", topic), ("partitions", "9"), ("name", "cleanup.policy"), ("value", "delete")];
+        for action in ["delete", "empty", "grow", "settings", "settings/reset", "write"] {
+            let refused = site.post(&format!("/topics/{topic}/{action}"), &fields).await;
+            assert!(refused.status == 400 && refused.text.contains("could destroy"), "{action}: {}", refused.text);
+        }
+    }
+}

@@ -73,7 +73,8 @@ impl<'a> FieldColumns<'a> {
     }
 }
 
-fn chosen(place: &PageAddress) -> impl Iterator<Item = &str> {
+/// Returns the names of the fields that the page shows as columns.
+pub(crate) fn chosen(place: &PageAddress) -> impl Iterator<Item = &str> {
     place.parameter(COLUMNS).split(',').filter(|name| !name.is_empty()).take(CHOSEN_MAX)
 }
 

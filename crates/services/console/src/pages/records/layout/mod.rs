@@ -3,5 +3,5 @@
 mod columns;
 mod formats;
 
-pub(super) use columns::{COLUMNS, FieldColumns, WIDTHS, chooser};
+pub(super) use columns::{COLUMNS, FieldColumns, WIDTHS, chooser, chosen};
 pub(super) use formats::Usual;

@@ -4,6 +4,7 @@ pub(super) mod form;
 mod subject;
 
 use super::source;
+use crate::pages::sections::own_topics;
 use crate::parts::PageAddress;
 use crate::parts::form::{Field, Submit, post};
 use crate::visit::{Answer, Outcome, PageContext, Problem, Resource};
@@ -59,6 +60,7 @@ pub(super) async fn write_first(cx: &PageContext) -> Outcome {
 }
 
 async fn write_to(cx: &PageContext, topic: &str) -> Outcome {
+    own_topics::guard(cx, topic)?;
     let (key, value) = match tokio::try_join!(encoded(cx, topic, Part::Key), encoded(cx, topic, Part::Value)) {
         Ok(parts) => parts,
         Err(problem) => return Box::pin(form::show_again(cx, topic, problem)).await,
