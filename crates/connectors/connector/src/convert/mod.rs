@@ -47,7 +47,7 @@ pub static WITH_REGISTRY: &[ConverterClass] = &[registry::AVRO, registry::JSON_S
 #[doc(hidden)]
 pub use header::SIMPLE_HEADER;
 #[doc(hidden)]
-pub use registry::{AvroEncoder, EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT};
+pub use registry::{ANY_JSON, AvroEncoder, EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT, ONE_OF};
 
 /// Converts one part of the records of one task.
 ///

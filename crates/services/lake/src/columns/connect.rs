@@ -1,5 +1,6 @@
 //! Reads the values of Connect into a tape, with the meaning that Debezium's schema names give them.
 
+use super::conform::is_open;
 use super::convert::{instant, unscaled};
 use super::tape::{DEPTH_MAX, Item, Tape};
 use crate::format::fields::{DIGITS_MAX, Primitive};
@@ -192,7 +193,7 @@ fn sample<'a>(schema: &'a Schema, open: &mut Vec<&'a Schema>, values_left: &mut 
     // The converter ends a recursive message with a struct that has no fields.
     let ends_recursion =
         schema.fields().is_empty() && schema.name.is_some() && open.iter().any(|outer| outer.name == schema.name);
-    if open.len() > DEPTH_MAX || *values_left == 0 || ends_recursion {
+    if open.len() > DEPTH_MAX || *values_left == 0 || ends_recursion || is_open(schema) {
         return Value::Null;
     }
     *values_left -= 1;

@@ -4,6 +4,7 @@
 mod batch;
 mod builder;
 mod column;
+mod conform;
 mod connect;
 mod convert;
 mod json;
@@ -18,7 +19,7 @@ pub(crate) use builder::Builder;
 pub(crate) use column::Declared;
 pub(crate) use convert::convert;
 pub(crate) use leaf::{Cell, Leaf, Values};
-pub(crate) use names::{HEADERS, KEY, OFFSET, PARTITION, REASON, TIMESTAMP, VALUE, column_of, kafka_fields};
+pub(crate) use names::{HEADERS, KEY, OFFSET, PARTITION, REASON, TIMESTAMP, TYPE, VALUE, column_of, kafka_fields};
 pub(crate) use shaping::{FieldType, Shaping};
 pub(crate) use tape::{Item, Tape};
 

@@ -10,6 +10,8 @@ pub(crate) const OFFSET: &[u8] = b"\xff_kafka_offset";
 pub(crate) const TIMESTAMP: &[u8] = b"\xff_kafka_timestamp";
 pub(crate) const KEY: &[u8] = b"\xff_kafka_key";
 pub(crate) const HEADERS: &[u8] = b"\xff_kafka_headers";
+/// The name of the record type or message of a value with a schema of the registry.
+pub(crate) const TYPE: &[u8] = b"\xff_kafka_type";
 pub(super) const REST: &[u8] = b"\xff_kafka_rest";
 /// The column of a value that has no fields.
 pub(crate) const VALUE: &[u8] = b"value";

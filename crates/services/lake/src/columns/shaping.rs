@@ -42,6 +42,16 @@ impl Shaping {
         })
     }
 
+    /// Returns whether the field at this path has a fixed type.
+    pub(super) fn has_type_at(&self, path: &str) -> bool {
+        self.types.iter().any(|fixed| fixed.path == path)
+    }
+
+    /// Returns whether a member of the field at this path has a fixed type.
+    pub(super) fn has_type_below(&self, path: &str) -> bool {
+        self.types.iter().any(|fixed| fixed.path.strip_prefix(path).is_some_and(|rest| rest.starts_with('.')))
+    }
+
     /// Returns the columns of a table with the fixed types. A new column has the id 0.
     pub(super) fn columns(&self, fields: &[Field]) -> Vec<Field> {
         let mut fields = fields.to_vec();

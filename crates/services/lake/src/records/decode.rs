@@ -7,7 +7,7 @@ use crate::error::TableError;
 use crate::format::fields::Primitive;
 use crate::settings::Format;
 use ottla_connector::convert::{CONVERTERS, Converter, Origin};
-use ottla_connector::data::{Data, Schema};
+use ottla_connector::data::{Data, Schema, Type};
 use ottla_host::Host;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -30,6 +30,14 @@ pub(crate) struct Decoder {
 pub(crate) struct Decoded {
     pub(crate) root: usize,
     pub(crate) schema: Option<Arc<Schema>>,
+}
+
+impl Decoded {
+    /// Returns the name of its record type or message. The structs that a converter makes for unions have none.
+    pub(crate) fn type_name(&self) -> Option<&str> {
+        let schema = self.schema.as_ref().filter(|schema| matches!(schema.kind, Type::Struct(_)))?;
+        schema.name.as_deref().filter(|name| !name.starts_with("io.confluent.connect."))
+    }
 }
 
 /// What stands in `_kafka_key`. A key with a schema is its JSON text.
@@ -79,6 +87,11 @@ impl Decoder {
 
     pub(super) fn has_registry(&self) -> bool {
         self.values.is_some()
+    }
+
+    /// Returns whether a value that was just read is the plain JSON of a JSON Schema.
+    pub(crate) fn is_plain_json(&self, record: &Input<'_>) -> bool {
+        self.values.as_ref().is_some_and(|frames| frames.plain_json(record).is_some())
     }
 
     /// Adds the value of a record to a tape. Returns None for a tombstone.

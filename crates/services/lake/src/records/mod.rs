@@ -13,7 +13,7 @@ pub(crate) use decode::{Decoder, Key};
 pub(crate) use keys::{KEY_FIELDS, KeyFields};
 pub(crate) use late::LateSchemas;
 
-use crate::columns::{HEADERS, Item, KEY, OFFSET, PARTITION, TIMESTAMP, Tape, VALUE};
+use crate::columns::{HEADERS, Item, KEY, OFFSET, PARTITION, TIMESTAMP, TYPE, Tape, VALUE};
 use crate::format::fields::Primitive;
 use ottla_wire::batch::Headers;
 
@@ -60,7 +60,7 @@ impl Input<'_> {
     }
 
     /// Adds a struct with the `_kafka` columns, and returns its index.
-    pub(crate) fn add_to(&self, tape: &mut Tape, key: Option<&[u8]>) -> usize {
+    pub(crate) fn add_to(&self, tape: &mut Tape, key: Option<&[u8]>, type_name: Option<&str>) -> usize {
         let root = tape.add(b"", Item::Struct);
         tape.add(PARTITION, Item::Whole(Primitive::Int, self.partition.into()));
         tape.add(OFFSET, Item::Whole(Primitive::Long, self.offset));
@@ -80,6 +80,9 @@ impl Input<'_> {
             tape.close(entry);
         }
         tape.close(list);
+        if let Some(name) = type_name {
+            tape.add_bytes(TYPE, Primitive::String, name.as_bytes());
+        }
         tape.close(root);
         root
     }

@@ -234,7 +234,13 @@ impl<'a> Writer<'a> {
     async fn add_row(&mut self, choice: Choice, record: &Input<'_>, key: Option<&[u8]>) -> Result<(), Refusal> {
         self.tape.clear();
         let decoded = self.decoder.value(choice.format, record, &mut self.tape).await?;
-        let value = decoded.as_ref().map(|decoded| decoded.root);
+        let of_registry = decoded.as_ref().filter(|_| choice.format == Format::Registry);
+        let value = match of_registry.and_then(|decoded| Some((decoded.root, decoded.schema.as_ref()?))) {
+            Some((root, schema)) if self.decoder.is_plain_json(record) => {
+                Some(self.tape.conformed(root, schema, &self.job.settings.shaping))
+            }
+            Some(_) | None => decoded.as_ref().map(|decoded| decoded.root),
+        };
         let row = if choice.mode == Mode::Upsert {
             let action = Action::of(&mut self.tape, value)?;
             let Some(row) = self.apply(action, key, record)? else { return Ok(()) };
@@ -242,10 +248,10 @@ impl<'a> Writer<'a> {
         } else {
             value.map(|value| self.shape(value)).transpose()?
         };
+        let own = record.add_to(&mut self.tape, key, of_registry.and_then(|decoded| decoded.type_name()));
         if let Some(schema) = decoded.and_then(|decoded| decoded.schema) {
             self.declare(schema, choice.mode);
         }
-        let own = record.add_to(&mut self.tape, key);
         match row {
             Some(row) => self.rows.builder.push(&mut self.tape, &[row, own]),
             None => self.rows.builder.push(&mut self.tape, &[own]),

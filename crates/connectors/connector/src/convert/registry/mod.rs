@@ -11,6 +11,7 @@ mod tests;
 
 pub use avro::AvroEncoder;
 pub use exact::{EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT};
+pub use json_schema::{ANY_JSON, ONE_OF};
 
 use super::{Class, ConverterClass};
 use crate::{Setting, Settings};

@@ -62,7 +62,7 @@ impl Writer<'_> {
                 self.tape.add_bytes(REASON, Primitive::String, why.as_bytes());
                 record.value.into_iter().for_each(|value| _ = self.tape.add_bytes(VALUE, Primitive::Binary, value));
                 self.tape.close(fields);
-                let own = record.add_to(&mut self.tape, record.key);
+                let own = record.add_to(&mut self.tape, record.key, None);
                 errors.builder.push(&mut self.tape, &[fields, own]);
                 errors.step.partitions.insert(partition, Next { offset: offset + 1, epoch });
             }

@@ -7,6 +7,8 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
+pub use settings::{ANY_JSON, ONE_OF};
+
 pub(super) use settings::JsonSchema;
 
 use super::mapping::{Budget, Mapped, Mapping, bad, other_format};
@@ -47,7 +49,7 @@ impl Mapping for JsonSchema {
     fn reader(&self, registered: Registered) -> Mapped<Self::Reader> {
         let Registered::Json(json) = registered else { return Err(other_format(&registered)) };
         let schema = derive::derive(self, json.root(), &mut Budget::default())?;
-        Ok((schema.name.as_deref() != Some(settings::ANY_JSON)).then(|| schema.into()))
+        Ok((schema.name.as_deref() != Some(ANY_JSON)).then(|| schema.into()))
     }
 
     fn decode(&self, schema: &mut Self::Reader, bytes: &[u8]) -> Mapped<Data> {

@@ -9,9 +9,9 @@ pub(super) const NAMESPACE: &str = "io.confluent.connect.json";
 /// The parameter that marks a string as an `enum`. Each symbol has a further one, with a dot and its name.
 pub(super) const ENUM: &str = "io.confluent.connect.json.Enum";
 /// The name of a struct that has a field for each alternative.
-pub(super) const ONE_OF: &str = "io.confluent.connect.json.OneOf";
+pub const ONE_OF: &str = "io.confluent.connect.json.OneOf";
 /// The name of a string that holds the text of a value whose schema leaves its type open.
-pub(super) const ANY_JSON: &str = "ottla.connect.Json";
+pub const ANY_JSON: &str = "ottla.connect.Json";
 
 settings! { pub(in crate::convert::registry) struct JsonSchema {
     pub(super) is_open: bool = Setting::new("object.additional.properties", Kind::Boolean, "true")
