@@ -49,14 +49,18 @@ public final class Samples {
     /** Writes `prefix` with each number below `end`. The word in the file `orders` makes it fail. */
     public static class Numbers extends SourceConnector {
         private Map<String, String> config;
+        private int plans;
 
         public String version() { return "7"; }
         public void start(Map<String, String> given) { config = given; }
         public void stop() {}
         public Class<? extends Task> taskClass() { return NumbersTask.class; }
 
-        /** Like most connectors, it does not repeat its whole config. */
+        /** Like most connectors, it does not repeat its whole config. With `late`, each instance fails twice at first. */
         public List<Map<String, String>> taskConfigs(int max) {
+            if (config.containsKey("late") && ++plans <= 2) {
+                throw new IllegalStateException("the tables are not known yet");
+            }
             return List.of(Map.of("topic", config.get("topic"), "end", config.get("end"), "prefix", config.getOrDefault("prefix", ""),
                 "orders", config.getOrDefault("orders", "")));
         }
@@ -110,8 +114,8 @@ public final class Samples {
         }
     }
 
-    /** Appends `suffix` to a text, and refuses the text `bad` and a sink's record that is not of the topic `origin`.
-     * While the file `outage` has text, it fails for all. */
+    /** Appends `suffix` to a text, and refuses the text `bad` and a sink's record that is not of the topic `origin`,
+     * or whose type of timestamp is not `clock`. While the file `outage` has text, it fails for all. */
     public static class Suffix<R extends ConnectRecord<R>> implements Transformation<R> {
         private Map<String, ?> config;
 
@@ -125,6 +129,9 @@ public final class Samples {
             }
             if (record instanceof SinkRecord consumed && !consumed.originalTopic().equals(config.get("origin"))) {
                 throw new DataException("the record comes from " + consumed.originalTopic());
+            }
+            if (record instanceof SinkRecord consumed && config.containsKey("clock") && !consumed.timestampType().name.equals(config.get("clock"))) {
+                throw new DataException("the record has " + consumed.timestampType());
             }
             if (record.value().equals("bad")) {
                 raise(new java.io.IOException("this text is bad"));

@@ -25,7 +25,7 @@ def connector(node: Node, worker: JavaWorker) -> None:
     refused = worker.put("n", {"connector.class": NUMBERS, "topic": "n", "end": "x"})
     assert refused.status == 400 and "Invalid value x for configuration end" in refused.body["message"], refused
     assert worker.call("PUT", "/admin/loggers/samples", '{"level":"DEBUG"}').status == 200
-    worker.configure("n", numbers("n", 20))
+    worker.configure("n", numbers("n", 20, {"late": "true"}))
     assert wait_for_values(node, "n", 20) == [str(number) for number in range(20)]
     worker.wait_for_log("a detail of the start")
     until("the topic is tracked", lambda: worker.call("GET", "/connectors/n/topics").body == {"n": {"topics": ["n"]}})
@@ -53,6 +53,7 @@ def steps(node: Node, worker: JavaWorker) -> None:
     refused = worker.put("steps", source(lines, "steps") | {"transforms": "s", "transforms.s.type": "samples.Samples$Suffix"})
     assert refused.status == 400 and 'configuration "transforms.s.suffix"' in refused.body["message"], refused
     only_short = {"predicates": "p", "predicates.p.type": "samples.Samples$IsShort", "transforms.s.predicate": "p"}
+    node.tool("topics", "--create", "--topic", "steps", "--config", "message.timestamp.type=LogAppendTime")
     worker.configure("steps", source(lines, "steps") | SUFFIX | only_short | BACKWARDS)
     assert wait_for_values(node, "steps", 4) == ["ba", "!c", "dab", "ed"]
     node.tool("console-producer", "--topic", "steps", input_text="plain\n")
@@ -61,7 +62,7 @@ def steps(node: Node, worker: JavaWorker) -> None:
     letters = {"errors.tolerance": "all", "errors.deadletterqueue.topic.name": "letters", "transforms.s.outage": str(outage),
                "errors.deadletterqueue.topic.replication.factor": "1", "errors.deadletterqueue.context.headers.enable": "true"}
     routed = {"transforms": "r,s", "transforms.r.type": "RegexRouter", "transforms.r.regex": ".+", "transforms.r.replacement": "other",
-              "transforms.s.origin": "steps"}
+              "transforms.s.origin": "steps", "transforms.s.clock": "LogAppendTime"}
     worker.configure("steps-out", sink("steps", copy) | SUFFIX | routed | BACKWARDS | letters | QUICK_RESTARTS)
     until("the outage shows", lambda: "the service is away" in worker.trace("steps-out"))
     outage.unlink()

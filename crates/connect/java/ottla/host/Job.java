@@ -35,6 +35,9 @@ import org.slf4j.LoggerFactory;
 final class Job {
     /** A start that takes longer than this is reported. */
     private static final long PATIENCE_NS = 15_000_000_000L;
+    /** Kafka's pauses before taskConfigs() is called again. */
+    private static final long FIRST_PLAN_PAUSE_MS = 250;
+    private static final long PLAN_PAUSE_MAX_MS = 60_000;
     /** The newest job of each name. Apache's worker knows jobs only by name, so a late stop would else hit the successor. */
     private static final Map<String, Job> NEWEST = new ConcurrentHashMap<>();
 
@@ -51,6 +54,9 @@ final class Job {
     private final CompletableFuture<Void> removed = new CompletableFuture<>();
     private final CompletableFuture<Void> predecessorRemoved;
     private final Object planning = new Object();
+    /** The calls of taskConfigs() so far, and the pause after the last one, or 0 if it has succeeded. Both belong to `planning`. */
+    private long plans;
+    private long planPauseMs;
     /** Null until the job has started. */
     private volatile Embedded embedded;
     /** Whether the plug-in's start() has returned, and no pause has followed. */
@@ -138,6 +144,7 @@ final class Job {
             if (!isRunning || stopping.isDone()) {
                 return;
             }
+            plans++;
             wait.set(new Wait("taskConfigs()", Thread.currentThread(), System.nanoTime()));
             try {
                 embedded.plugins.compareAndSwapWithDelegatingLoader();
@@ -145,11 +152,37 @@ final class Job {
                     ? new SinkConnectorConfig(embedded.plugins, config)
                     : new SourceConnectorConfig(embedded.plugins, config, embedded.config.topicCreationEnable());
                 link.tell(number, "tasks", embedded.worker.connectorTaskConfigs(name, parsed));
+                if (planPauseMs > 0) {
+                    planPauseMs = 0;
+                    link.tell(number, "waits", "");
+                }
+            } catch (Exception error) {
+                planLater(error);
             } catch (Throwable error) {
                 fail(error);
             }
             wait.set(null);
         }
+    }
+
+    /** As in Kafka, the same instance is asked again, because it may still be looking for its work. */
+    private void planLater(Exception error) {
+        // Apache's worker has failed the connector for it. Older releases lack the class.
+        if (error.getClass().getSimpleName().equals("TooManyTasksException")) {
+            fail(error);
+            return;
+        }
+        planPauseMs = Math.min(Math.max(2 * planPauseMs, FIRST_PLAN_PAUSE_MS), PLAN_PAUSE_MAX_MS);
+        link.tell(number, "waits", "taskConfigs() of the Java plug-in has failed, and is called again: " + Link.trace(error));
+        long failedPlan = plans;
+        CompletableFuture.delayedExecutor(planPauseMs, TimeUnit.MILLISECONDS, threads).execute(() -> {
+            synchronized (planning) {
+                // A plan that has been made meanwhile has its own repetition.
+                if (plans == failedPlan) {
+                    plan();
+                }
+            }
+        });
     }
 
     private void fail(Throwable error) {

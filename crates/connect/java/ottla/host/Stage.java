@@ -161,9 +161,9 @@ final class Stage {
         if (offset == null) {
             return new SourceRecord(Map.of(), Map.of(), topic, partition, key.schema(), key.value(), value.schema(), value.value(), timestamp, headers);
         }
-        TimestampType type = timestamp == null ? TimestampType.NO_TIMESTAMP_TYPE : TimestampType.CREATE_TIME;
         String originalTopic = input.text();
         Integer originalPartition = (Integer) input.value(null);
+        TimestampType type = (Boolean) input.value(null) ? TimestampType.LOG_APPEND_TIME : TimestampType.CREATE_TIME;
         return new SinkRecord(topic, partition == null ? originalPartition : partition, key.schema(), key.value(), value.schema(),
             value.value(), offset, timestamp, type, headers, originalTopic, originalPartition, offset);
     }

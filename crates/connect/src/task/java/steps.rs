@@ -12,7 +12,9 @@ use crate::task::job::{Job, PARTS};
 use crate::task::reports::Refusal;
 use crate::transform::{self, Fate, PREDICATES, Predicate, TRANSFORMS, Transform};
 use crate::{Data, Done, Fault, Record, Value};
+use ottla_client::Batch;
 use ottla_host::CollectTree;
+use ottla_wire::batch::TimestampType;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -51,6 +53,8 @@ pub(in crate::task) struct Carried {
     /// The topic and the partition that it had before the transforms.
     original_topic: Arc<str>,
     original_partition: Option<i32>,
+    /// Whether a broker has set its time.
+    has_append_time: bool,
     /// Whether the next step applies to it.
     is_selected: bool,
 }
@@ -141,8 +145,13 @@ impl<'a> Steps<'a> {
     }
 
     /// Turns the parts that are converted here from bytes into data, and transforms the records for a sink.
-    pub(in crate::task) async fn inbound(&mut self, records: Vec<Record>) -> Done<Vec<Carried>> {
+    pub(in crate::task) async fn inbound(&mut self, records: Vec<Record>, consumed: &Batch) -> Done<Vec<Carried>> {
         let mut batch = carry(records);
+        let stamped = consumed.records().filter(|raw| raw.timestamp_type == TimestampType::LogAppendTime);
+        let stamped: Vec<i64> = stamped.map(|raw| raw.offset).collect();
+        for it in &mut batch {
+            it.has_append_time = it.record.offset.is_some_and(|offset| stamped.binary_search(&offset).is_ok());
+        }
         for (stage, (name, part)) in self.bodies.iter_mut().zip(BODIES) {
             let Some(stage) = stage else { continue };
             let write = |Carried { record, .. }: &mut Carried, out: &mut Writer| {
@@ -250,6 +259,7 @@ fn carry(records: Vec<Record>) -> Vec<Carried> {
         original_partition: record.partition,
         record,
         fate: Ok(Fate::Keep),
+        has_append_time: false,
         is_selected: true,
     };
     records.into_iter().map(carried).collect()
@@ -334,6 +344,7 @@ fn write_record(it: &mut Carried, out: &mut Writer) {
     if record.offset.is_some() {
         out.text(&it.original_topic);
         out.value(&it.original_partition.map_or(Value::Null, Value::Int32));
+        out.value(&Value::Boolean(it.has_append_time));
     }
 }
 

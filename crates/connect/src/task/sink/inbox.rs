@@ -42,7 +42,7 @@ impl<'a> Inbox<'a> {
         }
         if let Some(java) = &mut self.pipeline.java {
             let (offsets, decoded): (Vec<i64>, Vec<Record>) = records.drain(..).unzip();
-            let carried = Box::pin(java.inbound(decoded)).await?;
+            let carried = Box::pin(java.inbound(decoded, consumed)).await?;
             sort_out(offsets.into_iter().zip(carried), consumed, &mut records, &mut bad);
         }
         self.skip(&bad).await?;
