@@ -9,9 +9,11 @@ use crate::json::Json;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Method, StatusCode};
 use ottla_connector::data::BadRecord;
-use ottla_connector::{Done, Fault, Record, TopicPartition, Wait, begin_wait};
+use ottla_connector::{Done, Fault, Record, TopicPartition, Wait, begin_wait, host};
+use ottla_host::Monotonic;
 use ottla_net::http::{Request, request};
 use std::sync::Arc;
+use std::time::Duration;
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 /// A request takes no further record at this size.
@@ -20,6 +22,9 @@ const BODY_BYTES_MAX: usize = 5 << 20;
 const RESPONSE_BYTES_MAX: usize = 128 << 10;
 /// The service may carry a request out each time that its response cannot be parsed.
 const UNREADABLE_MAX: u32 = 3;
+/// For so long after a request without a known end, 409 means that the service is still working on it. A service that
+/// reports each finished duplicate with 409 must not hold the task for ever.
+const IN_WORK_MAX: Duration = Duration::from_secs(300);
 const CONFLICTS_SHOWN: u64 = 10;
 const JAVA_TEXT: &str =
     "values are sent as Java's text, such as {n=1} or Struct{n=1}. For JSON, set request.body.format=json";
@@ -35,6 +40,8 @@ pub(crate) struct Poster {
     limit: Limit,
     /// The repetitions of the first pending record that count against `max.retries`.
     retries: u32,
+    /// When a request for the first pending record has last ended without the service's own response.
+    unanswered_at: Option<Monotonic>,
     /// The responses in a row that were no HTTP.
     unreadable: u32,
     /// The records in a row that the service claims to have, and the status that shows them.
@@ -77,6 +84,7 @@ impl Poster {
             forwarder: Forwarder::new(),
             limit: Limit::new(options.records_max),
             retries: 0,
+            unanswered_at: None,
             unreadable: 0,
             conflicts: 0,
             notice: None,
@@ -158,6 +166,14 @@ impl Poster {
             self.token = Some(token);
         }
         let replied = self.connection.call(request, RESPONSE_BYTES_MAX).await;
+        let may_be_in_work = match &replied {
+            Ok(reply) => matches!(reply.status, StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT),
+            Err(CallError::Broken(_) | CallError::TimedOut(_)) => true,
+            Err(CallError::Connect(_)) => false,
+        };
+        if may_be_in_work {
+            self.unanswered_at = Some(host().clock.monotonic());
+        }
         let is_unreadable = matches!(&replied, Err(CallError::Broken(error)) if error.is_parse());
         self.unreadable = if is_unreadable { self.unreadable + 1 } else { 0 };
         replied.map_err(|error| match self.unreadable {
@@ -185,6 +201,9 @@ impl Poster {
         let is_put_off = matches!(status, 403 | 409 | 413 | 420 | 423) && reply.has_retry_after();
         if is_put_off || matches!(status, 402 | 408 | 425 | 429 | 502..=504) {
             return Err(Setback::busy(server, reply, &secrets));
+        }
+        if status == 409 && self.unanswered_at.is_some_and(|at| host().clock.monotonic().since(at) < IN_WORK_MAX) {
+            return Err(Setback::busy(server, reply, &secrets).and("The earlier request may still be in work"));
         }
         if reply.is_passing() && is_listed {
             return Err(Setback::busy(server, reply, &secrets).and(&format!(
@@ -248,6 +267,7 @@ impl Poster {
         pending.skip(offset, &self.options.refused.bad(why))?;
         pending.records.pop_front();
         self.retries = 0;
+        self.unanswered_at = None;
         Ok(())
     }
 
@@ -260,6 +280,7 @@ impl Poster {
             self.report(offset, record.timestamp, &report).await;
         }
         self.retries = 0;
+        self.unanswered_at = None;
         self.limit.double();
     }
 

@@ -162,6 +162,16 @@ async fn status_about_the_account_or_the_moment_skips_no_record() {
 }
 
 #[tokio::test]
+async fn conflict_after_a_request_without_a_response_skips_no_record() {
+    for unanswered in [Answer::Lost, status(504, "")] {
+        let service = Mock::answering([unanswered, status(409, ""), status(409, ""), status(200, ""), status(409, "")]);
+        let mut task = open(&service, "/ errors.tolerance=all").await;
+        task.put(letters("ab")).await.unwrap();
+        assert_eq!((service.bodies().concat(), task.rejected()), ("aaaab".into(), vec![1]));
+    }
+}
+
+#[tokio::test]
 async fn refusals_in_a_row_end_the_skipping_unless_they_are_conflicts() {
     for (code, barrier, requests) in [(400, Some(0), 11), (409, None, 20)] {
         let service = Mock::start(move |_| status(code, ""));
