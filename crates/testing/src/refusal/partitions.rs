@@ -23,7 +23,7 @@ use ottla_messages::produce::{PartitionProduceResponse, ProduceRequest, ProduceR
 use ottla_messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
-use ottla_wire::ErrorCode;
+use ottla_wire::{ErrorCode, Records};
 
 pub(super) fn produce<'a>(request: &ProduceRequest<'a>, reason: &Reason) -> ProduceResponse<'a> {
     let refused = |index| PartitionProduceResponse {
@@ -54,6 +54,9 @@ pub(super) fn fetch<'a>(request: &FetchRequest<'a>, reason: &Reason) -> FetchRes
         partition_index,
         error_code: reason.code,
         high_watermark: -1,
+        aborted_transactions: None,
+        // librdkafka discards a response with null records, and never reports its error.
+        records: Some(Records::Bytes(&[])),
         ..PartitionData::default()
     };
     let topics = request.topics.iter().map(|topic| FetchableTopicResponse {

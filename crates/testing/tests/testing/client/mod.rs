@@ -113,6 +113,7 @@ impl Client {
         let reply = self.call(request).await.expect("a response");
         let body = reply.body().expect("a whole response");
         let results = body.responses.iter().flat_map(|topic| &topic.partitions);
+        assert!(results.clone().all(|result| result.records.is_some()), "librdkafka discards null records");
         let mut results: Vec<_> =
             results.map(|result| (result.partition_index, result.error_code, result.high_watermark)).collect();
         results.sort_unstable();
