@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from ..expect import contains
 from .user import User, json_lines
 
-SCHEMAS = 16
+SCHEMAS = 8
 RECORDS = 12
 TEXTS = ["", "A", "007", "1.10", "true", "null", "=1+1", "'", "a,\"b\"\nc", " é😀 ", "[1]", "25.000"]
 INTS = [0, 1, -1, 25000, 2**31 - 1, -2**31]

@@ -61,7 +61,7 @@ tools! {
     /// Write lines, JSON or CSV to a topic, encoded with its schema.
     Produce => terminal::produce,
     /// List, show, register, check and delete the schemas of a registry.
-    Schemas => terminal::schemas,
+    Schemas => terminal::subjects,
     /// List, apply, pause, resume, restart and delete connectors.
     Connectors => terminal::connectors,
     /// Keep the address and the login of a cluster under a name, for --profile.

@@ -40,8 +40,6 @@ pub(crate) struct RequestContext {
     pub(crate) shares: Shares,
     pub(crate) access: Access,
     pub(crate) timings: Arc<Timings>,
-    /// Lists the other servers of this process that are down.
-    pub(crate) server_outages: std::sync::OnceLock<fn() -> Vec<String>>,
 }
 
 impl RequestContext {
@@ -60,7 +58,6 @@ impl RequestContext {
             access: Access::new(&cluster),
             partitions: Partitions::new(&host, storage, remote, &config),
             timings: Arc::new(Timings::new(host.clock.wall())),
-            server_outages: Default::default(),
             host,
             config,
             cluster,

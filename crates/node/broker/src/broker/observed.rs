@@ -96,7 +96,7 @@ impl Broker {
 
     /// Lets the survey of health see the other servers of this process. `list` returns `NAME: REASON` for each that is down.
     pub fn report_outages(&self, list: fn() -> Vec<String>) {
-        self.server.cx.server_outages.get_or_init(|| list);
+        self.server.cx.timings.server_outages.get_or_init(|| list);
     }
 
     /// Starts to send traces, if the settings name a collector.

@@ -44,6 +44,8 @@ pub(crate) struct Timings {
     memory_waits: OnceLock<Box<dyn Fn() -> usize + Send + Sync>>,
     /// Unset unless requests are traced.
     traces: OnceLock<Arc<Traces>>,
+    /// Lists the other servers of this process that are down.
+    pub(crate) server_outages: OnceLock<fn() -> Vec<String>>,
 }
 
 /// The stages of one kind of request, in microseconds.
@@ -65,6 +67,7 @@ pub(crate) struct OfKind {
 impl Timings {
     pub(crate) fn new(started: WallClock) -> Timings {
         Timings {
+            server_outages: OnceLock::new(),
             started,
             sampler: Sampler::default(),
             kinds: Default::default(),

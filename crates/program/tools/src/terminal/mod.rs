@@ -7,4 +7,4 @@ pub(crate) mod produce;
 pub(crate) mod profile;
 mod rest;
 mod schema_file;
-pub(crate) mod schemas;
+pub(crate) mod subjects;

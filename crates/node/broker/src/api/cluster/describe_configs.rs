@@ -196,7 +196,8 @@ fn condition(cx: &RequestContext) -> String {
     lines.extend(cx.partitions.schema_trouble().map(|text| line("schema-check", &text)));
     let of_telemetry = cx.partitions.clients.telemetry.trouble(&cx.cluster.image(), cx.host.clock.monotonic());
     lines.extend(of_telemetry.map(|text| line("telemetry", &text)));
-    lines.extend(cx.server_outages.get().into_iter().flat_map(|list| list()).map(|text| line("server-down", &text)));
+    let outages = cx.timings.server_outages.get().into_iter().flat_map(|list| list());
+    lines.extend(outages.map(|text| line("server-down", &text)));
     let renewal = cx.access.tls_listeners().iter().find_map(|tls| tls.refused_renewal(&cx.host));
     let renewal = renewal.or_else(|| cx.cluster.control.outgoing().refused_renewal(&cx.host));
     lines.extend(renewal.map(|error| line("refused-renewal", &error.to_string())));
