@@ -9,7 +9,7 @@ struct Group {
     names: &'static str,
 }
 
-const GROUPS: [Group; 10] = [
+const GROUPS: [Group; 11] = [
     Group {
         heading: "Commands to run servers",
         names: "start server container server-stop console schema-registry connect-distributed connect-standalone kafka-rest lake",
@@ -22,6 +22,7 @@ const GROUPS: [Group; 10] = [
         heading: "Commands to manage topics",
         names: "topics tables configs get-offsets delete-records transactions",
     },
+    Group { heading: "Commands to manage schemas and connectors", names: "schemas connectors" },
     Group {
         heading: "Commands to manage groups",
         names: "groups consumer-groups share-groups streams-groups streams-application-reset",
