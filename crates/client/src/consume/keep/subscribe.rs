@@ -118,7 +118,9 @@ fn announce(shared: &Shared, found: &BTreeMap<String, usize>) {
     };
     let all: Partitions = found.iter().flat_map(of_topic).collect_tree();
     let known = shared.state.lock().positions.assigned();
-    shared.remove(&known.difference(&all).cloned().collect_tree());
+    let gone: Partitions = known.difference(&all).cloned().collect_tree();
+    shared.state.lock().positions.vanish(&gone);
+    shared.remove(&gone);
     let news: Partitions = all.difference(&known).cloned().collect_tree();
     if !news.is_empty() {
         shared.assign_and_tell(news);

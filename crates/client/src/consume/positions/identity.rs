@@ -1,5 +1,6 @@
 //! Which topic a name stands for. One that is deleted and created again has the name of the old one, and other records.
 
+use crate::partition::TopicPartition;
 use ottla_wire::ids::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,24 +16,32 @@ struct Identity {
     id: Uuid,
     /// Whether another topic had the name before, so that all records of this one are news.
     is_new: bool,
+    /// How far each partition had been read when the metadata last lacked it.
+    vanished_at: BTreeMap<i32, i64>,
+}
+
+impl Identity {
+    fn new(id: Uuid, is_new: bool) -> Identity {
+        Identity { id, is_new, vanished_at: BTreeMap::new() }
+    }
 }
 
 impl Identities {
-    /// Takes in the ids of the topics that are read. Returns those whose name stood for another topic before.
+    /// Takes in the ids of the topics that are read. Returns those whose name stood for another topic before, each with the
+    /// positions in the partitions that have vanished with the former topic.
     pub(in crate::consume) fn learn<'n>(
         &mut self,
         read: &BTreeSet<&'n str>,
         id: impl Fn(&str) -> Option<Uuid>,
-    ) -> BTreeSet<&'n str> {
-        let mut replaced = BTreeSet::new();
+    ) -> BTreeMap<&'n str, BTreeMap<i32, i64>> {
+        let mut replaced = BTreeMap::new();
         for name in read {
             let Some(id) = id(name).filter(|id| !id.is_zero()) else { continue };
             match self.0.get_mut(*name) {
-                None => drop(self.0.insert((*name).to_owned(), Identity { id, is_new: false })),
+                None => drop(self.0.insert((*name).to_owned(), Identity::new(id, false))),
                 Some(known) if known.id == id => {}
                 Some(known) => {
-                    *known = Identity { id, is_new: true };
-                    replaced.insert(*name);
+                    drop(replaced.insert(*name, std::mem::replace(known, Identity::new(id, true)).vanished_at))
                 }
             }
         }
@@ -40,6 +49,13 @@ impl Identities {
             self.0.retain(|name, _| read.contains(name.as_str()));
         }
         replaced
+    }
+
+    /// Remembers how far a partition was read that the metadata does not have any more.
+    pub(in crate::consume) fn note_vanished(&mut self, place: &TopicPartition, consumed_to: i64) {
+        if let Some(identity) = self.0.get_mut(&place.topic) {
+            identity.vanished_at.insert(place.partition, consumed_to);
+        }
     }
 
     /// Whether the consumer knew another topic of that name.

@@ -23,8 +23,13 @@ impl Positions {
         let read: BTreeSet<&str> = self.partitions.keys().map(|place| place.topic.as_str()).collect_tree();
         let replaced = self.topics.learn(&read, id);
         let of_replaced =
-            |place: &&TopicPartition| replaced.contains(place.topic.as_str()) && !active(Bug::KeptPosition);
+            |place: &&TopicPartition| replaced.contains_key(place.topic.as_str()) && !active(Bug::KeptPosition);
         let renewed: Partitions = self.partitions.keys().filter(of_replaced).cloned().collect_tree();
+        for (topic, vanished_at) in &replaced {
+            for (partition, consumed_to) in vanished_at {
+                self.losses.report(&TopicPartition::new(*topic, *partition), LossKind::Recreated, *consumed_to, 0);
+            }
+        }
         for place in &renewed {
             let Some(reading) = self.partitions.get(place) else { continue };
             // While the group is asked, its offset decides: another member may have read the new topic.
@@ -34,6 +39,17 @@ impl Positions {
                 self.losses.report(place, LossKind::Recreated, consumed_to, 0);
             }
             self.seek(place, start);
+        }
+    }
+
+    /// The metadata lacks these partitions, which are about to be removed. If their topic comes back as another one, that is a loss.
+    pub(in crate::consume) fn vanish(&mut self, places: &Partitions) {
+        for place in places {
+            let consumed_to = self.partitions.get(place).map(|reading| reading.finished.handed().offset);
+            consumed_to
+                .into_iter()
+                .filter(|offset| *offset > 0)
+                .for_each(|offset| self.topics.note_vanished(place, offset));
         }
     }
 

@@ -169,3 +169,21 @@ fn worker_that_starts_during_a_switch_waits_for_its_end() {
         worker.stop().await.unwrap();
     });
 }
+
+#[test]
+fn topic_that_is_gone_for_a_while_is_reported_when_it_comes_back() {
+    SINGLE.play(async |scene| {
+        let east = &scene.east;
+        scene.copy("a, b, c").await;
+        let client = east.client("readers").await;
+        let table = client.table(TOPIC).await.unwrap();
+        let mut consumer = client.reader().topics([TOPIC]).start_at(Start::Earliest).start().await.unwrap();
+        assert_eq!((keys(&table).await, news(&mut consumer).await), ("abc".to_owned(), "a b c".to_owned()));
+        east.admin.admin().delete(Topic::named(TOPIC)).await.unwrap();
+        scene.sleep(30).await;
+        east.create(TOPIC, "cleanup.policy=compact").await;
+        east.write(TOPIC, "n").await;
+        scene.sleep(30).await;
+        assert_eq!((keys(&table).await, news(&mut consumer).await), ("n".to_owned(), "Recreated:3>0 n".to_owned()));
+    });
+}
