@@ -17,9 +17,9 @@ use ottla_host::Host;
 use ottla_wire::ErrorCode;
 use parking_lot::RwLock;
 use std::fmt::Display;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Mutex, MutexGuard, Notify};
+use tokio::sync::{Mutex, MutexGuard, Notify, SetOnce};
 
 const RACED: &str = "another node has written at the same time; repeat the request";
 const AFTER_LOSS: &str = "so this node refuses writes and serves what it had. \
@@ -43,7 +43,7 @@ pub(super) struct State {
     /// Woken when a record was skipped for its id or its epoch.
     pub(super) disputed: Notify,
     /// What the topic has lost. The store may be the last copy, and the topic would give its ids to other schemas.
-    loss: OnceLock<DataLoss>,
+    loss: SetOnce<DataLoss>,
 }
 
 /// The turn to write.
@@ -136,6 +136,11 @@ impl Writer<'_> {
 }
 
 impl State {
+    /// Waits until the topic has lost records, and returns what has happened.
+    pub(super) async fn until_lost(&self) -> String {
+        format!("{}, {AFTER_LOSS}", self.loss.wait().await)
+    }
+
     fn check_topic(&self) -> Result<(), RestError> {
         self.loss.get().map_or(Ok(()), |loss| Err(failed(format_args!("{loss}, {AFTER_LOSS}"))))
     }
@@ -166,7 +171,8 @@ impl Replay for State {
     fn reset(&self, _: i32) {}
 
     fn lost(&self, loss: &DataLoss) {
-        self.loss.get_or_init(|| loss.clone());
+        // The first loss stays.
+        let _ = self.loss.set(loss.clone());
         tracing::error!("{loss}, {AFTER_LOSS}");
     }
 }

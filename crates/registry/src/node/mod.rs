@@ -118,6 +118,11 @@ impl Registry {
         RegistryError::Cluster(reason.unwrap_or_else(|| "the runtime has stopped".to_owned()))
     }
 
+    /// Waits until the node's topic has lost schemas, and returns what has happened. The node then only serves reads.
+    pub async fn lost_schemas(&self) -> String {
+        self.service.log.state.until_lost().await
+    }
+
     /// Finishes the current write and leaves the group, so that another node leads at once.
     pub async fn stop(self) {
         let leave = async {

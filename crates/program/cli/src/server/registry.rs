@@ -53,7 +53,16 @@ impl Service for Registry {
     }
 
     async fn failed(&self) -> RegistryError {
-        Registry::failed(self).await
+        let report_loss = async {
+            // A restart would forget the last copy of the schemas, so the node goes on.
+            super::outages::begin(Registry::TITLE, self.lost_schemas().await);
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            error = Registry::failed(self) => error,
+            error = report_loss => error,
+        }
     }
 
     async fn stop(self) {
