@@ -125,6 +125,8 @@ impl Locale {
         let is_customary = self.delimiter == ',' && !self.has_one_column && !has_commas && kind != Kind::Integer;
         match (self.decimal, column.has_point, column.has_comma) {
             (Some(mark), ..) => DecimalMark::Known(mark),
+            // Semicolons suggest decimal commas, so one typed point must not turn 1,250 into thousands.
+            (None, true, false) if self.delimiter == ';' => DecimalMark::Customary,
             (None, true, false) => DecimalMark::Known('.'),
             (None, false, true) => DecimalMark::Known(','),
             (None, false, false) if is_customary => DecimalMark::Customary,

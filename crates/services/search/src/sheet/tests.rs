@@ -89,6 +89,7 @@ fn cell_with_two_meanings_needs_an_option() {
 fn decimal_mark_is_decided_once_for_each_column() {
     assert_eq!(order("id\ttotal\n25.000\t25.000\n1.000.000\t0.5"), r#"{"id":25000,"total":25.000}"#);
     assert_eq!(order("id,total\n1,25.000"), r#"{"id":1,"total":25.000}"#);
+    assert!(order("id;total\n2;1,250\n1;12.50").contains("--decimal"));
     for unclear in ["id\ttotal\n1\t25.000\n2\t12", "id,total\n25.000,1", "id\ttotal\n1\t25.000\n1\t0.5\n1\t0,5"] {
         assert!(order(unclear).contains("--decimal"), "{unclear}");
     }

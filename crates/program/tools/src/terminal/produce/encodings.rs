@@ -100,6 +100,15 @@ impl Encodings {
                 "The {part} has the type {name}, which {subject} lacks. Register its schema there{convert}."
             )));
         }
+        if id.is_some()
+            && !choice.may_convert(exported)
+            && encoding.schema().is_some_and(|schema| !exported.has_schema(schema))
+        {
+            let subject = &choice.subject;
+            return Err(Fault::Line(format!(
+                "The value has a schema that {subject} lacks. Register it there, or convert it with --subject {subject}."
+            )));
+        }
         write(encoding)
     }
 }
@@ -123,6 +132,13 @@ impl Choice {
         };
         let doing = || format!("fetch the schema of {}", choice.subject);
         let schema = match registry {
+            Some(registry) if local.is_some() && has_subject(registry, &choice.subject).during(doing)? => {
+                return Err(Failure::new(format!(
+                    "{} writes no id of a schema, which the readers of {} expect; leave it out",
+                    option(part, "schema"),
+                    choice.subject
+                )));
+            }
             _ if local.is_some() => local,
             Some(registry) if format.is_none() && has_subject(registry, &choice.subject).during(doing)? => {
                 Some(choice.with_message(version(registry, &choice.subject, &Wanted::Latest).during(doing)?)?)
@@ -152,6 +168,11 @@ impl Choice {
         matches!(self.encoding, Encoding::Plain(Format::Detect))
     }
 
+    /// Another schema may round a number or read bytes as text. Keys have no option for it, and old lines no fingerprint.
+    fn may_convert(&self, exported: &Exported<'_>) -> bool {
+        self.is_named || self.part == Part::Key || exported.fingerprint().is_none()
+    }
+
     fn of_export(&self, registry: Option<&Registry>, id: i32, exported: &Exported<'_>) -> Result<Arc<Encoding>, Fault> {
         let name = (id, exported.fingerprint().unwrap_or_default().to_owned());
         let mut known = self.known.borrow_mut();
@@ -169,6 +190,7 @@ impl Choice {
         let encoding = match self.same_schema(registry, id, exported).map_err(|error| unknown(&error.to_string()))? {
             Some(schema) => Encoding::Schema(self.with_message(schema).map_err(Fault::Run)?),
             None if self.is_open() => return Err(unknown("this registry has another schema under that id")),
+            None if !self.may_convert(exported) => self.encoding.clone(),
             None => {
                 output::note(printable(&format!(
                     "{subject} lacks the records' schema {id}, so its latest one is used."
