@@ -31,7 +31,7 @@ fn use_state(mut state: State) {
     let _ = (state.run_at(state.oldest_ms), state.kept_ms().and_then(|kept| state.expiry(kept)));
     state.set_time(state.next_time_ms(0));
     if let Some(point) = state.point.clone() {
-        let _ = point.topics.values().any(|topic| topic.has_own_records());
+        let _ = point.has_own_records();
         state.publish(point);
     }
 }

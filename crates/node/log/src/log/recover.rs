@@ -171,7 +171,7 @@ fn open_stored(home: Home, found: Found, opening: Opening, config: Arc<LogConfig
     if opening.last_end == LastEnd::Clean && !opening.can_refetch && log.end() < opening.recovery_point.0 {
         tracing::warn!(
             partition = %log.view.name(), first_offset = log.end(), last_offset = opening.recovery_point.0 - 1,
-            "records are missing since the clean shutdown, and their offsets will be used again; check the disk"
+            "records are missing since the clean shutdown, and their offsets may be used again; check the disk"
         );
     }
     if log.end() < start {

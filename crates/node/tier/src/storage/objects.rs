@@ -68,7 +68,8 @@ impl Objects {
         match news {
             Some(News::Refused(remedy)) => tracing::error!("tiered storage cannot use its store: {remedy}"),
             Some(News::Unavailable(why)) => tracing::warn!(
-                "tiered storage cannot reach its store ({why}); segments stay on the local disk, and readers of remote records wait"
+                "tiered storage cannot reach its store ({why}); segments stay on the local disk, readers of remote records \
+                 wait, and a partition whose log ends before its remote records is offline"
             ),
             Some(News::Recovered) => tracing::info!("tiered storage can use its store again: {}", self.store),
             None => {}

@@ -6,6 +6,7 @@ use super::role::Role;
 use crate::settings::RETENTION_MS;
 use ottla_host::CollectTree;
 use ottla_host::planted::{self, Bug};
+use ottla_metadata::own_names::is_reserved_topic;
 use ottla_mirror::inventory::Inventory;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -165,17 +166,17 @@ impl Point {
     pub(crate) fn spans(&self) -> impl Iterator<Item = &Span> {
         self.topics.values().flat_map(|topic| &topic.spans)
     }
+
+    /// Returns false if each topic is empty or belongs to a server. A new cluster has such topics by itself.
+    pub(crate) fn has_own_records(&self) -> bool {
+        self.topics.iter().any(|(name, it)| it.role == Role::Records && it.offsets() > 0 && !is_reserved_topic(name))
+    }
 }
 
 impl SavedTopic {
     /// Returns the offsets from the starts of its partitions to their ends.
     pub(crate) fn offsets(&self) -> i64 {
         self.spans.iter().map(|span| span.end - span.start).fold(0, i64::saturating_add)
-    }
-
-    /// Returns false for an empty topic, and for one of a registry or of Connect. A new cluster has such topics by itself.
-    pub(crate) fn has_own_records(&self) -> bool {
-        self.role == Role::Records && self.offsets() > 0
     }
 }
 

@@ -32,8 +32,8 @@ pub const CLIENT_ID: &str = "ottla-restore";
 const GROUPS_LEFT: &str = "the topics are back and take writes, but groups lack their offsets. Stop their members, and \
     repeat this command. A group that has committed since needs its lines in a file, and `ottla consumer-groups --group \
     GROUP --reset-offsets --from-file FILE --execute`, or the same with share-groups";
-const NOTHING_SAVED: &str = "the point has no topic to restore. `ottla backup --list` shows the deleted topics, which --until \
-    or --topic brings back";
+const NOTHING_SAVED: &str = "there is no topic to restore, and the point has no records of applications. \
+    `ottla backup --list` shows the deleted topics, which --until or --topic brings back";
 const IMPORT_LEFT: &str =
     "The registry may have some of the schemas, and take no others. The same command continues the import.";
 const PAUSE: Backoff = Backoff::up_to(Duration::from_millis(20), Duration::from_secs(2));
@@ -142,8 +142,7 @@ impl Restore {
     /// are deleted again.
     pub fn run(mut self, report: &(dyn Fn(Event) + Sync)) -> BoxFuture<'_, Result<(), BackupError>> {
         Box::pin(async move {
-            let is_saved =
-                self.point.topics.iter().any(|(name, topic)| topic.has_own_records() || self.is_restored(name));
+            let is_saved = self.point.has_own_records() || self.point.topics.keys().any(|name| self.is_restored(name));
             if self.topics.is_empty() && self.wish.topic.is_none() && self.import.is_none() && !is_saved {
                 return Err(BackupError::Refused(NOTHING_SAVED.to_owned()));
             }

@@ -3,7 +3,7 @@
 use crate::archive::states::Loaded;
 use crate::archive::{Archive, Backups};
 use crate::error::BackupError;
-use crate::format::state::{SavedTopic, State};
+use crate::format::state::State;
 use crate::hosted::HostedRegistry;
 use crate::status::time_text;
 use ottla_metadata::mirror::{self, RESTORE_PREFIX};
@@ -77,7 +77,7 @@ impl Wish {
                 && archive.cluster_id() == here.cluster_id
                 && is_present
                 && state.deleted.is_empty()
-                && !point.topics.values().any(SavedTopic::has_own_records);
+                && !point.has_own_records();
             if !is_just_begun && point.topics.keys().chain(state.deleted.iter().map(|topic| &topic.name)).any(is_wanted)
             {
                 fitting.push(archive);
