@@ -43,7 +43,7 @@ fn wrong_and_refused_values_name_setting_and_remedy() {
     assert_eq!(error("acks", "2"), "Invalid value 2 for configuration acks: String must be one of: all, -1, 0, 1");
     let refused = error("partitioner.class", "com.example.Mine");
     assert!(refused.starts_with("partitioner.class=com.example.Mine"), "{refused}");
-    assert!(refused.ends_with("give each record its partition instead"), "{refused}");
+    assert!(refused.ends_with("partitioner(), or give each record its partition"), "{refused}");
 }
 
 #[test]
