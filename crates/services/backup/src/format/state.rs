@@ -6,7 +6,7 @@ use super::role::Role;
 use crate::settings::RETENTION_MS;
 use ottla_host::CollectTree;
 use ottla_host::planted::{self, Bug};
-use ottla_metadata::own_names::is_reserved_topic;
+use ottla_metadata::own_names::is_own_topic;
 use ottla_mirror::inventory::Inventory;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -167,9 +167,9 @@ impl Point {
         self.topics.values().flat_map(|topic| &topic.spans)
     }
 
-    /// Returns false if each topic is empty or belongs to a server. A new cluster has such topics by itself.
+    /// Returns false if each topic is empty or belongs to one of our servers. A new cluster has such topics by itself.
     pub(crate) fn has_own_records(&self) -> bool {
-        self.topics.iter().any(|(name, it)| it.role == Role::Records && it.offsets() > 0 && !is_reserved_topic(name))
+        self.topics.iter().any(|(name, it)| it.role == Role::Records && it.offsets() > 0 && !is_own_topic(name))
     }
 }
 
