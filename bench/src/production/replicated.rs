@@ -95,6 +95,10 @@ impl Work for Replicated<'_> {
         self.row != Row::Plaintext
     }
 
+    fn is_repetition(&self) -> bool {
+        self.percent.is_some()
+    }
+
     fn topic(&self, duration: Duration) -> TopicShape {
         match self.options.megabytes.or(self.percent.map(|percent| SLOW_MEGABYTES * f64::from(percent) / 100.0)) {
             Some(megabytes) => TopicShape::rolling(self.options.partitions, megabytes * 1e6 * duration.as_secs_f64()),

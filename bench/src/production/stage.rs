@@ -80,6 +80,10 @@ pub(super) trait Work {
     fn name(&self) -> String;
     /// Returns whether clients and nodes use TLS.
     fn has_tls(&self) -> bool;
+    /// Returns whether an earlier work runs the same code of the servers, and has warmed them.
+    fn is_repetition(&self) -> bool {
+        false
+    }
     /// Returns the topic for a run of this length.
     fn topic(&self, duration: Duration) -> TopicShape;
     /// Does the work once.
@@ -145,7 +149,7 @@ pub(super) fn run<W: Work>(options: &Options, works: &[W], mut results: Results)
         let Some(first) = works.first() else { continue };
         stage.start(&contenders, *first)?;
         eprintln!("warming up");
-        for work in &works {
+        for work in works.iter().filter(|work| !work.is_repetition()) {
             (0..stage.clusters.len()).try_for_each(|at| stage.warm(at, *work))?;
         }
         for round in 1..=options.rounds {
