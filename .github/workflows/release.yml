@@ -61,6 +61,10 @@ jobs:
           path: linux
       - run: rustup default 1.95
       - run: cargo build --locked --profile shipped --features mongodb
+        env:
+          # The wheel's tag names this version.
+          MACOSX_DEPLOYMENT_TARGET: "11.0"
+          CARGO_PROFILE_SHIPPED_STRIP: symbols
       - name: Make the archive
         run: |
           name="ottla-${GITHUB_REF_NAME#v}-macos-$(uname -m)"
@@ -74,8 +78,35 @@ jobs:
           path: ottla-*.tar.gz
           if-no-files-found: error
 
+  macos-test-packages:
+    needs: macos
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          pattern: macos-*
+          merge-multiple: true
+          path: macos
+      - run: rustup default 1.95
+      - name: Pack each program as a wheel and an npm package
+        run: |
+          for archive in macos/*.tar.gz; do
+            tar -xf "$archive" -C macos
+            cargo xtask test-packages --binary "${archive%.tar.gz}/ottla"
+          done
+      - uses: actions/upload-artifact@v4
+        with:
+          name: test-packages-macos
+          path: |
+            target/package/*.whl
+            target/package/*darwin*.tgz
+          if-no-files-found: error
+
   draft:
-    needs: [linux, macos]
+    needs: [linux, macos-test-packages]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -12,9 +12,9 @@ cargo xtask generate              Rust of every message from the definitions
 cargo xtask docs                  the generated parts of docs/reference
 cargo xtask java [--check]        the jar that runs Java plug-ins, from its source
 cargo xtask package [--binary PATH] [--out DIRECTORY]
-                                  the tar.gz, the deb, the rpm, the wheel and the npm package, in target/package
+                                  the tar.gz, the deb, the rpm, the wheel and the npm packages, in target/package
 cargo xtask test-packages [--binary PATH] [--out DIRECTORY]
-                                  only the wheel and the npm package
+                                  only the wheel and the npm packages
 cargo xtask image [--java] [--binary PATH] [--out DIRECTORY]
                                   the container image, or its variant with Java, in target/package
 cargo xtask soak                  the heavy suites in full size, kept in target/soak.md";
@@ -22,7 +22,7 @@ cargo xtask soak                  the heavy suites in full size, kept in target/
 /// Runs the tests that check the generated parts of `docs/`, and has them write those parts instead.
 fn docs(root: &Path) -> Result<String, String> {
     let mut command = Command::new("cargo");
-    command.args(["test", "-q", "--profile=gate", "--package=ottla-cli", "--test=reference"]);
+    command.args(["test", "-q", "--package=ottla-cli", "--test=reference"]);
     let ended = command.current_dir(root).env("OTTLA_REWRITE_DOCS", "1").status();
     if !ended.map_err(|error| error.to_string())?.success() {
         return Err("the reference is not written".to_owned());

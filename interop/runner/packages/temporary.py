@@ -170,7 +170,7 @@ def _python(folder: pathlib.Path) -> None:
 
 def _node(folder: pathlib.Path) -> None:
     project = shutil.copytree(EXAMPLES / "testing/node", folder / "node")
-    processes.output(["npm", "install", "--no-audit", "--ignore-scripts", "--save-dev", _packages(folder)[1]], cwd=project)
+    processes.output(["npm", "install", "--no-audit", "--ignore-scripts", "--save-dev", *_packages(folder)[1:]], cwd=project)
     assert processes.output([project / "node_modules/.bin/ottla", "--version"]).startswith("ottla ")
     processes.output(["npm", "test"], cwd=project, env=_environment(project))
     start = "require('ottla').start().then((it) => console.log(it.directory))"

@@ -1,13 +1,13 @@
-//! The wheel and the npm package, which carry the program to the tests of Python and Node.
+//! The wheel and the npm packages, which carry the program to the tests of Python and Node.
 
+use super::platform::Platform;
 use super::shell::{self, run};
 use super::{Options, VERSION, archive, binary, licences};
 use serde_json::{Value, json};
-use std::env::consts::ARCH;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What both packages are made from.
+/// What these packages are made from.
 pub(super) struct Contents<'a> {
     pub(super) root: &'a Path,
     pub(super) options: &'a Options,
@@ -17,7 +17,7 @@ pub(super) struct Contents<'a> {
     pub(super) epoch: u64,
 }
 
-/// Builds only these two packages, and returns their paths.
+/// Builds only these packages, and returns their paths. A program for macOS is packed on Linux too.
 pub fn test_packages(root: &Path, words: &[&str]) -> Result<String, String> {
     let options = Options::parse(root, words)?;
     run(Command::new("python3").arg("--version"))?;
@@ -25,16 +25,26 @@ pub fn test_packages(root: &Path, words: &[&str]) -> Result<String, String> {
     let licences = licences::text(root)?;
     let work = options.out.join("test-packages.partial");
     shell::remove(&work)?;
-    let program = binary::program(root, options.binary.as_deref(), &work)?.stripped;
+    let program = match options.binary.as_deref() {
+        // The binutils of Linux cannot strip it.
+        Some(given) if Platform::of(given)?.is_macos => given.to_owned(),
+        given => binary::program(root, given, &work)?.stripped,
+    };
     let contents = Contents { root, options: &options, work: &work, program: &program, licences: &licences, epoch };
-    let paths = format!("{}\n{}", contents.wheel()?.display(), contents.npm()?.display());
+    let paths = contents.packages()?.map(|path| path.display().to_string()).join("\n");
     shell::remove(&work)?;
     Ok(paths)
 }
 
 impl Contents<'_> {
-    /// Writes the wheel. The program is its script, so the command `ottla` starts no interpreter.
-    pub(super) fn wheel(&self) -> Result<PathBuf, String> {
+    /// Writes the wheel, the npm package of the program's platform, and the npm package that selects a platform.
+    pub(super) fn packages(&self) -> Result<[PathBuf; 3], String> {
+        let platform = Platform::of(self.program)?;
+        Ok([self.wheel(platform)?, self.npm_of_platform(platform)?, self.npm_selector()?])
+    }
+
+    /// The program is the wheel's script, so the command `ottla` starts no interpreter.
+    fn wheel(&self, platform: Platform) -> Result<PathBuf, String> {
         let source = self.root.join("packaging/python");
         let tree = self.work.join("wheel");
         let info = tree.join(format!("ottla-{VERSION}.dist-info"));
@@ -50,8 +60,8 @@ impl Contents<'_> {
         )?;
         shell::write(&info.join("licenses/licences.txt"), self.licences, 0o644)?;
         // The shipped program is static, so it runs with any C library. A given one may need those of this machine.
-        let systems = if self.options.binary.is_some() { &["linux"][..] } else { &["manylinux2014", "musllinux_1_1"] };
-        let platforms: Vec<String> = systems.iter().map(|system| format!("{system}_{ARCH}")).collect();
+        let is_portable = self.options.binary.is_none() || platform.is_macos;
+        let platforms = if is_portable { platform.portable_wheel_tags() } else { vec![platform.wheel_tag("linux")] };
         let head = "Wheel-Version: 1.0\nGenerator: xtask\nRoot-Is-Purelib: false\n".to_owned();
         let text = platforms.iter().fold(head, |text, platform| format!("{text}Tag: py3-none-{platform}\n"));
         shell::write(&info.join("WHEEL"), text, 0o644)?;
@@ -62,27 +72,49 @@ impl Contents<'_> {
         Ok(file)
     }
 
-    /// Writes the archive for `npm install`.
-    pub(super) fn npm(&self) -> Result<PathBuf, String> {
-        let source = self.root.join("packaging/node");
-        let outer = self.work.join("npm");
-        let tree = outer.join("package");
-        for file in ["index.js", "index.d.ts"] {
-            shell::copy(&source.join(file), &tree.join(file), 0o644)?;
-        }
+    /// This package is whole, so it also works if it is installed alone under the name `ottla`.
+    fn npm_of_platform(&self, platform: Platform) -> Result<PathBuf, String> {
+        let name = format!("npm-{}", platform.node_name());
+        let tree = self.work.join(&name).join("package");
         shell::copy(self.program, &tree.join("bin/ottla"), 0o755)?;
         shell::write(&tree.join("licences.txt"), self.licences, 0o644)?;
-        let cpu = ARCH.replace("x86_64", "x64").replace("aarch64", "arm64");
+        let fields = json!({
+            "name": npm_name(platform),
+            "bin": { "ottla": "bin/ottla" },
+            "os": [platform.node_os()],
+            "cpu": [platform.node_cpu()],
+        });
+        self.npm(&name, "index.js", fields)
+    }
+
+    fn npm_selector(&self) -> Result<PathBuf, String> {
+        let platforms: Value = Platform::ALL.into_iter().map(|platform| (npm_name(platform), VERSION)).collect();
+        self.npm("npm", "select.js", json!({ "optionalDependencies": platforms }))
+    }
+
+    /// Packs the folder `name` for `npm install`, with `script` as its `index.js` and more `fields` in its manifest.
+    fn npm(&self, name: &str, script: &str, mut fields: Value) -> Result<PathBuf, String> {
+        let source = self.root.join("packaging/node");
+        let outer = self.work.join(name);
+        let tree = outer.join("package");
+        shell::copy(&source.join(script), &tree.join("index.js"), 0o644)?;
+        shell::copy(&source.join("index.d.ts"), &tree.join("index.d.ts"), 0o644)?;
         let manifest = shell::read(&source.join("package.json"))?;
         let mut manifest: Value = manifest.parse().map_err(|error| format!("read package.json: {error}"))?;
         manifest["version"] = json!(VERSION);
-        manifest["cpu"] = json!([cpu]);
+        for (field, value) in fields.as_object_mut().into_iter().flatten() {
+            manifest[field] = value.take();
+        }
         shell::write(&tree.join("package.json"), format!("{manifest:#}\n"), 0o644)?;
         archive::settle(&outer, self.epoch)?;
-        let plain = self.work.join("npm.tar");
+        let plain = self.work.join(format!("{name}.tar"));
         archive::tar(&outer, &plain, self.epoch)?;
-        let file = self.options.out.join(format!("ottla-{VERSION}-npm-linux-{cpu}.tgz"));
+        let file = self.options.out.join(format!("ottla-{VERSION}-{name}.tgz"));
         shell::copy(&archive::gzip(&plain, self.options.level())?, &file, 0o644)?;
         Ok(file)
     }
+}
+
+fn npm_name(platform: Platform) -> String {
+    format!("@ottla/{}", platform.node_name())
 }

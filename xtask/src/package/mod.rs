@@ -1,4 +1,4 @@
-//! `cargo xtask package`: the tar.gz, the deb, the rpm, the wheel and the npm package, with checksums and licences.
+//! `cargo xtask package`: the tar.gz, the deb, the rpm, the wheel and the npm packages, with checksums and licences.
 //! Two builds of a commit are equal.
 
 pub(crate) mod archive;
@@ -7,6 +7,7 @@ mod for_tests;
 mod formats;
 pub(crate) mod licences;
 mod manual;
+mod platform;
 pub(crate) mod shell;
 
 pub use for_tests::test_packages;
@@ -84,14 +85,13 @@ pub fn package(root: &Path, words: &[&str]) -> Result<String, String> {
     let manual = manual::page(root, &program.stripped)?;
     let contents =
         Contents { root, options: &options, work: &work, program: &program.stripped, licences: &licences, epoch };
-    let wheel = contents.wheel()?;
-    let npm = contents.npm()?;
+    let [wheel, npm, selector] = contents.packages()?;
     let release = Release { root, out: options.out, work, program, manual, licences, epoch, level };
     let (debug, list) = (release.out.join(format!("{}.debug", Release::name())), release.out.join("licences.txt"));
     shell::copy(&release.program.debug, &debug, 0o644)?;
     shell::write(&list, &release.licences, 0o644)?;
     let tree = release.system_tree()?;
-    let files = [release.tarball()?, release.rpm(&tree)?, release.deb(&tree)?, wheel, npm, debug, list];
+    let files = [release.tarball()?, release.rpm(&tree)?, release.deb(&tree)?, wheel, npm, selector, debug, list];
     let names = files.iter().filter_map(|file| file.file_name());
     let sums = shell::run(Command::new("sha256sum").args(names).current_dir(&release.out))?;
     shell::write(&release.out.join("SHA256SUMS"), &sums, 0o644)?;
