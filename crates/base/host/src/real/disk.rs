@@ -86,7 +86,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        fs::File::open(path)?.sync_all()
+        platform::sync_dir(&fs::File::open(path)?)
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {

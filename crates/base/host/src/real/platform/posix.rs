@@ -1,13 +1,16 @@
 //! The twin of `linux` for other Unix systems. It is as durable, and leaves out the calls that only make Linux faster.
 
+use rustix::io::Errno;
 use rustix::process::{Signal, geteuid, getpid, getppid, kill_process};
 use rustix::time::ClockId;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
 use std::os::fd::BorrowedFd;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
@@ -15,6 +18,8 @@ use std::time::Duration;
 pub(crate) const UPTIME: ClockId = ClockId::Monotonic;
 /// On macOS, `O_DSYNC` leaves a write in the drive's cache. So `sync` has to follow each durable write.
 pub(crate) const WRITES_THROUGH: bool = false;
+/// The volumes that cannot be unmounted. The second has the files of macOS's users.
+const BOOT_VOLUMES: [&str; 2] = ["/", "/System/Volumes/Data"];
 /// Time between two looks at the parent process.
 const PARENT_PAUSE: Duration = Duration::from_millis(200);
 
@@ -25,10 +30,20 @@ pub(crate) fn open_durable(options: &mut OpenOptions, path: &Path) -> io::Result
 /// On macOS, only `F_FULLFSYNC` flushes the drive's cache.
 pub(crate) fn sync(file: &File) -> io::Result<()> {
     #[cfg(target_vendor = "apple")]
-    rustix::fs::fcntl_fullfsync(file)?;
+    let full = rustix::fs::fcntl_fullfsync(file);
     #[cfg(not(target_vendor = "apple"))]
-    rustix::fs::fsync(file)?;
-    Ok(())
+    let full = Err(Errno::NOTSUP);
+    or_fsync(full, file)
+}
+
+pub(crate) use sync as sync_dir;
+
+/// Some file systems, such as SMB, lack `F_FULLFSYNC`. Any other error stays, because a second sync could hide lost pages.
+fn or_fsync(full: rustix::io::Result<()>, file: &File) -> io::Result<()> {
+    match full {
+        Err(Errno::NOTSUP | Errno::INVAL | Errno::NOTTY) => Ok(rustix::fs::fsync(file)?),
+        full => Ok(full?),
+    }
 }
 
 pub(crate) fn can_sync_file_system() -> bool {
@@ -73,11 +88,19 @@ pub fn with_direct_io(_: BorrowedFd<'_>, _write: impl FnOnce() -> io::Result<()>
 }
 
 pub(crate) fn boot_id() -> io::Result<String> {
-    Err(ErrorKind::Unsupported.into())
+    let output = Command::new("/usr/sbin/sysctl").args(["-n", "kern.bootsessionuuid"]).output()?;
+    let id = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+    if output.status.success() { Ok(id) } else { Err(ErrorKind::Unsupported.into()) }
 }
 
-pub(crate) fn mount_id(_: &Path) -> io::Result<String> {
-    Err(ErrorKind::Unsupported.into())
+/// Nothing tells two mounts of a device apart. So only a directory on a volume that stays mounted for a whole boot has an id.
+pub(crate) fn mount_id(dir: &Path) -> io::Result<String> {
+    let found = fs::metadata(dir)?;
+    let is_on = |volume: &str| fs::metadata(volume).is_ok_and(|it| it.dev() == found.dev());
+    if !BOOT_VOLUMES.into_iter().any(is_on) {
+        return Err(ErrorKind::Unsupported.into());
+    }
+    Ok(format!("{}/{}", found.dev(), found.ino()))
 }
 
 pub(crate) fn send_file(_socket: BorrowedFd<'_>, _file: BorrowedFd<'_>, _at: u64, _len: usize) -> io::Result<usize> {
@@ -129,4 +152,22 @@ pub fn terminate_with_parent() -> io::Result<()> {
         kill_process(getpid(), Signal::TERM).expect("a process may signal itself");
     };
     thread::Builder::new().name("ottla-parent".to_owned()).spawn(watch).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Errno, Path, mount_id, or_fsync};
+
+    #[test]
+    fn only_a_missing_full_sync_is_replaced() {
+        let file = tempfile::tempfile().unwrap();
+        assert!(or_fsync(Err(Errno::NOTSUP), &file).is_ok());
+        assert_eq!(or_fsync(Err(Errno::IO), &file).unwrap_err().raw_os_error(), Some(Errno::IO.raw_os_error()));
+    }
+
+    #[test]
+    fn only_directories_of_the_boot_volume_have_ids() {
+        assert_ne!(mount_id(Path::new("/")).unwrap(), mount_id(Path::new("/usr")).unwrap());
+        assert!(mount_id(Path::new("/dev")).is_err());
+    }
 }

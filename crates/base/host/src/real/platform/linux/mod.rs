@@ -81,6 +81,10 @@ pub fn with_direct_io(file: BorrowedFd<'_>, write: impl FnOnce() -> io::Result<(
     written
 }
 
+pub(crate) fn sync_dir(dir: &File) -> io::Result<()> {
+    dir.sync_all()
+}
+
 pub(crate) fn boot_id() -> io::Result<String> {
     Ok(fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
 }
