@@ -64,6 +64,20 @@ impl Judge {
 
     /// Judges a token. `noted` must be read after it, so that it has every token of this cluster.
     pub(crate) fn judge(&mut self, now: Monotonic, token: Option<&Token>, noted: &Notes) -> Verdict {
+        let (rank, rival) = (self.notes.rank(), self.notes.rival);
+        let verdict = self.decide(now, token, noted);
+        debug_assert!(self.notes.rank() >= rank.max(noted.rank()), "the notes have lost a token");
+        debug_assert!(self.notes.rival >= rival.max(noted.rival), "the notes have lost a rival");
+        debug_assert!(
+            verdict != Verdict::Own || token.is_some_and(|it| self.notes.knows(it)),
+            "a foreign token is owned"
+        );
+        debug_assert!(verdict != Verdict::Own || !self.notes.is_deposed(), "a deposed cluster owns the store");
+        debug_assert!(verdict != Verdict::Stale || self.notes.had_rival(), "a cluster is stale without a rival");
+        verdict
+    }
+
+    fn decide(&mut self, now: Monotonic, token: Option<&Token>, noted: &Notes) -> Verdict {
         self.notes.merge(noted);
         let fresh = *self.fresh.get_or_insert(self.notes.rank().number.saturating_add(1));
         let unchanged = self.sight(now, token);
@@ -166,7 +180,10 @@ impl Judge {
         };
         let writers = [(self.writer.clone(), rank.number)].into();
         self.notes.merge(&Notes { generation: rank.generation, writers, stored, ..Notes::default() });
-        Token { rank, writer: self.writer.clone(), site: self.place.site.clone(), boot: self.place.boot.clone() }
+        let token =
+            Token { rank, writer: self.writer.clone(), site: self.place.site.clone(), boot: self.place.boot.clone() };
+        debug_assert!(self.notes.knows(&token), "a token would reach the store without its note");
+        token
     }
 
     /// Notes that the store has a token of this cluster.

@@ -6,6 +6,7 @@
 //! both:      log start ≤ high watermark ≤ own end; it goes back only when the log is truncated
 //! ```
 
+mod check;
 mod contacts;
 mod hand_over;
 mod leader;
@@ -229,6 +230,7 @@ impl Replica {
 
     /// Takes in an event and appends what follows to `out`.
     pub fn step(&mut self, moment: &Moment, event: Event, out: &mut Vec<Effect>) {
+        let start = self.step_start(Some(&event));
         match (event, &mut self.role) {
             (Event::Assigned { assignment, ends }, _) => self.assign(moment, &assignment, ends, out),
             (Event::Fetched(fetch), Role::Leader(leader)) => {
@@ -258,11 +260,13 @@ impl Replica {
             | (Event::Copied { .. }, Role::Leader(_)) => {}
         }
         self.settle(moment, out);
+        self.check(start);
     }
 
     /// Takes in that the own log has grown, or that more of it is durable: what counts ends at `end`. Appends what follows
     /// to `out`. A leader without followers needs no `moment`.
     pub fn counted(&mut self, end: Offset, moment: impl FnOnce() -> Moment, out: &mut Vec<Effect>) {
+        let start = self.step_start(None);
         let Role::Leader(leader) = &mut self.role else { return };
         if leader.is_alone() {
             leader.counted(end, None);
@@ -273,6 +277,7 @@ impl Replica {
             leader.counted(end, Some(moment.now));
             self.settle(&moment, out);
         }
+        self.check(start);
     }
 
     /// Takes in that the empty log of a leader continues at `end`: behind its remote records, which are committed, or where
@@ -293,7 +298,6 @@ impl Replica {
             let committed = leader.committed(moment);
             self.commit(committed.unwrap_or(self.watermark), out);
         }
-        self.check();
     }
 
     fn commit(&mut self, to: Offset, out: &mut Vec<Effect>) {
@@ -356,13 +360,6 @@ impl Replica {
         if end < self.watermark {
             self.watermark = end;
             out.push(Effect::Watermark(end));
-        }
-    }
-
-    /// Invariants of a replica at rest.
-    fn check(&self) {
-        if let Role::Leader(leader) = &self.role {
-            debug_assert!(leader.isr().contains(&self.me), "a leader is in sync with itself");
         }
     }
 }

@@ -1,10 +1,40 @@
-//! What holds between any two events; a breach ends the process.
+//! What holds between any two events; a breach ends the process. Debug builds also check what one event may change.
 
 use super::State;
+use super::event::Election;
 use super::role::{Leader, Role};
 use ottla_wire::ids::Offset;
 
+/// The part of a replica before an event that the event may change only in one direction.
+#[derive(Clone, Copy)]
+pub(super) struct PromisedState {
+    election: Election,
+    committed: Option<Offset>,
+    /// The end of the log, if the replica leads.
+    leader_end: Option<Offset>,
+}
+
 impl State {
+    pub(super) fn step_start(&self) -> PromisedState {
+        let leader_end = matches!(self.role, Role::Leader(_)).then_some(self.log.end);
+        PromisedState { election: self.election(), committed: self.committed, leader_end }
+    }
+
+    /// Panics if the event since `start` has taken back what this replica has promised.
+    pub(super) fn check_step(&self, start: PromisedState) {
+        let now = self.step_start();
+        debug_assert!(now.election.epoch >= start.election.epoch, "the epoch went back");
+        debug_assert!(now.committed >= start.committed, "the committed offset went back");
+        if now.election.epoch == start.election.epoch {
+            let votes = start.election.voted.zip(now.election.voted);
+            debug_assert!(votes.is_none_or(|(first, second)| first.id == second.id), "two votes in one epoch");
+            let leaders = start.election.leader.zip(now.election.leader);
+            debug_assert!(leaders.is_none_or(|(first, second)| first == second), "two leaders in one epoch");
+            let ends = start.leader_end.zip(now.leader_end);
+            debug_assert!(ends.is_none_or(|(first, second)| first <= second), "a leader has truncated its log");
+        }
+    }
+
     /// Checks all invariants. The text names the broken one.
     pub fn check(&self) -> Result<(), &'static str> {
         let log = &self.log;

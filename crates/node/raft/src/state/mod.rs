@@ -138,6 +138,7 @@ impl State {
 
     /// Takes one event in. `out` gets what is to be done, in order.
     pub fn step(&mut self, now: Monotonic, event: Event, out: &mut Vec<Effect>) {
+        let start = self.step_start();
         match event {
             Event::Tick => {}
             Event::Request { token, request } => self.on_request(now, token, request, out),
@@ -160,6 +161,7 @@ impl State {
             Event::Stop => self.stopping = true,
         }
         self.finish(now, out);
+        self.check_step(start);
     }
 
     fn finish(&mut self, now: Monotonic, out: &mut Vec<Effect>) {

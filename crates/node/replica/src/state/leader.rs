@@ -418,6 +418,33 @@ impl Leader {
         }
     }
 
+    /// Checks what holds between any two events.
+    pub(super) fn check(&self) {
+        debug_assert!(self.isr.contains(&self.me), "a leader is not in its own ISR");
+        debug_assert!(!self.followers.contains_key(&self.me), "a leader follows itself");
+        debug_assert!(self.min_insync <= self.followers.len() + 1, "no ISR can be large enough");
+        debug_assert!(self.pending.is_none() || !self.proposed.is_empty(), "a proposal in flight has no members");
+        if let Some(Pending { proposal, .. }) = &self.pending {
+            debug_assert_eq!(
+                (proposal.number, proposal.leader_epoch),
+                (self.proposals, self.epoch),
+                "a stale proposal waits"
+            );
+            debug_assert!(
+                proposal.isr.iter().all(|(id, _)| self.proposed.contains(id)),
+                "a proposed member does not count"
+            );
+        }
+    }
+
+    /// Checks that the high watermark was allowed to rise to `watermark`.
+    pub(super) fn check_commit(&self, watermark: Offset) {
+        let has_it = |id: &BrokerId| self.followers.get(id).is_none_or(|progress| progress.end >= watermark);
+        debug_assert!(watermark <= self.end, "the leader has committed records that it lacks");
+        debug_assert!(self.isr.len() >= self.min_insync, "too few replicas have committed records");
+        debug_assert!(self.isr.union(&self.proposed).all(has_it), "a member of the ISR lacks committed records");
+    }
+
     fn take_back(&mut self) {
         self.proposed.clear();
         self.pending = None;
