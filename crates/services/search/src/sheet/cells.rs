@@ -67,6 +67,8 @@ pub struct Guess {
     /// Whether a cell is a number only with a decimal point, and the same for a comma.
     has_point: bool,
     pub(super) has_comma: bool,
+    /// Whether its first cell is a date or a time.
+    begins_with_time: bool,
 }
 
 /// Why a cell cannot be read. Each text continues a sentence that ends with the cell.
@@ -86,7 +88,8 @@ pub(super) enum Unclear {
 
 impl Guess {
     /// The guess for a column that stays text, whatever it has.
-    pub const TEXT: Guess = Guess { kind: Some(Kind::Text), is_final: true, has_point: false, has_comma: false };
+    pub const TEXT: Guess =
+        Guess { kind: Some(Kind::Text), is_final: true, has_point: false, has_comma: false, begins_with_time: false };
 
     /// Takes a cell into account. Returns true if it is the first that differs in kind, which makes the column text.
     pub fn see(&mut self, cell: &str, locale: &Locale) -> bool {
@@ -100,6 +103,7 @@ impl Guess {
             return false;
         }
         let kind = locale.kind_of(word);
+        self.begins_with_time |= self.kind.is_none() && locale.is_time(word);
         if *self.kind.get_or_insert(kind) != kind {
             *self = Guess { kind: Some(Kind::Text), is_final: true, ..*self };
         }
@@ -114,8 +118,8 @@ impl Guess {
     /// Returns whether a heading looks like the cells below it, and not like a name.
     pub fn is_like(&self, heading: &str, locale: &Locale) -> bool {
         let kind = locale.kind_of(heading);
-        let is_time = || locale.local_time(heading).is_some() || heading.parse::<jiff::Timestamp>().is_ok();
-        self.kind.is_none_or(|own| own == kind) && (kind != Kind::Text || is_time())
+        let is_time_above_times = || locale.is_time(heading) && (self.kind.is_none() || self.begins_with_time);
+        self.kind.is_none_or(|own| own == kind) && (kind != Kind::Text || is_time_above_times())
     }
 }
 
@@ -154,6 +158,10 @@ impl Locale {
             Kind::Any => as_number()?.or_else(|| truth(word).map(Tree::from)),
         };
         Ok(read.unwrap_or_else(|| cell.into()))
+    }
+
+    fn is_time(&self, word: &str) -> bool {
+        self.local_time(word).is_some() || word.parse::<jiff::Timestamp>().is_ok()
     }
 
     fn kind_of(&self, word: &str) -> Kind {

@@ -110,3 +110,13 @@ fn quotes_span_lines_and_a_stray_one_is_refused() {
     assert_eq!(row.cells, ["5\" disk", "a,\"\n\"b", ""]);
     assert!(Row::default().add("\"a\"b", ',').is_err());
 }
+
+#[test]
+fn a_date_is_a_name_unless_dates_stand_below_it() {
+    let is_like = |cell| {
+        let mut guess = Guess::default();
+        guess.see(cell, &Locale::default());
+        guess.is_like("2026-01-01", &Locale::default())
+    };
+    assert_eq!(["2026-01-02", "present", "5"].map(is_like), [true, false, false]);
+}
