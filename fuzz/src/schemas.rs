@@ -8,10 +8,10 @@ use ottla_schema::{Format, Policy, Schema};
 
 const PARTS_MAX: usize = 4;
 const CASES: [(&str, &str); 4] = [
-    ("schema_avro", include_str!("../../crates/services/schema/src/cases/avro.txt")),
-    ("schema_json", include_str!("../../crates/services/schema/src/cases/json.txt")),
-    ("schema_json", include_str!("../../crates/services/schema/src/cases/json-values.txt")),
-    ("schema_protobuf", include_str!("../../crates/services/schema/src/cases/protobuf.txt")),
+    ("schema_avro", include_str!("../../crates/shared/schema/src/cases/avro.txt")),
+    ("schema_json", include_str!("../../crates/shared/schema/src/cases/json.txt")),
+    ("schema_json", include_str!("../../crates/shared/schema/src/cases/json-values.txt")),
+    ("schema_protobuf", include_str!("../../crates/shared/schema/src/cases/protobuf.txt")),
 ];
 
 /// Returns the cases of the tests of schemas as inputs for a target.

@@ -119,7 +119,7 @@ LISTS: dict[str, Callable[[], set[str]]] = {
     "ottla-client": functools.partial(rust_items.public_items, CRATES / "client", CRATES / "base/auth/src/identity",
                                       CRATES / "base/auth/src/kerberos_files.rs"),
     **{f"ottla-{name}": functools.partial(rust_items.public_items, CRATES / name) for name in ("streams", "testing")},
-    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "services/schema/src"),
+    "ottla-registry": functools.partial(rust_items.public_items, CRATES / "registry", CRATES / "shared/schema/src"),
     "ottla-connect": functools.partial(rust_items.public_items, CRATES / "connect", CRATES / "connectors/connector/src"),
     "flags": _flags,
     "settings": _settings,

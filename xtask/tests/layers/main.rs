@@ -5,6 +5,7 @@ mod broker;
 #[cfg(all(debug_assertions, target_os = "linux"))]
 mod deadline;
 mod features;
+mod picture;
 mod sources;
 mod tools;
 mod walks;
@@ -38,7 +39,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("backup", "host wire messages client metadata objects guard mirror"),
     ("balance", "host wire messages client"),
     ("tools", "java host net wire messages client metadata guard schema search balance mirror backup health"),
-    ("lake", "java host net auth wire messages client web objects guard schema connector"),
+    ("lake", "java host net auth wire messages client web objects guard schema connector balance"),
     ("demo", "client registry streams"),
     ("logging", "host"),
     ("log", "host wire messages"),

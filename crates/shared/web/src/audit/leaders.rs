@@ -18,7 +18,7 @@ pub(super) struct AsClient {
 impl Leaders for AsClient {
     fn connect(&self, index: i32) -> BoxFuture<'_, Result<Leader, String>> {
         Box::pin(async move {
-            let config = self.settings.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
+            let config = Client::config().set_all(&self.settings);
             let client = self.client.get_or_try_init(|| config.host(self.host.clone()).connect());
             let client = client.await.map_err(|error| error.to_string())?;
             let topic =

@@ -187,7 +187,7 @@ impl Brokers {
 
     fn config(&self, settings: &Settings) -> Config {
         let config = Client::config().host(self.host.clone()).connect_timeout(Duration::ZERO);
-        settings.iter().fold(config, |config, (name, value)| config.set(name, value))
+        config.set_all(settings.iter())
     }
 
     async fn step<T>(&self, work: ottla_host::BoxFuture<'_, T>) -> Result<T, LoginError> {
