@@ -218,6 +218,11 @@ impl Config {
         self
     }
 
+    /// Sets each value in turn, like [`set`](Self::set).
+    pub fn set_all(self, settings: impl IntoIterator<Item = (impl AsRef<str>, impl Display)>) -> Config {
+        settings.into_iter().fold(self, |config, (name, value)| config.set(name.as_ref(), value))
+    }
+
     /// Logs in as this user, in place of the `sasl.*` settings, for a server that acts for its users. After the first login
     /// by SCRAM, the client keeps the keys derived from the password and drops the password.
     pub fn login(mut self, login: Login) -> Config {

@@ -124,6 +124,12 @@ impl Following {
         self.progress.borrow().applied.reached.get(&partition).copied()
     }
 
+    /// Returns whether the brokers have repeatedly reported that the topic does not exist. The state stays as it is meanwhile.
+    #[must_use]
+    pub fn is_topic_missing(&self) -> bool {
+        self.client.cluster().metadata().errors.get(&*self.topic) == Some(&ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+    }
+
     /// Waits until the topic cannot be read any more, and returns the reason.
     pub async fn failed(&self) -> TableError {
         self.until(|_| false).await.expect_err("only a failure ends this wait")

@@ -158,6 +158,17 @@ impl Admin {
         noun.create(self).await
     }
 
+    /// Creates a topic unless one of its name exists, and returns whether it was created. An existing topic is not changed.
+    ///
+    /// # Errors
+    /// As for [`list`](Admin::list).
+    pub async fn create_if_absent(&self, topic: Topic) -> Result<bool, RequestError> {
+        match self.create(topic).await {
+            Err(error) if error.code() == Some(ErrorCode::TOPIC_ALREADY_EXISTS) => Ok(false),
+            created => created.map(|_| true),
+        }
+    }
+
     /// Alters what the noun mentions. All else stays as it is.
     ///
     /// # Errors

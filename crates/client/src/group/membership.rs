@@ -36,11 +36,26 @@ pub struct Membership {
 impl Client {
     /// Joins a group in the background. The assignor names its protocol type and shares out the work.
     pub fn join(&self, group: &str, timeouts: Timeouts, assignor: Arc<dyn Assignor>) -> Membership {
-        let desk = Arc::new(Desk::new(group, None));
+        self.start_member(group, None, timeouts, assignor)
+    }
+
+    /// Like [`join`](Self::join), as a static member. After a crash, a member with the same `instance` takes its place at once.
+    pub fn join_as(&self, group: &str, instance: &str, timeouts: Timeouts, assignor: Arc<dyn Assignor>) -> Membership {
+        self.start_member(group, Some(instance), timeouts, assignor)
+    }
+
+    fn start_member(
+        &self,
+        group: &str,
+        instance: Option<&str>,
+        timeouts: Timeouts,
+        assignor: Arc<dyn Assignor>,
+    ) -> Membership {
+        let desk = Arc::new(Desk::new(group, instance));
         let settings = MemberSettings {
             streams: None,
             group: group.to_owned(),
-            instance: None,
+            instance: instance.map(str::to_owned),
             rack: None,
             protocol: Protocol::Classic,
             remote_assignor: None,

@@ -52,7 +52,7 @@ impl Creation {
     pub(crate) fn topic(&self, name: &str) -> Result<Topic, TooManySteps> {
         let group = self.group(name)?;
         let topic = Topic::named(name).partitions(group.partitions).replicas(group.replicas);
-        Ok(group.configs.iter().fold(topic, |topic, (name, value)| topic.set(name, value)))
+        Ok(topic.set_all(&group.configs))
     }
 
     fn group(&self, topic: &str) -> Result<&Group, TooManySteps> {

@@ -64,7 +64,7 @@ impl Herd {
     /// Connects to the brokers and opens the stores.
     pub(crate) async fn open(host: Host, options: Options, runner: Runner, origin: &Origin) -> Outcome<Herd> {
         let config = Client::config().host(host.clone()).set("client.id", "connect-worker").set("linger.ms", 0);
-        let config = options.connection().fold(config, |config, (name, value)| config.set(name, value));
+        let config = config.set_all(options.connection());
         let client = config.connect().await.failed_to("connect to bootstrap.servers")?;
         let cluster_id = client.admin().describe(ClusterId).await.failed_to("describe the cluster")?;
         let (configs, offsets, statuses) = match &options.storage {

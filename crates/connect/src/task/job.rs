@@ -15,7 +15,6 @@ use ottla_host::properties::providers::Resolved;
 use ottla_host::reserves::MemoryUse;
 use ottla_host::setting::Effect;
 use ottla_host::{BoxFuture, Host, panics};
-use ottla_wire::ErrorCode;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -251,8 +250,7 @@ impl Job {
     pub(super) async fn client(&self, role: Role, defaults: &[(&str, String)]) -> Done<Client> {
         let config = Client::config().host(self.host().clone()).bootstrap("localhost:9092");
         let config = config.set("client.id", format!("connector-{}-{}", role.name(), self.common.name));
-        let config = defaults.iter().fold(config, |config, (name, value)| config.set(name, value));
-        let config = self.client_settings(role).iter().fold(config, |config, (name, value)| config.set(name, value));
+        let config = config.set_all(defaults.iter().cloned()).set_all(self.client_settings(role));
         let connecting: BoxFuture<'_, _> = Box::pin(config.connect());
         Ok(connecting.await?)
     }
@@ -261,9 +259,9 @@ impl Job {
     pub(super) async fn ensure_topic(&self, name: &str, topic: Topic) -> Done {
         let client = self.client(Role::Admin, &[]).await?;
         let exists = Box::pin(client.admin().describe(Topic::named(name))).await.is_ok();
-        let error = if exists { None } else { Box::pin(client.admin().create(topic)).await.err() };
+        let error = if exists { None } else { Box::pin(client.admin().create_if_absent(topic)).await.err() };
         client.close().await;
-        match error.filter(|error| error.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS)) {
+        match error {
             Some(error) => Err(Fault::Retry(format!("cannot create the topic {name}: {error}"))),
             None => Ok(()),
         }

@@ -3,6 +3,7 @@
 
 pub mod acl;
 pub mod concerns;
+pub mod condition;
 pub mod controller;
 pub mod duties;
 pub mod features;

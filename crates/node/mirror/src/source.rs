@@ -45,9 +45,8 @@ impl Source {
     ) -> Result<Source, ConnectError> {
         let config = Client::config().host(host.clone()).connect_timeout(Duration::ZERO);
         let config = config.set("client.id", format_args!("ottla-mirror-{mirror}"));
-        let config = TIMEOUTS_MS.into_iter().fold(config, |config, (name, ms)| config.set(name, ms));
         let known = settings.into_iter().filter(|(name, _)| Given::is_known(name));
-        let config = known.fold(config, |config, (name, value)| config.set(name, value));
+        let config = config.set_all(TIMEOUTS_MS).set_all(known);
         Ok(Source { client: Box::pin(config.connect()).await? })
     }
 

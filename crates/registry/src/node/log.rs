@@ -65,6 +65,12 @@ impl Log {
         Ok(Log { state, following, host, topic, timeout, producer, epoch: Mutex::new(None) })
     }
 
+    /// Returns what has happened, if the topic is gone or has lost records.
+    pub(super) fn loss(&self) -> Option<String> {
+        let deletion = || self.following.is_topic_missing().then(|| format!("the topic {} was deleted", self.topic));
+        self.state.loss.get().map(DataLoss::to_string).or_else(deletion).map(|loss| format!("{loss}, {AFTER_LOSS}"))
+    }
+
     /// Waits for earlier writes to end.
     pub(super) async fn writer(&self) -> Writer<'_> {
         Writer { log: self, epoch: self.epoch.lock().await }
@@ -136,11 +142,6 @@ impl Writer<'_> {
 }
 
 impl State {
-    /// Waits until the topic has lost records, and returns what has happened.
-    pub(super) async fn until_lost(&self) -> String {
-        format!("{}, {AFTER_LOSS}", self.loss.wait().await)
-    }
-
     fn check_topic(&self) -> Result<(), RestError> {
         self.loss.get().map_or(Ok(()), |loss| Err(failed(format_args!("{loss}, {AFTER_LOSS}"))))
     }

@@ -51,7 +51,7 @@ impl Registry {
         let advertised = listeners::advertised(config, &ports)?;
         let names = ports.iter().map(|(_, port)| &port.origin).chain([&advertised]).map(|origin| origin.host.clone());
         let access = config.access.access(credentials, names);
-        let client = settings.iter().fold(Client::config(), |client, (name, value)| client.set(name, value));
+        let client = Client::config().set_all(settings.iter());
         let client = client.host(host.clone()).connect().await.map_err(RegistryError::cluster)?;
         Box::pin(access.warn_if_open(&client.admin(), "the schema registry")).await;
         let cluster_id = client.admin().describe(ClusterId).await.map_err(RegistryError::cluster)?;
@@ -118,9 +118,9 @@ impl Registry {
         RegistryError::Cluster(reason.unwrap_or_else(|| "the runtime has stopped".to_owned()))
     }
 
-    /// Waits until the node's topic has lost schemas, and returns what has happened. The node then only serves reads.
-    pub async fn lost_schemas(&self) -> String {
-        self.service.log.state.until_lost().await
+    /// Returns why the node only serves reads, if its topic is gone or has lost schemas.
+    pub fn lost_schemas(&self) -> Option<String> {
+        self.service.log.loss()
     }
 
     /// Finishes the current write and leaves the group, so that another node leads at once.

@@ -44,20 +44,14 @@ async fn create(admin: &Admin, config: &RegistryConfig) -> Result<(), RegistryEr
     let brokers = admin.list(Brokers::all()).await.map_err(RegistryError::cluster)?.len();
     let replicas = i16::try_from(brokers).unwrap_or(i16::MAX).max(node.replicas_min).min(node.replicas);
     let topic = config.topic_settings().filter(|(name, _)| *name != POLICY);
-    let topic = topic.fold(Topic::named(&node.topic), |topic, (name, value)| topic.set(name, value));
-    match admin.create(topic.partitions(1).replicas(replicas).set(POLICY, COMPACT)).await {
-        Ok(_) if replicas < node.replicas => {
-            tracing::warn!(
-                topic = node.topic,
-                replicas,
-                "the topic of the schemas has few replicas: add some when there are more brokers"
-            );
-        }
-        Err(error) if error.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS) => {
-            return Err(RegistryError::cluster(error));
-        }
-        // Another node may have been faster.
-        Ok(_) | Err(_) => {}
+    let topic = Topic::named(&node.topic).set_all(topic);
+    let created = admin.create_if_absent(topic.partitions(1).replicas(replicas).set(POLICY, COMPACT)).await;
+    if created.map_err(RegistryError::cluster)? && replicas < node.replicas {
+        tracing::warn!(
+            topic = node.topic,
+            replicas,
+            "the topic of the schemas has few replicas: add some when there are more brokers"
+        );
     }
     Ok(())
 }

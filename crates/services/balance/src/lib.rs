@@ -10,6 +10,7 @@ mod explain;
 mod facts;
 mod plan;
 mod run;
+pub mod table_report;
 pub mod tables;
 #[cfg(test)]
 mod tests;

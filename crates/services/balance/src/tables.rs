@@ -1,10 +1,10 @@
 //! The state of the Iceberg tables of topics. Their writers commit it to the group `ottla-lake-TOPIC`, as the metadata of
 //! their offsets.
 
+use crate::table_report::{TableContents, WriterReport, WriterState};
 use crate::words::seconds;
 use ottla_client::admin::LogOffsets;
 use ottla_client::{Admin, At, Committed, Offsets, RequestError, TopicPartition};
-use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
 /// The topic setting that turns a table on.
@@ -15,8 +15,6 @@ pub const HOLD: &str = "ottla.lake.hold.ms";
 pub const GROUP_PREFIX: &str = "ottla-lake-";
 /// A writer repeats its report three times in this time.
 const SILENT_MS: i64 = 60_000;
-/// The states from the best to the worst.
-const STATES: [&str; 5] = ["running", "starting", "waiting", "stopped", "unknown"];
 
 /// A topic's table. A value is None if no writer has reported it.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -77,39 +75,37 @@ pub async fn read(admin: &Admin, topic: &str, is_enabled: bool, now_ms: i64) -> 
 }
 
 fn of_reports(offsets: &BTreeMap<TopicPartition, Committed>, is_enabled: bool, now_ms: i64) -> TableState {
-    let reports: Vec<Json> = offsets.values().filter_map(|at| serde_json::from_str(&at.metadata).ok()).collect();
-    let age_ms = |report: &Json| now_ms - report["reported_ms"].as_i64().unwrap_or(0);
-    let rank = |report: &Json| {
-        STATES.iter().position(|state| report["state"] == *state && age_ms(report) < SILENT_MS).unwrap_or(4)
-    };
-    let Some(worst) = reports.iter().max_by_key(|report| (rank(report), report["problem"].is_string())) else {
+    let reports: Vec<WriterReport> =
+        offsets.values().filter_map(|at| serde_json::from_str(&at.metadata).ok()).collect();
+    let age_ms = |report: &WriterReport| now_ms.saturating_sub(report.reported_ms);
+    let state = |report: &WriterReport| if age_ms(report) < SILENT_MS { report.state } else { WriterState::Unknown };
+    let Some(worst) = reports.iter().max_by_key(|report| (state(report), report.problem.is_some())) else {
         let problem =
             is_enabled.then(|| "no node has reported on it yet; if that lasts, see the log of the brokers".to_owned());
         return TableState { state: if is_enabled { "unknown" } else { "off" }, problem, ..TableState::default() };
     };
-    let text = |value: &Json| value.as_str().map(str::to_owned);
-    let newest =
-        reports.iter().map(|report| &report["contents"]).max_by_key(|contents| contents["committed_ms"].as_i64());
-    let contents = newest.unwrap_or(&Json::Null);
+    let contents = reports.iter().filter_map(|report| report.contents.as_ref()).max_by_key(|it| it.committed_ms);
+    let number = |field: fn(&TableContents) -> i64| contents.map(field);
     // The topics of `ottla lake FILE` have no setting.
-    let is_off = !is_enabled && worst["node"].as_str().is_some_and(|node| node.starts_with("broker-"));
+    let is_off = !is_enabled && worst.node.starts_with("broker-");
     let silence = format!("no node has reported on it for {}", seconds(age_ms(worst).unsigned_abs() / 1000));
-    let since_ms = reports.iter().filter_map(|report| report["behind_since_ms"].as_i64()).min();
+    let problem = if state(worst) == WriterState::Unknown { Some(silence) } else { worst.problem.clone() };
+    let since_ms = reports.iter().filter_map(|report| report.behind_since_ms).min();
     TableState {
-        table: text(&worst["table"]),
-        state: if is_off { "off" } else { STATES[rank(worst)] },
-        problem: if rank(worst) == 4 { Some(silence) } else { text(&worst["problem"]) }.filter(|_| !is_off),
-        nodes: reports.iter().filter_map(|report| text(&report["node"])).filter(|_| !is_off).collect(),
-        location: text(&contents["location"]),
-        mode: text(&contents["mode"]),
-        format: text(&contents["format"]),
-        rows: contents["rows"].as_i64(),
-        files: contents["files"].as_i64(),
-        bytes: contents["bytes"].as_i64(),
-        bad_records: contents["bad_records"].as_i64(),
-        lost_offsets: contents["lost_offsets"].as_i64(),
-        differences: contents["differences"].as_array().into_iter().flatten().filter_map(text).collect(),
-        committed_ms: contents["committed_ms"].as_i64(),
+        table: Some(worst.table.clone()),
+        state: if is_off { "off" } else { state(worst).name() },
+        problem: problem.filter(|_| !is_off),
+        nodes: reports.iter().map(|report| report.node.clone()).filter(|_| !is_off).collect(),
+        location: contents.map(|it| it.location.clone()),
+        mode: contents.and_then(|it| it.mode.clone()),
+        format: contents.and_then(|it| it.format.clone()),
+        rows: number(|it| it.rows),
+        files: number(|it| it.files),
+        bytes: number(|it| it.bytes),
+        bad_records: number(|it| it.bad_records),
+        lost_offsets: number(|it| it.lost_offsets),
+        differences: contents.map(|it| it.differences.clone()).unwrap_or_default(),
+        committed_ms: contents.and_then(|it| it.committed_ms),
         lag: None,
         delay_ms: since_ms.map(|since| (now_ms - since).max(0)).filter(|_| !is_off),
     }
@@ -131,6 +127,7 @@ mod tests {
         assert_eq!(state(&[running, ""], true), "running");
         assert_eq!(state(&[running, &running.replace("running", "stopped")], true), "stopped");
         assert_eq!(state(&[running, &running.replace("99000", "1")], true), "unknown");
+        assert_eq!(state(&[running, &running.replace("running", "of-a-later-release")], true), "unknown");
         assert_eq!([state(&[], true), state(&[running], false)], ["unknown", "off"]);
     }
 }

@@ -4,8 +4,8 @@
 //! broker above it, a `partition` to the topic, an `at` to the group, and a `copy` to the mirror. `timings` has a broker's text, with `;` between lines.
 
 use super::facts::{
-    BrokerFacts, Condition, ConnectorFacts, DiskFacts, EligibleLeaders, Facts, Gap, GroupFacts, GroupKind, LogFacts,
-    PartitionFacts, Position, QuorumFacts, Server, TopicFacts, TopicSettings, UNKNOWN,
+    BrokerCondition, BrokerFacts, ConnectorFacts, DiskFacts, EligibleLeaders, Facts, Gap, GroupFacts, GroupKind,
+    LogFacts, PartitionFacts, Position, QuorumFacts, Server, TopicFacts, TopicSettings, UNKNOWN,
 };
 use ottla_balance::tables::TableState;
 use ottla_balance::tiering::{Rules, Standing};
@@ -67,7 +67,7 @@ pub(crate) fn facts(text: &str) -> Facts {
                 let reading = TimingsDescription::parse(&line.0[1..].join(" ").replace("; ", "\n"));
                 facts.brokers.last_mut().unwrap().timings = Some(Window::between(&Default::default(), &reading));
             }
-            "condition" => facts.brokers.last_mut().unwrap().condition = Condition::parse(&line.0[1..].join(" ")),
+            "condition" => facts.brokers.last_mut().unwrap().condition = BrokerCondition::parse(&line.0[1..].join(" ")),
             "certificate" => {
                 let end = WallClock(facts.at.0 + line.number("left").unwrap());
                 facts.brokers.last_mut().unwrap().certificates.push((line.0[1].to_owned(), end));

@@ -133,6 +133,12 @@ impl Topic {
         self
     }
 
+    /// Sets each value in turn, like [`set`](Self::set).
+    #[must_use]
+    pub fn set_all(self, settings: impl IntoIterator<Item = (impl AsRef<str>, impl Display)>) -> Topic {
+        settings.into_iter().fold(self, |topic, (name, value)| topic.set(name.as_ref(), value))
+    }
+
     /// Takes a value back, so that the cluster's default holds.
     #[must_use]
     pub fn unset(mut self, name: &str) -> Topic {

@@ -66,14 +66,9 @@ impl InternalTopic {
             return Err(self.unfit("exist. Create it, or set internal.topics.automatic.creation.enable=true."));
         }
         let topic = Topic::named(&self.name).partitions(self.partitions).replicas(self.replicas);
-        let topic = self.configs.iter().fold(topic, |topic, (name, value)| topic.set(name, value));
-        match admin.create(topic).await {
-            Err(error) if error.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS) => {
-                let InternalTopic { name, prefix, replicas, .. } = self;
-                Err(error).failed_to(format!("create topic '{name}' with {prefix}replication.factor={replicas}"))
-            }
-            Ok(_) | Err(_) => Ok(()),
-        }
+        let InternalTopic { name, prefix, replicas, .. } = self;
+        let created = admin.create_if_absent(topic.set_all(&self.configs)).await;
+        created.map(drop).failed_to(format!("create topic '{name}' with {prefix}replication.factor={replicas}"))
     }
 
     async fn check(&self, admin: &Admin, partitions: usize) -> Outcome {

@@ -110,7 +110,7 @@ impl Channel {
 
 async fn connect(reports: &Reports, role: &str) -> Done<Client> {
     let config = Client::config().host(host()).bootstrap(&reports.servers);
-    let config = below(&reports.settings, role).iter().fold(config, |config, (name, value)| config.set(name, value));
+    let config = config.set_all(below(&reports.settings, role));
     config
         .connect()
         .await

@@ -42,6 +42,17 @@ impl Cluster {
         Ok(self.created(response, deadline).await)
     }
 
+    /// Creates one of the cluster's own topics unless it exists, and returns whether it was created.
+    ///
+    /// # Errors
+    /// The controller refuses the topic, or no controller responded in time.
+    pub(crate) async fn create_if_absent(&self, topic: NewTopic, timeout: Duration) -> Result<bool, Refusal> {
+        match self.create_topics(&[topic], timeout).await?.into_iter().try_for_each(|(_, made)| made) {
+            Err(refusal) if refusal.code == ErrorCode::TOPIC_ALREADY_EXISTS => Ok(false),
+            created => created.map(|()| true),
+        }
+    }
+
     /// Like [`Cluster::create_topics`], for a client: the partitions are taken from its quota for changes of partitions (KIP-599).
     ///
     /// # Errors

@@ -41,11 +41,9 @@ impl Cluster {
     async fn create_internal(&self, topic: &'static InternalTopic) {
         let Creation { topic: wanted, lowered } = topic.creation(&self.config, self.is_alone());
         let (partitions, replicas) = (wanted.partitions, wanted.replication_factor);
-        let created = self.create_topics(&[wanted], CREATE_MAX).await;
-        let created = created.and_then(|outcomes| outcomes.into_iter().try_for_each(|(_, made)| made));
-        match created {
-            Ok(()) if lowered.is_empty() => tracing::info!(topic = topic.name, partitions, replicas, "topic created"),
-            Ok(()) => tracing::info!(
+        match self.create_if_absent(wanted, CREATE_MAX).await {
+            Ok(true) if lowered.is_empty() => tracing::info!(topic = topic.name, partitions, replicas, "topic created"),
+            Ok(true) => tracing::info!(
                 topic = topic.name,
                 partitions,
                 "topic created with one replica, because this node is the whole cluster and the configuration does not \
@@ -53,7 +51,7 @@ impl Cluster {
                 lowered.join(" and ")
             ),
             // Another request created the topic first.
-            Err(refusal) if refusal.code == ErrorCode::TOPIC_ALREADY_EXISTS => {}
+            Ok(false) => {}
             Err(refusal) => self.warn_of(topic, &refusal),
         }
     }

@@ -134,13 +134,8 @@ impl Reporter {
             configs: TOPIC_SETTINGS.map(|(name, value)| (name.to_owned(), Some(value.to_owned()))).into(),
             ..NewTopic::default()
         };
-        let created = self.cluster.create_topics(&[topic], INTERVAL).await;
-        match created.and_then(|outcomes| outcomes.into_iter().try_for_each(|(_, made)| made)) {
-            Err(refusal) if refusal.code != ErrorCode::TOPIC_ALREADY_EXISTS => {
-                Err(refusal.message.unwrap_or_else(|| refusal.code.to_string()))
-            }
-            Ok(()) | Err(_) => Ok(()),
-        }
+        let created = self.cluster.create_if_absent(topic, INTERVAL).await;
+        created.map(drop).map_err(|refusal| refusal.message.unwrap_or_else(|| refusal.code.to_string()))
     }
 
     /// Writes with acks=1. A lost report is replaced within seconds, and reports matter most when replicas are missing.

@@ -34,12 +34,12 @@ pub(super) async fn follow(cluster: Arc<Cluster>, client_settings: Configs, sche
         let mut mirrors = if is_leader { Mirror::all(&image) } else { Vec::new() };
         mirrors.retain(|mirror| !mirror.is_restore());
         if is_leader && running.iter().any(|one| mirrors.iter().all(|mirror| mirror.name != one.mirror.name)) {
-            _tidying = Some(spawn("mirror tidying", Box::pin(sync::tidy(site.clone()))));
+            _tidying = Some(spawn("mirror tidying", sync::tidy(site.clone())));
         }
         running.retain(|one| mirrors.contains(&one.mirror));
         for mirror in mirrors {
             if running.iter().all(|one| one.mirror != mirror) {
-                let task = spawn("mirror sync", Box::pin(sync::run(site.clone(), mirror.clone())));
+                let task = spawn("mirror sync", sync::run(site.clone(), mirror.clone()));
                 running.push(Running { mirror, _task: task });
             }
         }

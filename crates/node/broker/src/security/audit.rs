@@ -10,6 +10,7 @@ use ottla_client::audit::Writer;
 use ottla_host::WallClock;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_metadata::BrokerConfig;
+use ottla_metadata::condition::BrokerCondition;
 use ottla_metadata::internal::{AUDIT, AUDIT_RETENTION};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -88,13 +89,16 @@ impl Audit {
         }
     }
 
-    /// Returns the name and the text of each line for the survey of health.
-    pub(crate) fn troubles(&self) -> impl Iterator<Item = (&'static str, String)> {
+    /// Returns the audit's part of the broker's condition.
+    pub(crate) fn condition(&self) -> BrokerCondition {
         let backlog = self.trail.backlog().unwrap_or_default();
         let recent_drop = backlog.dropped_at.filter(|at| self.cluster.host.clock.wall().0 - at.0 < RECENT_MS);
-        let dropped = recent_drop.map(|_| backlog.dropped.to_string());
-        let lines = [("audit-stuck", backlog.stuck), ("audit-dropped", dropped), ("audit-mismatch", self.mismatch())];
-        lines.into_iter().filter_map(|(name, text)| Some((name, text?)))
+        BrokerCondition {
+            audit_stuck: backlog.stuck,
+            audit_dropped: recent_drop.map(|_| backlog.dropped),
+            audit_mismatch: self.mismatch(),
+            ..BrokerCondition::default()
+        }
     }
 
     fn mismatch(&self) -> Option<String> {

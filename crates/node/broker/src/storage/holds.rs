@@ -162,7 +162,7 @@ impl Holds {
 
     async fn connect(&self) -> Option<Client> {
         let settings = self.client_settings.get()?.iter();
-        let config = settings.fold(Client::config(), |config, (name, value)| config.set(name, value));
+        let config = Client::config().set_all(settings);
         let connected = config.host(self.host.clone()).set("client.id", "ottla-retention").connect().await;
         connected
             .inspect_err(|error| tracing::warn!(%error, "retention waits for tables whose offsets cannot be read"))

@@ -20,7 +20,7 @@ use crate::status::{INTERVAL, SyncReport, Trouble};
 use journal::Journal;
 use ottla_client::Client;
 use ottla_client::admin::{ClusterId, Configs};
-use ottla_host::{CollectTree, Monotonic};
+use ottla_host::{BoxFuture, CollectTree, Monotonic};
 use ottla_metadata::mirror::{self, Mirror, MirrorTopic, SOURCE_CLUSTER_ID};
 pub use round::Site;
 use round::{Findings, Round, trouble_here};
@@ -52,8 +52,14 @@ struct Task<'a> {
     logged: BTreeSet<Trouble>,
 }
 
-/// Runs the task of a mirror until it is aborted. It has to be started anew when the mirror's settings change.
-pub async fn run(site: Site, mirror: Mirror) {
+/// Returns the task of a mirror, which runs until it is aborted. It has to be started anew when the mirror's settings change.
+///
+/// The tasks are boxed here, so that their code is compiled with this crate's level of optimization and not with the broker's.
+pub fn run(site: Site, mirror: Mirror) -> BoxFuture<'static, ()> {
+    Box::pin(repeat(site, mirror))
+}
+
+async fn repeat(site: Site, mirror: Mirror) {
     let mut logged = None;
     loop {
         let trouble = Box::pin(work(&site, &mirror)).await;
@@ -66,11 +72,13 @@ pub async fn run(site: Site, mirror: Mirror) {
 }
 
 /// Removes the records of deleted mirrors. The task of any mirror does the same when it starts.
-pub async fn tidy(site: Site) {
-    let tidied = async { Journal::open(&site.connect().await?, "", &*site.image).await };
-    if let Err(trouble) = Box::pin(tidied).await {
-        tracing::warn!(%trouble, "the reports of deleted mirrors stay until the next mirror starts");
-    }
+pub fn tidy(site: Site) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let tidied = async { Journal::open(&site.connect().await?, "", &*site.image).await };
+        if let Err(trouble) = Box::pin(tidied).await {
+            tracing::warn!(%trouble, "the reports of deleted mirrors stay until the next mirror starts");
+        }
+    })
 }
 
 /// Runs rounds until the own cluster takes no report.

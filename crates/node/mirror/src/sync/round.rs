@@ -77,11 +77,8 @@ pub(super) struct Findings {
 
 impl Site {
     pub(super) async fn connect(&self) -> Result<Client, Trouble> {
-        let mut config = Client::config().host(self.host.clone()).set("client.id", "ottla-mirror-sync");
-        for (name, value) in &self.client_settings {
-            config = config.set(name, value);
-        }
-        let config = config.set("default.api.timeout.ms", TIMEOUT_MS);
+        let config = Client::config().host(self.host.clone()).set("client.id", "ottla-mirror-sync");
+        let config = config.set_all(&self.client_settings).set("default.api.timeout.ms", TIMEOUT_MS);
         Box::pin(config.connect()).await.map_err(|error| trouble_here(&error))
     }
 

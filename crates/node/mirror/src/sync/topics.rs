@@ -135,7 +135,7 @@ fn overrides(image: &Image, name: &str) -> Configs {
 }
 
 fn changed(name: &str, changes: &Changes) -> Topic {
-    let topic = changes.set.iter().fold(Topic::named(name), |topic, (name, value)| topic.set(name, value));
+    let topic = Topic::named(name).set_all(&changes.set);
     changes.unset.iter().fold(topic, |topic, name| topic.unset(name))
 }
 

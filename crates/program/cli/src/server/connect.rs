@@ -78,10 +78,10 @@ fn run(mode: Mode, arguments: &WorkerArguments, connectors: &[PathBuf]) -> Resul
 }
 
 fn worker() -> Worker {
-    let worker = Worker::new()
-        .with(ottla_databases::connectors())
-        .with(ottla_http_sinks::connectors())
-        .with([ottla_mqtt::connector()]);
+    let worker = Worker::new();
+    #[cfg(feature = "databases")]
+    let worker = worker.with(ottla_databases::connectors());
+    let worker = worker.with(ottla_http_sinks::connectors()).with([ottla_mqtt::connector()]);
     #[cfg(feature = "mongodb")]
     let worker = worker.with(ottla_mongodb::connectors());
     #[cfg(feature = "lake")]

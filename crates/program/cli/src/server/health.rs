@@ -117,7 +117,7 @@ impl Watch {
     }
 
     fn client_config(&self, host: &Host) -> ottla_client::Config {
-        let config = self.settings.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
+        let config = Client::config().set_all(&self.settings);
         let config = config.set("client.id", "ottla-health").host(host.clone()).connect_timeout(Duration::ZERO);
         config.set("request.timeout.ms", REQUEST_TIMEOUT_MS).set("default.api.timeout.ms", 2 * REQUEST_TIMEOUT_MS)
     }

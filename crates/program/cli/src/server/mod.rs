@@ -7,6 +7,7 @@ mod beside;
 pub(crate) mod connect;
 pub(crate) mod console;
 mod daemon;
+#[cfg_attr(not(feature = "demo"), path = "demo/absent.rs")]
 mod demo;
 mod health;
 mod holder;

@@ -1,10 +1,9 @@
 //! The schema registry: `ottla schema-registry` as a process of its own, or inside a broker.
 
-use super::logins;
 use super::service::{
-    self, EMBEDDED_THREADS, Embedded, RESTART_PAUSE, Service, ServiceArguments, Settings, admit_advertised, checked,
-    hidden,
+    self, EMBEDDED_THREADS, Embedded, Service, ServiceArguments, Settings, admit_advertised, checked, hidden,
 };
+use super::{logins, outages};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use ottla_broker::Broker;
@@ -25,6 +24,8 @@ pub(super) const LISTENERS: &str = "schema.registry.listeners";
 /// This name has the prefix in the registry's own file too.
 const GROUP: &str = "schema.registry.group.id";
 const BOOTSTRAP: &str = "kafkastore.bootstrap.servers";
+/// How often a registry is checked for lost schemas. The check sends no request.
+const LOSS_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Service for Registry {
     const TITLE: &str = "schema registry";
@@ -55,8 +56,13 @@ impl Service for Registry {
     async fn failed(&self) -> RegistryError {
         let report_loss = async {
             // A restart would forget the last copy of the schemas, so the node goes on.
-            super::outages::begin(Registry::TITLE, self.lost_schemas().await);
-            std::future::pending().await
+            loop {
+                match self.lost_schemas() {
+                    Some(reason) => outages::begin(Registry::TITLE, reason),
+                    None => outages::end(Registry::TITLE),
+                }
+                tokio::time::sleep(LOSS_INTERVAL).await;
+            }
         };
         tokio::select! {
             biased;
@@ -202,15 +208,12 @@ pub(super) async fn serve(
     let mut stop = pin!(stop);
     let runtime = Runtime::start(EMBEDDED_THREADS).during(|| "start threads".to_owned())?;
     let ended = loop {
-        match service::serve::<Registry, _>(runtime.host(), &config, &mut stop).await {
+        let error = match service::serve::<Registry, _>(runtime.host(), &config, &mut stop).await {
             Ok(ended) => break ended,
             Err(RegistryError::Setting(text)) => break Err(hidden(&registry.source, &text)),
-            Err(error) => {
-                tracing::error!(%error, "the schema registry is down and starts again in {RESTART_PAUSE:?}");
-                super::outages::begin(Registry::TITLE, registry.source.hide(&error.to_string()));
-            }
-        }
-        if let Ok(ended) = tokio::time::timeout(RESTART_PAUSE, &mut stop).await {
+            Err(error) => registry.source.hide(&error.to_string()),
+        };
+        if let Some(ended) = service::pause_after::<Registry, _>(error, &mut stop).await {
             break ended;
         }
     };

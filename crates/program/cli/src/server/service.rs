@@ -7,13 +7,14 @@ use crate::failure::{Failure, While};
 use ottla_broker::Broker;
 use ottla_host::properties::providers::Resolved;
 use ottla_host::real::{Runtime, raise_file_limit, stop_signal};
-use ottla_host::{Host, Tasks};
+use ottla_host::{BoxFuture, Host, Loggers, Tasks};
 use ottla_metadata::BrokerConfig;
 use ottla_web::login::StoredUsers;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Threads of a server inside a broker. They are not the broker's, because a survey or a search has long turns.
@@ -101,16 +102,36 @@ pub(super) fn run<S: Service>(source: &Resolved, log_format: LogFormat) -> Resul
     let config = checked::<S>(&source.values, source)?;
     let loggers = logging::start(log_format, "info");
     S::warnings(&config).iter().for_each(|warning| tracing::warn!("{warning}"));
+    let served = as_process(S::THREADS, loggers, async |host, signal| {
+        let name = serve::<S, _>(host, &config, signal).await.map_err(Failure::of)?;
+        tracing::info!("{name}: stopped");
+        Ok(())
+    });
+    served.map_err(|failure| hidden(source, &failure))
+}
+
+/// Runs `work` as all that this process does. It gets the wait for SIGTERM or Ctrl-C, which returns the signal's name.
+pub(super) fn as_process(
+    threads: usize,
+    loggers: Arc<dyn Loggers>,
+    work: impl AsyncFnOnce(Host, BoxFuture<'static, &'static str>) -> Result<(), Failure>,
+) -> Result<(), Failure> {
     raise_file_limit();
     crate::memory::return_unused();
-    let runtime = Runtime::start(S::THREADS).during(|| "start threads".to_owned())?;
-    let served = runtime.block_on(async {
+    let runtime = Runtime::start(threads).during(|| "start threads".to_owned())?;
+    let served = runtime.block_on(Box::pin(async {
         let signal = stop_signal().during(|| "listen for signals".to_owned())?;
-        let served = serve::<S, _>(Host { loggers, ..runtime.host() }, &config, signal).await;
-        served.map(|name| tracing::info!("{name}: stopped")).map_err(|error| hidden(source, &error))
-    });
+        work(Host { loggers, ..runtime.host() }, Box::pin(signal)).await
+    }));
     runtime.abandon();
     served
+}
+
+/// Reports that a server inside a broker is down, and waits until it may start again. Returns the result of `stop` if that ends first.
+pub(super) async fn pause_after<S: Service, T>(error: String, stop: impl Future<Output = T>) -> Option<T> {
+    tracing::error!(error, "the {} is down, and can start again in {RESTART_PAUSE:?}", S::TITLE);
+    outages::begin(S::TITLE, error);
+    tokio::time::timeout(RESTART_PAUSE, stop).await.ok()
 }
 
 /// Runs a server until `stop` ends, and returns the result of `stop`.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 /// Returns the settings of a client.
 pub(crate) fn config(properties: &Properties) -> Config {
-    properties.iter().fold(Client::config(), |config, (name, value)| config.set(name, value))
+    Client::config().set_all(properties)
 }
 
 /// Returns the time that a setting has. The client reports a value that is no number.

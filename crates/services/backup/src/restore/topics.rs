@@ -21,7 +21,7 @@ impl Restore {
         let mut notes = Vec::new();
         for (name, topic) in self.topics.iter_mut().filter(|(_, topic)| topic.state.is_none()) {
             let plain = creation(name, topic, &self.mirror);
-            let tiered = topic.settings.tiering.iter().fold(plain.clone(), |new, (key, value)| new.set(key, value));
+            let tiered = plain.clone().set_all(&topic.settings.tiering);
             match admin.create(tiered).await {
                 Err(error) if error.code() == Some(ErrorCode::INVALID_CONFIG) => {
                     create_plain(&admin, plain).await?;
@@ -87,7 +87,7 @@ fn creation(name: &str, topic: &NewTopic, mirror: &str) -> Topic {
     let mut settings = MirrorTopic::start(mirror, LeaderEpoch(epoch), None);
     settings.insert(STATE.to_owned(), State::Draining.to_string());
     let new = Topic::named(name).partitions(topic.saved.spans.len() as i32).replicas(topic.saved.replicas as i16);
-    settings.iter().chain(&topic.settings.first).fold(new, |new, (key, value)| new.set(key, value))
+    new.set_all(&settings).set_all(&topic.settings.first)
 }
 
 async fn create_plain(admin: &Admin, topic: Topic) -> Result<(), BackupError> {

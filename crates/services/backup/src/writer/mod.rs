@@ -145,7 +145,7 @@ impl Writer {
         let host = self.backups.host();
         let given =
             CLIENT_DEFAULTS.into_iter().chain(self.client.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        let config = given.fold(Client::config().host(host.clone()), |config, (name, value)| config.set(name, value));
+        let config = Client::config().host(host.clone()).set_all(given);
         let client =
             match Box::pin(config.set("client.id", "ottla-backup").connect_timeout(Duration::ZERO).connect()).await {
                 Ok(client) => client,

@@ -172,10 +172,7 @@ impl Team {
             }
             let topic =
                 Topic::named(TOPIC).partitions(1).replicas(admin.list(Brokers::all()).await?.len().min(3) as i16);
-            match admin.create(TOPIC_SETTINGS.iter().fold(topic, |topic, (name, value)| topic.set(name, value))).await {
-                Err(error) if error.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS) => return Err(error.into()),
-                Ok(_) | Err(_) => {}
-            }
+            admin.create_if_absent(topic.set_all(TOPIC_SETTINGS)).await?;
         }
         if let Some(link) = &*self.link.lock() {
             return Ok(link.clone());

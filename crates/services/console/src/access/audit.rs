@@ -134,9 +134,8 @@ impl Destination for CopyWriter {
 impl CopyWriter {
     async fn open(&self, topic: &str) -> Result<Producer, String> {
         let client = self.cluster.client().await.map_err(|error| error.to_string())?;
-        if let Err(error) = client.admin().create(Topic::named(topic).partitions(1)).await
-            && ![Some(ErrorCode::TOPIC_ALREADY_EXISTS), Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)]
-                .contains(&error.code())
+        if let Err(error) = client.admin().create_if_absent(Topic::named(topic).partitions(1)).await
+            && error.code() != Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
         {
             return Err(error.to_string());
         }

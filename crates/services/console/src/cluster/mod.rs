@@ -191,7 +191,7 @@ impl Drop for Cluster {
 
 fn client_config(host: &Host, cluster: &ClusterConfig) -> ottla_client::Config {
     let config = Client::config().host(host.clone()).connect_timeout(Duration::ZERO);
-    cluster.client_settings().iter().fold(config, |config, (name, value)| config.set(name, value))
+    config.set_all(cluster.client_settings())
 }
 
 /// The client avoids a broker only after a request to it has timed out, so that must happen within one round.

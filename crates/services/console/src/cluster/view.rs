@@ -1,7 +1,7 @@
 //! The facts that one user may see. They are a reduced copy, so that no page or finding can reach another name.
 
 use super::clients::Clients;
-use super::facts::{Change, Condition, Facts, Gap, GroupFacts, Progress, Subject};
+use super::facts::{BrokerCondition, Change, Facts, Gap, GroupFacts, Progress, Subject};
 use super::history::{PRODUCE, Window};
 use super::survey::Past;
 use ottla_balance::tables::GROUP_PREFIX;
@@ -188,7 +188,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
     }
     for broker in brokers.iter_mut().filter(|_| !names.describes_configs) {
         (broker.timings, broker.certificates) = (None, Vec::new());
-        broker.condition = Condition::default();
+        broker.condition = BrokerCondition::default();
     }
     let mut reduced = Facts {
         at: facts.at,

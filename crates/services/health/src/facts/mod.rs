@@ -1,13 +1,12 @@
 //! What one round of the survey has learned about a cluster. Facts never change.
 
-mod condition;
 mod groups;
 mod services;
 mod topics;
 mod total;
 
-pub use condition::{Condition, Removal, Strays};
 pub use groups::{GroupFacts, GroupKind, Position, Progress, UNKNOWN};
+pub use ottla_metadata::condition::BrokerCondition;
 pub use services::{ConnectFacts, ConnectorFacts, Server};
 pub use topics::{Extent, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
 pub use total::{Amount, Total};
@@ -134,7 +133,7 @@ pub struct BrokerFacts {
     /// When the certificate of each TLS listener expires. They come with the timings.
     pub certificates: Vec<(String, WallClock)>,
     /// It comes with the timings too.
-    pub condition: Condition,
+    pub condition: BrokerCondition,
     /// Whether that request has failed. The certificates and the condition are then those of an earlier round.
     pub is_condition_unread: bool,
 }

@@ -10,7 +10,9 @@ const RECENT_MS: i64 = 86_400_000;
 
 pub(super) fn connections(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
-        let Some(limit) = broker.condition.reached_connections else { continue };
+        let Some(limit) = broker.condition.connections.filter(|it| it.open >= it.limit).map(|it| it.limit) else {
+            continue;
+        };
         let sentence = format!("Broker {} has reached its limit of {}", broker.id, counted(limit, "connection"));
         let evidence = "New clients cannot produce there, and are disconnected within seconds. On its machine, find the \
                         client that leaks connections, or raise the limits of open files and memory.";
@@ -62,9 +64,9 @@ pub(super) fn clocks(facts: &Facts, findings: &mut Vec<Finding>) {
 }
 
 pub(super) fn compactions(facts: &Facts, findings: &mut Vec<Finding>) {
-    for broker in facts.brokers.iter().filter(|broker| broker.condition.uncleanable > 0) {
-        let sentence =
-            format!("Broker {} cannot compact {}", broker.id, counted(broker.condition.uncleanable, "partition"));
+    for broker in &facts.brokers {
+        let Some(count @ 1..) = broker.condition.uncleanable else { continue };
+        let sentence = format!("Broker {} cannot compact {}", broker.id, counted(count, "partition"));
         let evidence =
             "Such a partition grows without a limit. Correct the cause that the broker's log names, and restart it.";
         let command = "grep 'cannot be compacted' BROKER-LOG";
@@ -167,9 +169,9 @@ pub(super) fn audits(facts: &Facts, findings: &mut Vec<Finding>) {
 }
 
 pub(super) fn memory(facts: &Facts, findings: &mut Vec<Finding>) {
-    for broker in facts.brokers.iter().filter(|broker| broker.condition.memory_waits > 0) {
-        let sentence =
-            format!("Broker {} lacks memory for {}", broker.id, counted(broker.condition.memory_waits, "request"));
+    for broker in &facts.brokers {
+        let Some(count @ 1..) = broker.condition.memory_waits else { continue };
+        let sentence = format!("Broker {} lacks memory for {}", broker.id, counted(count, "request"));
         let evidence = "Large writes wait, and slow clients are disconnected. If it lasts, look for a slow disk or slow \
                         clients, or raise queued.max.request.bytes and the memory of the process.";
         let finding = Finding::new(Kind::MemoryFull, Severity::Warning, &sentence, evidence, "ottla why-slow");

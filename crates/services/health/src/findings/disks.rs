@@ -69,7 +69,7 @@ fn trouble(facts: &Facts, id: BrokerId, disk: &DiskFacts) -> Option<Finding> {
 }
 
 fn full(facts: &Facts, id: BrokerId, disk: &DiskFacts, space: &str) -> Finding {
-    let journal_bytes = facts.broker(id.0).map_or(0, |broker| broker.condition.journal_bytes);
+    let journal_bytes = facts.broker(id.0).and_then(|broker| broker.condition.journal_bytes).unwrap_or(0);
     let journal =
         if journal_bytes > 0 { format!(", and its journal takes {}", bytes(journal_bytes)) } else { String::new() };
     let evidence = format!("{space}{journal}. {} {}", consequence(facts, id), remedy(facts, id, disk, journal_bytes));

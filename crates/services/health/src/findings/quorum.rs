@@ -10,7 +10,8 @@ const START: &str = "Start the controllers that are down.";
 
 pub(super) fn silent(facts: &Facts, findings: &mut Vec<Finding>) {
     let Some(fault) = &facts.quorum_fault else { return };
-    let full = facts.brokers.iter().filter(|it| it.condition.is_controller && it.disks.iter().any(DiskFacts::is_full));
+    let full =
+        facts.brokers.iter().filter(|it| it.condition.is_controller() && it.disks.iter().any(DiskFacts::is_full));
     let full: Vec<String> = full.map(|broker| broker.id.to_string()).collect();
     let remedy = if full.is_empty() {
         format!("{START} If most are lost for good, see ottla storage recover-quorum --help.")
@@ -50,7 +51,7 @@ pub(super) fn incomplete(facts: &Facts, findings: &mut Vec<Finding>) {
 pub(super) fn without_vote(facts: &Facts, findings: &mut Vec<Finding>) {
     let Some(quorum) = &facts.quorum else { return };
     for id in
-        quorum.running_observers.iter().filter(|id| facts.broker(**id).is_none_or(|it| it.condition.is_controller))
+        quorum.running_observers.iter().filter(|id| facts.broker(**id).is_none_or(|it| it.condition.is_controller()))
     {
         let sentence = format!("Controller {id} runs but has no vote");
         let evidence = format!(

@@ -1,7 +1,7 @@
 //! Reads the timings of the brokers in each round, and subtracts an earlier reading.
 
 use super::RESPONSE_MAX;
-use crate::facts::{BrokerFacts, Condition, Facts};
+use crate::facts::{BrokerCondition, BrokerFacts, Facts};
 use ottla_balance::timings::Window;
 use ottla_client::admin::{ConfigKind, Timings, TimingsDescription};
 use ottla_client::{Client, Connection, RequestError, Route};
@@ -55,7 +55,7 @@ impl Readings {
                 Some(Ok(Some((text, connection)))) => {
                     self.connections.insert(broker.id, connection);
                     let reading = TimingsDescription::parse(&text);
-                    broker.condition = Condition::parse(&text);
+                    broker.condition = BrokerCondition::parse(&text);
                     broker.certificates.clone_from(&reading.certificates);
                     broker.timings = Some(self.window(broker.id, reading, now));
                 }

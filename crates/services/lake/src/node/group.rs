@@ -2,8 +2,8 @@
 //! Two owners of one table are safe, so nothing waits for a rebalance.
 
 use super::Member;
-use ottla_client::group::{Assignor, Share, Standing, Subscriber, Topics};
-use ottla_client::{Client, Closing, Consumer};
+use ottla_client::Client;
+use ottla_client::group::{self, Assignor, MemberError, Share, Standing, Subscriber, Timeouts, Topics};
 use ottla_host::{BoxFuture, CollectTree, Host};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,8 +11,12 @@ use std::time::Duration;
 use tokio::sync::watch;
 use twox_hash::XxHash3_64;
 
-/// The tables of a process that has died move after this time.
-const SESSION_MS: u64 = 10_000;
+/// The tables of a process that has died move after its session.
+const TIMEOUTS: Timeouts = Timeouts {
+    session: Duration::from_secs(10),
+    heartbeat: Duration::from_secs(1),
+    rebalance: Duration::from_secs(300),
+};
 const REJOIN_PAUSE: Duration = Duration::from_secs(2);
 
 /// The names of the members, each with the id of the lake that it sees.
@@ -81,25 +85,12 @@ pub(super) async fn attend(
     let Member { name, group, .. } = member;
     let assignor = Arc::new(RosterAssignor { own: [(name.clone(), marker)].into(), membership: membership.clone() });
     while !membership.is_closed() {
-        let builder = client
-            .consumer(&group)
-            .topics([""; 0])
-            .assignor(assignor.clone())
-            .manual_commit()
-            .set("group.instance.id", &name);
-        let watched = membership.clone();
-        let builder = builder.set("session.timeout.ms", SESSION_MS).set("heartbeat.interval.ms", SESSION_MS / 10);
-        let failure = match builder.until(async move { watched.closed().await }).start().await {
-            Ok(mut consumer) => {
-                consumer.at_close(Closing::Leave);
-                let failure = follow(&mut consumer, &assignor).await;
-                // The member has no offsets, and the coordinator removes it if it cannot leave.
-                let _ = consumer.close().await;
-                failure
-            }
-            Err(error) => Some(error.to_string()),
+        let joined = client.join_as(&group, &name, TIMEOUTS, assignor.clone());
+        let failure = tokio::select! {
+            biased;
+            () = membership.closed() => return joined.leave().await,
+            failure = follow(&joined, &assignor) => failure,
         };
-        let Some(failure) = failure else { return };
         membership.send_replace(Membership::Refused(format!(
             "this process cannot join the group {group}, on which it needs the right Read: {failure}"
         )));
@@ -107,19 +98,18 @@ pub(super) async fn attend(
     }
 }
 
-/// Returns why the membership has ended, or None if it is not wanted any more.
-async fn follow(consumer: &mut Consumer, assignor: &RosterAssignor) -> Option<String> {
-    while !assignor.membership.is_closed() {
-        if let Err(error) = consumer.next_event_within(REJOIN_PAUSE).await {
-            return Some(error.to_string());
+/// Returns why the membership has ended.
+async fn follow(joined: &group::Membership, assignor: &RosterAssignor) -> MemberError {
+    loop {
+        if let Err(error) = joined.next().await {
+            return error;
         }
         // A restarted member gets its former assignment, which has the lake that it has seen then.
         let lacks = |roster: &Roster| assignor.own.iter().any(|(name, marker)| roster.get(name) != Some(marker));
         if matches!(&*assignor.membership.borrow(), Membership::Joined(roster) if lacks(roster)) {
-            consumer.rejoin("this member sees another lake now");
+            joined.rejoin("this member sees another lake now");
         }
     }
-    None
 }
 
 /// Returns the member that runs a writer of a topic. Few tables move when the members change.

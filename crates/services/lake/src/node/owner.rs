@@ -5,8 +5,9 @@ use super::positions::{locate, move_to, probe, unreadable};
 use crate::error::TableError;
 use crate::format::progress::Next;
 use crate::records::Input;
-use crate::table::status::{State, Status};
+use crate::table::status::Status;
 use crate::table::{Caches, Context, Job, Writer};
+use ottla_balance::table_report::{WriterReport, WriterState};
 use ottla_client::{Client, ConsumeError, Consumer, Start, TopicPartition};
 use ottla_host::{Backoff, CollectTree, Host, Monotonic, panics};
 use std::collections::BTreeMap;
@@ -113,21 +114,24 @@ impl Owner {
 
     /// A wait is logged once, after some attempts, because short ones are usual while brokers start and stop.
     fn report_failure(&self, error: &TableError, failures: u32) {
-        let state = if error.needs_person() { State::Stopped } else { State::Waiting };
+        let state = if error.needs_person() { WriterState::Stopped } else { WriterState::Waiting };
         let now_ms = self.context.host.clock.wall().0;
-        let since_ms = self.status.borrow().behind_since_ms.unwrap_or(now_ms);
+        let since_ms = self.status.borrow().report.behind_since_ms.unwrap_or(now_ms);
         let is_lasting = failures > QUIET_FAILURES || (failures > 1 && now_ms - since_ms > SILENCE.as_millis() as i64);
         self.status.send_modify(|status| {
-            if state == State::Stopped && status.state != state {
-                tracing::error!("the table {} has stopped: {error}", status.table);
+            if state == WriterState::Stopped && status.report.state != state {
+                tracing::error!("the table {} has stopped: {error}", status.report.table);
                 self.has_logged_failure.store(true, Relaxed);
-            } else if state == State::Waiting && is_lasting && !self.has_logged_failure.load(Relaxed) {
-                tracing::warn!("the table {} waits, and its topic keeps the records meanwhile: {error}", status.table);
+            } else if state == WriterState::Waiting && is_lasting && !self.has_logged_failure.load(Relaxed) {
+                tracing::warn!(
+                    "the table {} waits, and its topic keeps the records meanwhile: {error}",
+                    status.report.table
+                );
                 self.has_logged_failure.store(true, Relaxed);
             }
-            status.state = state;
-            status.problem = Some(error.to_string());
-            status.behind_since_ms.get_or_insert(now_ms);
+            status.report.state = state;
+            status.report.problem = Some(error.to_string());
+            status.report.behind_since_ms.get_or_insert(now_ms);
         });
     }
 
@@ -192,7 +196,7 @@ impl Owner {
             tidy_problem: None,
             has_proved: false,
         };
-        if self.status.borrow().state == State::Starting {
+        if self.status.borrow().report.state == WriterState::Starting {
             session.publish();
         }
         Ok(session)
@@ -245,7 +249,9 @@ impl Session<'_> {
             self.commit_at = Some(self.committed_at.map_or(gathered, |at| gathered.max(at + job.settings.interval)));
             let now_ms = self.host.clock.wall().0;
             let since = records.first().map(|first| first.timestamp).filter(|time| (0..now_ms).contains(time));
-            self.owner.status.send_modify(|status| _ = status.behind_since_ms.get_or_insert(since.unwrap_or(now_ms)));
+            self.owner
+                .status
+                .send_modify(|status| _ = status.report.behind_since_ms.get_or_insert(since.unwrap_or(now_ms)));
         }
         if let Some(first) = records.first()
             && let Some(next) = self.writer.position(first.partition)
@@ -372,25 +378,25 @@ impl Session<'_> {
         let passed = self.passed();
         let position =
             |partition| (partition, passed.get(&partition).copied().or_else(|| self.writer.committed(partition)));
-        let known = self.owner.status.borrow().clone();
+        let known = self.owner.status.borrow().report.clone();
         if self.owner.has_logged_failure.swap(false, Relaxed) {
             tracing::info!("the table {} runs again", known.table);
         }
-        let status = Status {
-            state: State::Running,
+        let report = WriterReport {
+            state: WriterState::Running,
             problem: self.tidy_problem.clone().or(absent),
             behind_since_ms: None,
             contents: Some(contents),
-            positions: job.share().map(position).collect_tree(),
             ..known
         };
+        let status = Status { report, positions: job.share().map(position).collect_tree() };
         self.owner.status.send_if_modified(|known| std::mem::replace(known, status) != *known);
     }
 
     /// Reports what the table has when the session fails.
     fn publish_contents(&self) {
         self.owner.status.send_modify(|status| {
-            status.contents = Some(self.writer.contents());
+            status.report.contents = Some(self.writer.contents());
             status
                 .positions
                 .iter_mut()

@@ -3,6 +3,8 @@
 
 use super::LakeTopic;
 use crate::table::status::Status;
+use ottla_balance::table_report::WriterReport;
+use ottla_balance::tables::GROUP_PREFIX;
 use ottla_client::{Client, CommitError, Committed, Consumer, TopicPartition};
 use ottla_host::{CollectTree, Host};
 use std::collections::BTreeMap;
@@ -17,7 +19,7 @@ const PROBLEM_BYTES: usize = 900;
 
 /// Reports until the sender of `status` is dropped.
 pub(super) async fn report(host: Host, client: Client, topic: LakeTopic, mut status: watch::Receiver<Status>) {
-    let group = format!("ottla-lake-{}", topic.name);
+    let group = format!("{GROUP_PREFIX}{}", topic.name);
     let Ok(consumer) = client.consumer(&group).manual_commit().start().await else { return };
     let mut has_failed = false;
     let mut has_warned = false;
@@ -25,12 +27,12 @@ pub(super) async fn report(host: Host, client: Client, topic: LakeTopic, mut sta
         let now_ms = host.clock.wall().0;
         let present = status.borrow_and_update().clone();
         let is_late = topic.retention_ms > 0
-            && present.problem.is_some()
-            && present.behind_since_ms.is_some_and(|since| now_ms - since > topic.retention_ms / 2);
+            && present.report.problem.is_some()
+            && present.report.behind_since_ms.is_some_and(|since| now_ms - since > topic.retention_ms / 2);
         if is_late && !has_warned {
             tracing::warn!(
                 "the table {} is behind by half of the retention of {}; repair it, or raise retention.ms",
-                present.table,
+                present.report.table,
                 topic.name
             );
         }
@@ -47,7 +49,7 @@ pub(super) async fn report(host: Host, client: Client, topic: LakeTopic, mut sta
     }
 }
 
-async fn commit(consumer: &Consumer, topic: &str, mut status: Status, now_ms: i64) -> Result<(), CommitError> {
+async fn commit(consumer: &Consumer, topic: &str, status: Status, now_ms: i64) -> Result<(), CommitError> {
     let place = |partition: &i32| TopicPartition::new(topic, *partition);
     let unknown: ottla_client::Partitions = status
         .positions
@@ -56,11 +58,10 @@ async fn commit(consumer: &Consumer, topic: &str, mut status: Status, now_ms: i6
         .map(|(partition, _)| place(partition))
         .collect_tree();
     let former = if unknown.is_empty() { BTreeMap::new() } else { consumer.committed(&unknown).await? };
-    status.problem = status.problem.map(|problem| problem[..problem.floor_char_boundary(PROBLEM_BYTES)].to_owned());
-    let mut text = serde_json::to_value(&status).unwrap_or_default();
-    text["reported_ms"] = now_ms.into();
-    // Only the first partition of a writer has the status.
-    let mut metadata = text.to_string();
+    let problem = status.report.problem.map(|problem| problem[..problem.floor_char_boundary(PROBLEM_BYTES)].to_owned());
+    // Only the first partition of a writer has the report.
+    let mut metadata =
+        serde_json::to_string(&WriterReport { problem, reported_ms: now_ms, ..status.report }).unwrap_or_default();
     let mut offsets = BTreeMap::new();
     for (partition, next) in &status.positions {
         let offset = next.map(|next| next.offset).or_else(|| former.get(&place(partition)).map(|known| known.offset));

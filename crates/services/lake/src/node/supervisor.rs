@@ -12,8 +12,9 @@ use crate::error::TableError;
 use crate::format::progress::Cluster;
 use crate::settings::TableSettings;
 use crate::store::{Folder, LOCATION};
-use crate::table::status::{Board, Slot, State, Status};
+use crate::table::status::{Board, Slot, Status};
 use crate::table::{Context, Indexes, Job};
+use ottla_balance::table_report::{WriterReport, WriterState};
 use ottla_client::Client;
 use ottla_client::admin::ClusterId;
 use ottla_host::reserves::MemoryUse;
@@ -41,7 +42,7 @@ struct Duty {
 
 #[derive(Clone, PartialEq)]
 struct Obstacle {
-    state: State,
+    state: WriterState,
     why: String,
 }
 
@@ -95,7 +96,7 @@ pub(super) async fn run(
 
 async fn connect(host: &Host, member: &Member) -> Client {
     loop {
-        let config = member.client.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
+        let config = Client::config().set_all(&member.client);
         match config.set("client.id", "ottla-lake").host(host.clone()).connect().await {
             Ok(client) => return client,
             Err(error) => tracing::warn!(%error, "no table is written until the lake can connect to the brokers"),
@@ -185,7 +186,7 @@ impl Supervisor {
 
     /// Waits for the next probe of the store. The node is no member meanwhile, so others write the tables if they can.
     async fn wait_with(&mut self, wanted: &Wanted, error: &TableError) {
-        let state = if error.needs_person() { State::Stopped } else { State::Waiting };
+        let state = if error.needs_person() { WriterState::Stopped } else { WriterState::Waiting };
         let obstacle = Obstacle { state, why: error.to_string() };
         let duty =
             |topic: &LakeTopic| ((topic.name.clone(), 0), Duty { topic: topic.clone(), job: Err(obstacle.clone()) });
@@ -199,7 +200,7 @@ impl Supervisor {
         let (roster, obstacle) = match membership {
             _ if wanted.is_alone => (&alone, None),
             Membership::Joining => return BTreeMap::new(),
-            Membership::Refused(why) => (&alone, Some(Obstacle { state: State::Waiting, why: why.clone() })),
+            Membership::Refused(why) => (&alone, Some(Obstacle { state: WriterState::Waiting, why: why.clone() })),
             Membership::Joined(roster) => {
                 let stranger = roster.iter().find(|(other, theirs)| *other != name && *theirs != marker);
                 let why = stranger.map(|(other, _)| {
@@ -207,13 +208,13 @@ impl Supervisor {
                         "{name} and {other} do not see the same lake; give all nodes one {LOCATION} that they share"
                     )
                 });
-                (roster, why.map(|why| Obstacle { state: State::Stopped, why }))
+                (roster, why.map(|why| Obstacle { state: WriterState::Stopped, why }))
             }
         };
         let mut duties = BTreeMap::new();
         for topic in &wanted.topics {
             let settings = TableSettings::read(&self.namespace, &topic.name, &topic.settings)
-                .map_err(|fault| Obstacle { state: State::Stopped, why: fault.0 });
+                .map_err(|fault| Obstacle { state: WriterState::Stopped, why: fault.0 });
             let settings = obstacle.clone().map_or(settings, Err);
             let writers = settings.as_ref().map_or(1, |settings| settings.writers.min(topic.partitions));
             for writer in (0..writers).filter(|writer| group::owner(roster, &topic.name, *writer) == Some(name)) {
@@ -265,15 +266,16 @@ impl Supervisor {
             .map(|settings| settings.name.to_string());
         let obstacle = duty.job.as_ref().err();
         let partitions: Vec<i32> = duty.job.as_ref().map_or_else(|_| vec![0], |job| job.share().collect());
-        let (status, watched) = watch::channel(Status {
+        let first = WriterReport {
             table: table.unwrap_or_default(),
             node: self.member.name.clone(),
-            state: obstacle.map_or(State::Starting, |obstacle| obstacle.state),
+            state: obstacle.map_or(WriterState::Starting, |obstacle| obstacle.state),
             problem: obstacle.map(|obstacle| obstacle.why.clone()),
             behind_since_ms: obstacle.map(|_| self.host.clock.wall().0),
-            contents: None,
-            positions: partitions.into_iter().map(|partition| (partition, None)).collect_tree(),
-        });
+            ..WriterReport::default()
+        };
+        let positions = partitions.into_iter().map(|partition| (partition, None)).collect_tree();
+        let (status, watched) = watch::channel(Status { report: first, positions });
         obstacle
             .into_iter()
             .for_each(|obstacle| tracing::error!("the table of {} does not start: {}", slot.0, obstacle.why));

@@ -1,10 +1,10 @@
 //! What the writers of a node report: as metrics, and as the metadata of the offsets of the group `ottla-lake-TOPIC`.
 
 use crate::format::progress::Next;
+use ottla_balance::table_report::{WriterReport, WriterState};
 use ottla_host::Host;
 use ottla_host::metric::{Collect, Metric, Scrape, Unit};
 use parking_lot::Mutex;
-use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -36,48 +36,11 @@ const LOST: Metric = Metric::counter(
 )
 .with_labels(&["topic"]);
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum State {
-    Running,
-    Starting,
-    Waiting,
-    Stopped,
-}
-
-/// What a table has.
-#[derive(Clone, PartialEq, Debug, Serialize)]
-pub(crate) struct Contents {
-    pub(crate) location: String,
-    pub(crate) format: Option<&'static str>,
-    pub(crate) mode: Option<&'static str>,
-    pub(crate) rows: i64,
-    pub(crate) files: usize,
-    pub(crate) bytes: i64,
-    pub(crate) bad_records: u64,
-    pub(crate) lost_offsets: u64,
-    pub(crate) committed_ms: Option<i64>,
-    /// Where queries differ from the topic, each with its remedy.
-    pub(crate) differences: Vec<String>,
-    /// The columns of `ottla.lake.partition.by` that no record has had.
-    #[serde(skip)]
-    pub(crate) absent_columns: Vec<String>,
-}
-
 /// The status of one writer.
-#[derive(Clone, PartialEq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Status {
-    pub(crate) table: String,
-    pub(crate) node: String,
-    pub(crate) state: State,
-    /// Why it does not run, or what is wrong although it does.
-    pub(crate) problem: Option<String>,
-    /// The time of the oldest record that the table is known to lack, or that of the first failure.
-    pub(crate) behind_since_ms: Option<i64>,
-    /// None until the table has been loaded.
-    pub(crate) contents: Option<Contents>,
+    pub(crate) report: WriterReport,
     /// Each partition that it reads, with the position up to which the table is complete.
-    #[serde(skip)]
     pub(crate) positions: BTreeMap<i32, Option<Next>>,
 }
 
@@ -104,10 +67,10 @@ impl Collect for Board {
     fn collect(&self, scrape: &mut Scrape<'_>) {
         let now_ms = self.host.clock.wall().0;
         for ((topic, writer), status) in &*self.writers.lock() {
-            let status = status.borrow();
+            let status = &status.borrow().report;
             let labels = [topic.as_str(), &writer.to_string()];
             scrape.put(&STATE, &labels, f64::from(status.state as u8));
-            if status.state != State::Starting {
+            if status.state != WriterState::Starting {
                 scrape.put(
                     &DELAY,
                     &labels,

@@ -17,7 +17,7 @@ use crate::format::metadata::Update;
 use crate::format::progress::Next;
 use crate::records::{Action, Choice, Decoder, Input, Key, LateSchemas, Refusal, placeholders};
 use crate::settings::{Format, Mode, TableSettings, name_of};
-use crate::table::status::Contents;
+use ottla_balance::table_report::TableContents;
 use ottla_connector::data::Schema;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -394,7 +394,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Returns what the table has.
-    pub(crate) fn contents(&self) -> Contents {
+    pub(crate) fn contents(&self) -> TableContents {
         let table = &self.rows.table;
         let rows = |content| table.files(content).map(|entry| entry.file.rows).sum::<i64>();
         let files = || table.files(Content::Rows).chain(table.files(Content::PositionDeletes));
@@ -402,16 +402,16 @@ impl<'a> Writer<'a> {
         let mut differences = self.job.settings.shaping.differences(&table.layout.fields);
         differences.extend(self.bad_news());
         differences.extend(table.progress.may_lack_deletes.then(|| LACKS_DELETES.to_owned()));
-        Contents {
+        TableContents {
             differences: if table.head().is_some() { differences } else { Vec::new() },
             location: table.folder().location(),
-            format: self.choice.map(|choice| name_of(&Format::NAMES, &choice.format)),
-            mode: self.choice.map(|choice| name_of(&Mode::NAMES, &choice.mode)),
+            format: self.choice.map(|choice| name_of(&Format::NAMES, &choice.format).to_owned()),
+            mode: self.choice.map(|choice| name_of(&Mode::NAMES, &choice.mode).to_owned()),
             rows: rows(Content::Rows) - rows(Content::PositionDeletes),
-            files: files().count(),
+            files: files().count() as i64,
             bytes: files().map(|entry| entry.file.bytes).sum(),
-            bad_records: table.progress.bad_records,
-            lost_offsets: table.progress.lost_offsets,
+            bad_records: table.progress.bad_records.cast_signed(),
+            lost_offsets: table.progress.lost_offsets.cast_signed(),
             committed_ms: table.metadata().current().map(|current| current.timestamp_ms),
             absent_columns: absent.map(|term| term.column.clone()).filter(|_| table.head().is_some()).collect(),
         }

@@ -119,7 +119,7 @@ impl NewTopic {
         let mut topic = self.partitions.into_iter().fold(Topic::named(&self.name), Topic::partitions);
         topic = self.replicas.into_iter().fold(topic, Topic::replicas);
         topic = self.placed.iter().fold(topic, |topic, brokers| topic.placed(brokers.iter().copied().map(BrokerId)));
-        topic = self.configs.iter().fold(topic, |topic, (name, value)| topic.set(name, value));
+        topic = topic.set_all(self.configs.clone());
         let created = call.admin().create(topic).await?;
         Ok((created.partitions.or(self.partitions).unwrap_or(0), created.replicas.or(self.replicas).unwrap_or(0)))
     }

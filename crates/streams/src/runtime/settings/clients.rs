@@ -118,7 +118,7 @@ impl Clients {
                 Some((_, client)) => client.clone(),
                 None => {
                     let config = Client::config().host(host.clone()).connect_timeout(timeout);
-                    settings.iter().fold(config, |config, (name, value)| config.set(name, value)).connect().await?
+                    config.set_all(settings.iter()).connect().await?
                 }
             };
             clients.insert(role, client);

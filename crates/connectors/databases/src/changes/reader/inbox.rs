@@ -23,7 +23,7 @@ impl Inbox {
         let settings =
             common.given.iter().filter_map(|(name, value)| Some((name.strip_prefix("signal.consumer.")?, value)));
         let config = Client::config().host(host()).bootstrap(servers);
-        let client = Box::pin(settings.fold(config, |config, (name, value)| config.set(name, value)).connect()).await?;
+        let client = Box::pin(config.set_all(settings).connect()).await?;
         let mut consumer = Box::pin(client.consumer(&rows.signal_group).start_at(Start::Earliest).start()).await?;
         let topic = rows.signal_topic.clone().unwrap_or_else(|| format!("{}-signal", common.prefix));
         consumer.assign(&[TopicPartition::new(topic, 0)].into(), next.map_or(Start::Committed, Start::Offset));

@@ -16,12 +16,14 @@ use ottla_messages::describe_configs::{
 };
 use ottla_metadata::ConfigResource;
 use ottla_metadata::acl::{Operation, Resource};
+use ottla_metadata::condition::{BrokerCondition, CONTROLLER, ClockSkew, ConnectionCount, RecordRemoval, StrayLogs};
 use ottla_metadata::controller::check_topic_name;
 use ottla_metadata::settings::{Described, Layers, Source, broker, client_metrics, group, mirror, topic};
 use ottla_metadata::tier_notes::{self, OUTLOOK, TOKENS};
 use ottla_wire::ErrorCode;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::path::Path;
 
 /// Optional details requested for each setting.
 #[derive(Clone, Copy)]
@@ -148,7 +150,7 @@ fn timings(cx: &RequestContext) -> Described {
     let condition = condition(cx);
     let mut description = cx.timings.describe();
     description.certificates = cx.access.certificates();
-    unlisted(Timings::KEY, description.to_string() + &condition)
+    unlisted(Timings::KEY, format!("{description}{condition}"))
 }
 
 fn clients(cx: &RequestContext, call: &Call<'_, DescribeConfigsRequest<'_>>) -> impl Iterator<Item = Described> {
@@ -171,48 +173,38 @@ fn unlisted(name: &'static str, value: String) -> Described {
 }
 
 /// Returns the lines behind the timings that the survey of health reads.
-fn condition(cx: &RequestContext) -> String {
+fn condition(cx: &RequestContext) -> BrokerCondition {
     let reserves = &cx.host.reserves;
-    let mut lines = vec![format!("connections {} {}\n", reserves.connections(), reserves.descriptors().clients)];
-    lines.extend(cx.config.roles.controller.then(|| "role controller\n".to_owned()));
-    lines.push(format!("uncleanable {}\n", cx.partitions.storage.cleaner().uncleanable()));
-    let loss = cx.partitions.storage.latest_loss();
-    lines.extend(loss.map(|loss| format!("removed {} {}\n", loss.at.0, loss.copy.unwrap_or_default().display())));
-    lines.push(format!("memory-waits {}\n", cx.timings.memory_waits()));
+    let storage = &cx.partitions.storage;
+    let image = cx.cluster.image();
     let now = cx.host.clock.wall();
-    if let Some(doubt) = cx.host.clock_doubt(now) {
-        let cause = if doubt.has_jumped { "jumped" } else { "differs" };
-        lines.push(format!("clock {cause} {}\n", now.0.saturating_sub(doubt.expected.0)));
-    }
-    lines.extend(cx.partitions.storage.hung_dirs().iter().map(|path| line("hung-dir", path)));
-    if let Some(others) = cx.partitions.storage.other_files() {
-        lines.push(format!("journal {}\n", others.journal_bytes));
-        lines.extend(
-            others.strays.first().map(|path| line("strays", &format!("{} {}", others.strays.len(), path.display()))),
-        );
-    }
-    lines.extend(cx.access.quotas.cause_of_hold().map(|cause| line("storage-quota", &cause)));
-    lines.extend(cx.partitions.storage.moves().failure().map(|text| line("failed-move", &text)));
-    lines.extend(cx.partitions.schema_trouble().map(|text| line("schema-check", &text)));
-    let of_telemetry = cx.partitions.clients.telemetry.trouble(&cx.cluster.image(), cx.host.clock.monotonic());
-    lines.extend(of_telemetry.map(|text| line("telemetry", &text)));
-    let outages = cx.timings.server_outages.get().into_iter().flat_map(|list| list());
-    lines.extend(outages.map(|text| line("server-down", &text)));
+    let others = storage.other_files();
     let renewal = cx.access.tls_listeners().iter().find_map(|tls| tls.refused_renewal(&cx.host));
     let renewal = renewal.or_else(|| cx.cluster.control.outgoing().refused_renewal(&cx.host));
-    lines.extend(renewal.map(|error| line("refused-renewal", &error.to_string())));
-    lines.extend(
-        cx.access.groups_file.as_ref().and_then(|file| file.refusal()).map(|text| line("refused-groups", &text)),
-    );
-    lines.extend(cx.access.audit.troubles().map(|(name, text)| line(name, &text)));
-    let of_tier = cx.partitions.remote.iter().flat_map(|reader| reader.tier.troubles(&cx.cluster.image()));
-    lines.extend(of_tier.map(|text| line("tier", &text)));
-    lines.concat()
-}
-
-/// Returns one line, which is short enough for a string of the protocol.
-fn line(name: &str, text: &str) -> String {
-    format!("{name} {:.1000}\n", text.replace(char::is_control, " "))
+    let text = |path: &Path| path.display().to_string();
+    BrokerCondition {
+        connections: Some(ConnectionCount { open: reserves.connections(), limit: reserves.descriptors().clients }),
+        role: cx.config.roles.controller.then(|| CONTROLLER.to_owned()),
+        uncleanable: Some(storage.cleaner().uncleanable()),
+        removal: storage.latest_loss().map(|loss| RecordRemoval { at: loss.at, copy: loss.copy.as_deref().map(text) }),
+        memory_waits: Some(cx.timings.memory_waits()),
+        clock: cx
+            .host
+            .clock_doubt(now)
+            .map(|doubt| ClockSkew { ahead_ms: now.0.saturating_sub(doubt.expected.0), has_jumped: doubt.has_jumped }),
+        hung_dirs: storage.hung_dirs(),
+        journal_bytes: others.as_ref().map(|others| others.journal_bytes.cast_signed()),
+        strays: others.and_then(|it| Some(StrayLogs { count: it.strays.len(), example: text(it.strays.first()?) })),
+        storage_quota: cx.access.quotas.cause_of_hold(),
+        failed_move: storage.moves().failure(),
+        schema_check: cx.partitions.schema_trouble(),
+        telemetry: cx.partitions.clients.telemetry.trouble(&image, cx.host.clock.monotonic()),
+        servers_down: cx.timings.server_outages.get().map(|list| list()).unwrap_or_default(),
+        refused_renewal: renewal.map(|error| error.to_string()),
+        refused_groups: cx.access.groups_file.as_ref().and_then(|file| file.refusal()),
+        tier: cx.partitions.remote.iter().flat_map(|reader| reader.tier.troubles(&image)).collect(),
+        ..cx.access.audit.condition()
+    }
 }
 
 fn describe_client_metrics(cx: &RequestContext, name: &str) -> Result<Vec<Described>, Refused> {

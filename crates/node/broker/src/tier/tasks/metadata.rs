@@ -103,11 +103,10 @@ async fn create_when_needed(work: &Work) {
         work.storage.registry().each_topic(|topic| is_needed |= topic.tier_rules.tiering.is_some());
         if is_needed {
             let config = work.setting(|config| config.metadata_topic.clone());
-            let wanted = [remote_log_metadata(&config, work.cluster.is_alone())];
-            let created = work.cluster.create_topics(&wanted, CREATE_MAX).await;
-            let refusal = created.ok().and_then(|outcomes| outcomes.into_iter().find_map(|(_, made)| made.err()));
-            if let Some(refusal) =
-                refusal.filter(|refusal| refusal.code != ErrorCode::TOPIC_ALREADY_EXISTS && !has_warned)
+            let wanted = remote_log_metadata(&config, work.cluster.is_alone());
+            if let Err(refusal) = work.cluster.create_if_absent(wanted, CREATE_MAX).await
+                && refusal.code != ErrorCode::REQUEST_TIMED_OUT
+                && !has_warned
             {
                 has_warned = true;
                 let remedy = if refusal.code == ErrorCode::TOPIC_AUTHORIZATION_FAILED {

@@ -169,10 +169,8 @@ impl Part {
                 }
                 Err(error) => error.to_string(),
             };
-            tracing::error!(error, "the {} is down, and can start again in {RESTART_PAUSE:?}", S::TITLE);
-            outages::begin(S::TITLE, error);
             self.port.drop_first_connection();
-            if let Ok(end) = tokio::time::timeout(RESTART_PAUSE, &mut end).await {
+            if let Some(end) = service::pause_after::<S, _>(error, &mut end).await {
                 return end;
             }
         }

@@ -4,11 +4,11 @@ use super::{Arguments, metrics};
 use crate::configuration;
 use crate::failure::{Failure, While};
 use crate::server::logging;
-use crate::server::service::{Settings, hidden};
+use crate::server::service::{Settings, as_process, hidden};
 use ottla_client::admin::{Configs, Setting, TopicDescription, Topics};
 use ottla_client::{Admin, Client, ConnectError, RequestError};
-use ottla_host::real::{RealDisk, Runtime, raise_file_limit, stop_signal};
-use ottla_host::{Disk, Host};
+use ottla_host::real::RealDisk;
+use ottla_host::{BoxFuture, Disk, Host};
 use ottla_java::pattern::Pattern;
 use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
 use ottla_metadata::mirror;
@@ -44,11 +44,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let file =
         read(source.values.clone(), RealDisk::default().boot_id()).map_err(|failure| hidden(&source, &failure))?;
     let loggers = logging::start(arguments.log_format, "info");
-    raise_file_limit();
-    crate::memory::return_unused();
-    let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
-    let served = runtime.block_on(Box::pin(serve(Host { loggers, ..runtime.host() }, &file)));
-    runtime.abandon();
+    let served = as_process(1, loggers, async |host, signal| serve(host, &file, signal).await);
     served.map_err(|failure| hidden(&source, &failure))
 }
 
@@ -97,8 +93,7 @@ fn read(mut given: Settings, boot_id: String) -> Result<File, Failure> {
     })
 }
 
-async fn serve(host: Host, file: &File) -> Result<(), Failure> {
-    let mut signal = Box::pin(stop_signal().during(|| "listen for signals".to_owned())?);
+async fn serve(host: Host, file: &File, mut signal: BoxFuture<'static, &'static str>) -> Result<(), Failure> {
     let client = tokio::select! {
         biased;
         _ = &mut signal => return Ok(()),
@@ -125,8 +120,7 @@ async fn serve(host: Host, file: &File) -> Result<(), Failure> {
 
 /// Waits for brokers that are down.
 async fn connect(member: &Member) -> Result<Client, ConnectError> {
-    let settings = member.client.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
-    settings.connect_timeout(Duration::MAX).connect().await
+    Client::config().set_all(&member.client).connect_timeout(Duration::MAX).connect().await
 }
 
 async fn follow(host: &Host, admin: &Admin, file: &File, lake: &Lake) {

@@ -187,3 +187,20 @@ fn topic_that_is_gone_for_a_while_is_reported_when_it_comes_back() {
         assert_eq!((keys(&table).await, news(&mut consumer).await), ("n".to_owned(), "Recreated:3>0 n".to_owned()));
     });
 }
+
+#[test]
+fn registry_reports_its_topic_as_lost_before_and_after_it_is_created_again() {
+    SINGLE.play(async |scene| {
+        let east = &scene.east;
+        let services = Services::start(east).await;
+        assert_eq!(services.registry.lost_schemas(), None);
+        east.admin.admin().delete(Topic::named(SCHEMAS)).await.unwrap();
+        scene.sleep(30).await;
+        assert!(services.registry.lost_schemas().is_some_and(|reason| reason.contains("was deleted")));
+        east.create(SCHEMAS, "cleanup.policy=compact").await;
+        east.write(SCHEMAS, "n").await;
+        scene.sleep(30).await;
+        assert!(services.registry.lost_schemas().is_some_and(|reason| reason.contains("created again")));
+        services.reports().await;
+    });
+}

@@ -15,7 +15,6 @@ use ottla_client::data::Part;
 use ottla_client::{NewRecord, Topic};
 use ottla_net::http::StatusCode;
 use ottla_search::display::Format;
-use ottla_wire::ErrorCode;
 
 /// A key or value that is ready to be written.
 #[derive(Default)]
@@ -48,10 +47,7 @@ async fn may_write(cx: &PageContext, topic: &str) -> Result<(), Problem> {
 pub(super) async fn write_first(cx: &PageContext) -> Outcome {
     let topic = cx.field("topic").trim();
     cx.audit(topic);
-    match Box::pin(cx.admin().await?.create(Topic::named(topic))).await {
-        Err(error) if error.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS) => return Err(error.into()),
-        Ok(_) | Err(_) => {}
-    }
+    Box::pin(cx.admin().await?.create_if_absent(Topic::named(topic))).await?;
     // A broker may not know the new topic yet. The producer waits for it.
     match may_write(cx, topic).await {
         Err(problem) if problem.status == StatusCode::FORBIDDEN => Err(problem),
