@@ -74,6 +74,26 @@ def local_schema_gives_the_bare_payload(user: User) -> None:
         equal(user.values(f"{topic} --schema {file}"), [json.loads(typed)] * 2)
 
 
+def local_schema_is_refused_for_a_topic_with_a_subject(user: User) -> None:
+    user.create("framed")
+    user.register("framed-value", "AVRO", AVRO)
+    user.run("cat >framed.avsc", AVRO.encode())
+    contains(user.refused("ottla produce framed --schema framed.avsc", ORDER), "which the readers of framed-value expect")
+    equal(user.records("framed"), [])
+
+
+def copy_is_converted_only_on_request(user: User) -> None:
+    user.create("exact", "rounded")
+    user.register("exact-value", "AVRO", AVRO.replace('"int"', '"double"'))
+    user.register("rounded-value", "AVRO", AVRO.replace('"int"', '"float"'))
+    user.run("ottla produce exact", b'{"zip":"12","n":16777217.25}')
+    copy = "ottla consume exact | ottla produce rounded"
+    contains(user.refused(copy), "convert it with --subject rounded-value")
+    equal(user.records("rounded"), [])
+    user.run(f"{copy} --subject rounded-value")
+    equal(user.values("rounded"), [{"zip": "12", "n": 16777218}])
+
+
 def subjects_are_kept_from_the_terminal(user: User) -> None:
     user.run("cat >kept.avsc; sed s/int/boolean/ kept.avsc >other.avsc", AVRO.encode())
     user.run("ottla schemas register a/b kept.avsc; ottla schemas check a/b kept.avsc")
@@ -88,4 +108,5 @@ def subjects_are_kept_from_the_terminal(user: User) -> None:
 
 
 CHECKS = [all_commands_agree_in_each_language, scripts_take_ids_references_and_keys, missing_registry_is_never_silent,
-          message_is_never_guessed, local_schema_gives_the_bare_payload, subjects_are_kept_from_the_terminal]
+          message_is_never_guessed, local_schema_gives_the_bare_payload, local_schema_is_refused_for_a_topic_with_a_subject,
+          copy_is_converted_only_on_request, subjects_are_kept_from_the_terminal]
