@@ -14,7 +14,7 @@ import traceback
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
                quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, stored_guarded,
-               streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, typed)
+               streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed)
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
@@ -267,6 +267,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "mixed": _mixed_lane,
     "drill": run_drill,
     "drill-planted": run_drill_planted,
+    "truncations": truncations.run,
 }
 
 
@@ -298,7 +299,7 @@ def _parse(arguments):
     parser.add_argument("--become", choices=SERVERS, help="in the lane cluster, the server as which each node is restarted")
     parser.add_argument("--network", action="store_true",
                         help="in the lane cluster, also cut links and slow them down; needs root")
-    parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt and mongodb, only checks whose names hold this; "
+    parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt, mongodb and truncations, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed; of drill, events such as kill+store-down,switch")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
