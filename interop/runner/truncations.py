@@ -50,8 +50,8 @@ class PrivateNode(Node):
         return [json.loads(line) for line in self.tool("consume", topic, *options).splitlines()]
 
     def truncate(self, topic: str) -> None:
-        """Kills the node, and starts it with only the first batch of a topic, which must have one record."""
-        self.kill()
+        """Stops the node, and starts it with only the first batch of a topic, which must have one record."""
+        self.stop()
         log = self.data / f"{topic}-0"
         [segment] = log.glob("*.log")
         os.truncate(segment, len(next(replicas.batches(log, 0, 1))))

@@ -323,7 +323,7 @@ impl Broker {
         let host = &self.server.host;
         let cx = &self.server.cx;
         let config = &cx.config;
-        // A sole broker has no other replicas to protect, and starts without reading its logs first.
+        // A sole broker has no other replicas to protect and gets new leader epochs, so it need not read its logs first.
         let shortened =
             if cx.cluster.control.leads_one_broker() { Ok(Vec::new()) } else { self.storage.find_shortened().await };
         let shortened =
@@ -358,7 +358,7 @@ impl Broker {
     fn previous_epoch(&self, previous: Previous) -> i64 {
         match previous {
             Previous::Stopped(epoch) => epoch,
-            // A sole broker leads in any case, and new leader epochs are the careful choice.
+            // A sole broker has not looked for shortened logs.
             Previous::Killed(epoch) if !self.server.cx.cluster.control.leads_one_broker() => {
                 tracing::info!("this broker was killed but has lost no records, so it stays eligible to lead");
                 epoch

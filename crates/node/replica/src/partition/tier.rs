@@ -140,7 +140,6 @@ impl Partition {
     /// the role is published, so no record is appended at an offset that remote storage has, and no consumer is reset.
     pub(super) fn await_tier_if_short(&self, writer: &Writer) {
         let has_served = self.published.leads() && !self.published.awaits_tier();
-        // A sole broker keeps its leader epochs after a clean stop, so a shortened log may still be in the first one.
         let is_short = writer.replica.leader().is_some_and(|leader| {
             let is_emptied = self.view.start() == self.view.end() && leader.epoch() > LeaderEpoch(0);
             is_emptied || self.lost_watermark().is_some() || self.published.awaits_tier()

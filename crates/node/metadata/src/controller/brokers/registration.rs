@@ -120,10 +120,10 @@ fn end_former_process(
             // When the broker serves, it is elected only for the replicas in directories that still work.
             return leave(rules, id);
         }
-        // Nobody else can lead, so the leaderships stay. After an unclean stop the end of a log may be missing, and a new
-        // epoch tells clients who have seen more.
-        let concerned = |partition: &Partition| !is_clean && partition.leader == id;
-        return rules.change_all(concerned, |_| Wish { begins_epoch: true, ..Wish::default() });
+        // Nobody else can lead, so the leaderships stay. The broker has not read its logs yet, so the end of one may be
+        // missing even after a clean stop. A new epoch tells that to the clients that have seen more.
+        return rules
+            .change_all(|partition| partition.leader == id, |_| Wish { begins_epoch: true, ..Wish::default() });
     }
     if rules.has_elr && !is_clean {
         let rules = rules.leaving(id);
