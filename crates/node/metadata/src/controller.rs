@@ -37,6 +37,7 @@ pub use features::{FeatureStep, FeatureUpdate};
 pub use names::check_topic_name;
 pub use partitions::elections::{ElectionKind, PartitionChoice, Winner, Winners};
 pub(crate) use partitions::elections::{can_lead, last_leader};
+pub(crate) use partitions::pin::LeaderPin;
 pub use partitions::placement::{Candidate, Placer};
 pub use partitions::reassignments::TopicReassignment;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_host::{Chance, Monotonic};
 
 use crate::controller::{
-    Candidate, Command, ConfigChange, ConfigOperation, ElectionKind, Placer, TopicReassignment, can_lead,
+    Candidate, Command, ConfigChange, ConfigOperation, ElectionKind, LeaderPin, Placer, TopicReassignment, can_lead,
 };
 use crate::image::{ConfigResource, Image, Partition, Topic};
 use crate::internal;
@@ -47,10 +47,11 @@ impl Chore {
         }
         let (mut chosen, mut left) = (Vec::new(), ELECTIONS_MAX);
         for topic in image.topics() {
+            let pin = LeaderPin::of_topic(image, &topic.name);
             let indexes = topic
                 .partitions
                 .iter()
-                .filter(|(_, partition)| preferred_is_ready(image, partition))
+                .filter(|(_, partition)| preferred_is_ready(image, &pin, partition))
                 .map(|(index, _)| index.0);
             let indexes: Vec<i32> = indexes.take(left).collect();
             left -= indexes.len();
@@ -142,10 +143,10 @@ impl Duties {
 }
 
 /// Whether another replica leads although the preferred one could.
-fn preferred_is_ready(image: &Image, partition: &Partition) -> bool {
-    partition.replicas.as_slice().first().is_some_and(|first| {
-        partition.leader != *first && partition.isr.contains(*first) && can_lead(image, partition, *first)
-    })
+fn preferred_is_ready(image: &Image, pin: &LeaderPin<'_>, partition: &Partition) -> bool {
+    let is_eligible = |id| partition.isr.contains(id) && can_lead(image, partition, id);
+    let preferred = pin.preferred(partition.replicas.as_slice().iter().copied(), partition.leader, is_eligible);
+    preferred.is_some_and(|id| id != partition.leader)
 }
 
 /// What an internal topic needs next. One that a node made alone has one replica; it gets the wanted number once so many

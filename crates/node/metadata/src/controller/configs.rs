@@ -9,6 +9,7 @@ use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 use super::names::check_topic_name;
+use super::partitions::pin::LeaderPin;
 use super::policy::{Policy, protection};
 use super::{Answer, Controller, Decision, Refusal, Repeated, Repeats, epochs, mirrors};
 use crate::features::{ELR_VERSION, METADATA_VERSION};
@@ -16,6 +17,7 @@ use crate::image::{ConfigResource, Image, NO_LEADER};
 use crate::mirror::MirrorTopic;
 use crate::settings::config::cordon::CORDONED_LOG_DIRS;
 use crate::settings::describe::{Configs, Layers};
+use crate::settings::topic::LEADER_RACKS;
 use crate::settings::{broker, client_metrics, dynamic, group_config, topic_config};
 use crate::tier_notes;
 
@@ -134,6 +136,9 @@ fn alter_one(
     check(controller, image, resource, (&before, &after))?;
     check_exists(controller, image, resource)?;
     check_rules(controller, image, resource, &before, &after)?;
+    if resource.kind == ConfigResource::TOPIC && changed.iter().any(|name| *name == LEADER_RACKS) {
+        LeaderPin::new(image, Some(&after)).check()?;
+    }
     let mut records: Vec<_> = changed.iter().map(|name| record(resource, name, after.get(*name))).collect();
     // Whole partitions come before the changes to their eligible replicas.
     records.extend(of_mirrors);

@@ -3,6 +3,7 @@
 pub(super) mod change;
 pub(super) mod elections;
 pub(super) mod isr;
+pub(super) mod pin;
 pub(super) mod placement;
 pub(super) mod reassignments;
 
@@ -16,6 +17,7 @@ use super::policy::{Policy, Shape};
 use super::{Answer, Decision, Moment, MorePartitions, Refusal, Repeated, Repeats, mirrors};
 use crate::image::partition::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED};
 use crate::image::{Image, Topic};
+use pin::LeaderPin;
 use placement::Placer;
 
 /// The record of a new partition on these brokers; None when none of them serves.
@@ -126,13 +128,18 @@ fn more_partitions(
     if wanted.assignments.is_none() {
         placer.check(factor).map_err(unplaceable)?;
     }
+    let pin = LeaderPin::of_topic(image, &wanted.name);
     let mut records = Vec::new();
     for at in 0..additional.min(super::RECORDS_PER_COMMAND_MAX as i32 + 1) {
         let index = first + at;
-        let brokers = match &wanted.assignments {
+        let mut brokers = match &wanted.assignments {
             Some(chosen) => check_manual(image, &chosen[at as usize], Some(replicas))?,
             None => placer.place(factor),
         };
+        if wanted.assignments.is_none() {
+            pin.reach_best_rack(&mut brokers, topic.id, index);
+        }
+        pin.order(&mut brokers);
         let made = record(image, topic.id, index, &brokers, epoch);
         records.push(made.ok_or_else(|| no_serving_broker(wanted, index, factor))?);
     }

@@ -9,6 +9,7 @@ use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
 use super::names::{Collisions, METADATA_TOPIC, check_dispensable};
+use super::partitions::pin::LeaderPin;
 use super::partitions::placement::Placer;
 use super::policy::{Policy, Shape};
 use super::{
@@ -86,14 +87,20 @@ impl<'a> Creation<'a> {
         collisions.check(&topic.name)?;
         let mut configs = self.check_configs(topic)?;
         let epoch = mirrors::create(self.image, &topic.name, &mut configs)?;
-        let assignments = if topic.assignments.is_empty() { self.place(topic)? } else { self.manual(topic)? };
+        let pin = LeaderPin::new(self.image, Some(&configs));
+        pin.check()?;
+        let mut assignments = if topic.assignments.is_empty() { self.place(topic)? } else { self.manual(topic)? };
         let replicas = assignments.first().map(Vec::len);
         let shape = Shape { partitions: Some(assignments.len()), replicas, ..self.policy.shape(&configs) };
         self.policy.check_creation(&topic.name, &configs, &shape)?;
         let id = self.draw_id();
         let mut records = vec![MetadataRecord::Topic(TopicRecord { name: topic.name.clone().into(), topic_id: id })];
         records.extend(config_records(&topic.name, &configs));
-        for (index, brokers) in (0..).zip(&assignments) {
+        for (index, brokers) in (0..).zip(&mut assignments) {
+            if topic.assignments.is_empty() {
+                pin.reach_best_rack(brokers, id, index);
+            }
+            pin.order(brokers);
             let made = partitions::record(self.image, id, index, brokers, epoch);
             records.push(made.ok_or_else(|| no_serving_broker(topic, index, brokers.len()))?);
         }

@@ -11,8 +11,10 @@ use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
 use super::Duties;
-use crate::controller::{Answer, Command, Controller, Moment, NewTopic, Proposal, Sessions};
-use crate::image::Image;
+use crate::controller::{
+    Answer, Command, ConfigChange, ConfigOperation, Controller, Moment, NewTopic, Proposal, Sessions,
+};
+use crate::image::{ConfigResource, Image};
 use crate::internal::TRANSACTIONS;
 use crate::settings::BrokerConfig;
 use crate::survey::{self, Surveys};
@@ -52,7 +54,8 @@ impl World {
 
     fn join(&mut self, id: i32) {
         let log_dirs = vec![Uuid([id as u8; 16])];
-        let record = RegisterBrokerRecord { broker_id: id, fenced: false, log_dirs, ..RegisterBrokerRecord::default() };
+        let rack = Some(format!("r{id}").into());
+        let record = RegisterBrokerRecord { broker_id: id, fenced: false, log_dirs, rack, ..Default::default() };
         self.image.apply(&[MetadataRecord::RegisterBroker(record)]).unwrap();
     }
 
@@ -239,4 +242,27 @@ fn replicas_being_added_do_not_make_a_partition_under_replicated() {
     assert!(partition(&world).adding() == [3] && !partition(&world).is_under_replicated());
     world.decide(&Command::FenceBroker { id: BrokerId(2), epoch: 0 });
     assert!(partition(&world).is_under_replicated());
+}
+
+#[test]
+fn leader_moves_to_the_best_pinned_rack_that_can_lead_and_stays_there() {
+    let mut world = World::new("leader.imbalance.check.interval.seconds=2");
+    world.join(2);
+    world.join(3);
+    let assignments = vec![(0, vec![1, 2, 3])];
+    world.make(NewTopic {
+        name: "t".into(),
+        partitions: -1,
+        replication_factor: -1,
+        assignments,
+        ..NewTopic::default()
+    });
+    let operations = vec![("ottla.leader.racks".to_owned(), ConfigOperation::Set, Some("r3,r2".to_owned()))];
+    let changes = vec![ConfigChange { resource: ConfigResource::topic("t"), replaces: false, operations }];
+    world.decide(&Command::AlterConfigs { changes, validate_only: false });
+    for (fenced, leader) in [(1, 2), (-1, 3)] {
+        world.fence(3, fenced);
+        assert_eq!([world.work().len(), world.work().len()], [1, 0]);
+        assert_eq!(world.image.partition("t", PartitionIndex(0)).unwrap().leader, BrokerId(leader));
+    }
 }

@@ -32,6 +32,8 @@ pub struct TopicSetting {
 
 /// The setting that keeps a topic and its records from being deleted.
 pub const DELETE_PROTECTION: &str = "ottla.delete.protection";
+/// The setting that lists the racks in which a topic wants its leaders.
+pub const LEADER_RACKS: &str = "ottla.leader.racks";
 
 const BY_TOPIC: &str = "io.confluent.kafka.serializers.subject.TopicNameStrategy";
 pub(super) const BY_RECORD: &str = "io.confluent.kafka.serializers.subject.RecordNameStrategy";
@@ -46,7 +48,7 @@ pub fn is_protected(overrides: &BTreeMap<String, String>) -> bool {
 
 /// Returns the rows that DescribeConfigs shows. A topic without a setting of ours looks as it does in Kafka.
 pub fn described(overrides: Option<&BTreeMap<String, String>>) -> impl Iterator<Item = &'static TopicSetting> {
-    let is_added = |name: &str| name == DELETE_PROTECTION || name.starts_with("confluent.");
+    let is_added = |name: &str| [DELETE_PROTECTION, LEADER_RACKS].contains(&name) || name.starts_with("confluent.");
     let is_shown = move |name: &str| !is_added(name) || overrides.is_some_and(|own| own.contains_key(name));
     ROWS.iter().filter(move |row| !row.setting.internal && is_shown(row.setting.name))
 }
@@ -95,6 +97,7 @@ pub const ROWS: &[TopicSetting] = &[
     row(Never, Setting::new("remote.copy.lag.bytes", Kind::Long, "-1").valid(Valid::AtLeast(-1)).doc("Bytes of newer records at which a closed segment is copied; 0 for at once, -1 for the local retention. A segment is copied when either this lag or `remote.copy.lag.ms` is reached."), &[("log.remote.copy.lag.bytes", Same)]),
     row(Never, Setting::new("remote.log.delete.on.disable", Kind::Boolean, "false").doc("Allows `remote.storage.enable=false` on a tiered topic, which deletes its remote records."), &[]),
     row(IfSet, Setting::new("errors.deadletterqueue.group.enable", Kind::Boolean, "false").doc("Whether share groups may write their dead letters to this topic."), &[]),
+    row(Never, Setting::new(LEADER_RACKS, Kind::List, "").doc("Racks in which the leaders should be, in order of preference. If none of them has a replica in sync, another rack leads."), &[]),
     row(Travel::Additive, Setting::new(DELETE_PROTECTION, Kind::Boolean, "false").doc("Whether it is refused to delete the topic or its records, to shorten its retention, and to turn its compaction on."), &[]),
     row(Travel::Additive, Setting::new("confluent.key.schema.validation", Kind::Boolean, "false").doc("Whether each key that is not null must name a schema that is registered under its subject."), &[]),
     row(Travel::Additive, Setting::new("confluent.key.subject.name.strategy", Kind::String, BY_TOPIC).valid(STRATEGIES).doc("Class that names the subject for confluent.key.schema.validation."), &[]),

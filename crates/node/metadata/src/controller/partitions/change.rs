@@ -7,6 +7,7 @@ use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
 use super::default_directory;
+use super::pin::LeaderPin;
 use crate::controller::Controller;
 use crate::controller::brokers::directories::is_online;
 use crate::features::{ELR_VERSION, MetadataVersion};
@@ -23,7 +24,7 @@ pub(in crate::controller) enum Election {
     /// A replica in sync, if the present leader cannot go on.
     #[default]
     Online,
-    /// The first replica, if it is in sync; else as `Online`.
+    /// The replica that [`LeaderPin::preferred`] names; else as `Online`.
     Preferred,
     /// As `Online`, and this replica if none is in sync or eligible. Records may be lost, so only a
     /// [survey](crate::survey) of the logs names one.
@@ -100,7 +101,7 @@ impl<'a> Rules<'a> {
         let own = self.image.topic_configs(&topic.name).map(|configs| &**configs);
         let config = own
             .map_or(self.default, |own| ElectionConfig::effective(&Layers { topic: Some(own), ..self.layers.clone() }));
-        TopicRules { rules: self, topic: topic.id, config }
+        TopicRules { rules: self, topic: topic.id, config, pin: LeaderPin::new(self.image, own) }
     }
 
     /// Changes the partitions that are concerned, as `wish` says for each.
@@ -133,6 +134,7 @@ pub(in crate::controller) struct TopicRules<'a> {
     rules: &'a Rules<'a>,
     topic: Uuid,
     pub(in crate::controller) config: ElectionConfig,
+    pub(in crate::controller) pin: LeaderPin<'a>,
 }
 
 /// A partition on its way from `before` to what was wished for.
@@ -177,6 +179,7 @@ impl TopicRules<'_> {
         change.complete_reassignment();
         change.fill_elr();
         change.elect(wish.election, &mut record);
+        change.order_by_pin(&record);
         if wish.begins_epoch || change.lacks_a_former_replica() {
             change.begin_epoch(&mut record);
         }
@@ -250,11 +253,16 @@ impl Change<'_> {
 
     /// The next leader, and whether it may lack acknowledged records.
     fn choose(&self, election: Election) -> (i32, bool) {
-        let preferred = self.replicas.first().filter(|_| election == Election::Preferred);
-        let present = [self.before.leader.0];
-        let clean = preferred.into_iter().chain(&present).chain(&self.replicas).find(|id| self.is_eligible(**id));
-        if let Some(leader) = clean {
-            return (*leader, false);
+        let pin = &self.rules.pin;
+        let replicas = self.replicas.iter().copied().map(BrokerId);
+        let is_eligible = |id: BrokerId| self.is_eligible(id.0);
+        let preferred = match election {
+            Election::Preferred => pin.preferred(replicas.clone(), self.before.leader, is_eligible),
+            Election::Online | Election::Unclean(_) => None,
+        };
+        let present = || Some(self.before.leader).filter(|id| is_eligible(*id));
+        if let Some(leader) = preferred.or_else(present).or_else(|| pin.best(replicas.filter(|id| is_eligible(*id)))) {
+            return (leader.0, false);
         }
         let unclean = match (election, &self.replicas[..]) {
             (Election::Unclean(id), _) => Some(id.0),
@@ -284,6 +292,15 @@ impl Change<'_> {
             if self.before.recovery != RECOVERING {
                 record.leader_recovery_state = RECOVERING;
             }
+        }
+    }
+
+    /// Sorts the replicas along with a new leader or assignment. Tools recognize a running reassignment by its order.
+    fn order_by_pin(&mut self, record: &PartitionChangeRecord) {
+        let pin = &self.rules.pin;
+        let is_settled = self.adding.is_empty() && self.removing.is_empty();
+        if pin.is_set() && is_settled && (record.leader >= 0 || self.replicas != self.before.replicas.numbers()) {
+            self.replicas.sort_by_key(|id| pin.rank(BrokerId(*id)));
         }
     }
 

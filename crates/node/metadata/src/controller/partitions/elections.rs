@@ -16,7 +16,7 @@ use crate::image::{Image, NO_LEADER, Partition};
 /// Which leader is asked for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ElectionKind {
-    /// The first replica.
+    /// The first replica, or the best one by `ottla.leader.racks`.
     Preferred,
     /// The replica that a [survey](crate::survey) has chosen, for partitions without a leader. Records may be lost.
     Unclean(Winners),
@@ -55,7 +55,7 @@ pub(in crate::controller) fn elect(
             let rules = rules.topic(topic);
             let mut of_topic = Vec::new();
             for (index, partition) in &topic.partitions {
-                if !is_needed(partition, kind) {
+                if !is_needed(&rules, partition, kind) {
                     continue;
                 }
                 let elected =
@@ -74,7 +74,7 @@ pub(in crate::controller) fn elect(
                 None => Err(unknown(format!("No such topic as {name}"))),
                 Some((topic, rules)) => match topic.partitions.get(&PartitionIndex(*index)) {
                     None => Err(unknown(format!("No such partition as {name}-{index}"))),
-                    Some(partition) if !is_needed(partition, kind) => {
+                    Some(partition) if !is_needed(rules, partition, kind) => {
                         let text = "Leader election not needed for topic partition.";
                         Err(Refusal::new(ErrorCode::ELECTION_NOT_NEEDED, text))
                     }
@@ -109,9 +109,11 @@ fn unknown(text: String) -> Refusal {
     Refusal::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text)
 }
 
-fn is_needed(partition: &Partition, kind: &ElectionKind) -> bool {
+fn is_needed(rules: &TopicRules<'_>, partition: &Partition, kind: &ElectionKind) -> bool {
     match kind {
-        ElectionKind::Preferred => partition.replicas.as_slice().first() != Some(&partition.leader),
+        ElectionKind::Preferred => {
+            rules.pin.best(partition.replicas.as_slice().iter().copied()) != Some(partition.leader)
+        }
         ElectionKind::Unclean(_) => partition.leader == NO_LEADER,
     }
 }
