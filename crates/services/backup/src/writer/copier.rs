@@ -133,11 +133,13 @@ fn take_in(response: &FetchResponse<'_>, frame: &Bytes, tasks: &mut [&mut Task])
     let all = || response.responses.iter().flat_map(|topic| topic.partitions.iter().map(move |data| (topic, data)));
     let by_place: BTreeMap<_, _> =
         all().map(|(topic, data)| ((&*topic.topic, topic.topic_id, data.partition_index), data)).collect_tree();
-    // A broker responds at once if one partition has records or an error, also if it has yet to read remote records of another.
+    // A broker responds at once if one partition has records, an error or a redirect to a nearer replica. It may have yet to
+    // read the remote records of another partition.
     let is_final = all().all(|(_, data)| {
         let batches = data.records.map(|records| records.bytes()).unwrap_or_default();
         data.error_code == 0
             && data.diverging_epoch.epoch < 0
+            && data.preferred_read_replica < 0
             && ottla_wire::batch::StoredBatches::new(batches).next().is_none()
     });
     let mut chunks = Vec::new();
@@ -159,4 +161,22 @@ fn take_in(response: &FetchResponse<'_>, frame: &Bytes, tasks: &mut [&mut Task])
         }
     }
     chunks
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Bytes, FetchResponse, Phase, Task, take_in};
+    use ottla_messages::fetch::{FetchableTopicResponse, PartitionData};
+
+    #[test]
+    fn redirect_does_not_end_the_copy_of_a_compacted_log() {
+        for (preferred_read_replica, phase) in [(2, Phase::Copying), (-1, Phase::Done)] {
+            let mut task = Task { topic: "t".into(), is_compacted: true, target: 5, ..Task::default() };
+            task.begin();
+            let partitions = vec![PartitionData { high_watermark: 5, preferred_read_replica, ..Default::default() }];
+            let responses = vec![FetchableTopicResponse { topic: "t".into(), partitions, ..Default::default() }];
+            take_in(&FetchResponse { responses, ..FetchResponse::default() }, &Bytes::new(), &mut [&mut task]);
+            assert_eq!(task.phase, phase);
+        }
+    }
 }
