@@ -45,7 +45,7 @@ pub fn describes_its_cluster(topic: &str) -> bool {
 }
 
 /// Returns whether the client only copies or watches logs. During a planned switch, these clients still read a topic that
-/// applications have to wait for.
+/// applications have to wait for. They read from leaders, whatever their subnet.
 #[must_use]
 pub fn is_observer(client_id: &str) -> bool {
     // Coordinators request ends as `NODE-metrics`, to show the lag of their groups.

@@ -3,6 +3,7 @@
 mod commits;
 mod pause;
 mod pipeline;
+mod redirects;
 mod sender;
 mod writes;
 
@@ -18,6 +19,7 @@ use ottla_wire::sasl::Mechanism;
 use parking_lot::Mutex;
 use pause::Pause;
 pub(crate) use pipeline::{Pipeline, REQUESTS_MAX, Stage};
+use redirects::Redirects;
 pub(crate) use sender::Sender;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -49,6 +51,8 @@ pub(crate) struct ClientSession {
     pub(crate) is_barred: bool,
     /// Commits of offsets that the connection has sent as no member of their group. Lock order: a leaf.
     pub(crate) outside_commits: Mutex<OutsideCommits>,
+    /// Redirects of the connection's fetches to nearer replicas. Lock order: a leaf.
+    pub(crate) redirects: Mutex<Redirects>,
     /// Number of the connection; later ones have higher numbers.
     pub(crate) connection: u64,
     /// Address of the other end.
@@ -137,6 +141,7 @@ impl ClientSession {
             envelope: None,
             is_barred: false,
             outside_commits: Mutex::default(),
+            redirects: Mutex::default(),
             address,
             local,
             kind,

@@ -12,6 +12,8 @@ pub(super) fn configure(cx: &RequestContext) -> Result<(), StartError> {
     if let Some(collector) = Collector::of(&cx.config, CLIENT_METRICS).map_err(StartError::Traces)? {
         cx.partitions.clients.telemetry.send_to(collector);
     }
+    let clients = cx.partitions.clients.clone();
+    cx.partitions.storage.follow_settings(Box::new(move |settings| clients.set_subnets(&settings.rack_subnets)));
     cx.partitions.schemas.connect_as_configured(&cx.config.given).map_err(StartError::Registry)
 }
 

@@ -105,9 +105,14 @@ impl Cluster {
     /// Returns which of the listed brokers a client takes for the controller, or -1. Every broker forwards (KIP-590). All
     /// name the first, so that a client reads its own changes, but none names itself while its heartbeats fail.
     pub(crate) fn forwarder(&self, listed: impl Iterator<Item = i32>) -> i32 {
-        let silence = self.control.membership.controller_silence(self.host.clock.monotonic());
-        let is_unheard = silence >= self.config.quorum.heartbeat_timeout();
+        let is_unheard = self.is_unheard();
         listed.min_by_key(|id| is_unheard && *id == self.config.node_id.0).unwrap_or(-1)
+    }
+
+    /// Returns whether this broker's heartbeats fail, so that its metadata may be stale.
+    pub(crate) fn is_unheard(&self) -> bool {
+        let silence = self.control.membership.controller_silence(self.host.clock.monotonic());
+        silence >= self.config.quorum.heartbeat_timeout()
     }
 
     /// Returns whether this node is the only voter and the only broker.

@@ -179,6 +179,7 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     requests::collect(cx, scrape);
     topics::collect(cx, scrape);
     cx.partitions.clients.read(|roster| listing::collect(roster, scrape));
+    cx.partitions.clients.read_zones(|zones| zones.collect(scrape));
     cx.partitions.clients.telemetry.collect(scrape);
     let storage = &cx.partitions.storage;
     share_states::metrics::collect(&cx.coordinators.share_states, storage.registry(), scrape);

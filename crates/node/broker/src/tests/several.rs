@@ -29,6 +29,7 @@ mod restarted;
 mod separate;
 mod share_states;
 mod shortened;
+mod subnets;
 mod throttled;
 
 use crate::Broker;

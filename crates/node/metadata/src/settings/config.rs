@@ -10,6 +10,7 @@ mod quorum;
 mod quotas;
 pub mod shares;
 pub mod strimzi;
+pub mod subnets;
 pub mod tiering;
 mod tokens;
 pub mod transactions;
@@ -76,6 +77,8 @@ pub struct BrokerConfig {
     pub rack: Option<String>,
     /// Consumers are sent to a replica in their own rack (`replica.selector.class`).
     pub reads_by_rack: bool,
+    /// `ottla.rack.subnets`.
+    pub rack_subnets: subnets::RackSubnets,
     /// `listeners` with what belongs to them.
     pub listeners: Vec<Listener>,
     /// The host that a listener without one announces. It is `localhost` until the program sets the name of the machine.

@@ -5,6 +5,7 @@ use ottla_host::setting::{Effect, Fault, Kind, Reach, Setting, Valid};
 
 use super::broker;
 use super::config::cordon::CORDONED_LOG_DIRS;
+use super::config::subnets::{RACK_SUBNETS, RackSubnets};
 use super::config::{BrokerConfig, protections, rebuild};
 use super::describe::Configs;
 
@@ -109,6 +110,9 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
         protections::check(base, name, text).map_err(|fault| Fault(fault.to_string()))?;
         let Some(setting) = find(name) else { continue };
         let value = setting.check(text)?;
+        if name == RACK_SUBNETS {
+            RackSubnets::parse(text)?;
+        }
         if let Effect::Refused(remedy) = setting.effect
             && setting.default.text() != Some(value.to_string().as_str())
         {
@@ -171,6 +175,13 @@ impl BrokerConfig {
             }
             let Some(setting) = broker::find(behind_listener(name).unwrap_or(name)) else { continue };
             if is_fixed(name) || setting.effect != Effect::Honoured || setting.check(text).is_err() {
+                continue;
+            }
+            // A controller of Apache Kafka stores this setting unchecked.
+            if name == RACK_SUBNETS
+                && let Err(fault) = RackSubnets::parse(text)
+            {
+                warnings.push(format!("the dynamic setting {name} has no effect: {fault}"));
                 continue;
             }
             // A shorter unit in the file must not win over a value that was given later.

@@ -6,7 +6,7 @@ use super::config_changes::Refused;
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::tier::noted;
-use crate::timings::clients::listing;
+use crate::timings::clients::{listing, zones};
 use ottla_client::admin::Timings;
 use ottla_host::loggers::LogLevel;
 use ottla_host::setting::Kind;
@@ -97,6 +97,9 @@ fn describe(
                     if is_named(listing::KEY) && call.request.resources.len() == 1 {
                         configs.extend(clients(cx, call));
                     }
+                    if is_named(zones::KEY) && call.request.resources.len() == 1 {
+                        configs.extend(zone_flows(cx, call));
+                    }
                     let tiered = cx.partitions.remote.as_ref().filter(|_| is_named(OUTLOOK));
                     configs.extend(tiered.map(|reader| unlisted(OUTLOOK, reader.tier.outlook())));
                     // Like Kafka's rates, it is listed only if it is set. Tools name it to learn that there are mirrors.
@@ -157,6 +160,12 @@ fn clients(cx: &RequestContext, call: &Call<'_, DescribeConfigsRequest<'_>>) -> 
     let sees = |topic: &str| cx.access.shows(call.peer, Operation::Describe, Resource::Topic(topic));
     let pieces = cx.partitions.clients.read(|roster| listing::describe(roster, cx.host.clock.monotonic(), sees));
     pieces.into_iter().map(|piece| unlisted(listing::KEY, piece))
+}
+
+fn zone_flows(cx: &RequestContext, call: &Call<'_, DescribeConfigsRequest<'_>>) -> impl Iterator<Item = Described> {
+    let sees = |topic: &str| cx.access.shows(call.peer, Operation::Describe, Resource::Topic(topic));
+    let text = cx.partitions.clients.read_zones(|zones| zones.describe(cx.host.clock.monotonic(), sees));
+    listing::pieces(&text.unwrap_or_default()).into_iter().map(|piece| unlisted(zones::KEY, piece))
 }
 
 fn unlisted(name: &'static str, value: String) -> Described {

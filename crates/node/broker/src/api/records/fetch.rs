@@ -3,33 +3,35 @@
 //! without being parsed.
 
 mod look;
+mod nearest;
 mod remote;
+mod response;
+mod traffic;
 mod withheld;
 
 pub(crate) use look::check_epoch;
 
 use crate::api::call::Call;
 use crate::api::context::{ReadLimit, RequestContext};
-use crate::api::records::leaders::{Leaders, Node};
 use crate::api::records::{is_end_provisional, topic};
 use crate::api::serving::rounds::ROUND_BYTES;
 use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
-use crate::partitions::region::Region;
-use crate::partitions::{TopicReplicas, count, read_ahead};
+use crate::partitions::{TopicReplicas, read_ahead};
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
-use crate::timings::clients::Volume;
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
 use look::{Follower, Look, Looked, Place, Replicas, Tiered, look, note_progress, reading};
-use ottla_messages::fetch::{
-    self, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
-};
+use nearest::ConsumerRack;
+use ottla_messages::fetch::{self, FetchRequest, FetchResponse};
 use ottla_metadata::acl::{Operation, Resource};
+use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
-use ottla_wire::{ErrorCode, Records};
 use remote::RemoteReads;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// How long a new high watermark waits for records that take it to a follower, if consumers read from followers.
+const WATERMARK_LINGER: Duration = Duration::from_millis(5);
 
 /// How far a request reads.
 struct Limits {
@@ -63,10 +65,19 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
         Err(code) => return FetchResponse { error_code: code.code(), ..FetchResponse::default() },
     };
     call.set_stage(Stage::Settled);
-    let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower).await;
+    let rack = if follower.is_some() { None } else { ConsumerRack::of(cx, &call) };
+    let is_sent_here = rack.as_ref().is_some_and(|rack| rack.is_mapped_here(cx));
+    if is_sent_here && call.peer.redirects.lock().begin_review(cx.host.clock.monotonic()) {
+        turn.wake_all();
+    }
+    let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower, rack.as_ref()).await;
     call.note(|timeline| timeline.resumed = Some(cx.host.clock.monotonic()));
     if audience == Audience::Consumers && call.request.replica_id != DEBUGGING_REPLICA {
-        for one in looked.iter_mut().filter(|one| one.is_ahead() && !has_final_end(cx, &call.request, one)) {
+        let needs_leader = |one: &Looked| {
+            (one.is_ahead() && !has_final_end(cx, &call.request, one))
+                || (is_sent_here && nearest::is_missing_at_follower(one))
+        };
+        for one in looked.iter_mut().filter(|one| needs_leader(one)) {
             one.look = Look::failed(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
     }
@@ -86,7 +97,8 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
         call.throttle.exempt();
         note_sent(cx, &looked);
     }
-    respond(cx, &call, turn.id(), looked)
+    traffic::note_rack(cx, &call, follower);
+    response::respond(cx, &call, turn.id(), looked)
 }
 
 /// Returns whether a consumer may be reset by the end of this log. A follower knows that the leader's log may be longer.
@@ -126,7 +138,12 @@ fn follower(request: &FetchRequest<'_>) -> Option<Follower> {
 }
 
 /// Finds the partitions that the request must read.
-async fn take(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, turn: &Turn) -> Vec<Looked> {
+async fn take(
+    cx: &RequestContext,
+    call: &Call<'_, FetchRequest<'_>>,
+    turn: &Turn,
+    rack: Option<&ConsumerRack<'_>>,
+) -> Vec<Looked> {
     let items = turn.take();
     let mut looked: Vec<Looked> = Vec::with_capacity(items.len());
     for item in items {
@@ -142,7 +159,7 @@ async fn take(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, turn: &Tur
         });
         looked.push(Looked { item, place, withheld: None, look: Look::failed(ErrorCode::NONE) });
     }
-    withheld::find(cx, call, &mut looked).await;
+    withheld::find(cx, call, rack, &mut looked).await;
     looked
 }
 
@@ -168,19 +185,13 @@ fn may_read(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, topic: &str)
     }
 }
 
-/// Reads partitions until there is enough data or the client's maximum wait has passed.
-async fn look_or_wait(
-    cx: &RequestContext,
-    call: &Call<'_, FetchRequest<'_>>,
-    turn: &Turn,
-    follower: Option<Follower>,
-) -> Gathered {
+fn limits(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, follower: Option<Follower>) -> Limits {
     let mut max_bytes = usize::try_from(call.request.max_bytes.min(cx.config.network.fetch_bytes_max)).unwrap_or(0);
     if follower.is_none() {
         max_bytes = max_bytes.min(cx.access.quotas.fetch_bytes_max(call.peer, call.client_id));
     }
     let is_consumer = follower.is_none();
-    let limits = Limits {
+    Limits {
         upto: match (follower, call.request.isolation_level) {
             (Some(_), _) => ReadLimit::End,
             (None, 1) => ReadLimit::Stable,
@@ -193,9 +204,20 @@ async fn look_or_wait(
         },
         max_bytes,
         min_bytes: usize::try_from(call.request.min_bytes).unwrap_or(0).min(max_bytes),
-    };
+    }
+}
+
+/// Reads partitions until there is enough data or the client's maximum wait has passed.
+async fn look_or_wait(
+    cx: &RequestContext,
+    call: &Call<'_, FetchRequest<'_>>,
+    turn: &Turn,
+    follower: Option<Follower>,
+    rack: Option<&ConsumerRack<'_>>,
+) -> Gathered {
+    let limits = limits(cx, call, follower);
     let max_wait = Duration::from_millis(u64::try_from(call.request.max_wait_ms).unwrap_or(0));
-    let mut looked = take(cx, call, turn).await;
+    let mut looked = take(cx, call, turn, rack).await;
     if let Some(follower) = follower {
         note_all(&mut looked, follower);
     }
@@ -211,8 +233,18 @@ async fn look_or_wait(
     }
     // The end of a transaction can release records that are hours old.
     let is_fresh = limits.upto != ReadLimit::Stable && looked.iter().all(|one| one.seen().is_at_end);
-    let mut timer = cx.host.tasks.sleep_until(cx.host.clock.monotonic() + max_wait);
+    let deadline = cx.host.clock.monotonic() + max_wait;
+    let mut timer = cx.host.tasks.sleep_until(deadline);
+    // The consumers of a follower see a record only when the follower has learnt that it is committed.
+    let mut awaits_commit = follower.is_some() && turn.is_incremental() && nearest::is_enabled(cx);
+    if awaits_commit {
+        turn.wake_at_commits();
+    }
     loop {
+        if awaits_commit && turn.has_news(&looked, Looked::seen) {
+            awaits_commit = false;
+            timer = cx.host.tasks.sleep_until(deadline.min(cx.host.clock.monotonic() + WATERMARK_LINGER));
+        }
         // A newly watched partition may have changed before the watch began.
         let is_late = !turn.rest(&looked, Looked::seen)
             && !is_enough(&limits, &looked)
@@ -226,7 +258,7 @@ async fn look_or_wait(
             cx.partitions.rounds.until_released(&cx.host).await;
         }
         if turn.is_incremental() {
-            looked = take(cx, call, turn).await;
+            looked = take(cx, call, turn, rack).await;
         }
         look_all(&limits, &mut looked, &mut remote);
         if is_late || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
@@ -288,123 +320,4 @@ async fn read_cold_ahead(cx: &RequestContext, looked: &[Looked]) {
             read_ahead(&cx.host, &place.partition, slice).await;
         }
     }
-}
-
-fn respond<'a>(
-    cx: &RequestContext,
-    call: &Call<'a, FetchRequest<'a>>,
-    session_id: i32,
-    looked: Vec<Looked>,
-) -> FetchResponse<'a> {
-    let mut response = FetchResponse { session_id, ..FetchResponse::default() };
-    let mut regions = call.regions.lock();
-    let mut leaders = Leaders::new(cx, call.peer);
-    let response_bytes = looked.iter().map(|one| one.look.size()).sum();
-    for one in looked {
-        count_fetched(cx, call, &one);
-        let records = records(&one.look, response_bytes, &mut regions);
-        let data = partition_data(call, &one.item.wanted, one.look, &mut leaders);
-        let data = PartitionData { records: Some(records), ..data };
-        push(&mut response, call, &one.item.wanted, data);
-    }
-    let endpoint = |node: Node| NodeEndpoint {
-        node_id: node.id,
-        host: node.host.into(),
-        port: node.port,
-        rack: node.rack.map(Into::into),
-    };
-    response.node_endpoints = leaders.nodes().map(endpoint).collect();
-    response
-}
-
-fn count_fetched(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, one: &Looked) {
-    // For a node's question about a leader epoch, OFFSET_OUT_OF_RANGE is a result and no failure.
-    if call.request.replica_id == DEBUGGING_REPLICA && one.look.code == ErrorCode::OFFSET_OUT_OF_RANGE {
-        return;
-    }
-    if one.look.code != ErrorCode::NONE {
-        call.count_error(cx, "Fetch", one.look.code);
-    }
-    let Ok(place) = &one.place else { return };
-    let meters = &place.hosted.meters;
-    count(&meters.fetch_requests, 1);
-    if follower(&call.request).is_some() {
-        cx.partitions.meters.replicated_bytes.add(one.look.size() as u64);
-    } else if one.look.size() > 0 {
-        count(&meters.bytes_out, one.look.size() as u64);
-        call.peer.presence.add(&place.hosted.name, Volume { bytes_read: one.look.size() as u64, ..Volume::default() });
-        call.note(|timeline| timeline.topic = timeline.topic.take().or_else(|| Some(place.hosted.name.clone())));
-    }
-    if let (Tiered::Read(bytes), Some(remote)) = (&one.look.tiered, cx.partitions.remote.as_ref()) {
-        remote.note_sent(&place.partition, bytes.len());
-    }
-    count(&meters.fetch_failures, u64::from(one.look.code != ErrorCode::NONE));
-}
-
-/// Adds a partition to the topic that came last, or begins a topic.
-fn push<'a>(
-    response: &mut FetchResponse<'a>,
-    call: &Call<'a, FetchRequest<'a>>,
-    wanted: &Wanted,
-    data: PartitionData<'a>,
-) {
-    let by_id = call.version.can(fetch::TOPIC_IDS);
-    match response.responses.last_mut() {
-        Some(last) if last.topic_id == wanted.topic_id && (by_id || *last.topic == *wanted.name()) => {
-            last.partitions.push(data);
-        }
-        Some(_) | None => response.responses.push(FetchableTopicResponse {
-            topic: if by_id { "".into() } else { wanted.name().to_owned().into() },
-            topic_id: wanted.topic_id,
-            partitions: vec![data],
-        }),
-    }
-}
-
-fn partition_data<'a>(
-    call: &Call<'a, FetchRequest<'a>>,
-    wanted: &Wanted,
-    look: Look,
-    leaders: &mut Leaders<'_>,
-) -> PartitionData<'a> {
-    // Clients older than KIP-112 do not know storage errors, so they are sent to find another leader.
-    let code = match look.code {
-        ErrorCode::KAFKA_STORAGE_ERROR if !call.version.can(fetch::STORAGE_ERROR) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
-        code => code,
-    };
-    let mut data = PartitionData {
-        partition_index: wanted.spec.index,
-        error_code: code.code(),
-        high_watermark: look.told.watermark,
-        last_stable_offset: look.stable,
-        log_start_offset: look.told.log_start,
-        aborted_transactions: look.aborted,
-        ..PartitionData::default()
-    };
-    if let Some(diverging) = look.diverging.filter(|_| call.version.can(fetch::DIVERGING_EPOCH)) {
-        data.diverging_epoch = diverging;
-    }
-    if let Some(preferred) = look.preferred {
-        data.preferred_read_replica = preferred.0;
-    }
-    let moved = look.code == ErrorCode::NOT_LEADER_OR_FOLLOWER || look.code == ErrorCode::FENCED_LEADER_EPOCH;
-    if moved
-        && call.version.can(fetch::NEW_LEADER_HINT)
-        && let Some((leader_id, leader_epoch)) = leaders.of(wanted.name(), wanted.topic_id, wanted.spec.index)
-    {
-        data.current_leader = LeaderIdAndEpoch { leader_id, leader_epoch };
-    }
-    data
-}
-
-/// Adds the record data of a partition to the regions of the response, and returns what refers to it.
-fn records(look: &Look, response_bytes: usize, regions: &mut Vec<Region>) -> Records<'static> {
-    let region = match &look.tiered {
-        Tiered::Read(bytes) => Some(Region::Chunk(bytes.clone())),
-        Tiered::No | Tiered::Awaited => look.slice.as_ref().and_then(|slice| Region::of(slice, Some(response_bytes))),
-    };
-    let Some(region) = region else { return Records::Bytes(&[]) };
-    let id = u32::try_from(regions.len()).unwrap_or(u32::MAX);
-    regions.push(region);
-    Records::Elsewhere { id, length: u32::try_from(look.size()).unwrap_or(u32::MAX) }
 }

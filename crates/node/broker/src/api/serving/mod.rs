@@ -39,7 +39,7 @@ impl Partitions {
         config: &BrokerConfig,
     ) -> Partitions {
         Partitions {
-            clients: Arc::new(Clients::new(host.clone())),
+            clients: Arc::new(Clients::new(host.clone(), config.rack.as_deref())),
             schemas: Arc::new(SchemaCheck::new(host.clone())),
             storage,
             remote,

@@ -192,7 +192,10 @@ fn account(cx: &RequestContext, call: &FetchCall<'_>, topics: &BTreeMap<Uuid, (u
             count(&hosted.meters.share_fetch_failures, u64::from(*has_failed));
             count(&hosted.meters.bytes_out, *bytes as u64);
             if *bytes > 0 {
-                call.peer.presence.add(&hosted.name, Volume { bytes_read: *bytes as u64, ..Volume::default() });
+                let bytes = *bytes as u64;
+                call.peer
+                    .presence
+                    .add(&hosted.name, Volume { bytes_read: bytes, bytes_acquired: bytes, ..Volume::default() });
             }
         }
     }

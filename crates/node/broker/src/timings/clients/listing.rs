@@ -59,8 +59,12 @@ pub(crate) fn describe(roster: &Roster, now: Monotonic, sees_topic: impl Fn(&str
         });
         described.to_string()
     });
-    let text = format!("[{}]", clients.collect::<Vec<_>>().join(","));
-    let mut rest = text.as_str();
+    pieces(&format!("[{}]", clients.collect::<Vec<_>>().join(",")))
+}
+
+/// Cuts a text into strings that the protocol can carry.
+pub(crate) fn pieces(text: &str) -> Vec<String> {
+    let mut rest = text;
     let mut pieces = Vec::new();
     while !rest.is_empty() {
         let (piece, after) = rest.split_at(rest.floor_char_boundary(PIECE_BYTES));

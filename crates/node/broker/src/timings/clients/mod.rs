@@ -10,8 +10,10 @@ pub(crate) mod telemetry;
 #[cfg(test)]
 mod tests;
 mod usage;
+pub(crate) mod zones;
 
 use ottla_host::{Host, Monotonic};
+use ottla_metadata::settings::config::subnets::RackSubnets;
 use parking_lot::{Mutex, MutexGuard};
 pub(crate) use presence::{Presence, Software, Volume};
 use roster::Roster;
@@ -20,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Telemetry;
 pub(crate) use usage::Usage;
+use zones::ZoneLedger;
 
 /// Rates are averages over one to two of these.
 const PERIOD: Duration = Duration::from_secs(15);
@@ -44,11 +47,23 @@ struct Counted {
     roster: Roster,
     /// None until somebody asks for it.
     usage: Option<Usage>,
+    /// None if the broker has no rack.
+    zones: Option<ZoneLedger>,
 }
 
 impl Clients {
-    pub(crate) fn new(host: Host) -> Clients {
-        Clients { host, state: Mutex::default(), telemetry: Arc::default() }
+    pub(crate) fn new(host: Host, rack: Option<&str>) -> Clients {
+        let zones = rack.map(|rack| ZoneLedger::new(rack, host.clock.monotonic()));
+        let state = State { counted: Counted { zones, ..Counted::default() }, ..State::default() };
+        Clients { host, state: Mutex::new(state), telemetry: Arc::default() }
+    }
+
+    /// Takes the present `ottla.rack.subnets`. The bytes so far count by the former subnets.
+    pub(crate) fn set_subnets(&self, subnets: &RackSubnets) {
+        let is_new = self.state.lock().counted.zones.as_ref().is_some_and(|zones| zones.subnets != *subnets);
+        if is_new && let Some(zones) = &mut self.gather().counted.zones {
+            zones.subnets = subnets.clone();
+        }
     }
 
     /// Begins to count a connection.
@@ -69,6 +84,12 @@ impl Clients {
         read(&self.gather().counted.roster)
     }
 
+    /// Returns what `read` finds in the current flows between racks, or None if the broker has no rack.
+    pub(crate) fn read_zones<T>(&self, read: impl FnOnce(&ZoneLedger) -> T) -> Option<T> {
+        self.state.lock().counted.zones.as_ref()?;
+        self.gather().counted.zones.as_ref().map(read)
+    }
+
     /// Returns what was written and read since the previous call. The first call begins the count.
     pub(crate) fn take_usage(&self) -> Usage {
         self.gather().counted.usage.replace(Usage::default()).unwrap_or_default()
@@ -78,7 +99,7 @@ impl Clients {
     pub(crate) async fn keep_rates(self: Arc<Clients>) {
         loop {
             self.host.sleep(PERIOD).await;
-            self.gather().counted.roster.end_period(self.host.clock.monotonic());
+            self.gather().counted.end_period(self.host.clock.monotonic());
         }
     }
 
@@ -97,9 +118,22 @@ impl Clients {
 }
 
 impl Counted {
+    fn end_period(&mut self, now: Monotonic) {
+        self.roster.end_period(now);
+        if let Some(zones) = &mut self.zones {
+            zones.end_period(now);
+        }
+    }
+
     /// Returns the entry that got the counts of `presence`, unless that is a link between nodes.
     fn take_from(&mut self, presence: &Presence, now: Monotonic) -> Option<&mut roster::Client> {
         let report = presence.report()?;
+        if let Some(zones) = &mut self.zones {
+            zones.add(&report, now);
+        }
+        if report.is_link {
+            return None;
+        }
         if let Some(usage) = &mut self.usage {
             usage.add(&report);
         }

@@ -10,6 +10,8 @@ use std::sync::Arc;
 
 /// Characters that are kept of the name and the version of a library.
 const NAME_CHARS_MAX: usize = 64;
+/// Bytes that are kept of a rack.
+const RACK_BYTES_MAX: usize = 255;
 /// Kafka's name and version of a client that sends none.
 const UNKNOWN: &str = "unknown";
 
@@ -35,6 +37,8 @@ pub(crate) struct Volume {
     pub(crate) records_written: u64,
     pub(crate) bytes_written: u64,
     pub(crate) bytes_read: u64,
+    /// The part of `bytes_read` that members of share groups have fetched.
+    pub(crate) bytes_acquired: u64,
 }
 
 /// What a connection has done since its previous report.
@@ -44,6 +48,12 @@ pub(super) struct Report {
     /// The time of the connection's first request.
     pub(super) since: Monotonic,
     pub(super) topics: BTreeMap<Arc<str>, Volume>,
+    /// Bytes that it has fetched as a follower. Only a broker with a rack counts them.
+    pub(super) replicated: BTreeMap<Arc<str>, u64>,
+    /// A consumer's `client.rack` or a follower's `broker.rack`.
+    pub(super) stated_rack: Option<Arc<str>>,
+    /// Whether it is a link between nodes that has not written or read as a client.
+    pub(super) is_link: bool,
 }
 
 /// The counts of one connection. Only a report competes with the connection for this leaf lock.
@@ -75,6 +85,7 @@ impl AddAssign for Volume {
         self.records_written += other.records_written;
         self.bytes_written += other.bytes_written;
         self.bytes_read += other.bytes_read;
+        self.bytes_acquired += other.bytes_acquired;
     }
 }
 
@@ -84,7 +95,15 @@ impl Presence {
         let mut state = self.0.lock();
         let software = state.software.clone().unwrap_or_default();
         let name = Arc::new(ClientName { principal, id, software });
-        state.unreported = Some(Report { name, address, since: now, topics: BTreeMap::new() });
+        state.unreported = Some(Report {
+            name,
+            address,
+            since: now,
+            topics: BTreeMap::new(),
+            replicated: BTreeMap::new(),
+            stated_rack: None,
+            is_link: false,
+        });
     }
 
     /// Notes the library, which a client names before or after its login.
@@ -100,7 +119,7 @@ impl Presence {
         self.0.lock().software.clone().unwrap_or_default()
     }
 
-    /// Leaves the connection out of the reports, unless it also writes or reads as a client.
+    /// Leaves the connection out of the roster, unless it also writes or reads as a client.
     pub(crate) fn set_node(&self) {
         self.0.lock().is_node = true;
     }
@@ -109,18 +128,46 @@ impl Presence {
     pub(crate) fn add(&self, topic: &Arc<str>, volume: Volume) {
         let mut state = self.0.lock();
         let Some(report) = &mut state.unreported else { return };
-        // All threads share the reference count of the name, so it is cloned only once for a report.
-        match report.topics.get_mut(&**topic) {
-            Some(sum) => *sum += volume,
-            None => *report.topics.entry(topic.clone()).or_default() += volume,
+        add_to(&mut report.topics, topic, volume);
+    }
+
+    /// Counts bytes of `topic` that a follower has fetched.
+    pub(crate) fn add_replicated(&self, topic: &Arc<str>, bytes: u64) {
+        if let Some(report) = &mut self.0.lock().unreported {
+            add_to(&mut report.replicated, topic, bytes);
+        }
+    }
+
+    /// Notes the rack in which the other end claims to be.
+    pub(crate) fn set_rack(&self, rack: &str) {
+        let rack = &rack[..rack.floor_char_boundary(RACK_BYTES_MAX)];
+        if let Some(report) = &mut self.0.lock().unreported
+            && report.stated_rack.as_deref() != Some(rack)
+        {
+            report.stated_rack = Some(rack.into());
         }
     }
 
     pub(super) fn report(&self) -> Option<Report> {
         let mut state = self.0.lock();
         let is_node = state.is_node;
-        let report = state.unreported.as_mut().filter(|report| !is_node || !report.topics.is_empty())?;
-        Some(Report { name: report.name.clone(), topics: std::mem::take(&mut report.topics), ..*report })
+        let report = state.unreported.as_mut()?;
+        Some(Report {
+            name: report.name.clone(),
+            is_link: is_node && report.topics.is_empty(),
+            topics: std::mem::take(&mut report.topics),
+            replicated: std::mem::take(&mut report.replicated),
+            stated_rack: report.stated_rack.clone(),
+            ..*report
+        })
+    }
+}
+
+fn add_to<T: AddAssign + Default>(sums: &mut BTreeMap<Arc<str>, T>, topic: &Arc<str>, amount: T) {
+    // All threads share the reference count of the name, so it is cloned only once for a report.
+    match sums.get_mut(&**topic) {
+        Some(sum) => *sum += amount,
+        None => *sums.entry(topic.clone()).or_default() += amount,
     }
 }
 

@@ -11,6 +11,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("broker.id", Kind::Int, "-1").high().doc("Older name of node.id; when both are given they must agree."),
     Setting::new("early.start.listeners", Kind::List, "").null().high().without_effect("listeners open together once the broker can serve"),
     Setting::new("broker.rack", Kind::String, "").null().doc("Rack of this broker. It is published to clients and used to spread replicas (KIP-36)."),
+    Setting::new("ottla.rack.subnets", Kind::List, "").cluster_wide().doc("Racks of clients by their addresses, as `10.0.1.0/24:a,10.0.2.0/24:b`. Consumers then read from a replica in their own rack. The smallest subnet decides, and a client's `client.rack` overrides it."),
     Setting::new("controlled.shutdown.enable", Kind::Boolean, "true").without_effect("a stop always tells the controller first"),
     Setting::new("process.roles", Kind::List, "").required().valid(Valid::Several(&["broker", "controller"])).high().doc("Roles of this process: broker, controller or both."),
     Setting::new("node.id", Kind::Int, "").required().valid(Valid::AtLeast(0)).high().doc("Id of this node, unique in the cluster. It must match the id in meta.properties."),
@@ -47,6 +48,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("ottla.durable.acks", Kind::Boolean, "false").high().doc("Whether an acknowledged record survives power loss: every append is journalled with direct, synchronous writes before it is acknowledged."),
     Setting::new("ottla.http.listener", Kind::String, "127.0.0.1:9404").doc("Address of /metrics, /live and /ready; empty for none."),
     Setting::new("ottla.balancer.enable", Kind::Boolean, "false").doc("Whether replicas and leaders are balanced continuously, as by `ottla balance --execute`. The balancer runs on the live broker with the lowest id that has this setting."),
+    Setting::new("ottla.balancer.dead.broker.ms", Kind::Long, "").null().valid(Valid::AtLeast(1)).cluster_wide().doc("Time after which the balancer of `ottla.balancer.enable` replaces the replicas of a fenced broker; unset for never. It replaces none while a whole rack or half of the brokers are fenced."),
     Setting::new("ottla.balancer.interval.ms", Kind::Long, "300000").valid(Valid::AtLeast(100)).low().doc("Interval between plans of the balancer."),
     Setting::new("ottla.balancer.throttle.bytes.per.second", Kind::Long, "52428800").valid(Valid::AtLeast(1)).low().doc("Limit on the rate at which each broker sends, and receives, replicas that the balancer moves."),
 ];

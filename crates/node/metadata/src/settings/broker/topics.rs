@@ -28,7 +28,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("leader.imbalance.check.interval.seconds", Kind::Long, "300").valid(Valid::AtLeast(1)).high().doc("Interval at which the controller checks for partitions that are not led by their preferred replica."),
     Setting::new("unclean.leader.election.interval.ms", Kind::Long, "300000").valid(Valid::AtLeast(1)).internal().without_effect("the controller looks for partitions without a leader after every change"),
     Setting::new("unclean.leader.election.enable", Kind::Boolean, "false").high().cluster_wide().doc("Whether an out-of-sync replica may be elected leader when no in-sync replica is available. This can lose acknowledged records."),
-    Setting::new("replica.selector.class", Kind::String, "").null().doc("`org.apache.kafka.common.replica.RackAwareReplicaSelector` sends consumers with a `client.rack` to a replica whose `broker.rack` is the same. If the setting is absent, they read from the leader."),
+    Setting::new("replica.selector.class", Kind::String, "").null().doc("`org.apache.kafka.common.replica.RackAwareReplicaSelector` sends consumers with a `client.rack` to a replica whose `broker.rack` is the same. Without this setting and `ottla.rack.subnets`, they read from the leader."),
     Setting::new("num.partitions", Kind::Int, "1").valid(Valid::AtLeast(1)).doc("Number of partitions of a topic that is created without a partition count."),
     Setting::new("auto.create.topics.enable", Kind::Boolean, "true").high().doc("Whether a metadata request for a missing topic creates the topic."),
     Setting::new("min.insync.replicas", Kind::Int, "1").valid(Valid::AtLeast(1)).high().cluster_wide().doc("Minimum number of in-sync replicas for a write with acks=all to be accepted."),

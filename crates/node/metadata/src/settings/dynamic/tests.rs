@@ -62,8 +62,7 @@ fn what_kafka_refuses_to_change_is_refused_in_its_words() {
     }
 }
 
-#[test]
-fn the_broker_s_own_value_wins_over_the_cluster_s_and_the_file_s() {
+fn started() -> BrokerConfig {
     let file = configs(&[
         ("process.roles", "broker,controller"),
         ("node.id", "1"),
@@ -72,7 +71,12 @@ fn the_broker_s_own_value_wins_over_the_cluster_s_and_the_file_s() {
         ("controller.quorum.bootstrap.servers", "localhost:9093"),
         ("max.connections", "100"),
     ]);
-    let started = BrokerConfig::parse(&file).unwrap();
+    BrokerConfig::parse(&file).unwrap()
+}
+
+#[test]
+fn the_broker_s_own_value_wins_over_the_cluster_s_and_the_file_s() {
+    let started = started();
     let (cluster, own) =
         (configs(&[("max.connections", "50"), ("node.id", "7")]), configs(&[("max.connections", "20")]));
     let limit = |cluster, own| started.running(cluster, own).unwrap().network.connections_max;
@@ -124,4 +128,13 @@ fn protection_that_would_not_be_in_force_is_refused() {
     ] {
         assert!(refusal(name, "a.B", false).contains(name), "{name}");
     }
+}
+
+#[test]
+fn wrong_subnets_are_refused_and_stored_ones_block_no_other_setting() {
+    let wrong = configs(&[("ottla.rack.subnets", "10.0.0.0:a"), ("max.connections", "7")]);
+    assert!(check(&wrong, true).unwrap_err().0.contains("write SUBNET/LENGTH:RACK"));
+    let running = started().running(Some(&wrong), None).unwrap();
+    assert!(running.rack_subnets.is_empty() && running.warnings[0].contains("ottla.rack.subnets has no effect"));
+    assert_eq!(running.network.connections_max, 7);
 }

@@ -2,32 +2,35 @@
 
 use super::follower;
 use super::look::{Follower, Looked, Withheld};
+use super::nearest::{self, ConsumerRack};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::draining;
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
-use ottla_host::CollectTree;
 use ottla_messages::fetch::FetchRequest;
-use ottla_metadata::image::Broker;
 use ottla_wire::ErrorCode;
-use ottla_wire::ids::{BrokerId, Offset};
-use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The delay of a response that refuses a draining partition.
 const DRAINING_PAUSE: Duration = Duration::from_millis(100);
 
 /// Marks the partitions whose records are withheld from the caller.
-pub(super) async fn find(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
+pub(super) async fn find(
+    cx: &RequestContext,
+    call: &Call<'_, FetchRequest<'_>>,
+    rack: Option<&ConsumerRack<'_>>,
+    looked: &mut [Looked],
+) {
     if let Some(follower) = follower(&call.request) {
         return hold_back(cx, follower, looked);
     }
     if let Some(pause) = refuse_draining(call, looked) {
         cx.host.sleep(pause).await;
     }
-    if cx.config.reads_by_rack && !call.request.rack_id.is_empty() {
-        Box::pin(find_nearest(cx, call, looked)).await;
+    match rack {
+        Some(rack) if rack.is_mapped_here(cx) => nearest::refuse_lagging(cx, looked),
+        Some(rack) => Box::pin(nearest::redirect(cx, call, rack, looked)).await,
+        None => {}
     }
 }
 
@@ -53,28 +56,6 @@ fn hold_back(cx: &RequestContext, follower: Follower, looked: &mut [Looked]) {
             let fact = image.partition(&place.hosted.name, index);
             let is_in_sync = fact.is_some_and(|fact| fact.isr.contains(follower.id));
             one.withheld = (!is_in_sync).then_some(Withheld::Throttled);
-        }
-    }
-}
-
-/// Looks for replicas in the consumer's rack, unless this broker is there itself.
-async fn find_nearest(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) {
-    let rack = Some(&*call.request.rack_id);
-    if cx.config.rack.as_deref() == rack {
-        return;
-    }
-    let is_near = |broker: &&Arc<Broker>| {
-        broker.rack.as_deref() == rack && !broker.fenced && broker.endpoint(&call.peer.listener).is_some()
-    };
-    let near: BTreeSet<BrokerId> = cx.cluster.image().brokers().filter(is_near).map(|broker| broker.id).collect_tree();
-    if near.is_empty() {
-        return;
-    }
-    for one in looked {
-        if let Ok(place) = &one.place {
-            let offset = Offset(one.item.wanted.spec.offset);
-            let nearest = place.partition.nearest(offset, |id| near.contains(&id)).await;
-            one.withheld = nearest.map(Withheld::Nearer);
         }
     }
 }

@@ -85,7 +85,7 @@ pub(super) fn check<'t>(
         Some(compression) => recompressed(&batch, compression, &rules).map_err(Rejected::Batch)?,
     };
     let records_written = u64::from(batch.record_count().unsigned_abs());
-    let volume = Volume { records_written, bytes_written: batch.size() as u64, bytes_read: 0 };
+    let volume = Volume { records_written, bytes_written: batch.size() as u64, ..Volume::default() };
     Ok(Admitted {
         partition,
         batch: shared,

@@ -32,6 +32,8 @@ struct Queue {
     has_rung: bool,
     /// A fetch waits for such a change.
     is_awaited: bool,
+    /// A new high watermark also ends the wait of a follower.
+    wakes_at_commits: bool,
 }
 
 impl Queue {
@@ -72,6 +74,11 @@ impl Ready {
         }
     }
 
+    /// Lets new high watermarks end waits from now on.
+    pub(super) fn wake_at_commits(&self) {
+        self.queue.lock().wakes_at_commits = true;
+    }
+
     /// Takes the list. A partition that changes from now on enters it again.
     pub(super) fn take(&self) -> VecDeque<u32> {
         let mut queue = self.queue.lock();
@@ -110,6 +117,7 @@ impl Watcher for Ready {
             }
         };
         let mut queue = self.queue.lock();
+        let wakes = wakes || (change == Change::Committed && queue.wakes_at_commits);
         queue.push(place);
         queue.has_rung |= wakes;
         if wakes && std::mem::take(&mut queue.is_awaited) {

@@ -215,6 +215,25 @@ impl Turn {
         any_new
     }
 
+    /// Lets the request read the idle partitions too.
+    pub(crate) fn wake_all(&self) {
+        if self.is_incremental() {
+            let list = self.session.list.lock();
+            self.session.ready.add(list.places.values().copied());
+        }
+    }
+
+    /// Lets new high watermarks end the waits of a follower's session.
+    pub(crate) fn wake_at_commits(&self) {
+        self.session.ready.wake_at_commits();
+    }
+
+    /// Returns whether a partition has other offsets than those last sent to the client.
+    pub(crate) fn has_news<T>(&self, looked: &[T], seen: impl Fn(&T) -> Seen<'_>) -> bool {
+        let mut list = self.session.list.lock();
+        looked.iter().map(seen).any(|seen| list.seen(seen.item).is_some_and(|kept| seen.told != Some(kept.told)))
+    }
+
     /// Waits for a change that may complete the fetch.
     pub(crate) async fn changed(&self) {
         self.session.ready.rung().await;
