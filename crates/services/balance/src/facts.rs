@@ -3,6 +3,7 @@
 use ottla_client::TopicPartition;
 use ottla_client::admin::Reassignment;
 use ottla_wire::ids::BrokerId;
+use std::sync::Arc;
 
 /// A cluster at one moment.
 #[derive(Clone, Default, Debug)]
@@ -51,6 +52,8 @@ pub(crate) struct Partition {
     /// Whether a move would stop its producers. Brokers cap `min.insync.replicas` at the number of replicas, so a new replica
     /// that is not in sync yet can raise it above the ISR.
     pub(crate) is_pinned: bool,
+    /// The brokers in the racks of `ottla.leader.racks`, each with the position of its rack. None if the topic lists no rack.
+    pub(crate) leader_ranks: Option<Arc<[(BrokerId, usize)]>>,
 }
 
 impl State {
@@ -62,6 +65,13 @@ impl State {
     pub(crate) fn may_be_named(self) -> bool {
         matches!(self, State::Open | State::Fenced)
     }
+}
+
+/// Returns the [`Partition::leader_ranks`] of a topic with these racks.
+pub(crate) fn leader_ranks(brokers: &[Broker], racks: &[&str]) -> Option<Arc<[(BrokerId, usize)]>> {
+    let rank =
+        |broker: &Broker| Some((broker.id, racks.iter().position(|rack| broker.rack.as_deref() == Some(*rack))?));
+    (!racks.is_empty()).then(|| brokers.iter().filter_map(rank).collect())
 }
 
 impl Facts {
@@ -91,6 +101,12 @@ impl Facts {
 }
 
 impl Partition {
+    /// Returns the position of the broker's rack among the leader racks. All other brokers share the last position.
+    pub(crate) fn rank(&self, id: BrokerId) -> usize {
+        let ranks = self.leader_ranks.as_deref().unwrap_or_default();
+        ranks.iter().find(|(other, _)| *other == id).map_or(usize::MAX, |(_, rank)| *rank)
+    }
+
     /// Whether it has a leader, is not being reassigned, and has all its replicas in sync.
     pub(crate) fn is_whole(&self) -> bool {
         self.leader.is_some() && self.moving.is_none() && self.replicas.iter().all(|id| self.isr.contains(id))
@@ -118,7 +134,17 @@ impl Facts {
             let [bytes, traffic] =
                 [1_000_000_000, 1_000_000].map(|unit| words.next().map_or(0, |it| it.parse::<u64>().unwrap() * unit));
             let (place, isr, leader) = (TopicPartition::new("t", index), replicas.clone(), Some(replicas[0]));
-            Partition { place, replicas, isr, leader, moving: None, bytes, traffic, is_pinned: false }
+            Partition {
+                place,
+                replicas,
+                isr,
+                leader,
+                moving: None,
+                bytes,
+                traffic,
+                is_pinned: false,
+                leader_ranks: None,
+            }
         };
         Facts {
             brokers: (1..).zip(racks.chars()).map(broker).collect(),

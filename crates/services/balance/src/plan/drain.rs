@@ -141,6 +141,7 @@ fn target(layout: &Layout<'_>, scale: &Scale, part: usize, source: usize, racks:
     targets.retain(|node| layout.percent_with(*node, partition.bytes) <= FILL_PERCENT);
     let fewest = targets.iter().map(|node| layout.rack_mates(part, source, *node)).min();
     targets.retain(|node| Some(layout.rack_mates(part, source, *node)) == fewest);
+    layout.retain_best_ranked(part, &mut targets);
     scale.lightest(layout, part, &targets).ok_or_else(|| Refusal::Room(place(), partition.bytes))
 }
 
@@ -167,7 +168,8 @@ pub(crate) fn hand_over(facts: &Facts, brokers: &[BrokerId], moves: &[Move]) -> 
         let leads = partition.leader.iter().chain(one.from.first()).any(|id| brokers.contains(id));
         if leads && partition.isr.contains(next) && one.from.iter().all(|id| facts.state(*id).may_be_named()) {
             let to = [*next].into_iter().chain(one.from.iter().copied().filter(|id| id != next)).collect();
-            changes.push(Move { to, ..one.clone() });
+            // The controller prefers a drained broker in a better leader rack for as long as that broker has the replica.
+            changes.extend(Some(Move::new(partition, to, one.reason.clone())).filter(|change| change.to[0] == *next));
         }
     }
     changes

@@ -98,13 +98,14 @@ impl Search<'_> {
         self.best(&mut exchanges)
     }
 
-    /// Returns the partitions whose role may pass from the first node to the second.
+    /// Returns the partitions whose role may pass from the first node to the second. No role goes to a worse leader rack.
     fn passable(&self, [source, target]: [usize; 2]) -> Vec<usize> {
         let (layout, role) = (self.layout, self.scale.role);
         let may_pass = |part: &usize| {
             layout.parts[*part].is_free
                 && layout.has_role(role, *part, source)
                 && layout.may_pass(role, *part, source, target)
+                && layout.rank(*part, target) <= layout.rank(*part, source)
         };
         layout.nodes[source].held.iter().copied().filter(may_pass).collect()
     }

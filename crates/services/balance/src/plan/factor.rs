@@ -59,7 +59,7 @@ fn dispensability(layout: &Layout<'_>, part: usize, nodes: &[usize], node: usize
     let partition = &layout.facts.partitions[part];
     let is_behind = !partition.isr.contains(&layout.id(node));
     let follows = partition.leader != Some(layout.id(node));
-    (is_behind, in_rack(layout, nodes, node), follows, load(layout, part, node))
+    (is_behind, in_rack(layout, nodes, node), layout.rank(part, node), follows, load(layout, part, node))
 }
 
 fn newcomer(layout: &Layout<'_>, part: usize, nodes: &[usize], factor: usize) -> Result<usize, Refusal> {
@@ -69,7 +69,8 @@ fn newcomer(layout: &Layout<'_>, part: usize, nodes: &[usize], factor: usize) ->
         return Err(Refusal::Factor(partition.place.clone(), factor));
     }
     let with_room = candidates.filter(|node| layout.percent_with(*node, partition.bytes) <= FILL_PERCENT);
-    let best = with_room.min_by_key(|node| (in_rack(layout, nodes, *node), load(layout, part, *node)));
+    let best = with_room
+        .min_by_key(|node| (in_rack(layout, nodes, *node), layout.rank(part, *node), load(layout, part, *node)));
     best.ok_or_else(|| Refusal::Room(partition.place.clone(), partition.bytes))
 }
 

@@ -98,6 +98,22 @@ impl<'a> Layout<'a> {
         mates
     }
 
+    /// Returns the position of the node's rack among the leader racks of a partition.
+    pub(super) fn rank(&self, part: usize, node: usize) -> usize {
+        self.facts.partitions[part].rank(self.id(node))
+    }
+
+    /// Returns the best rank among the replicas of a partition.
+    pub(super) fn best_rank(&self, part: usize) -> usize {
+        self.parts[part].replicas.iter().map(|node| self.rank(part, *node)).min().unwrap_or(usize::MAX)
+    }
+
+    /// Keeps those of the nodes that rank best for a partition.
+    pub(super) fn retain_best_ranked(&self, part: usize, nodes: &mut Vec<usize>) {
+        let best = nodes.iter().map(|node| self.rank(part, *node)).min();
+        nodes.retain(|node| Some(self.rank(part, *node)) == best);
+    }
+
     /// Whether the role may pass from `source` to `target`. A replica never goes to a rack with more of its kind.
     pub(super) fn may_pass(&self, role: Role, part: usize, source: usize, target: usize) -> bool {
         let is_there = self.parts[part].replicas.contains(&target);

@@ -9,6 +9,7 @@ mod factor;
 mod groups;
 mod layout;
 mod moves;
+mod ranks;
 mod repair;
 mod scale;
 #[cfg(test)]
@@ -34,11 +35,13 @@ pub(crate) fn balance(facts: &Facts) -> Vec<Move> {
         let before = layout.steps();
         repair::spread_over_racks(&mut layout);
         repair::relieve_full_disks(&mut layout);
+        ranks::reach_leader_racks(&mut layout);
         even::even_out(&mut layout, Role::Replica);
         if layout.steps() == before {
             break;
         }
     }
+    ranks::order_replicas(&mut layout);
     even::even_out(&mut layout, Role::Leader);
     let mut moves = layout.moves();
     moves.extend(layout.elections());

@@ -47,6 +47,8 @@ pub(crate) enum Reason {
     /// It makes room for this larger or busier partition.
     Exchanged(TopicPartition),
     NotPreferred,
+    /// Its topic has `ottla.leader.racks`.
+    LeaderRacks,
     /// Its topic gets this replication factor.
     Factor(usize),
     /// An earlier command has begun it.
@@ -54,7 +56,9 @@ pub(crate) enum Reason {
 }
 
 impl Move {
-    pub(crate) fn new(partition: &Partition, to: Vec<BrokerId>, reason: Reason) -> Move {
+    /// Sorts `to` by the leader racks, because the controller does so when the move ends.
+    pub(crate) fn new(partition: &Partition, mut to: Vec<BrokerId>, reason: Reason) -> Move {
+        to.sort_by_key(|id| partition.rank(*id));
         let Partition { bytes, traffic, .. } = *partition;
         Move { place: partition.place.clone(), from: partition.replicas.clone(), to, bytes, traffic, reason }
     }
@@ -113,6 +117,7 @@ impl fmt::Display for Reason {
             }
             Reason::Exchanged(place) => write!(f, "in exchange for {place}"),
             Reason::NotPreferred => f.write_str("its preferred leader does not lead"),
+            Reason::LeaderRacks => f.write_str("ottla.leader.racks prefers another rack"),
             Reason::Factor(factor) => write!(f, "the replication factor becomes {factor}"),
             Reason::Resumed => f.write_str("an earlier command has begun the move"),
         }

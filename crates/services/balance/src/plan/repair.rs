@@ -59,7 +59,7 @@ pub(super) fn largest_first(layout: &Layout<'_>, parts: &[usize]) -> Vec<usize> 
     rank(parts.iter().map(|part| (-(layout.facts.partitions[*part].bytes as f64), *part)).collect())
 }
 
-fn targets(layout: &Layout<'_>, part: usize, source: usize) -> Vec<usize> {
+pub(super) fn targets(layout: &Layout<'_>, part: usize, source: usize) -> Vec<usize> {
     let bytes = layout.facts.partitions[part].bytes;
     let takes = |target: &usize| {
         layout.may_pass(Role::Replica, part, source, *target) && layout.percent_with(*target, bytes) <= FILL_PERCENT

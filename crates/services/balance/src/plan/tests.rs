@@ -1,5 +1,5 @@
 use super::{Move, Racks, Refusal, balance, drain, hand_over, next_group, replicate};
-use crate::facts::{Facts, State};
+use crate::facts::{Facts, State, leader_ranks};
 use ottla_wire::ids::BrokerId;
 use proptest::prelude::{prop, prop_assert, prop_assert_eq, proptest};
 use std::collections::BTreeSet;
@@ -188,5 +188,46 @@ proptest! {
         for broker in &facts.brokers {
             prop_assert!(stored(&balanced, broker.id) <= stored(&facts, broker.id).max(broker.capacity.unwrap() / 10 * 8));
         }
+    }
+}
+
+fn with_leader_racks(mut facts: Facts, racks: &[&str]) -> Facts {
+    let ranks = leader_ranks(&facts.brokers, racks);
+    facts.partitions.iter_mut().for_each(|partition| partition.leader_ranks.clone_from(&ranks));
+    facts
+}
+
+#[test]
+fn leader_racks_outrank_an_even_number_of_leaders() {
+    let facts = with_leader_racks(Facts::of("abc", &["1,2,3", "3,2,1", "3,1,2"]), &["c", "b"]);
+    assert_eq!(lines(&balance(&facts)), ["t-0: 1,2,3 -> 3,2,1 (leader only): ottla.leader.racks prefers another rack"]);
+}
+
+#[test]
+fn partition_gets_a_replica_in_its_best_rack_unless_that_is_full() {
+    let mut facts = with_leader_racks(Facts::of("abc", &["1,2 1"]), &["c", "b"]);
+    assert_eq!(lines(&balance(&facts)), ["t-0: 1,2 -> 3,2 (1.0 GB): ottla.leader.racks prefers another rack"]);
+    facts.brokers[2].capacity = Some(1);
+    assert_eq!(lines(&balance(&facts)), ["t-0: 1,2 -> 2,1 (leader only): ottla.leader.racks prefers another rack"]);
+}
+
+#[test]
+fn only_broker_of_the_leader_rack_can_be_drained() {
+    let facts = with_leader_racks(Facts::of("abcd", &["1,2"]), &["a", "d"]);
+    let moves = drained(&facts, 1).unwrap();
+    assert_eq!(lines(&moves), ["t-0: 1,2 -> 4,2 (0 B): broker 1 is drained"]);
+    assert_eq!(hand_over(&facts, &[BrokerId(1)], &moves), []);
+}
+
+proptest! {
+    #[test]
+    fn plan_with_leader_racks_is_final(shapes in prop::collection::vec((0..6_i32, 1..6_i32, 0..250_u64), 1..30)) {
+        let text = |(first, step, size): &(i32, i32, u64)| format!("{},{} {size}", first + 1, (first + step) % 6 + 1);
+        let texts: Vec<String> = shapes.iter().map(text).collect();
+        let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
+        let facts = with_leader_racks(Facts::of("aabbcc", &texts), &["c", "a"]);
+        let facts = after(&facts, &balance(&facts));
+        prop_assert_eq!(lines(&balance(&facts)), Vec::<String>::new());
+        prop_assert!(facts.partitions.iter().all(|it| it.rank(it.replicas[0]) <= it.rank(it.replicas[1])));
     }
 }

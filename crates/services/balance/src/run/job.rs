@@ -1,15 +1,17 @@
 //! The commands: balance a cluster, drain brokers, and take either back.
 
 use super::mover::{Copied, Mover};
-use super::observe::{CORDON, balancing_broker, items, measured, placement, settings};
+use super::observe::{CORDON, LEADER_RACKS, balancing_broker, items, measured, placement, settings};
 use super::throttles::Marks;
 use crate::cluster::{Cluster, Edit, Owner};
 use crate::error::Error;
 use crate::facts::{Facts, Partition, State};
 use crate::plan::{self, Move, Plan, Racks, Refusal, summary};
 use crate::words::{bytes, counted, ids};
+use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Plans that one drain makes at most. A further plan finds new topics, and partitions whose move was skipped.
@@ -194,6 +196,7 @@ impl Job<'_> {
         self.show(facts, &moves);
         self.show_hidden(facts);
         self.show_pinned(&mut facts.partitions.iter());
+        self.show_misplaced_leaders(facts, &moves);
         for id in facts.serving().into_iter().filter(|id| facts.state(*id) == State::Cordoned) {
             self.say(&format!(
                 "Broker {id} gets nothing, because it is cordoned. `ottla drain {id} --undo` lifts that."
@@ -244,6 +247,21 @@ impl Job<'_> {
         self.say(&format!(
             "Left out: {} of topics that are new or that this user may not describe, such as {first}. It is unknown whether the cluster is balanced.",
             counted(facts.hidden.len(), "replica")
+        ));
+    }
+
+    /// Reports the partitions whose preferred leader stays outside of the first of their leader racks.
+    fn show_misplaced_leaders(&self, facts: &Facts, moves: &[Move]) {
+        let planned: BTreeMap<_, _> = moves.iter().map(|one| (&one.place, &one.to)).collect_tree();
+        let mut misplaced = facts.partitions.iter().filter(|it| {
+            let replicas = planned.get(&it.place).copied().unwrap_or(&it.replicas);
+            it.leader_ranks.is_some() && replicas.iter().all(|id| it.rank(*id) > 0)
+        });
+        let Some(first) = misplaced.next() else { return };
+        self.say(&format!(
+            "Not in the first rack of {LEADER_RACKS}: {}, such as {}. That rack has no running broker with room, or the partition cannot move now.",
+            counted(1 + misplaced.count(), "leader"),
+            first.place
         ));
     }
 

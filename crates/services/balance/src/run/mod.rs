@@ -1,6 +1,7 @@
 //! Reads the facts of a cluster and carries plans out.
 
 mod balancer;
+mod dead;
 mod factor;
 mod inspect;
 mod job;
@@ -10,6 +11,8 @@ mod throttles;
 pub(crate) mod ways;
 
 pub use balancer::Balancer;
+#[cfg(test)]
+pub(crate) use dead::DEAD_BROKER_MS;
 pub use factor::{FactorPlan, FactorStep};
 #[cfg(test)]
 pub(crate) use inspect::explain;

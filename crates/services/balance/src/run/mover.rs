@@ -81,7 +81,7 @@ impl<'a> Mover<'a> {
         let resumed = |partition: &Partition| {
             let moving = partition.moving.as_ref()?;
             let from = moving.replicas.iter().copied().filter(|id| !moving.adding.contains(id)).collect();
-            Some(Move { from, ..Move::new(partition, partition.replicas.clone(), Reason::Resumed) })
+            Some(Move { from, to: partition.replicas.clone(), ..Move::new(partition, Vec::new(), Reason::Resumed) })
         };
         Ok(facts.moving().filter(|partition| marks.owns(partition)).filter_map(resumed).collect())
     }

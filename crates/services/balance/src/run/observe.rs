@@ -2,7 +2,7 @@
 
 use crate::cluster::{Cluster, Owner};
 use crate::error::Error;
-use crate::facts::{Broker, Facts, Partition, State};
+use crate::facts::{Broker, Facts, Partition, State, leader_ranks};
 use ottla_client::admin::{LogDir, Setting};
 use ottla_client::{RequestError, TopicPartition};
 use ottla_wire::ids::BrokerId;
@@ -10,6 +10,7 @@ use std::time::Duration;
 
 /// The broker's setting that turns the continuous balancer on.
 pub const BALANCER_ENABLE: &str = "ottla.balancer.enable";
+pub(super) const LEADER_RACKS: &str = "ottla.leader.racks";
 pub(super) const CORDON: &str = "cordoned.log.dirs";
 /// Topics whose settings one request asks for.
 pub(super) const TOPICS_AT_ONCE: usize = 200;
@@ -44,6 +45,7 @@ pub(super) fn placement(cluster: &dyn Cluster) -> Result<Facts, RequestError> {
                 bytes: 0,
                 traffic: 0,
                 is_pinned: false,
+                leader_ranks: None,
             });
         }
     }
@@ -86,7 +88,7 @@ fn sampled(cluster: &dyn Cluster, facts: &Facts, sample: Duration) -> Result<Fac
     Ok(later)
 }
 
-/// Marks the partitions that take records now, and have fewer replicas than `min.insync.replicas`.
+/// Marks the partitions that take records now, and have fewer replicas than `min.insync.replicas`. Fills in the leader racks.
 fn with_pins(cluster: &dyn Cluster, mut facts: Facts) -> Result<Facts, RequestError> {
     let mut topics: Vec<_> =
         facts.partitions.chunk_by_mut(|left, right| left.place.topic == right.place.topic).collect();
@@ -95,7 +97,11 @@ fn with_pins(cluster: &dyn Cluster, mut facts: Facts) -> Result<Facts, RequestEr
             topics.iter().map(|partitions| Owner::Topic(partitions[0].place.topic.clone())).collect();
         for (partitions, settings) in topics.iter_mut().zip(cluster.settings(&owners)?) {
             let least = min_isr(&settings);
-            partitions.iter_mut().for_each(|it| it.is_pinned = it.is_whole() && it.replicas.len() < least);
+            let ranks = leader_ranks(&facts.brokers, &items(&settings, LEADER_RACKS));
+            for partition in partitions.iter_mut() {
+                partition.is_pinned = partition.is_whole() && partition.replicas.len() < least;
+                partition.leader_ranks.clone_from(&ranks);
+            }
         }
     }
     Ok(facts)

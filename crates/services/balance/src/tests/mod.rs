@@ -2,6 +2,7 @@
 
 mod short_of_brokers;
 mod world;
+mod zones;
 
 use crate::run::measured;
 use crate::{
