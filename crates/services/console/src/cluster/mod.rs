@@ -9,6 +9,7 @@ pub(crate) mod sample;
 mod sample_facts;
 mod survey;
 mod view;
+pub(crate) mod zones;
 
 pub(crate) use ottla_health::facts::{self, Total};
 pub(crate) use view::{Seen, View};

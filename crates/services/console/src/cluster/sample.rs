@@ -61,5 +61,5 @@ fn clients() -> Clients {
         writer("gateway", "audit", 105.0),
         writer("inventory", "stock.levels", 1440.0),
     ];
-    Clients { all: summed(all), unlisted: Vec::new() }
+    Clients { all: summed(all), ..Clients::default() }
 }

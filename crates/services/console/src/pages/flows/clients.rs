@@ -38,6 +38,9 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
 pub(super) fn render(place: &PageAddress, view: &View) -> Page {
     let body = html! {
         h1 { "Clients " @if let Some(clients) = view.clients() { small { (counted(clients.all.len(), "client")) " in the last 5 min" } } }
+        @if view.clients().is_some_and(|clients| !clients.zones.is_empty()) {
+            p { a href=(place.link("/~zones")) { "Traffic between zones" } }
+        }
         (list(place, view, None))
     };
     Page::new("Clients", body)

@@ -1,8 +1,9 @@
-//! Where records come from and where they go: the map of flows, and the clients.
+//! Where records come from and where they go: the map of flows, the clients, and the zones.
 
 mod clients;
 mod map;
 mod picture;
+mod zones;
 
 use crate::cluster::View;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use maud::{Markup, html};
 #[rustfmt::skip]
 pub(super) const ROUTES: &[Route] = &[
     Route::page("/~clients", |cx| Box::pin(clients::show(cx))),
+    Route::page("/~zones", |cx| Box::pin(zones::show(cx))),
     Route::page("/topics/{name}/flow", |cx| Box::pin(show_topic(cx))),
 ];
 
