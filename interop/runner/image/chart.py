@@ -41,7 +41,8 @@ POPULAR: Manifest = {
 SMALLEST: Manifest = {"replicaCount": 1, "tls": {"enabled": False}, "persistence": {"enabled": False}}
 EVERYTHING: Manifest = {
     "auth": {"mechanism": "SCRAM-SHA-512", "users": {"app": "secret"}, "authorizer": True, "superUsers": ["app"]},
-    "racks": {"enabled": True}, "schemaRegistry": {"enabled": True}, "connect": {"enabled": True, "replicaCount": 2},
+    "racks": {"enabled": True, "subnets": {"a": ["10.0.1.0/24", "fd00:1::/64"], "b": ["10.0.2.0/24"]}},
+    "schemaRegistry": {"enabled": True}, "connect": {"enabled": True, "replicaCount": 2},
     "console": {"enabled": True}, "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
     "networkPolicy": {"enabled": True, "clients": []},
 }
@@ -53,6 +54,7 @@ WRONG: list[tuple[Manifest, str]] = [
     ({"external": {"addresses": ["a:1", "b:1", "c"]}}, "c is not HOST:PORT"),
     ({"auth": {"users": {"app": "secret"}}, "tls": {"enabled": False}}, "auth needs tls.enabled"),
     ({"auth": {"users": {"app": ""}}}, "has no password"),
+    ({"racks": {"subnets": {"a": ["10.0.1.0/24"]}}}, "racks.subnets needs racks.enabled"),
     ({"replicas": 3}, "'replicas' not allowed"),
     ({"persistence": {"storageclass": "fast"}}, "'storageclass' not allowed"),
     ({"topics": [{"name": "a", "partition": 3}]}, "'partition' not allowed"),

@@ -54,8 +54,11 @@ auth:
 
 # Each node takes its zone as broker.rack, and the nodes are spread evenly over the zones.
 # The zone is the pod's label topology.kubernetes.io/zone, which Kubernetes sets from 1.35 on.
+# Consumers with a client.rack then read in their own zone.
 racks:
   enabled: false
+  # The subnets of the clients in each zone, such as {eu-west-1a: [10.0.0.0/19]}. Consumers there need no client.rack.
+  subnets: {}
 
 # The schema registry runs inside each node, on port 8081 of the clients' service.
 schemaRegistry:

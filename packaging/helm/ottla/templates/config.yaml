@@ -35,6 +35,18 @@ data:
     {{- $_ := include "ottla.usersSecret" . | required "auth.authorizer needs auth.users or auth.existingSecret" }}
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
     {{- end }}
+    {{- if (.Values.racks).enabled }}
+    replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector
+    {{- $subnets := list }}
+    {{- range $zone, $ofZone := .Values.racks.subnets }}
+    {{- range $ofZone }}{{ $subnets = append $subnets (printf "%s:%s" . $zone) }}{{ end }}
+    {{- end }}
+    {{- with $subnets }}
+    ottla.rack.subnets={{ join "," . }}
+    {{- end }}
+    {{- else if (.Values.racks).subnets }}
+    {{- fail "racks.subnets needs racks.enabled" }}
+    {{- end }}
     {{- if (.Values.tieredStorage).enabled }}
     {{- $tier := .Values.tieredStorage }}
     remote.log.storage.system.enable=true
