@@ -14,7 +14,7 @@ import traceback
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
                quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, stored_guarded,
-               streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed)
+               streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
@@ -264,6 +264,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "outages": outages.run,
     "growing": growing,
     "hand-overs": hand_overs,
+    "zones": zones.run,
     "mixed": _mixed_lane,
     "drill": run_drill,
     "drill-planted": run_drill_planted,

@@ -84,8 +84,8 @@ def run(node, server, tally, only=None):
 class Member:
     """A process that is a member, and what it has said."""
 
-    def __init__(self, client, address, group, topics, options):
-        command = [*PROGRAMS[client](), address, group, topics, *options]
+    def __init__(self, client, address, group, topics, options, prefix=()):
+        command = [*prefix, *PROGRAMS[client](), address, group, topics, *options]
         self.process = Process(command, stdout=PIPE, stderr=PIPE)
         self.client = client
         self.assigned = None

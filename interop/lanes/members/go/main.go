@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"sort"
@@ -50,7 +51,7 @@ func main() {
 	gained := func(_ context.Context, _ *kgo.Client, more map[string][]int32) { has.change(more, true) }
 	lost := func(_ context.Context, _ *kgo.Client, less map[string][]int32) { has.change(less, false) }
 	options := []kgo.Opt{
-		kgo.SeedBrokers(os.Args[1]), kgo.ConsumerGroup(os.Args[2]), kgo.ConsumeTopics(strings.Split(os.Args[3], ",")...),
+		kgo.SeedBrokers(strings.Split(os.Args[1], ",")...), kgo.ConsumerGroup(os.Args[2]), kgo.ConsumeTopics(strings.Split(os.Args[3], ",")...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit(), kgo.MetadataMaxAge(2 * time.Second),
 		kgo.MetadataMinAge(250 * time.Millisecond), kgo.SessionTimeout(6 * time.Second), kgo.HeartbeatInterval(time.Second),
 		kgo.OnPartitionsAssigned(gained), kgo.OnPartitionsRevoked(lost), kgo.OnPartitionsLost(lost),
@@ -61,9 +62,16 @@ func main() {
 		switch {
 		case name == "instance":
 			options = append(options, kgo.InstanceID(value))
+		case word == "metadata=default":
+			options = append(options, kgo.MetadataMaxAge(5*time.Minute), kgo.MetadataMinAge(5*time.Second))
 		case word == "assignor=cooperative-sticky":
 			options = append(options, kgo.Balancers(kgo.CooperativeStickyBalancer()))
 		}
+	}
+	// Go connects without the C library, so a preloaded one cannot choose its address.
+	if source := net.ParseIP(os.Getenv("SOURCE_ADDRESS")); source != nil {
+		dialer := net.Dialer{Timeout: 10 * time.Second, LocalAddr: &net.TCPAddr{IP: source}}
+		options = append(options, kgo.Dialer(dialer.DialContext))
 	}
 	client, err := kgo.NewClient(options...)
 	if err != nil {

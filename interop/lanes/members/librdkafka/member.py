@@ -24,6 +24,8 @@ def main(address, group, topics, options):
         "bootstrap.servers": address, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False,
         "max.poll.interval.ms": 60000, "topic.metadata.refresh.interval.ms": 2000,
     }
+    if options.get("metadata") == "default":
+        del settings["topic.metadata.refresh.interval.ms"]
     is_modern = options.get("protocol") == "consumer"
     if is_modern:
         settings["group.protocol"] = "consumer"

@@ -44,7 +44,8 @@ def main(address, group, topics, options):
     consumer = KafkaConsumer(
         bootstrap_servers=address, group_id=group, auto_offset_reset="earliest", enable_auto_commit=False,
         group_instance_id=options.get("instance"), session_timeout_ms=int(options.get("session", 6000)),
-        heartbeat_interval_ms=1000, max_poll_interval_ms=60000, metadata_max_age_ms=2000,
+        heartbeat_interval_ms=1000, max_poll_interval_ms=60000,
+        metadata_max_age_ms=300000 if options.get("metadata") == "default" else 2000,
         partition_assignment_strategy=[ASSIGNORS[options.get("assignor", "range")]])
     consumer.subscribe(topics.split(","), listener=Told(consumer, options.get("assignor") == "cooperative-sticky"))
     while not ended:
