@@ -12,6 +12,7 @@ use crate::controller::Controller;
 use crate::controller::brokers::directories::is_online;
 use crate::features::{ELR_VERSION, MetadataVersion};
 use crate::image::{Image, NO_LEADER, Partition, Topic};
+use crate::settings::config::subnets::RACK_SUBNETS;
 use crate::settings::describe::Layers;
 use crate::settings::topic_config::ElectionConfig;
 
@@ -65,6 +66,9 @@ pub(in crate::controller) struct Rules<'a> {
     version: MetadataVersion,
     /// Replicas that left the ISR may stay eligible (KIP-966).
     pub(in crate::controller) has_elr: bool,
+    /// A replica that leaves the ISR begins a leader epoch. Old metadata versions require that, and so does
+    /// `ottla.rack.subnets`: without a new epoch, franz-go stays with a dead follower for 30 minutes.
+    shrink_begins_epoch: bool,
     /// This broker serves once the command is done, although the image does not say so yet.
     arriving: Option<BrokerId>,
     /// This broker leads nothing once the command is done.
@@ -76,10 +80,12 @@ pub(in crate::controller) struct Rules<'a> {
 impl<'a> Rules<'a> {
     pub(in crate::controller) fn new(controller: &'a Controller, image: &'a Image) -> Rules<'a> {
         let layers = controller.layers(image);
+        let has_subnets = layers.broker_value(RACK_SUBNETS).is_some_and(|subnets| !subnets.is_empty());
         Rules {
             image,
             version: image.metadata_version(),
             has_elr: image.feature(ELR_VERSION) > 0,
+            shrink_begins_epoch: has_subnets || image.metadata_version().begins_epoch_on_isr_shrink(),
             arriving: None,
             leaving: None,
             default: ElectionConfig::effective(&layers),
@@ -332,7 +338,7 @@ impl Change<'_> {
             record.isr = Some(self.isr.clone());
         }
         let has_shrunk = record.isr.as_ref().is_some_and(|after| before.iter().any(|id| !after.contains(id)));
-        if has_shrunk && self.rules.rules.version.begins_epoch_on_isr_shrink() {
+        if has_shrunk && self.rules.rules.shrink_begins_epoch {
             self.begin_epoch(record);
         }
     }
