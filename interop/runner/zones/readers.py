@@ -106,12 +106,13 @@ class ZonedReaders:
         equal({client: sum(first == 0 for _, first, _ in member.handled) for client, member in self.members.items()}, dict.fromkeys(self.members, PARTITIONS))
         self.cluster.start_again([node])
         self.cluster.wait_until_whole()
-        until("all read in their zones again", self.reads_near, within_s=90)
+        until("all read in their zones again", lambda: max(self.present_far_shares().values()) < FAR_SHARE_MAX,
+              lambda: (self.present_far_shares(), list(map(str, self.members.values()))), within_s=90)
 
-    def reads_near(self) -> bool:
+    def present_far_shares(self) -> dict[str, float]:
         before = self.read_bytes()
         time.sleep(1.5)
-        return max(self.far_shares(self.read_bytes() - before).values()) < FAR_SHARE_MAX
+        return self.far_shares(self.read_bytes() - before)
 
 
 def unhandled(member: Member, ends: list[int]) -> set[tuple[int, int]]:
@@ -122,7 +123,8 @@ def unhandled(member: Member, ends: list[int]) -> set[tuple[int, int]]:
 
 
 @processes.scope()
-def tell(folder: pathlib.Path, tally: Tally, clients: list[str]) -> bool:
+def tell(folder: pathlib.Path, tally: Tally, clients: list[str], kills: int) -> bool:
+    """The near replicas of the first `kills` clients are killed, one after the other."""
     readers = ZonedReaders(folder, clients)
     readers.start()
     with repeated(readers.write, pause_s=0.05):
@@ -130,14 +132,15 @@ def tell(folder: pathlib.Path, tally: Tally, clients: list[str]) -> bool:
             f"without subnets, {', '.join(clients)} read most bytes from another zone": readers.check_far,
             "with subnets, the running clients read under 1 % from another zone": readers.check_near,
         }
-        for client, node in zip(clients, readers.cluster.nodes, strict=False):
+        for client, node in zip(clients[:kills], readers.cluster.nodes, strict=False):
             checks[f"the near replica of {client} is killed: nothing is lost, and reads return to it"] = functools.partial(readers.check_death, node)
         return all(tally.check(name, check) for name, check in checks.items())
 
 
 def run(folder: pathlib.Path, tally: Tally) -> bool:
-    return tell(folder, tally, ["java", "librdkafka", "go"])
+    return tell(folder, tally, ["java", "librdkafka", "go"], kills=3)
 
 
 def run_more(folder: pathlib.Path, tally: Tally) -> bool:
-    return tell(folder, tally, ["python", "kafkajs"])
+    """kafkajs stays with a dead replica, and kafka-python returns slowly to one that is back."""
+    return tell(folder, tally, ["python", "kafkajs"], kills=0)
