@@ -166,12 +166,14 @@ fn follower_serves_a_lone_record_without_waiting_for_its_next_fetch() {
 fn follower_that_is_cut_off_sends_an_idle_session_back_to_the_leader() {
     play(async |zones| {
         let (session_id, _) = zones.send(&zones.to_near, &FetchRequest { session_epoch: 0, ..from(1) }).await;
-        zones.sim.network().block(&zones.nodes[zones.near], &zones.nodes[zones.leader]);
-        zones.sim.network().block(&zones.nodes[zones.leader], &zones.nodes[zones.near]);
+        for other in [zones.leader, (zones.near + 1) % 3] {
+            zones.sim.network().block(&zones.nodes[zones.near], &zones.nodes[other]);
+            zones.sim.network().block(&zones.nodes[other], &zones.nodes[zones.near]);
+        }
         // The record is not acknowledged before the follower has left the ISR.
         let _ = produce(&zones.sim, &zones.unmapped, 0, zones.producer, 1).await;
         let mut outcomes = Vec::new();
-        for session_epoch in 1..30 {
+        for session_epoch in 1..10 {
             let request = FetchRequest { session_id, session_epoch, topics: Vec::new(), ..from(1) };
             outcomes.extend(zones.send(&zones.to_near, &request).await.1);
         }

@@ -97,7 +97,7 @@ fn dynamic_in_kafka() -> impl Iterator<Item = (&'static str, &'static str)> {
 
 #[test]
 fn catalogue_has_the_dynamic_settings_of_kafka() {
-    let of_kafka = broker::all().filter(|setting| !setting.name.starts_with(broker::rules::PREFIX));
+    let of_kafka = broker::all().filter(|setting| !setting.name.starts_with("ottla."));
     let ours = of_kafka.chain(RATES).filter_map(|setting| match setting.reach {
         Reach::ReadOnly => None,
         Reach::PerBroker => Some((setting.name, "per-broker")),

@@ -5,7 +5,7 @@ use crate::parts::PageAddress;
 use serde_json::json;
 
 const CLUSTER: &str =
-    "broker 1 rack=a\nbroker 2 rack=b\ntopic wide\npartition replicas=1,2\ntopic narrow\npartition replicas=1";
+    "broker 1 rack=a\nbroker 2 rack=b\ntopic narrow\npartition replicas=1\ntopic wide\npartition replicas=1,2";
 
 /// Reads `PATH CAUSE TOPIC CLIENT RACK RATE`. Only the client `stated` has an address outside of the subnets.
 fn flows(lines: &[&str]) -> Vec<ZoneFlow> {
