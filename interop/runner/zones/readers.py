@@ -25,7 +25,6 @@ CLIENTS = {
     "librdkafka": ("rdkafka", ["metadata=default"]),
     "go": ("kgo", ["metadata=default"]),
     "python": ("kafka-python", ["metadata=default"]),
-    "kafkajs": ("kafkajs", ["metadata=default"]),
 }
 
 
@@ -142,5 +141,5 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
 
 
 def run_more(folder: pathlib.Path, tally: Tally) -> bool:
-    """kafkajs stays with a dead replica, and kafka-python returns slowly to one that is back."""
-    return tell(folder, tally, ["python", "kafkajs"], kills=0)
+    """kafka-python returns slowly to a replica that is back, so none is killed."""
+    return tell(folder, tally, ["python"], kills=0)

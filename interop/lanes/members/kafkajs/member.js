@@ -1,13 +1,12 @@
-// A member of a group by kafkajs: `member.js ADDRESS GROUP TOPIC,TOPIC [metadata=default]`, until SIGTERM.
+// A member of a group by kafkajs: `member.js ADDRESS GROUP TOPIC,TOPIC`, until SIGTERM.
 //
 // Prints `assigned TOPIC:PARTITION,…` after each rebalance, and `handled TOPIC PARTITION FIRST LAST` before it commits.
 import { Kafka, logLevel } from 'kafkajs'
 
-const [address, groupId, topics, ...options] = process.argv.slice(2)
-const kafka = new Kafka({ brokers: address.split(','), logLevel: logLevel.NOTHING, retry: { retries: 100, maxRetryTime: 2000 } })
+const [address, groupId, topics] = process.argv.slice(2)
+const kafka = new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, retry: { retries: 100, maxRetryTime: 2000 } })
 const consumer = kafka.consumer({
-  groupId, sessionTimeout: 6000, heartbeatInterval: 1000, rebalanceTimeout: 60000, maxWaitTimeInMs: 200,
-  metadataMaxAge: options.includes('metadata=default') ? 300000 : 2000,
+  groupId, sessionTimeout: 6000, heartbeatInterval: 1000, rebalanceTimeout: 60000, metadataMaxAge: 2000, maxWaitTimeInMs: 200,
 })
 const say = text => process.stdout.write(`${text}\n`)
 

@@ -85,6 +85,7 @@ pub(in crate::consume) async fn fetch(shared: Arc<Shared>, broker: BrokerId, bel
             Err(error) => {
                 tracing::debug!(broker = broker.0, %error, "no records can be fetched");
                 session.lost();
+                return_to_leaders(&shared, &plan);
                 shared.report_refusal(&error);
                 failures += 1;
                 shared.cluster.refresh();
@@ -92,6 +93,14 @@ pub(in crate::consume) async fn fetch(shared: Arc<Shared>, broker: BrokerId, bel
             }
         }
     }
+}
+
+/// Forgets the read replica of a failed fetch, which may be dead. The leaders know a better one, or serve the partitions.
+fn return_to_leaders(shared: &Shared, plan: &Plan) {
+    for (place, version) in &plan.versions {
+        shared.state.lock().positions.moved(place, *version);
+    }
+    shared.work.notify_one();
 }
 
 /// Ends when something else is to be fetched.

@@ -67,7 +67,8 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     call.set_stage(Stage::Settled);
     let rack = if follower.is_some() { None } else { ConsumerRack::of(cx, &call) };
     let is_sent_here = rack.as_ref().is_some_and(|rack| rack.is_mapped_here(cx));
-    if is_sent_here && call.peer.redirects.lock().begin_review(cx.host.clock.monotonic()) {
+    let is_reviewed = is_sent_here || (follower.is_none() && nearest::was_sent_here(cx, &call));
+    if is_reviewed && call.peer.redirects.lock().begin_review(cx.host.clock.monotonic()) {
         turn.wake_all();
     }
     let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower, rack.as_ref()).await;

@@ -1,7 +1,6 @@
 //! The redirects to nearer replicas that one connection has been sent.
 //!
-//! A consumer comes back if its library ignores redirects, or if it cannot reach the replica. The leader then serves it, so a
-//! redirect never stops a consumer.
+//! A consumer comes back if its library ignores redirects, or if it cannot reach the replica. The leader then serves it.
 
 use ottla_host::Monotonic;
 use ottla_replica::fetch::PartitionId;
@@ -51,6 +50,11 @@ impl Redirects {
         }
         *attempts = RedirectAttempts { offset, count, at: now, served_until: now };
         true
+    }
+
+    /// Returns whether a review has ever begun.
+    pub(crate) fn was_reviewed(&self) -> bool {
+        self.next_review > Monotonic::default()
     }
 
     /// Returns true once in each interval in which all partitions of the fetch session are to be checked.

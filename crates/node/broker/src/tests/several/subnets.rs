@@ -2,10 +2,11 @@
 
 use super::replicated::{BY_NAME, create, partitions, produce, producer_id, until_whole};
 use super::{NAMES, SECOND, ask, format_disk, start_with};
-use ottla_client::Connection;
+use ottla_client::admin::Configs;
+use ottla_client::{Client, Connection, Event, Start, TopicPartition};
 use ottla_messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use ottla_sim::{Node, Sim, seeds};
+use ottla_sim::{Crash, Node, Sim, seeds};
 use ottla_wire::ErrorCode;
 use ottla_wire::batch::Batches;
 use ottla_wire::ids::ProducerId;
@@ -19,6 +20,8 @@ const SUBNETS: &str = "10.0.0.4/32:r1,10.0.0.5/32:r2,10.0.0.6/32:r3";
 struct ZonedCluster {
     sim: Sim,
     nodes: [Node; 3],
+    /// A machine in each rack.
+    clients: [Node; 3],
     leader: usize,
     near: usize,
     to_leader: Connection,
@@ -31,7 +34,8 @@ struct ZonedCluster {
 #[derive(PartialEq, Eq, Debug)]
 enum FetchOutcome {
     Batches(usize),
-    Redirect,
+    /// To the node with this index.
+    Redirect(usize),
     Refused(ErrorCode),
 }
 
@@ -55,7 +59,11 @@ impl ZonedCluster {
         let producer = producer_id(&sim, &writer).await;
         produce(&sim, &unmapped, 0, producer, 0).await.expect("all is well");
         sim.sleep(SECOND).await;
-        ZonedCluster { sim, nodes, leader, near, to_leader, to_near, unmapped, producer }
+        ZonedCluster { sim, nodes, clients, leader, near, to_leader, to_near, unmapped, producer }
+    }
+
+    async fn near_client(&self) -> Client {
+        Client::config().host(self.clients[self.near].host()).bootstrap("a:9092").connect().await.expect("all is well")
     }
 
     /// Returns the session id, and the outcome unless the session leaves the partition out.
@@ -67,8 +75,7 @@ impl ZonedCluster {
             if data.error_code != 0 {
                 FetchOutcome::Refused(ErrorCode::from_code(data.error_code))
             } else if data.preferred_read_replica >= 0 {
-                assert_eq!(data.preferred_read_replica, self.near as i32 + 1);
-                FetchOutcome::Redirect
+                FetchOutcome::Redirect(data.preferred_read_replica as usize - 1)
             } else {
                 FetchOutcome::Batches(Batches::new(data.records.map_or(&[][..], |records| records.bytes())).count())
             }
@@ -98,7 +105,12 @@ impl ZonedCluster {
 }
 
 fn from(offset: i64) -> FetchRequest<'static> {
-    let partition = FetchPartition { fetch_offset: offset, partition_max_bytes: 1 << 20, ..FetchPartition::default() };
+    let partition = FetchPartition {
+        fetch_offset: offset,
+        current_leader_epoch: 0,
+        partition_max_bytes: 1 << 20,
+        ..FetchPartition::default()
+    };
     let topics = vec![FetchTopic { topic: "t".into(), partitions: vec![partition], ..FetchTopic::default() }];
     FetchRequest {
         max_wait_ms: 2_000,
@@ -119,11 +131,13 @@ fn play(story: impl AsyncFn(ZonedCluster)) {
 #[test]
 fn only_a_waiting_consumer_in_a_mapped_subnet_is_redirected_and_each_byte_is_counted_once() {
     play(async |zones| {
-        assert_eq!(zones.fetch(&zones.to_leader, from(0)).await, FetchOutcome::Redirect);
+        assert_eq!(zones.fetch(&zones.to_leader, from(0)).await, FetchOutcome::Redirect(zones.near));
         assert_eq!(zones.fetch(&zones.to_near, from(0)).await, FetchOutcome::Batches(1));
         assert_eq!(zones.fetch(&zones.unmapped, from(0)).await, FetchOutcome::Batches(1));
-        for request in [FetchRequest { max_wait_ms: 0, ..from(0) }, FetchRequest { rack_id: "none".into(), ..from(0) }]
-        {
+        let mut without_epoch = from(0);
+        without_epoch.topics[0].partitions[0].current_leader_epoch = -1;
+        let with_rack = FetchRequest { rack_id: "none".into(), ..from(0) };
+        for request in [FetchRequest { max_wait_ms: 0, ..from(0) }, with_rack, without_epoch] {
             assert_eq!(zones.fetch(&zones.to_leader, request).await, FetchOutcome::Batches(1));
         }
         let near = RACKS[zones.near];
@@ -141,7 +155,7 @@ fn leader_serves_a_consumer_that_comes_back_three_times_and_tries_again_later() 
     play(async |zones| {
         for _ in 0..2 {
             for _ in 0..3 {
-                assert_eq!(zones.fetch(&zones.to_leader, from(0)).await, FetchOutcome::Redirect);
+                assert_eq!(zones.fetch(&zones.to_leader, from(0)).await, FetchOutcome::Redirect(zones.near));
             }
             assert_eq!(zones.fetch(&zones.to_leader, from(0)).await, FetchOutcome::Batches(1));
             assert_eq!(zones.fetch(&zones.to_leader, from(1)).await, FetchOutcome::Batches(0));
@@ -190,5 +204,39 @@ fn only_the_leader_resets_a_redirected_consumer() {
             let reset = FetchOutcome::Refused(ErrorCode::OFFSET_OUT_OF_RANGE);
             assert_eq!(zones.fetch(&zones.to_leader, from(offset)).await, reset);
         }
+    });
+}
+
+#[test]
+fn consumer_returns_to_the_leader_when_its_near_replica_is_killed() {
+    play(async |zones| {
+        let mut consumer = zones.near_client().await.reader().start().await.expect("all is well");
+        consumer.assign(&[TopicPartition::new("t", 0)].into(), Start::Offset(0));
+        let mut next_offset = async || loop {
+            let event = consumer.next_event_within(30 * SECOND).await.expect("no fetch fails");
+            if let Event::Records(held) = event.expect("the consumer is not stalled") {
+                let offset = held.records().map(|record| record.offset).last();
+                held.done();
+                return offset;
+            }
+        };
+        assert_eq!(next_offset().await, Some(0));
+        assert_eq!(zones.flows(&zones.to_near, zones.near).await, [format!("local consume {}", RACKS[zones.near])]);
+        zones.nodes[zones.near].crash(Crash::Kill);
+        // The record is committed when the follower has left the ISR.
+        let _ = produce(&zones.sim, &zones.unmapped, 0, zones.producer, 1).await;
+        assert_eq!(next_offset().await, Some(1));
+    });
+}
+
+#[test]
+fn follower_sends_its_consumer_back_when_the_subnet_has_left_its_rack() {
+    play(async |zones| {
+        assert_eq!(zones.fetch(&zones.to_near, from(0)).await, FetchOutcome::Batches(1));
+        let change = Configs::all_brokers().set("ottla.rack.subnets", "11.0.0.0/8:r1");
+        zones.near_client().await.admin().alter(change).await.expect("all is well");
+        zones.sim.sleep(SECOND).await;
+        assert_eq!(zones.fetch(&zones.to_near, from(0)).await, FetchOutcome::Redirect(zones.leader));
+        assert_eq!(zones.fetch(&zones.to_leader, from(0)).await, FetchOutcome::Batches(1));
     });
 }

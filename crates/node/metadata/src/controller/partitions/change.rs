@@ -12,6 +12,7 @@ use crate::controller::Controller;
 use crate::controller::brokers::directories::is_online;
 use crate::features::{ELR_VERSION, MetadataVersion};
 use crate::image::{Image, NO_LEADER, Partition, Topic};
+use crate::internal::is_internal_topic;
 use crate::settings::config::subnets::RACK_SUBNETS;
 use crate::settings::describe::Layers;
 use crate::settings::topic_config::ElectionConfig;
@@ -66,9 +67,8 @@ pub(in crate::controller) struct Rules<'a> {
     version: MetadataVersion,
     /// Replicas that left the ISR may stay eligible (KIP-966).
     pub(in crate::controller) has_elr: bool,
-    /// A replica that leaves the ISR begins a leader epoch. Old metadata versions require that, and so does
-    /// `ottla.rack.subnets`: without a new epoch, franz-go stays with a dead follower for 30 minutes.
-    shrink_begins_epoch: bool,
+    /// `ottla.rack.subnets` is set.
+    has_subnets: bool,
     /// This broker serves once the command is done, although the image does not say so yet.
     arriving: Option<BrokerId>,
     /// This broker leads nothing once the command is done.
@@ -80,12 +80,11 @@ pub(in crate::controller) struct Rules<'a> {
 impl<'a> Rules<'a> {
     pub(in crate::controller) fn new(controller: &'a Controller, image: &'a Image) -> Rules<'a> {
         let layers = controller.layers(image);
-        let has_subnets = layers.broker_value(RACK_SUBNETS).is_some_and(|subnets| !subnets.is_empty());
         Rules {
             image,
             version: image.metadata_version(),
             has_elr: image.feature(ELR_VERSION) > 0,
-            shrink_begins_epoch: has_subnets || image.metadata_version().begins_epoch_on_isr_shrink(),
+            has_subnets: layers.broker_value(RACK_SUBNETS).is_some_and(|subnets| !subnets.is_empty()),
             arriving: None,
             leaving: None,
             default: ElectionConfig::effective(&layers),
@@ -107,7 +106,10 @@ impl<'a> Rules<'a> {
         let own = self.image.topic_configs(&topic.name).map(|configs| &**configs);
         let config = own
             .map_or(self.default, |own| ElectionConfig::effective(&Layers { topic: Some(own), ..self.layers.clone() }));
-        TopicRules { rules: self, topic: topic.id, config, pin: LeaderPin::new(self.image, own) }
+        // A new epoch would make the coordinator of an internal topic load its state again.
+        let shrink_begins_epoch =
+            self.version.begins_epoch_on_isr_shrink() || (self.has_subnets && !is_internal_topic(&topic.name));
+        TopicRules { rules: self, topic: topic.id, shrink_begins_epoch, config, pin: LeaderPin::new(self.image, own) }
     }
 
     /// Changes the partitions that are concerned, as `wish` says for each.
@@ -139,6 +141,9 @@ impl<'a> Rules<'a> {
 pub(in crate::controller) struct TopicRules<'a> {
     rules: &'a Rules<'a>,
     topic: Uuid,
+    /// A replica that leaves the ISR begins a leader epoch. Old metadata versions require that, and so does
+    /// `ottla.rack.subnets`: without a new epoch, franz-go stays with a dead follower for 30 minutes.
+    shrink_begins_epoch: bool,
     pub(in crate::controller) config: ElectionConfig,
     pub(in crate::controller) pin: LeaderPin<'a>,
 }
@@ -338,7 +343,7 @@ impl Change<'_> {
             record.isr = Some(self.isr.clone());
         }
         let has_shrunk = record.isr.as_ref().is_some_and(|after| before.iter().any(|id| !after.contains(id)));
-        if has_shrunk && self.rules.rules.shrink_begins_epoch {
+        if has_shrunk && self.rules.shrink_begins_epoch {
             self.begin_epoch(record);
         }
     }

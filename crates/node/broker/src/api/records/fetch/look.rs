@@ -32,7 +32,7 @@ pub(super) enum Replicas {
 /// Why a reader gets no records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Withheld {
-    /// This replica is in the consumer's rack (KIP-392).
+    /// The consumer is to read from this replica (KIP-392).
     Nearer(BrokerId),
     /// The follower is out of sync, and the replication quota for such followers is exceeded (KIP-73).
     Throttled,

@@ -6,7 +6,7 @@ use crate::api::context::RequestContext;
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
 use ottla_host::CollectTree;
 use ottla_messages::fetch::{self, FetchRequest};
-use ottla_metadata::image::Broker;
+use ottla_metadata::image::{Broker, NO_LEADER};
 use ottla_metadata::internal::REMOTE_LOG_METADATA;
 use ottla_metadata::own_names::is_observer;
 use ottla_wire::ErrorCode;
@@ -78,7 +78,8 @@ pub(super) async fn redirect(
     if near.is_empty() {
         return;
     }
-    for one in looked {
+    // A client that sends no leader epoch, such as kafkajs, would stay with a replica that is dead or has lost the partition.
+    for one in looked.iter_mut().filter(|one| !is_mapped || one.item.wanted.spec.current_leader_epoch >= 0) {
         // Brokers read the metadata of tiered storage as consumers, and only from its leaders.
         let Some(place) = one.place.as_ref().ok().filter(|it| !is_mapped || &*it.hosted.name != REMOTE_LOG_METADATA)
         else {
@@ -90,6 +91,25 @@ pub(super) async fn redirect(
         let nearest = nearest.filter(|_| call.peer.redirects.lock().attempt(place.partition.id(), offset, now));
         one.withheld = nearest.map(Withheld::Nearer);
     }
+}
+
+/// Redirects the partitions that this broker follows to their leaders, because the consumer's subnet has left this rack.
+pub(super) fn send_back(cx: &RequestContext, looked: &mut [Looked]) {
+    let image = cx.cluster.image();
+    for one in looked {
+        let Ok(Place { hosted, partition }) = &one.place else { continue };
+        let leader = image.partition(&hosted.name, partition.index()).map(|fact| fact.leader);
+        if let Some(leader) = leader.filter(|leader| ![NO_LEADER, cx.config.node_id].contains(leader)) {
+            one.withheld = Some(Withheld::Nearer(leader));
+        }
+    }
+}
+
+/// Returns whether the subnets have sent this connection's consumer here at some time.
+pub(super) fn was_sent_here(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>) -> bool {
+    cx.config.rack.is_some()
+        && call.request.replica_id != DEBUGGING_REPLICA
+        && call.peer.redirects.lock().was_reviewed()
 }
 
 /// Refuses the partitions that this broker follows out of sync. Without a controller, it cannot know which those are.

@@ -28,9 +28,12 @@ pub(super) async fn find(
         cx.host.sleep(pause).await;
     }
     match rack {
-        Some(rack) if rack.is_mapped_here(cx) => nearest::refuse_lagging(cx, looked),
+        Some(rack) if rack.is_mapped_here(cx) => return nearest::refuse_lagging(cx, looked),
         Some(rack) => Box::pin(nearest::redirect(cx, call, rack, looked)).await,
         None => {}
+    }
+    if nearest::was_sent_here(cx, call) {
+        nearest::send_back(cx, looked);
     }
 }
 
