@@ -3,7 +3,7 @@
 use super::Log;
 use crate::dir::names::FileKind;
 use crate::epochs::Epochs;
-use crate::producers::snapshot::{self, SNAPSHOT_BYTES_MAX, SnapshotError};
+use crate::producers::snapshot::{self, SnapshotError};
 use crate::producers::{Facts, Producers, changes_cluster};
 use crate::segment::Segment;
 use crate::segment::aborted::AbortedTransaction;
@@ -58,7 +58,7 @@ impl Log {
         let start = self.view.segments().first().map_or_else(|| self.view.start().0, |first| first.base());
         while let Some(offset) = offsets.pop() {
             let path = self.home().file_path(offset, FileKind::Snapshot);
-            let read = match self.home().disk().read(&path, SNAPSHOT_BYTES_MAX) {
+            let read = match snapshot::read_file(self.home().disk(), &path) {
                 Ok(None) => continue,
                 Ok(Some(bytes)) => snapshot::read(&bytes, self.expiry_time(now).0, self.config.producer_expiration_ms),
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(SnapshotError::TooLarge),

@@ -2,15 +2,21 @@
 
 use super::{Batch, Producer, Producers};
 use crc_fast::crc32_iscsi;
+use ottla_host::Disk;
+use ottla_host::disk::{Open, read_exact_at};
 use ottla_messages::records::storage::producer_snapshot::{ProducerEntry, ProducerSnapshot};
 use ottla_wire::{ApiVersion, Cursor, DecodeError, Encoder};
+use std::io;
+use std::path::Path;
 
 /// The only version of the format.
 const VERSION: ApiVersion = ApiVersion(1);
 /// Bytes of version and checksum, which precede the part that the checksum covers.
 const PREFIX: usize = 6;
-/// Largest snapshot that is read: over a million producers.
-pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 64 << 20;
+/// Bytes of the prefix and the number of entries.
+const HEADER: usize = PREFIX + 4;
+/// Bytes of one producer.
+const ENTRY: u64 = 46;
 
 /// Why a snapshot cannot be used.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -21,7 +27,7 @@ pub(crate) enum SnapshotError {
     Version(i16),
     #[error("the checksum of a producer snapshot is wrong")]
     Checksum,
-    #[error("producer snapshot of more than {SNAPSHOT_BYTES_MAX} bytes")]
+    #[error("producer snapshot of more bytes than its entries need")]
     TooLarge,
 }
 
@@ -53,6 +59,21 @@ fn entry(producer_id: i64, producer: &Producer) -> ProducerEntry {
     }
 }
 
+/// Returns the bytes of a snapshot file, or None if there is none. Its header limits the size, so that every snapshot that
+/// was written can be read. A longer file fails with `InvalidData`.
+pub(crate) fn read_file(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
+    let mut header = [0; HEADER];
+    match disk.open(path, Open::Read) {
+        Ok(file) if file.len()? >= HEADER as u64 => read_exact_at(&*file, &mut header, 0)?,
+        Ok(_) => {}
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(error),
+    }
+    let [.., first, second, third, fourth] = header;
+    let count = u64::try_from(i32::from_be_bytes([first, second, third, fourth])).unwrap_or(0);
+    disk.read(path, HEADER as u64 + count * ENTRY)
+}
+
 /// Reads a snapshot; producers that are expired at `now` are left out.
 pub(crate) fn read(bytes: &[u8], now: i64, expiration_ms: i64) -> Result<Producers, SnapshotError> {
     let mut cursor = Cursor::new(bytes);
@@ -60,13 +81,14 @@ pub(crate) fn read(bytes: &[u8], now: i64, expiration_ms: i64) -> Result<Produce
     if version != VERSION.0 {
         return Err(SnapshotError::Version(version));
     }
-    let snapshot = ProducerSnapshot::decode(&mut cursor, VERSION)?;
-    if crc32_iscsi(&bytes[PREFIX..]) != snapshot.crc {
+    if cursor.u32()? != crc32_iscsi(&bytes[PREFIX..]) {
         return Err(SnapshotError::Checksum);
     }
     let mut producers = Producers::default();
-    for entry in &snapshot.producer_entries {
-        producers.load(entry.producer_id, producer(entry));
+    // The decoder of the whole snapshot has the limits of a request, which a partition's producers can exceed.
+    for _ in 0..cursor.i32()? {
+        let entry = ProducerEntry::decode(&mut cursor, VERSION)?;
+        producers.load(entry.producer_id, producer(&entry));
     }
     producers.expire(now, expiration_ms);
     Ok(producers)
@@ -88,4 +110,25 @@ fn producer(entry: &ProducerEntry) -> Producer {
         });
     }
     producer
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ENTRY, PREFIX, crc32_iscsi, read, read_file};
+    use ottla_host::Disk;
+    use ottla_sim::SimDisk;
+    use std::path::Path;
+
+    #[test]
+    fn snapshot_above_the_limits_of_a_request_is_read() {
+        const COUNT: i32 = 1_500_000;
+        let mut bytes =
+            [&[0, 1, 0, 0, 0, 0][..], &COUNT.to_be_bytes(), &vec![0; COUNT as usize * ENTRY as usize]].concat();
+        let crc = crc32_iscsi(&bytes[PREFIX..]);
+        bytes[2..PREFIX].copy_from_slice(&crc.to_be_bytes());
+        let disk = SimDisk::new(1);
+        disk.replace(Path::new("/snapshot"), &bytes, false).unwrap();
+        let stored = read_file(&disk, Path::new("/snapshot")).unwrap().unwrap();
+        assert_eq!(read(&stored, 0, i64::MAX).unwrap().iter().len(), 1);
+    }
 }

@@ -4,7 +4,7 @@ use super::View;
 use crate::dir::checkpoint;
 use crate::dir::names::FileKind;
 use crate::epochs::{EpochStart, Epochs};
-use crate::producers::snapshot::{self, SNAPSHOT_BYTES_MAX};
+use crate::producers::snapshot;
 use crate::producers::{Facts, Producers};
 use crate::segment::Segment;
 use crate::segment::lookup::Found;
@@ -169,7 +169,10 @@ impl View {
 
     /// Returns the producers of the snapshot at `offset`, or None if it is missing or damaged.
     fn stored_snapshot(&self, offset: i64) -> io::Result<Option<Producers>> {
-        let bytes = self.home().disk().read(&self.home().file_path(offset, FileKind::Snapshot), SNAPSHOT_BYTES_MAX)?;
+        let bytes = match snapshot::read_file(self.home().disk(), &self.home().file_path(offset, FileKind::Snapshot)) {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
+            read => read?,
+        };
         Ok(bytes.and_then(|bytes| snapshot::read(&bytes, 0, i64::MAX).ok()))
     }
 

@@ -14,7 +14,7 @@ use crate::storage::archive::{Archive, FOLDER};
 use crate::storage::{RemoteError, RemoteStorage};
 use futures_util::{StreamExt, stream};
 use ottla_host::CollectTree;
-use ottla_messages::records::storage::producer_snapshot::ProducerSnapshot;
+use ottla_messages::records::storage::producer_snapshot::ProducerEntry;
 use ottla_metadata::ImageFault;
 use ottla_objects::{Conditions, Put, StoreError};
 use ottla_wire::ids::Offset;
@@ -331,6 +331,8 @@ fn heading(former: Option<&str>) -> String {
 fn producer_id_max(snapshot: &[u8]) -> Option<i64> {
     let mut cursor = Cursor::new(snapshot);
     let version = ApiVersion(cursor.i16().ok()?);
-    let entries = ProducerSnapshot::decode(&mut cursor, version).ok()?.producer_entries;
-    Some(entries.iter().map(|entry| entry.producer_id).filter(|id| *id < PRODUCER_ID_MAX).max().unwrap_or(0))
+    let _checksum = cursor.u32().ok().filter(|_| version == ApiVersion(1))?;
+    // There may be more entries than the decoder allows for one array.
+    let mut ids = (0..cursor.i32().ok()?).map(|_| Some(ProducerEntry::decode(&mut cursor, version).ok()?.producer_id));
+    ids.try_fold(0, |max, id| id.map(|id| if id < PRODUCER_ID_MAX { id.max(max) } else { max }))
 }

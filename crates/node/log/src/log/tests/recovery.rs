@@ -432,13 +432,13 @@ fn a_snapshot_that_a_newer_one_replaced_is_left_for_another_thread_or_the_next_s
 }
 
 #[test]
-fn a_snapshot_too_large_to_read_is_dropped_and_the_log_opened() {
+fn a_snapshot_longer_than_its_entries_is_dropped_and_the_log_opened() {
     let world = World::new(small());
     let mut log = world.create();
     append_all(&mut log, &[batch(0, 3, 40, producer(7, 0, 0))]);
     drop(log);
     let snapshot = world.disk.open(&file("00000000000000000003.snapshot"), Open::Create).unwrap();
-    snapshot.set_len(crate::producers::snapshot::SNAPSHOT_BYTES_MAX + 1).unwrap();
+    snapshot.set_len(64 << 20).unwrap();
     again(&world, Crash::Process);
     assert_eq!(world.open().producers().len(), 1);
 }

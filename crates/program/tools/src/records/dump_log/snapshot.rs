@@ -3,7 +3,7 @@
 use super::read;
 use crate::failure::{Failure, While};
 use crate::output;
-use ottla_messages::records::storage::ProducerSnapshot;
+use ottla_messages::records::storage::producer_snapshot::ProducerEntry;
 use ottla_wire::{ApiVersion, Cursor};
 use std::path::Path;
 
@@ -13,8 +13,16 @@ pub(super) fn dump(file: &Path) -> Result<(), Failure> {
     let doing = || format!("read {} as a producer snapshot", file.display());
     let mut cursor = Cursor::new(&bytes);
     let version = cursor.i16().during(doing)?;
-    let snapshot = ProducerSnapshot::decode(&mut cursor, ApiVersion(version)).during(doing)?;
-    for entry in snapshot.producer_entries {
+    if version != 1 {
+        return Err(Failure::new(format!(
+            "{} has the unknown version {version} of a producer snapshot",
+            file.display()
+        )));
+    }
+    let _checksum = cursor.u32().during(doing)?;
+    // There may be more entries than the decoder allows for one array.
+    for _ in 0..cursor.i32().during(doing)? {
+        let entry = ProducerEntry::decode(&mut cursor, ApiVersion(version)).during(doing)?;
         output::text(format_args!(
             "producerId: {} producerEpoch: {} coordinatorEpoch: {} currentTxnFirstOffset: {} lastTimestamp: {}",
             entry.producer_id,
