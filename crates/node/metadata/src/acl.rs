@@ -4,7 +4,6 @@ mod authorizer;
 mod filter;
 mod groups;
 mod host;
-mod ordered;
 mod principal;
 mod rules;
 

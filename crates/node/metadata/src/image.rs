@@ -5,7 +5,6 @@ mod delta;
 mod kept;
 pub mod node;
 pub mod partition;
-mod sharing;
 mod snapshot;
 
 use std::collections::BTreeMap;
@@ -17,7 +16,7 @@ use ottla_wire::ids::{BrokerId, PartitionIndex};
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
 
 pub use apply::ImageFault;
-pub use delta::Delta;
+pub use delta::{Delta, TopicChange};
 pub use kept::Entity as QuotaEntity;
 pub use node::{Broker, Controller, NodeEndpoint};
 pub use partition::{Brokers, Directories, Leadership, NO_LEADER, Partition};
@@ -25,8 +24,8 @@ pub use partition::{Brokers, Directories, Leadership, NO_LEADER, Partition};
 use crate::acl::Rules;
 use crate::features::{METADATA_VERSION, MetadataVersion};
 use crate::settings::describe::Configs;
+use crate::shared_map::SharedMap;
 use kept::Kept;
-use sharing::{Shared, Spread, fnv};
 
 /// One topic.
 #[derive(Clone, PartialEq, Debug)]
@@ -85,12 +84,6 @@ impl ConfigResource {
     }
 }
 
-impl Spread for ConfigResource {
-    fn spread(&self) -> u64 {
-        fnv(self.name.as_bytes()) ^ self.kind.unsigned_abs() as u64
-    }
-}
-
 /// The next free producer id and who took the last block.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ProducerIds {
@@ -105,15 +98,17 @@ pub struct ProducerIds {
 /// The facts. A copy costs a few counted pointers and does not see later changes.
 #[derive(Clone, Debug, Default)]
 pub struct Image {
-    topics: Shared<Arc<str>, Arc<Topic>>,
-    names: Shared<Uuid, Arc<str>>,
+    topics: SharedMap<Arc<str>, Arc<Topic>>,
+    names: SharedMap<Uuid, Arc<str>>,
     brokers: Arc<BTreeMap<BrokerId, Arc<Broker>>>,
     controllers: Arc<BTreeMap<BrokerId, Arc<Controller>>>,
     features: Arc<BTreeMap<String, i16>>,
-    configs: Shared<ConfigResource, Arc<Configs>>,
+    configs: SharedMap<ConfigResource, Arc<Configs>>,
     producer_ids: ProducerIds,
     acls: Rules,
-    kept: Arc<Kept>,
+    kept: Kept,
+    /// The partitions without a leader.
+    leaderless: SharedMap<(Uuid, PartitionIndex), ()>,
     /// Records of a metadata transaction that has begun and not ended (KIP-868).
     pending: Option<Arc<Vec<MetadataRecord<'static>>>>,
     partitions: usize,
@@ -152,9 +147,22 @@ impl Image {
         self.topic(topic)?.partitions.get(&index)
     }
 
-    /// Every topic, in a fixed order that is not by name.
+    /// Every topic, sorted by name.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
-        self.topics.iter().map(|(_, topic)| topic)
+        self.topics.values()
+    }
+
+    /// Returns the topics whose names are not below `first`, sorted by name.
+    pub fn topics_from<'a>(&'a self, first: &'a str) -> impl Iterator<Item = &'a Arc<Topic>> {
+        self.topics.after(move |name| **name < *first).map(|(_, topic)| topic)
+    }
+
+    /// Returns the partitions without a leader, with their topics.
+    pub(crate) fn leaderless(&self) -> impl Iterator<Item = (&Arc<Topic>, PartitionIndex, &Partition)> {
+        self.leaderless.iter().filter_map(|((id, index), ())| {
+            let topic = self.topic_by_id(id)?;
+            Some((topic, *index, topic.partitions.get(index)?))
+        })
     }
 
     /// Number of topics.
@@ -234,9 +242,15 @@ impl Image {
         self.pending.is_some()
     }
 
-    /// The settings of every resource that has some, in a fixed order that is not by name.
+    /// The settings of every resource that has some, sorted by kind and name.
     pub fn all_configs(&self) -> impl Iterator<Item = (&ConfigResource, &Configs)> {
         self.configs.iter().map(|(resource, configs)| (resource, &**configs))
+    }
+
+    /// Returns the settings of the resources of one kind, sorted by name.
+    pub fn configs_of_kind(&self, kind: i8) -> impl Iterator<Item = (&ConfigResource, &Configs)> {
+        let onward = self.configs.after(move |resource| resource.kind < kind);
+        onward.take_while(move |(resource, _)| resource.kind == kind).map(|(resource, configs)| (resource, &**configs))
     }
 
     /// Number of client quotas that are stored.
@@ -259,6 +273,16 @@ impl Image {
     /// Every stored SCRAM credential: user, Kafka's number of the mechanism, iterations.
     pub fn scram_credentials(&self) -> impl Iterator<Item = (&str, i8, i32)> {
         self.kept.scram()
+    }
+
+    /// Returns the mechanisms and iterations of one user's SCRAM credentials.
+    pub fn scram_credentials_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = (i8, i32)> {
+        self.kept.scram_of(user)
+    }
+
+    /// Returns the quotas of the entities whose first part has this type.
+    pub(crate) fn quotas_of_type<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = (&'a QuotaEntity, &'a str, f64)> {
+        self.kept.quotas_of_type(kind)
     }
 
     /// Every delegation token, expired ones included.

@@ -17,6 +17,7 @@ pub mod own_names;
 pub mod quota;
 mod random;
 pub mod settings;
+mod shared_map;
 pub mod survey;
 pub mod tier_notes;
 
@@ -25,3 +26,4 @@ pub use features::MetadataVersion;
 pub use image::{ConfigResource, Delta, Image, ImageFault, Topic};
 pub use random::random_uuid;
 pub use settings::{BrokerConfig, TopicConfig};
+pub use shared_map::SharedMap;

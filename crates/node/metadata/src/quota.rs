@@ -80,7 +80,7 @@ pub fn connection_rate(image: &Image, address: IpAddr) -> Option<f64> {
     let written_otherwise = || {
         let is_same = |name: &Option<String>| name.as_ref().is_some_and(|name| name.parse::<IpAddr>() == Ok(address));
         image
-            .quotas()
+            .quotas_of_type("ip")
             .find(|(entity, key, _)| *key == KEY && entity.first().is_some_and(|(_, name)| is_same(name)))
             .map(|(_, _, value)| value)
     };

@@ -19,7 +19,7 @@ pub use search::LogEnd;
 pub use verdict::{Verdict, election, winners};
 
 use crate::controller::{Controller, PartitionChoice, can_lead, last_leader};
-use crate::image::{Image, NO_LEADER, Partition, Topic};
+use crate::image::{Image, Partition, Topic};
 use partition::{Cause, Survey};
 
 /// Most verdicts of one call, so that other commands get their turn between the elections.
@@ -64,15 +64,13 @@ impl Surveys {
     /// Begins and ends surveys as `image` demands. Call it before the other methods whenever the image has changed.
     pub fn follow(&mut self, controller: &Controller, image: &Image, now: Monotonic) {
         let mut former = std::mem::take(&mut self.open);
-        for topic in image.topics() {
-            for (index, partition) in topic.partitions.iter().filter(|(_, partition)| partition.leader == NO_LEADER) {
-                let Some(cause) = self.scope.cause(controller, image, topic, (*index, partition)) else { continue };
-                let key = (topic.id, *index);
-                let kept = former.remove(&key).filter(|survey| survey.goes_on(partition, cause));
-                let mut survey = kept.unwrap_or_else(|| Survey::begin(topic, (*index, partition), cause, now));
-                survey.follow(image, partition);
-                self.open.insert(key, survey);
-            }
+        for (topic, index, partition) in image.leaderless() {
+            let Some(cause) = self.scope.cause(controller, image, topic, (index, partition)) else { continue };
+            let key = (topic.id, index);
+            let kept = former.remove(&key).filter(|survey| survey.goes_on(partition, cause));
+            let mut survey = kept.unwrap_or_else(|| Survey::begin(topic, (index, partition), cause, now));
+            survey.follow(image, partition);
+            self.open.insert(key, survey);
         }
     }
 

@@ -16,7 +16,7 @@ const DEFAULTS: [&str; 5] =
 
 /// Returns the notes of the store's guard. Each broker has its own setting, so no write replaces that of another.
 pub(crate) fn tokens(image: &Image) -> Notes {
-    let of_brokers = image.all_configs().filter(|(resource, _)| resource.kind == ConfigResource::BROKER);
+    let of_brokers = image.configs_of_kind(ConfigResource::BROKER);
     Notes::parse(of_brokers.filter_map(|(_, configs)| configs.get(TOKENS).map(String::as_str)))
 }
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use ottla_messages::records::metadata::AccessControlEntryRecord;
 use ottla_wire::Uuid;
 
-use super::ordered::Ordered;
 use super::{
     Acl, HostPattern, Membership, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD,
 };
+use crate::shared_map::SharedMap;
 
 /// The principal of ACLs about everybody.
 const EVERYBODY: &str = "User:*";
@@ -56,13 +56,15 @@ struct Rule {
 }
 
 /// ACLs of one name, by principal.
-type OfName = Ordered<Arc<str>, Vec<Rule>>;
+type OfName = SharedMap<Arc<str>, Vec<Rule>>;
 
 /// ACLs of one resource type.
 #[derive(Clone, Debug, Default)]
 struct OfType {
-    literal: Ordered<Arc<str>, OfName>,
-    prefixed: Ordered<Arc<str>, OfName>,
+    literal: SharedMap<Arc<str>, OfName>,
+    prefixed: SharedMap<Arc<str>, OfName>,
+    /// The ACLs that allow something, by principal and id.
+    allowances: SharedMap<(Arc<str>, Uuid), Arc<Acl>>,
 }
 
 /// A stored ACL.
@@ -76,7 +78,7 @@ enum Stored {
 /// Every ACL. A copy costs a few counted pointers and does not see later changes.
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
-    by_id: Ordered<Uuid, Stored>,
+    by_id: SharedMap<Uuid, Stored>,
     by_type: [OfType; ResourceType::ALL.len()],
 }
 
@@ -118,14 +120,14 @@ impl Rules {
     /// Whether an ACL has this id.
     #[must_use]
     pub fn has_id(&self, id: Uuid) -> bool {
-        self.by_id.last_of(|other| *other <= id).is_some_and(|(found, _)| *found == id)
+        self.by_id.get(&id).is_some()
     }
 
     /// Whether an ACL says exactly this already.
     #[must_use]
     pub fn contains(&self, acl: &Acl) -> bool {
-        let rules = find(self.of_type(acl.resource_type).of_pattern(acl.pattern_type), &acl.name);
-        let rules = rules.and_then(|names| find(names, &acl.principal));
+        let rules = self.of_type(acl.resource_type).of_pattern(acl.pattern_type).get(&acl.name);
+        let rules = rules.and_then(|names| names.get(&acl.principal));
         rules.is_some_and(|rules| rules.iter().any(|rule| *rule.acl == *acl))
     }
 
@@ -133,13 +135,16 @@ impl Rules {
     pub fn add(&mut self, record: &AccessControlEntryRecord<'_>) {
         self.remove(record.id);
         let Some(acl) = Acl::of_record(record) else {
-            self.by_id.entry(&record.id, || Stored::Foreign(Arc::new(record.clone().into_owned())));
+            self.by_id.insert(record.id, Stored::Foreign(Arc::new(record.clone().into_owned())));
             return;
         };
         let acl = Arc::new(acl);
-        self.by_id.entry(&record.id, || Stored::Known(acl.clone()));
-        let patterns = self.by_type[place(acl.resource_type)].of_pattern_mut(acl.pattern_type);
-        patterns.entry(&acl.name, OfName::default).entry(&acl.principal, Vec::new).push(Rule {
+        self.by_id.insert(record.id, Stored::Known(acl.clone()));
+        let of_type = &mut self.by_type[place(acl.resource_type)];
+        if acl.permission == Permission::Allow {
+            of_type.allowances.insert((acl.principal.clone(), record.id), acl.clone());
+        }
+        of_type.of_pattern_mut(acl.pattern_type).get_or_default(&acl.name).get_or_default(&acl.principal).push(Rule {
             id: record.id,
             host: HostPattern::new(&acl.host),
             operation: acl.operation,
@@ -151,15 +156,17 @@ impl Rules {
     /// Removes the ACL with this id, if there is one.
     pub fn remove(&mut self, id: Uuid) {
         let Some(Stored::Known(acl)) = self.by_id.remove(&id) else { return };
-        let patterns = self.by_type[place(acl.resource_type)].of_pattern_mut(acl.pattern_type);
-        let names = patterns.entry(&acl.name, OfName::default);
-        let rules = names.entry(&acl.principal, Vec::new);
+        let of_type = &mut self.by_type[place(acl.resource_type)];
+        of_type.allowances.remove(&(acl.principal.clone(), id));
+        let patterns = of_type.of_pattern_mut(acl.pattern_type);
+        let names = patterns.get_or_default(&acl.name);
+        let rules = names.get_or_default(&acl.principal);
         rules.retain(|rule| rule.id != id);
         if rules.is_empty() {
             names.remove(&acl.principal);
         }
         // A resource without ACLs differs from one whose ACLs are about others.
-        if names.len() == 0 {
+        if names.is_empty() {
             patterns.remove(&acl.name);
         }
     }
@@ -169,8 +176,8 @@ impl Rules {
     pub fn find(&self, asker: &Asker<'_>, operation: Operation, resource: Resource<'_>) -> Finding<'_> {
         let (kind, name) = resource.parts();
         let mut finding = Finding::NoAcls;
-        let every = find(&self.of_type(kind).literal, WILDCARD).filter(|_| name != WILDCARD);
-        let exact = find(&self.of_type(kind).literal, name);
+        let every = self.of_type(kind).literal.get(WILDCARD).filter(|_| name != WILDCARD);
+        let exact = self.of_type(kind).literal.get(name);
         for names in exact.into_iter().chain(every).chain(self.of_type(kind).prefixes_of(name)) {
             if finding == Finding::NoAcls {
                 finding = Finding::Unmentioned;
@@ -189,7 +196,7 @@ impl Rules {
     #[must_use]
     pub fn allow_by_name(&self, asker: &Asker<'_>, operation: Operation, resource: Resource<'_>) -> bool {
         let (kind, name) = resource.parts();
-        let names = find(&self.of_type(kind).literal, name);
+        let names = self.of_type(kind).literal.get(name);
         matches!(names.and_then(|names| decide(names, asker, operation)), Some(Finding::Allowed(_)))
     }
 
@@ -203,15 +210,20 @@ impl Rules {
             };
             of_caller(names, asker).any(applies)
         };
-        let every = find(&of_type.literal, WILDCARD);
+        let every = of_type.literal.get(WILDCARD);
         if every.is_some_and(|names| says(names, Permission::Deny)) {
             return false;
         }
         let is_open = |name: &str| !of_type.prefixes_of(name).any(|names| says(names, Permission::Deny));
-        let allows = |(name, names): (&Arc<str>, &OfName)| says(names, Permission::Allow) && is_open(name);
+        let allows = |acl: &Acl| {
+            let names = of_type.of_pattern(acl.pattern_type).get(&acl.name);
+            names.is_some_and(|names| says(names, Permission::Allow) && !says(names, Permission::Deny))
+                && is_open(&acl.name)
+        };
+        let groups = asker.memberships().map(|membership| membership.group.as_str());
+        let mut principals = [asker.principal.as_str(), EVERYBODY].into_iter().chain(groups);
         every.is_some_and(|names| says(names, Permission::Allow))
-            || of_type.prefixed.iter().any(allows)
-            || of_type.literal.iter().any(|(name, names)| !says(names, Permission::Deny) && allows((name, names)))
+            || principals.any(|principal| of_type.allowances_of(principal).any(allows))
     }
 
     fn of_type(&self, kind: ResourceType) -> &OfType {
@@ -220,18 +232,23 @@ impl Rules {
 }
 
 impl OfType {
-    fn of_pattern(&self, pattern: PatternType) -> &Ordered<Arc<str>, OfName> {
+    fn of_pattern(&self, pattern: PatternType) -> &SharedMap<Arc<str>, OfName> {
         match pattern {
             PatternType::Literal => &self.literal,
             PatternType::Prefixed => &self.prefixed,
         }
     }
 
-    fn of_pattern_mut(&mut self, pattern: PatternType) -> &mut Ordered<Arc<str>, OfName> {
+    fn of_pattern_mut(&mut self, pattern: PatternType) -> &mut SharedMap<Arc<str>, OfName> {
         match pattern {
             PatternType::Literal => &mut self.literal,
             PatternType::Prefixed => &mut self.prefixed,
         }
+    }
+
+    fn allowances_of<'a>(&'a self, principal: &'a str) -> impl Iterator<Item = &'a Acl> {
+        let onward = self.allowances.after(move |(other, _)| **other < *principal);
+        onward.take_while(move |((other, _), _)| **other == *principal).map(|(_, acl)| &**acl)
     }
 
     /// Returns the ACLs of every prefix of `name`, the longest first.
@@ -267,18 +284,14 @@ fn place(kind: ResourceType) -> usize {
     }
 }
 
-fn find<'a, V>(map: &'a Ordered<Arc<str>, V>, key: &str) -> Option<&'a V> {
-    map.last_of(|other| **other <= *key).filter(|(found, _)| ***found == *key).map(|(_, value)| value)
-}
-
 /// Returns the rules about the caller, about everybody, and about the caller's groups.
 fn of_caller<'a>(names: &'a OfName, asker: &Asker<'_>) -> impl Iterator<Item = &'a Rule> {
-    let own = find(names, asker.principal.as_str()).filter(|_| asker.principal.as_str() != EVERYBODY);
+    let own = names.get(asker.principal.as_str()).filter(|_| asker.principal.as_str() != EVERYBODY);
     let of_groups = asker.memberships().flat_map(|membership| {
-        let rules = find(names, membership.group.as_str()).into_iter().flatten();
+        let rules = names.get(membership.group.as_str()).into_iter().flatten();
         rules.filter(|rule| membership.is_proven || rule.permission == Permission::Deny)
     });
-    own.into_iter().chain(find(names, EVERYBODY)).flatten().chain(of_groups)
+    own.into_iter().chain(names.get(EVERYBODY)).flatten().chain(of_groups)
 }
 
 /// Returns a denial if one applies, else the last allowance that applies.

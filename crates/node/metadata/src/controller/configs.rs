@@ -218,7 +218,9 @@ fn keeps_minimum(image: &Image, resource: &ConfigResource, after: &Configs, topi
 /// minimum, and in a partition without a leader, which commits nothing under any minimum.
 fn restore_elr(image: &Image, resource: &ConfigResource, keeps: impl Fn(&str) -> bool) -> Vec<MetadataRecord<'static>> {
     let mut records = Vec::new();
-    for topic in image.topics().filter(|topic| resource.kind != ConfigResource::TOPIC || topic.name == resource.name) {
+    let only = (resource.kind == ConfigResource::TOPIC).then_some(&*resource.name);
+    let is_meant = |name: &str| only.is_none_or(|only| name == only);
+    for topic in image.topics_from(only.unwrap_or("")).take_while(|topic| is_meant(&topic.name)) {
         for (index, partition) in &topic.partitions {
             let has_candidates = !partition.elr().is_empty() || !partition.last_known_elr().is_empty();
             if has_candidates && (partition.leader == NO_LEADER || keeps(&topic.name)) {

@@ -1,9 +1,5 @@
 //! Which topic names are allowed.
 
-use ottla_host::CollectTree;
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use ottla_wire::error::ErrorCode;
 
 use super::Refusal;
@@ -50,51 +46,25 @@ pub fn check_topic_name(name: &str) -> Result<(), String> {
     Err(format!("Topic name is invalid: {wrong}"))
 }
 
-/// Names asked for at once, up to which looking through the existing ones is cheaper than sorting them.
-const FEW: usize = 16;
-
-/// Existing names by what metrics make of them: `.` and `_` are one there, so two names may not differ in them alone.
-pub(super) enum Collisions<'a> {
-    /// Look through the names of the image.
-    Seek(&'a Image),
-    /// All of them, sorted.
-    Sorted(BTreeMap<String, Arc<str>>),
-}
-
-impl<'a> Collisions<'a> {
-    pub(super) fn of(image: &'a Image, wanted: usize) -> Collisions<'a> {
-        if wanted <= FEW {
-            return Collisions::Seek(image);
-        }
-        let names = image.topics().map(|topic| &topic.name).filter(|name| has_collision_characters(name));
-        Collisions::Sorted(names.map(|name| (name.replace('.', "_"), Arc::clone(name))).collect_tree())
-    }
-
-    pub(super) fn check(&self, name: &str) -> Result<(), Refusal> {
-        let wrong = |text| Refusal::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text);
-        check_topic_name(name).map_err(wrong)?;
-        match self.existing(name) {
-            Some(other) => Err(wrong(format!("Topic '{name}' collides with existing topic: {other}"))),
-            None => Ok(()),
-        }
-    }
-
-    fn existing(&self, name: &str) -> Option<&Arc<str>> {
-        if !has_collision_characters(name) {
-            return None;
-        }
-        match self {
-            Collisions::Seek(image) => image.topics().map(|topic| &topic.name).find(|other| collide(other, name)),
-            Collisions::Sorted(names) => names.get(&name.replace('.', "_")),
-        }
+/// Checks the name of a topic that does not exist. Metrics treat `.` and `_` alike, so two names may not differ only in them.
+pub(super) fn check_new_name(image: &Image, name: &str) -> Result<(), Refusal> {
+    let wrong = |text| Refusal::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text);
+    check_topic_name(name).map_err(wrong)?;
+    match colliding(image, name) {
+        Some(other) => Err(wrong(format!("Topic '{name}' collides with existing topic: {other}"))),
+        None => Ok(()),
     }
 }
 
-fn collide(one: &str, other: &str) -> bool {
-    let is_one = |byte: u8| if byte == b'.' { b'_' } else { byte };
-    one.len() == other.len() && one.bytes().map(is_one).eq(other.bytes().map(is_one))
-}
-
-fn has_collision_characters(name: &str) -> bool {
-    name.contains(['.', '_'])
+/// Tries both characters at each separator, and follows only the spellings with which some topic's name begins.
+fn colliding(image: &Image, name: &str) -> Option<String> {
+    let is_used =
+        |prefix: &String| image.topics_from(prefix).next().is_some_and(|topic| topic.name.starts_with(prefix));
+    let mut parts = name.split(['.', '_']);
+    let mut spellings = vec![parts.next()?.to_owned()];
+    for part in parts {
+        let longer = spellings.iter().flat_map(|start| ['.', '_'].map(|separator| format!("{start}{separator}{part}")));
+        spellings = longer.filter(is_used).collect();
+    }
+    spellings.into_iter().find(|spelling| image.topic(spelling).is_some())
 }

@@ -8,7 +8,7 @@ use ottla_wire::Uuid;
 use ottla_wire::error::ErrorCode;
 use ottla_wire::ids::BrokerId;
 
-use super::names::{Collisions, METADATA_TOPIC, check_dispensable};
+use super::names::{METADATA_TOPIC, check_dispensable, check_new_name};
 use super::partitions::placement::Placer;
 use super::policy::{Policy, Shape};
 use super::{
@@ -47,7 +47,6 @@ impl<'a> Creation<'a> {
     /// Decides about every topic; one that is refused keeps none of the others back.
     pub(super) fn decide(mut self, topics: &[NewTopic]) -> Result<Decision, Refusal> {
         self.check_total(topics)?;
-        let collisions = Collisions::of(self.image, topics.len());
         let mut repeats = Repeats::of(topics.iter().map(|topic| &topic.name));
         let mut outcomes = Vec::with_capacity(topics.len());
         let refused = |text: &str| Err(Refusal::new(ErrorCode::INVALID_REQUEST, text));
@@ -58,7 +57,7 @@ impl<'a> Creation<'a> {
                 Some(Repeated::No) if topic.name == METADATA_TOPIC => {
                     refused("Creation of internal topic __cluster_metadata is prohibited.")
                 }
-                Some(Repeated::No) => self.create(topic, &collisions),
+                Some(Repeated::No) => self.create(topic),
             };
             outcomes.push((topic.name.clone(), outcome));
         }
@@ -78,12 +77,12 @@ impl<'a> Creation<'a> {
         Ok(())
     }
 
-    fn create(&mut self, topic: &NewTopic, collisions: &Collisions<'_>) -> Result<CreatedTopic, Refusal> {
+    fn create(&mut self, topic: &NewTopic) -> Result<CreatedTopic, Refusal> {
         if self.image.topic(&topic.name).is_some() {
             let text = format!("Topic '{}' already exists.", topic.name);
             return Err(Refusal::new(ErrorCode::TOPIC_ALREADY_EXISTS, text));
         }
-        collisions.check(&topic.name)?;
+        check_new_name(self.image, &topic.name)?;
         let mut configs = self.check_configs(topic)?;
         let epoch = mirrors::create(self.image, &topic.name, &mut configs)?;
         let assignments = if topic.assignments.is_empty() { self.place(topic)? } else { self.manual(topic)? };

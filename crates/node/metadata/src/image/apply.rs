@@ -9,7 +9,7 @@ use ottla_messages::records::metadata::{
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
-use super::{Broker, ConfigResource, Controller, Delta, Image, Leadership, Partition, ProducerIds, Topic};
+use super::{Broker, ConfigResource, Controller, Delta, Image, Leadership, NO_LEADER, Partition, ProducerIds, Topic};
 
 /// A record that does not fit what the image says: the log is not what it claims to be.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -153,7 +153,7 @@ impl Image {
     }
 
     fn keep(&mut self, record: &MetadataRecord<'_>) {
-        let kept = Arc::make_mut(&mut self.kept);
+        let kept = &mut self.kept;
         match record {
             MetadataRecord::UserScramCredential(record) => kept.add_scram(record.clone().into_owned()),
             MetadataRecord::RemoveUserScramCredential(record) => kept.remove_scram(record),
@@ -188,8 +188,17 @@ impl Image {
         let topic = self.topic_mut("PartitionRecord", record.topic_id)?;
         let former = topic.partitions.insert(index, Partition::of_record(record));
         self.partitions += usize::from(former.is_none());
+        self.note_leader(record.topic_id, index, BrokerId(record.leader));
         delta.partitions.insert((record.topic_id, index));
         Ok(())
+    }
+
+    fn note_leader(&mut self, topic: Uuid, index: PartitionIndex, leader: BrokerId) {
+        if leader == NO_LEADER {
+            self.leaderless.insert((topic, index), ());
+        } else {
+            self.leaderless.remove(&(topic, index));
+        }
     }
 
     fn change_partition(&mut self, record: &PartitionChangeRecord, delta: &mut Delta) -> Result<(), ImageFault> {
@@ -197,6 +206,8 @@ impl Image {
         let topic = self.topic_mut("PartitionChangeRecord", id)?;
         let partition = topic.partitions.get_mut(&index).ok_or(ImageFault::NoPartition { id, index })?;
         partition.change(record);
+        let leader = partition.leader;
+        self.note_leader(id, index, leader);
         delta.partitions.insert((id, index));
         Ok(())
     }
@@ -208,7 +219,9 @@ impl Image {
         let partition = self.topic_mut("Metadata", topic).ok()?.partitions.get_mut(&index)?;
         partition.leader_epoch = later.epoch;
         partition.isr = later.isr.clone();
-        Some(std::mem::replace(&mut partition.leader, later.leader))
+        let former = std::mem::replace(&mut partition.leader, later.leader);
+        self.note_leader(topic, index, later.leader);
+        Some(former)
     }
 
     fn remove_topic(&mut self, id: Uuid, delta: &mut Delta) -> Result<(), ImageFault> {
@@ -220,7 +233,10 @@ impl Image {
         if self.configs.remove(&resource).is_some() {
             delta.configs.insert(resource);
         }
-        delta.partitions.retain(|(topic, _)| *topic != id);
+        for index in topic.partitions.keys() {
+            self.leaderless.remove(&(id, *index));
+        }
+        delta.forget_partitions(id);
         if !delta.created.remove(&id) {
             delta.deleted.insert(id, topic);
         }
@@ -230,8 +246,8 @@ impl Image {
     /// Forgets the eligible leader replicas of a topic, or of all when it names none (KIP-966).
     fn clear_elr(&mut self, name: &str, delta: &mut Delta) {
         let chosen: Vec<Arc<str>> = self
-            .topics()
-            .filter(|topic| name.is_empty() || &*topic.name == name)
+            .topics_from(name)
+            .take_while(|topic| name.is_empty() || &*topic.name == name)
             .map(|topic| Arc::clone(&topic.name))
             .collect();
         for name in chosen {

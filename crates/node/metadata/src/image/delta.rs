@@ -30,6 +30,42 @@ pub struct Delta {
     pub security: bool,
 }
 
+/// The topic of one name in two images. The two differ, and at least one exists.
+#[derive(Clone, Copy, Debug)]
+pub struct TopicChange<'a> {
+    /// The topic in the former image.
+    pub before: Option<&'a Topic>,
+    /// The topic in the later image.
+    pub after: Option<&'a Topic>,
+}
+
+impl<'a> TopicChange<'a> {
+    /// Returns the topic that was deleted, also if another one has its name now.
+    #[must_use]
+    pub fn deleted(&self) -> Option<&'a Topic> {
+        self.before.filter(|before| self.after.is_none_or(|after| after.id != before.id))
+    }
+
+    /// Returns the topic that was created.
+    #[must_use]
+    pub fn created(&self) -> Option<&'a Topic> {
+        self.after.filter(|after| self.before.is_none_or(|before| before.id != after.id))
+    }
+}
+
+impl Image {
+    /// Returns the topics that differ in `former`. Images share their unchanged parts, which this skips. So a reader that
+    /// misses some images needs no deltas, and still pays only for what has changed.
+    #[must_use]
+    pub fn topic_changes<'a>(&'a self, former: &'a Image) -> Vec<TopicChange<'a>> {
+        let pairs = self.topics.unshared(&former.topics).into_iter();
+        let changed = pairs.filter(|(before, after)| before.map(Arc::as_ptr) != after.map(Arc::as_ptr));
+        changed
+            .map(|(before, after)| TopicChange { before: before.map(Arc::as_ref), after: after.map(Arc::as_ref) })
+            .collect()
+    }
+}
+
 impl Delta {
     /// What is different in `later`, however it came to that: a snapshot replaces an image without saying what has changed.
     #[must_use]
@@ -67,9 +103,15 @@ impl Delta {
         *self == Delta::default()
     }
 
+    /// Removes the partitions of a deleted topic.
+    pub(super) fn forget_partitions(&mut self, topic: Uuid) {
+        let all = (topic, PartitionIndex(i32::MIN))..=(topic, PartitionIndex(i32::MAX));
+        self.partitions.extract_if(all, |_| true).for_each(drop);
+    }
+
     /// Adds what a later batch changed.
     pub fn merge(&mut self, later: Delta) {
-        self.partitions.retain(|(topic, _)| !later.deleted.contains_key(topic));
+        later.deleted.keys().for_each(|topic| self.forget_partitions(*topic));
         self.partitions.extend(later.partitions);
         self.tier_notes |= later.tier_notes;
         for (id, topic) in later.deleted {

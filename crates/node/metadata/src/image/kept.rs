@@ -1,6 +1,6 @@
 //! Facts that this release does not act on and yet never loses: credentials, tokens, quotas.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ottla_messages::records::metadata::{
     ClientQuotaRecord, DelegationTokenRecord, EntityData, MetadataRecord, RemoveUserScramCredentialRecord,
@@ -8,15 +8,17 @@ use ottla_messages::records::metadata::{
 };
 use ottla_wire::sasl::scram::{Credential, ScramMechanism};
 
+use crate::shared_map::SharedMap;
+
 /// Type and name of each part of a quota's entity, sorted by type.
 pub type Entity = Vec<(String, Option<String>)>;
 
 /// The kept facts, as the records that state them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Kept {
-    scram: BTreeMap<(String, i8), UserScramCredentialRecord<'static>>,
-    tokens: BTreeMap<String, DelegationTokenRecord<'static>>,
-    quotas: BTreeMap<(Entity, String), f64>,
+    scram: SharedMap<(Arc<str>, i8), Arc<UserScramCredentialRecord<'static>>>,
+    tokens: SharedMap<String, DelegationTokenRecord<'static>>,
+    quotas: SharedMap<(Entity, String), f64>,
 }
 
 impl Kept {
@@ -29,11 +31,17 @@ impl Kept {
     }
 
     pub(super) fn scram(&self) -> impl Iterator<Item = (&str, i8, i32)> {
-        self.scram.iter().map(|((user, mechanism), record)| (user.as_str(), *mechanism, record.iterations))
+        self.scram.iter().map(|((user, mechanism), record)| (&**user, *mechanism, record.iterations))
+    }
+
+    pub(super) fn scram_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = (i8, i32)> {
+        let onward = self.scram.after(move |(other, _)| **other < *user);
+        let own = onward.take_while(move |((other, _), _)| **other == *user);
+        own.map(|((_, mechanism), record)| (*mechanism, record.iterations))
     }
 
     pub(super) fn credential(&self, mechanism: ScramMechanism, user: &str) -> Option<Credential> {
-        let record = self.scram.get(&(user.to_owned(), mechanism.number()))?;
+        let record = self.scram.get(&(Arc::from(user), mechanism.number()))?;
         Some(Credential {
             salt: record.salt.to_vec(),
             stored_key: record.stored_key.to_vec(),
@@ -46,12 +54,19 @@ impl Kept {
         self.quotas.iter().map(|((entity, key), value)| (entity, key.as_str(), *value))
     }
 
+    pub(super) fn quotas_of_type<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = (&'a Entity, &'a str, f64)> {
+        let order = move |entity: &Entity| entity.first().map(|(first, _)| first.as_str()).cmp(&Some(kind));
+        let onward = self.quotas.after(move |(entity, _)| order(entity).is_lt());
+        let own = onward.take_while(move |((entity, _), _)| order(entity).is_eq());
+        own.map(|((entity, key), value)| (entity, key.as_str(), *value))
+    }
+
     pub(super) fn add_scram(&mut self, record: UserScramCredentialRecord<'static>) {
-        self.scram.insert((record.name.to_string(), record.mechanism), record);
+        self.scram.insert((Arc::from(&*record.name), record.mechanism), Arc::new(record));
     }
 
     pub(super) fn remove_scram(&mut self, record: &RemoveUserScramCredentialRecord<'_>) {
-        self.scram.remove(&(record.name.to_string(), record.mechanism));
+        self.scram.remove(&(Arc::from(&*record.name), record.mechanism));
     }
 
     pub(super) fn tokens(&self) -> impl Iterator<Item = &DelegationTokenRecord<'static>> {
@@ -98,7 +113,7 @@ impl Kept {
     }
 
     pub(super) fn credential_records(&self) -> impl Iterator<Item = MetadataRecord<'static>> {
-        let scram = self.scram.values().cloned().map(MetadataRecord::UserScramCredential);
+        let scram = self.scram.values().map(|record| MetadataRecord::UserScramCredential((**record).clone()));
         let tokens = self.tokens.values().cloned().map(MetadataRecord::DelegationToken);
         scram.chain(tokens)
     }

@@ -214,3 +214,26 @@ fn records_that_do_not_fit_are_refused() {
 fn a_partition_is_small() {
     assert!(size_of::<super::Partition>() <= 112, "{}", size_of::<super::Partition>());
 }
+
+#[test]
+fn changes_of_topics_and_lost_leaders_are_found_without_a_scan() {
+    let id = |number: u128| Uuid(number.to_be_bytes());
+    let mut former = Image::default();
+    for number in 1..=2_000 {
+        former.apply(&[topic(&format!("t{number}"), id(number)), partition(id(number), 0)]).unwrap();
+    }
+    let mut image = former.clone();
+    let leaderless = |number| PartitionChangeRecord {
+        topic_id: id(number),
+        partition_id: 0,
+        leader: -1,
+        ..PartitionChangeRecord::default()
+    };
+    image.apply(&[7, 8].map(|number| MetadataRecord::PartitionChange(leaderless(number)))).unwrap();
+    image.apply(&[MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: id(8) }), topic("t8", id(9_000))]).unwrap();
+    let ids = |change: &super::TopicChange<'_>| [change.deleted(), change.created()].map(|topic| Some(topic?.id));
+    let changes: Vec<_> = image.topic_changes(&former).iter().map(ids).collect();
+    assert_eq!(changes, [[None, None], [Some(id(8)), Some(id(9_000))]]);
+    assert_eq!(image.leaderless().map(|(topic, ..)| topic.id).collect::<Vec<_>>(), [id(7)]);
+    assert_eq!(image.leaderless.len(), 1);
+}

@@ -58,9 +58,6 @@ fn names(image: &Image, kind: i8) -> Vec<String> {
         ConfigResource::BROKER | ConfigResource::LOGGER => {
             image.brokers().map(|broker| broker.id.to_string()).collect()
         }
-        _ => {
-            let given = image.all_configs().filter(|(resource, _)| resource.kind == kind);
-            given.map(|(resource, _)| resource.name.to_string()).collect()
-        }
+        _ => image.configs_of_kind(kind).map(|(resource, _)| resource.name.to_string()).collect(),
     }
 }

@@ -23,18 +23,19 @@ pub(crate) async fn handle<'a>(
         };
     }
     let image = cx.cluster.image();
-    let mut stored: BTreeMap<&str, Vec<CredentialInfo>> = BTreeMap::new();
-    for (user, mechanism, iterations) in image.scram_credentials() {
-        stored.entry(user).or_default().push(CredentialInfo { mechanism, iterations });
-    }
+    let stored = |user: &str| {
+        let own =
+            image.scram_credentials_of(user).map(|(mechanism, iterations)| CredentialInfo { mechanism, iterations });
+        Some(own.collect::<Vec<_>>()).filter(|own| !own.is_empty())
+    };
     let mut asked: BTreeMap<&str, usize> = BTreeMap::new();
     for user in call.request.users.iter().flatten() {
         *asked.entry(&user.name).or_default() += 1;
     }
     if asked.is_empty() {
-        asked.extend(stored.keys().map(|user| (*user, 1)));
+        asked.extend(image.scram_credentials().map(|(user, ..)| (user, 1)));
     }
-    let results = asked.into_iter().map(|(user, times)| shown(user, times, stored.get(user)));
+    let results = asked.into_iter().map(|(user, times)| shown(user, times, stored(user).as_ref()));
     DescribeUserScramCredentialsResponse {
         results: results.collect(),
         ..DescribeUserScramCredentialsResponse::default()

@@ -28,11 +28,8 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>)
     let request = &call.request;
     let cursor = request.cursor.as_ref();
     let from = cursor.map_or("", |cursor| cursor.topic_name.as_ref());
-    let names: BTreeSet<&str> = if request.topics.is_empty() {
-        image.topics().map(|topic| &*topic.name).filter(|name| *name >= from).collect_tree()
-    } else {
-        request.topics.iter().map(|topic| topic.name.as_ref()).filter(|name| *name >= from).collect_tree()
-    };
+    let names: BTreeSet<&str> =
+        request.topics.iter().map(|topic| topic.name.as_ref()).filter(|name| *name >= from).collect_tree();
     let is_in_list =
         request.topics.is_empty() || cursor.is_none_or(|cursor| names.contains(cursor.topic_name.as_ref()));
     if !is_in_list || cursor.is_some_and(|cursor| cursor.partition_index < 0) {
@@ -49,7 +46,8 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>)
         response: Response::default(),
     };
     let mut hidden = Vec::new();
-    for name in names {
+    let all = request.topics.is_empty().then(|| image.topics_from(from).map(|topic| &*topic.name));
+    for name in names.into_iter().chain(all.into_iter().flatten()) {
         if request.topics.is_empty() {
             if !call.sees(cx, Resource::Topic(name)) {
                 continue;

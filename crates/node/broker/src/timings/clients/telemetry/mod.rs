@@ -194,6 +194,5 @@ impl Queue {
 }
 
 fn stored(image: &Image) -> impl Iterator<Item = &Configs> {
-    let all = image.all_configs().filter(|(resource, _)| resource.kind == ConfigResource::CLIENT_METRICS);
-    all.map(|(_, configs)| configs)
+    image.configs_of_kind(ConfigResource::CLIENT_METRICS).map(|(_, configs)| configs)
 }
