@@ -4,9 +4,12 @@ use super::classic::Expiry;
 use super::command::Listing;
 use super::offsets::{Commit, CommitTopic};
 use super::{Change, DecisionContext, Fault, consumer, streams};
+use ottla_host::CollectTree;
 use ottla_metadata::Image;
+use ottla_metadata::image::TopicChange;
+use ottla_wire::ids::BrokerId;
 use std::any::Any;
-use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -113,35 +116,53 @@ impl Validated {
     }
 }
 
-/// The difference between the topics of two images.
+/// The difference between the topics of two images, as far as assignments depend on it. Leaders and ISRs do not count.
 pub struct TopicChanges<'a> {
-    before: &'a Image,
-    after: &'a Image,
-    /// Computed at most once for all groups, because it visits every topic.
-    has_new: OnceCell<bool>,
+    /// Topics that were created or deleted, or have other partitions or replicas.
+    reshaped: BTreeSet<&'a str>,
+    has_new: bool,
+    /// A broker's rack has changed, which may concern any topic.
+    has_other_racks: bool,
 }
 
 impl<'a> TopicChanges<'a> {
-    /// Compares two images.
+    /// Compares two images. The cost follows the number of changed topics.
     #[must_use]
     pub fn between(before: &'a Image, after: &'a Image) -> TopicChanges<'a> {
-        TopicChanges { before, after, has_new: OnceCell::new() }
+        let changes = after.topic_changes(before);
+        let reshaped = changes.iter().filter(|change| is_reshaped(change));
+        TopicChanges {
+            reshaped: reshaped.filter_map(|change| Some(&*change.before.or(change.after)?.name)).collect_tree(),
+            has_new: changes.iter().any(|change| change.created().is_some()),
+            has_other_racks: racks(before).ne(racks(after)),
+        }
+    }
+
+    /// Returns whether no group can be affected.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.reshaped.is_empty() && !self.has_other_racks
     }
 
     /// Returns whether a topic was created, changed or deleted.
     #[must_use]
     pub fn is_changed(&self, topic: &str) -> bool {
-        match (self.before.topic(topic), self.after.topic(topic)) {
-            (Some(before), Some(after)) => !Arc::ptr_eq(before, after),
-            (before, after) => before.is_some() || after.is_some(),
-        }
+        self.has_other_racks || self.reshaped.contains(topic)
     }
 
     /// Returns whether any topic was created.
     #[must_use]
     pub fn has_new(&self) -> bool {
-        *self.has_new.get_or_init(|| {
-            self.after.topics().any(|topic| self.before.topic(&topic.name).is_none_or(|was| was.id != topic.id))
-        })
+        self.has_new
     }
+}
+
+fn is_reshaped(change: &TopicChange<'_>) -> bool {
+    let (Some(before), Some(after)) = (change.before, change.after) else { return true };
+    let replicas = before.partitions.values().map(|partition| partition.replicas.as_slice());
+    before.id != after.id || replicas.ne(after.partitions.values().map(|partition| partition.replicas.as_slice()))
+}
+
+fn racks(image: &Image) -> impl Iterator<Item = (BrokerId, &str)> {
+    image.brokers().filter_map(|broker| Some((broker.id, broker.rack.as_deref()?)))
 }

@@ -2,7 +2,7 @@
 
 use super::combine::{add, combine};
 use super::command::{ShareKey, StateBatch, UNRESOLVED};
-use ottla_host::Monotonic;
+use ottla_host::{CollectTree, Monotonic};
 use ottla_metadata::Image;
 use ottla_wire::Uuid;
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,8 +129,11 @@ impl States {
 
     /// Notes the topics that the new image has lost. A topic that neither image has may just be newer than both.
     fn follow(&mut self, image: Arc<Image>, now: Monotonic) {
-        let is_lost = |topic: &Uuid| image.topic_by_id(topic).is_none() && self.image.topic_by_id(topic).is_some();
-        self.deleted.extend(self.all.keys().map(|key| key.topic).filter(is_lost));
+        let changes = image.topic_changes(&self.image);
+        let lost: BTreeSet<Uuid> = changes.iter().filter_map(|change| Some(change.deleted()?.id)).collect_tree();
+        if !lost.is_empty() {
+            self.deleted.extend(self.all.keys().map(|key| key.topic).filter(|topic| lost.contains(topic)));
+        }
         if !self.deleted.is_empty() {
             self.sweep_at.get_or_insert(now);
         }

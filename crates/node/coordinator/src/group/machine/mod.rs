@@ -30,6 +30,8 @@ use std::sync::Arc;
 pub struct Groups {
     settings: Arc<GroupSettings>,
     image: Arc<Image>,
+    /// Whether an image has arrived since the groups were loaded.
+    has_followed: bool,
     groups: BTreeMap<Arc<str>, Box<dyn GroupKind>>,
     offsets: Offsets,
     claims: Claims,
@@ -44,6 +46,7 @@ impl Groups {
         Groups {
             settings,
             image,
+            has_followed: false,
             groups: BTreeMap::new(),
             offsets: Offsets::default(),
             claims: Claims::default(),
@@ -102,7 +105,10 @@ impl Groups {
     fn replay_image(&mut self, image: Arc<Image>) {
         let before = std::mem::replace(&mut self.image, image);
         let changes = TopicChanges::between(&before, &self.image);
-        self.groups.values_mut().for_each(|group| group.on_topics(&changes));
+        if !changes.is_empty() {
+            self.groups.values_mut().for_each(|group| group.on_topics(&changes));
+        }
+        self.has_followed = true;
     }
 }
 
@@ -172,8 +178,8 @@ impl Machine for Groups {
     fn decide(&self, command: Command, ticket: Ticket, now: Now) -> Decision<Groups> {
         match command {
             Command::Image(image) => {
-                let mut changes = vec![Change::Image(image)];
-                changes.extend(self.plan_topics(now));
+                let check = self.plan_topics(&image, now);
+                let changes = std::iter::once(Change::Image(image)).chain(check).collect();
                 Decision { changes, answers: vec![(ticket, Ok(Answer::Done))] }
             }
             Command::Classic(command) => self.decide_classic(command, ticket, now),

@@ -8,7 +8,9 @@ use crate::group::{Answer, Change, Fault, classic};
 use crate::machine::{Decision, Now, Origin, Refused, Ticket};
 use ottla_host::Monotonic;
 use ottla_messages::records::group::{OffsetCommitKey, OffsetCommitValue};
+use ottla_metadata::image::TopicChange;
 use ottla_metadata::internal::OFFSETS;
+use ottla_metadata::{Image, Topic};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -121,10 +123,13 @@ impl Groups {
         Decision { changes, answers: Vec::new() }
     }
 
-    /// Schedules the check for deleted topics, unless it is scheduled already.
-    pub(super) fn plan_topics(&self, now: Now) -> Option<Change> {
+    /// Schedules the check for deleted topics, if `next` can change its result and it is not scheduled already.
+    pub(super) fn plan_topics(&self, next: &Image, now: Now) -> Option<Change> {
+        let is_known = |topic: &Topic| *topic.name == *OFFSETS.name || self.offsets.has_topic(&topic.name);
+        let matters = |change: &TopicChange<'_>| change.deleted().is_some() || change.created().is_some_and(is_known);
+        let is_due = !self.has_followed || next.topic_changes(&self.image).iter().any(matters);
         let deadline = now.monotonic + TOPICS_AFTER;
-        (!self.timers.is_set(&Timer::Topics)).then_some(Change::Timer(Timer::Topics, Some(deadline)))
+        (is_due && !self.timers.is_set(&Timer::Topics)).then_some(Change::Timer(Timer::Topics, Some(deadline)))
     }
 
     /// The looks begin.

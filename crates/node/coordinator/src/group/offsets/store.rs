@@ -102,6 +102,12 @@ impl Offsets {
         self.groups.contains_key(group) || self.pending.of_group(group).next().is_some()
     }
 
+    /// Returns whether any group has an offset in a topic of this name, or would get one from a transaction.
+    #[must_use]
+    pub fn has_topic(&self, topic: &str) -> bool {
+        self.names.number(topic).is_some()
+    }
+
     /// Returns the places of offsets whose topic was deleted or recreated. `current` returns the id of a name.
     pub fn outdated(&self, current: impl Fn(&str) -> Option<Uuid>) -> Vec<(&Arc<str>, &Arc<str>, i32)> {
         let mut found = Vec::new();

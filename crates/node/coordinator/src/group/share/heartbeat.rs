@@ -1,7 +1,7 @@
 //! ShareGroupHeartbeat: members join, get their assignment, and leave or expire.
 
 use super::request::{Beat, Heartbeat, JOIN_EPOCH, LEAVE_EPOCH, Plan, Timer};
-use super::state::{Member, ShareGroup, VolatileChange, subscribed};
+use super::state::{Member, ShareGroup, VolatileChange};
 use super::{plans, target};
 use crate::group::consumer::{Partitions, metadata_hash};
 use crate::group::{ChangeList, DecisionContext, Fault, Found};
@@ -82,23 +82,24 @@ fn update(
     } else if group.is_steady(&member.id) {
         return (member, None);
     }
-    let topics = subscribed(group.others(&member.id).chain([&member]));
+    let mut topics = group.topics_of_others(&member.id);
+    topics.extend(member.topics.iter());
     let hash = metadata_hash(topics.iter().copied(), context.image);
     let is_outdated = member.topics != before.topics
         || hash != group.metadata_hash
-        || (group.target_epoch >= group.epoch && target::lacks_partitions(context, group));
+        || (!group.is_settled && group.target_epoch >= group.epoch && target::lacks_partitions(context, group));
     let epoch = group.epoch.saturating_add(i32::from(is_outdated));
     if is_outdated {
         out.epoch(epoch, hash);
     }
     let (target_epoch, target) = target::follow(context, group, (&member, epoch), out);
     let after = reconcile(context, &member, target_epoch, &target);
-    if after != member {
-        out.current(&after);
-    }
     let missing = plans::missing(context, group, &topics);
     if missing.is_empty() && out.changes.is_empty() && target_epoch >= epoch {
         out.note(VolatileChange::Settled);
+    }
+    if after != member {
+        out.current(&after);
     }
     (after, plans::initialize_missing(context, group, (epoch, &missing), out))
 }
@@ -121,7 +122,7 @@ pub fn expire(context: DecisionContext<'_>, group: &ShareGroup, timer: &Timer, o
     }
     out.no_member(member);
     let epoch = group.epoch.saturating_add(1);
-    out.epoch(epoch, metadata_hash(subscribed(group.others(member)).into_iter(), context.image));
+    out.epoch(epoch, metadata_hash(group.topics_of_others(member).into_iter(), context.image));
     if group.members.len() == 1 {
         out.target_epoch(epoch, 0);
     }

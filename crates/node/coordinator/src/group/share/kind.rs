@@ -22,7 +22,7 @@ impl GroupKind for ShareGroup {
     }
 
     fn is_subscribed(&self, topic: &str) -> bool {
-        self.members.values().any(|member| member.topics.contains(topic))
+        self.subscribers.contains_key(topic)
     }
 
     fn validate_commit(&self, commit: &Commit) -> Result<Validated, Fault> {
@@ -53,8 +53,7 @@ impl GroupKind for ShareGroup {
     }
 
     fn on_topics(&mut self, changes: &TopicChanges<'_>) {
-        let mut topics = self.members.values().flat_map(|member| member.topics.iter());
-        self.is_settled = self.is_settled && !topics.any(|topic| changes.is_changed(topic));
+        self.is_settled = self.is_settled && !self.subscribers.keys().any(|topic| changes.is_changed(topic));
     }
 }
 

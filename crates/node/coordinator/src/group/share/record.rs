@@ -12,6 +12,7 @@ use ottla_messages::records::group::share_group_target_assignment_member::TopicP
 use ottla_metadata::Image;
 use ottla_wire::Uuid;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The only state that members of share groups have.
@@ -130,12 +131,16 @@ pub fn group_of<'r>(record: &'r Record<'_>) -> Option<(&'r str, bool)> {
 impl ShareGroup {
     /// Applies a record of this group. After compaction the records come in any order, so each stands for itself.
     pub fn replay(&mut self, record: &Record<'_>) -> Standing {
-        self.is_settled = false;
+        self.is_settled &=
+            matches!(record, Record::ShareCurrent(key, Some(_)) if self.members.contains_key(&*key.member_id));
         match record {
             Record::Share(_, Some(value)) => (self.epoch, self.metadata_hash) = (value.epoch, value.metadata_hash),
             Record::Share(_, None) => return Standing::Gone,
             Record::ShareMember(key, Some(value)) => self.replay_member(&key.member_id, value),
-            Record::ShareMember(key, None) => drop(self.members.remove(&*key.member_id)),
+            Record::ShareMember(key, None) => {
+                self.resubscribe(&key.member_id, &BTreeSet::new());
+                self.members.remove(&*key.member_id);
+            }
             Record::ShareTarget(_, value) => {
                 let stated = value.as_ref().map(|value| (value.assignment_epoch, value.assignment_timestamp));
                 (self.target_epoch, self.target_at) = stated.unwrap_or((-1, 0));
@@ -159,10 +164,12 @@ impl ShareGroup {
     }
 
     fn replay_member(&mut self, id: &str, value: &schema::ShareGroupMemberMetadataValue<'_>) {
+        let topics = value.subscribed_topic_names.iter().map(|name| Arc::from(&**name)).collect_tree();
+        self.resubscribe(id, &topics);
         let member = self.member_mut(id);
         member.rack = value.rack_id.as_deref().map(Arc::from);
         member.client = Client { id: (*value.client_id).into(), host: (*value.client_host).into() };
-        member.topics = Arc::new(value.subscribed_topic_names.iter().map(|name| Arc::from(&**name)).collect_tree());
+        member.topics = Arc::new(topics);
     }
 
     fn replay_current(&mut self, id: &str, value: &schema::ShareGroupCurrentMemberAssignmentValue) {

@@ -86,6 +86,8 @@ pub struct ShareGroup {
     pub(super) epoch: i32,
     pub(super) metadata_hash: i64,
     pub(super) members: BTreeMap<Arc<str>, Arc<Member>>,
+    /// The number of members that subscribe to each topic. No count is 0.
+    pub(super) subscribers: BTreeMap<Arc<str>, usize>,
     pub(super) target: BTreeMap<Arc<str>, Arc<Partitions>>,
     /// `target_epoch ≤ epoch`.
     pub(super) target_epoch: i32,
@@ -104,6 +106,7 @@ impl Default for ShareGroup {
             epoch: FIRST_EPOCH,
             metadata_hash: 0,
             members: BTreeMap::new(),
+            subscribers: BTreeMap::new(),
             target: BTreeMap::new(),
             target_epoch: FIRST_EPOCH,
             target_at: 0,
@@ -119,7 +122,8 @@ impl Default for ShareGroup {
 pub enum VolatileChange {
     /// A plan for a topic begins with this deadline, or ends.
     Running(Uuid, Option<Monotonic>),
-    /// See `ShareGroup::is_settled`. Every record and every change of a subscribed topic ends it.
+    /// See `ShareGroup::is_settled`. A change of a subscribed topic ends it, and so does every record
+    /// except a member's current assignment.
     Settled,
 }
 
@@ -171,9 +175,23 @@ impl ShareGroup {
     pub(super) fn others<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a Member> {
         self.members.values().map(Arc::as_ref).filter(move |member| *member.id != *id)
     }
-}
 
-/// Returns the topics that any of `members` subscribes to.
-pub(super) fn subscribed<'a>(members: impl Iterator<Item = &'a Member>) -> BTreeSet<&'a Arc<str>> {
-    members.flat_map(|member| member.topics.iter()).collect_tree()
+    /// Returns the topics that any member except `id` subscribes to.
+    pub(super) fn topics_of_others(&self, id: &str) -> BTreeSet<&Arc<str>> {
+        let own = |topic: &str| usize::from(self.members.get(id).is_some_and(|member| member.topics.contains(topic)));
+        self.subscribers.iter().filter(|(topic, count)| **count > own(topic)).map(|(topic, _)| topic).collect_tree()
+    }
+
+    /// Counts a member's subscription out, and its next subscription in.
+    pub(super) fn resubscribe(&mut self, id: &str, topics: &BTreeSet<Arc<str>>) {
+        for topic in self.members.get(id).into_iter().flat_map(|member| member.topics.iter()) {
+            match self.subscribers.get_mut(topic) {
+                Some(count) if *count > 1 => *count -= 1,
+                Some(_) | None => drop(self.subscribers.remove(topic)),
+            }
+        }
+        for topic in topics {
+            *self.subscribers.entry(topic.clone()).or_default() += 1;
+        }
+    }
 }

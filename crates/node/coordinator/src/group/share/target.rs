@@ -1,7 +1,7 @@
 //! The target assignment of a share group, which is computed again when the group epoch is ahead of it.
 
 use super::assign::{self, Subscriber};
-use super::state::{Member, ShareGroup, subscribed};
+use super::state::{Member, ShareGroup};
 use crate::group::consumer::Partitions;
 use crate::group::{ChangeList, DecisionContext};
 use ottla_host::CollectTree;
@@ -13,8 +13,7 @@ use std::time::Duration;
 /// Returns whether a subscribed partition has state and is in no member's target.
 pub(super) fn lacks_partitions(context: DecisionContext<'_>, group: &ShareGroup) -> bool {
     let assigned: BTreeSet<(Uuid, i32)> = group.target.values().flat_map(|target| target.pairs()).collect_tree();
-    let topics = subscribed(group.members.values().map(Arc::as_ref));
-    let mut ids = topics.into_iter().filter_map(|name| context.image.topic(name)).map(|topic| topic.id);
+    let mut ids = group.subscribers.keys().filter_map(|name| context.image.topic(name)).map(|topic| topic.id);
     ids.any(|id| group.stateful.initialized.of(&id).iter().any(|partition| !assigned.contains(&(id, *partition))))
 }
 

@@ -7,6 +7,7 @@ use crate::group::consumer::tests::scene::{Came, Scene, topic_id};
 use crate::group::{self, GroupSettings, Groups, Record, offsets};
 use crate::machine::{Machine, Origin};
 use ottla_messages::records::group::{OffsetCommitKey, OffsetCommitValue};
+use ottla_messages::records::metadata::{MetadataRecord, PartitionChangeRecord};
 use ottla_sim::script::Words;
 use ottla_wire::Uuid;
 use std::collections::BTreeMap;
@@ -215,4 +216,45 @@ fn heartbeat_fields_are_checked_with_kafkas_texts() {
     assert_eq!(text(Heartbeat { rack: Some("".into()), ..join.clone() }, "g"), "RackId can't be empty.");
     assert_eq!(text(Heartbeat { epoch: -2, ..join.clone() }, "g"), "MemberEpoch is invalid.");
     assert_eq!(text(Heartbeat { topics: None, ..join }, "g"), "SubscribedTopicNames must be set in first request.");
+}
+
+#[test]
+fn member_that_takes_its_target_leaves_the_group_settled() {
+    let mut story = Story::new();
+    for line in [
+        "topic partitions=2",
+        "beat member=a topics=t",
+        "finish",
+        "beat member=b topics=t",
+        "beat member=c topics=t",
+        "wait ms=2000",
+    ] {
+        story.run(line);
+    }
+    let group = |story: &Story| story.scene.groups.get::<ShareGroup>("g").unwrap().clone();
+    for member in ["a", "b"] {
+        assert!(!group(&story).is_settled);
+        story.run(&format!("beat member={member} epoch={}", group(&story).members[member].epoch));
+    }
+    let written = story.run(&format!("beat member=c epoch={}", group(&story).members["c"].epoch));
+    assert!(written.lines().count() > 1 && group(&story).is_settled, "{written}");
+    assert_eq!(group(&story).subscribers, [("t".into(), 3)].into());
+}
+
+#[test]
+fn change_of_a_leader_wakes_no_group_and_plans_no_check() {
+    let mut story = Story::new();
+    for line in ["topic partitions=1", "wait ms=200"] {
+        story.run(line);
+    }
+    let before = story.scene.image().clone();
+    let change = PartitionChangeRecord {
+        topic_id: topic_id("t", 0),
+        partition_id: 0,
+        leader: -1,
+        ..PartitionChangeRecord::default()
+    };
+    story.scene.change(&[MetadataRecord::PartitionChange(change)]);
+    assert!(group::TopicChanges::between(&before, story.scene.image()).is_empty());
+    assert!(story.scene.groups.deadline().is_none_or(|next| next > story.scene.now.monotonic + Duration::from_secs(1)));
 }
