@@ -47,7 +47,13 @@ impl Registry {
     /// All series in Prometheus' text format, sorted by name.
     #[must_use]
     pub fn text(&self, now: Monotonic) -> String {
-        let mut scrape = Scrape { now, families: BTreeMap::new() };
+        self.text_without(now, &[])
+    }
+
+    /// Like [`Registry::text`], without the series that have one of these labels.
+    #[must_use]
+    pub fn text_without(&self, now: Monotonic, labels: &[&str]) -> String {
+        let mut scrape = Scrape { now, omitted: labels, families: BTreeMap::new() };
         for collector in self.collectors.read().iter() {
             collector.collect(&mut scrape);
         }
@@ -58,6 +64,8 @@ impl Registry {
 /// The series of one moment.
 pub struct Scrape<'a> {
     now: Monotonic,
+    /// Series with one of these labels are left out.
+    omitted: &'a [&'a str],
     families: BTreeMap<&'a str, Family>,
 }
 
@@ -71,12 +79,18 @@ impl Scrape<'_> {
     /// The value of one series. Values of labels are in the order of their declaration; leaving the last ones out is a
     /// series of its own, as Kafka's sums over all topics are.
     pub fn put(&mut self, metric: &Metric, labels: &[&str], value: f64) {
+        if self.omits(metric, labels) {
+            return;
+        }
         let family = self.family(metric);
         write_series(&mut family.series, metric.name, &labelled(metric, labels), value);
     }
 
     /// A series of a summary: its quantiles, divided by `scale` (1000 for microseconds shown as milliseconds), and count.
     pub fn put_summary(&mut self, metric: &Metric, labels: &[&str], values: &Histogram, scale: f64) {
+        if self.omits(metric, labels) {
+            return;
+        }
         let quantiles = values.quantiles(self.now, QUANTILES.map(|(_, share)| share));
         let family = self.family(metric);
         let mut all = labelled(metric, labels);
@@ -86,6 +100,10 @@ impl Scrape<'_> {
             write_series(&mut family.series, metric.name, &all, value / scale);
             all.pop();
         }
+    }
+
+    fn omits(&self, metric: &Metric, values: &[&str]) -> bool {
+        metric.labels.iter().take(values.len()).any(|label| self.omitted.contains(label))
     }
 
     fn family(&mut self, metric: &Metric) -> &mut Family {
@@ -117,7 +135,8 @@ fn labelled<'l>(metric: &Metric, values: &[&'l str]) -> Vec<(&'l str, &'l str)> 
 
 fn write_family(text: &mut String, name: &str, kind: &str, doc: &str, series: &str) {
     let doc = doc.replace('\\', "\\\\").replace('\n', "\\n");
-    text.push_str(&format!("# HELP {name} {doc}\n# TYPE {name} {kind}\n{series}"));
+    text.push_str(&format!("# HELP {name} {doc}\n# TYPE {name} {kind}\n"));
+    text.push_str(series);
 }
 
 fn write_series(series: &mut String, name: &str, labels: &[(&str, &str)], value: f64) {

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum offsets per scrape. Further groups are omitted, and the omission is logged.
+/// Maximum offsets with series of their own. Further groups have only their sums by topic.
 const OFFSETS_MAX: usize = 100_000;
 /// Maximum timestamp lookups per scrape. The remaining offsets get their time lag in a later scrape.
 const LOOKS_MAX: usize = 2000;
@@ -50,6 +50,11 @@ const LAG_SUM: Metric =
     of_topic("kafka_consumergroup_lag_sum", Unit::Offsets, "Sum of the group's lag over partitions");
 const MEMBERS: Metric =
     Metric::gauge("kafka_consumergroup_members", Unit::Count, "Members of the group").with_labels(&["consumergroup"]);
+const SUMMED_ONLY: Metric = Metric::gauge(
+    "ottla_consumergroups_without_partition_series",
+    Unit::Count,
+    "Groups whose lag is shown only by topic, because the broker shows at most 100,000 offsets by partition",
+);
 
 /// A partition of which a group has an offset.
 type Place = (Arc<str>, i32);
@@ -73,6 +78,8 @@ struct Group {
     members: usize,
     /// Sorted by topic and partition.
     offsets: Vec<Behind>,
+    /// Whether each offset has series of its own.
+    is_detailed: bool,
 }
 
 struct Behind {
@@ -101,7 +108,7 @@ impl Lags {
         let deadline = cx.host.clock.monotonic() + LOOKS_TIME_MAX;
         let now = cx.host.clock.wall().0;
         let mut looks = LOOKS_MAX;
-        for behind in found.groups.iter_mut().flat_map(|group| &mut group.offsets) {
+        for behind in found.groups.iter_mut().filter(|group| group.is_detailed).flat_map(|group| &mut group.offsets) {
             let Some(unread) = behind.unread else { continue };
             let key = (behind.place.clone(), unread);
             let known = found.times.get(&key).or_else(|| before.times.get(&key)).copied();
@@ -130,22 +137,18 @@ impl Lags {
     /// Exports the results of the last refresh.
     pub(crate) fn collect(&self, scrape: &mut Scrape<'_>) {
         let found = self.found.lock().clone();
+        scrape.put(&SUMMED_ONLY, &[], found.groups.iter().filter(|group| !group.is_detailed).count() as f64);
         for group in &found.groups {
             scrape.put(&MEMBERS, &[&group.id], group.members as f64);
             let mut sums: BTreeMap<&str, (i64, Option<i64>)> = BTreeMap::new();
             for behind in &group.offsets {
-                let (topic, index) = &behind.place;
-                let index = index.to_string();
-                let labels = [&*group.id, topic, &index];
-                scrape.put(&CURRENT, &labels, behind.offset as f64);
-                let sum = sums.entry(topic).or_default();
+                let sum = sums.entry(&behind.place.0).or_default();
                 sum.0 += behind.offset;
                 if let Some(lag) = behind.lag {
-                    scrape.put(&LAG, &labels, lag as f64);
                     *sum.1.get_or_insert(0) += lag;
                 }
-                if let Some(ms) = behind.lag_ms {
-                    scrape.put(&LAG_SECONDS, &labels, ms as f64 / 1000.0);
+                if group.is_detailed {
+                    behind.collect(&group.id, scrape);
                 }
             }
             for (topic, (offset, lag)) in sums {
@@ -154,6 +157,21 @@ impl Lags {
                     scrape.put(&LAG_SUM, &[&group.id, topic], lag as f64);
                 }
             }
+        }
+    }
+}
+
+impl Behind {
+    fn collect(&self, group: &str, scrape: &mut Scrape<'_>) {
+        let (topic, index) = &self.place;
+        let index = index.to_string();
+        let labels = [group, topic, &index];
+        scrape.put(&CURRENT, &labels, self.offset as f64);
+        if let Some(lag) = self.lag {
+            scrape.put(&LAG, &labels, lag as f64);
+        }
+        if let Some(ms) = self.lag_ms {
+            scrape.put(&LAG_SECONDS, &labels, ms as f64 / 1000.0);
         }
     }
 }
@@ -183,26 +201,27 @@ async fn measure(cx: &RequestContext, groups: &mut [Group]) {
 /// Collects the committed offsets of locally coordinated groups, page by page.
 async fn survey(cx: &RequestContext) -> Vec<Group> {
     let mut groups = Vec::new();
-    let mut left = OFFSETS_MAX;
     for (_, shard) in cx.coordinators.groups.all() {
         let mut after = None;
         // A coordinator that is loading or has moved is skipped in this scrape.
         while let Ok(Answer::Surveyed(page)) = shard.ask(Command::Survey(after.take())).await {
             after = page.groups.last().map(|last| last.group.clone());
-            for surveyed in page.groups {
-                if surveyed.offsets.len() > left {
-                    tracing::warn!(group = &*surveyed.group, "lag of more than {OFFSETS_MAX} offsets is not shown");
-                    return groups;
-                }
-                left -= surveyed.offsets.len();
-                groups.extend(shown(surveyed));
-            }
+            groups.extend(page.groups.into_iter().filter_map(shown));
             if page.is_last || after.is_none() {
                 break;
             }
         }
     }
+    choose_detailed(&mut groups, OFFSETS_MAX);
     groups
+}
+
+/// Gives groups series by partition as long as their offsets fit into `room`.
+fn choose_detailed(groups: &mut [Group], mut room: usize) {
+    for group in groups {
+        group.is_detailed = group.offsets.len() <= room;
+        room -= if group.is_detailed { group.offsets.len() } else { 0 };
+    }
 }
 
 /// Returns a group's series; None for one without members and offsets.
@@ -214,5 +233,31 @@ fn shown(surveyed: Surveyed) -> Option<Group> {
         |(topic, index, offset)| Behind { place: (topic, index), offset, lag: None, unread: None, lag_ms: None };
     let mut offsets: Vec<Behind> = surveyed.offsets.into_iter().map(behind).collect();
     offsets.sort_by(|left, right| left.place.cmp(&right.place));
-    Some(Group { id: surveyed.group, members: surveyed.members, offsets })
+    Some(Group { id: surveyed.group, members: surveyed.members, offsets, is_detailed: false })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Behind, Found, Group, Lags, choose_detailed};
+    use ottla_host::Monotonic;
+    use ottla_host::metric::{Registry, Scrape};
+    use std::sync::Arc;
+
+    #[test]
+    fn groups_beyond_the_limit_keep_their_lag_by_topic() {
+        let behind = |index| Behind { place: ("t".into(), index), offset: 1, lag: Some(5), unread: None, lag_ms: None };
+        let group =
+            |id: &str| Group { id: id.into(), members: 0, offsets: vec![behind(0), behind(1)], is_detailed: false };
+        let mut groups = vec![group("a"), group("b")];
+        choose_detailed(&mut groups, 3);
+        let lags = Lags { found: Arc::new(Found { groups, ..Found::default() }).into() };
+        let registry = Registry::new();
+        registry.register(Box::new(move |scrape: &mut Scrape<'_>| lags.collect(scrape)));
+        let text = registry.text(Monotonic(0));
+        assert!(text.contains("lag{consumergroup=\"a\"") && !text.contains("lag{consumergroup=\"b\""), "{text}");
+        assert!(text.contains("lag_sum{consumergroup=\"b\",topic=\"t\"} 10\n"), "{text}");
+        assert!(text.contains("\nottla_consumergroups_without_partition_series 1\n"), "{text}");
+        let coarse = registry.text_without(Monotonic(0), &["partition"]);
+        assert!(coarse.contains("lag_sum{consumergroup=\"a\"") && !coarse.contains("partition=\""), "{coarse}");
+    }
 }

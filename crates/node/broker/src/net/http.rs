@@ -51,11 +51,13 @@ struct Port {
 }
 
 impl Port {
-    async fn metrics(&self, spelling: Option<Spelling>) -> String {
+    /// Returns the series that have none of the labels in `without`, which commas separate.
+    async fn metrics(&self, spelling: Option<Spelling>, without: &str) -> String {
         if let Some(prepare) = self.shown.prepare.get() {
             prepare().await;
         }
-        let text = self.shown.metrics.text(self.host.clock.monotonic());
+        let text =
+            self.shown.metrics.text_without(self.host.clock.monotonic(), &without.split(',').collect::<Vec<_>>());
         spelling.or(self.usual).map(|spelling| spelling.rewrite(&text)).unwrap_or(text)
     }
 }
@@ -66,10 +68,14 @@ impl Handler for Port {
         if request.method() != Method::GET && request.method() != Method::HEAD {
             return text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n");
         }
+        let query = Query::parse(request.uri().query());
         match request.uri().path() {
-            "/metrics" => match Query::parse(request.uri().query()).get("names").map(Spelling::named) {
+            "/metrics" => match query.get("names").map(Spelling::named) {
                 Some(None) => text(StatusCode::BAD_REQUEST, "names is confluent or strimzi-reporter\n"),
-                spelling => response(StatusCode::OK, metric::CONTENT_TYPE, self.metrics(spelling.flatten()).await),
+                spelling => {
+                    let series = self.metrics(spelling.flatten(), query.get("without").unwrap_or_default()).await;
+                    response(StatusCode::OK, metric::CONTENT_TYPE, series)
+                }
             },
             "/live" => text(StatusCode::OK, "live\n"),
             "/ready" if self.shown.is_ready() => text(StatusCode::OK, "ready\n"),
