@@ -4,6 +4,7 @@
 
 use crate::dir::LogDir;
 use crate::dir::boot::LastEnd;
+use crate::dir::checkpoint::HIGH_WATERMARK;
 use crate::dir::names::{DirKind, FileKind, PartitionName};
 use crate::segment::entry::{Entry, OffsetEntry, last_where};
 use crate::segment::scan::{LOOK, Scan};
@@ -47,7 +48,7 @@ pub fn find(dir: &LogDir) -> io::Result<Vec<ShortenedLog>> {
     let renamed = dir.partitions()?.0.into_iter().filter(|found| !is_clean && found.kind == DirKind::Delete);
     let deleted: BTreeSet<PartitionName> = renamed.map(|found| found.name).collect_tree();
     let mut shortened = Vec::new();
-    for (name, watermark) in dir.high_watermarks() {
+    for (name, watermark) in &dir.all_checkpointed(HIGH_WATERMARK) {
         let former_end = dir.recovery_point(name).filter(|_| is_clean).unwrap_or(*watermark).max(*watermark);
         if former_end <= dir.log_start(name).unwrap_or(Offset(0)) || deleted.contains(name) {
             continue;

@@ -3,8 +3,10 @@
 //! This file has what a partition is, and what it publishes of its state. `queue` orders batches, `write` appends them,
 //! `role` decides, `durability` and `waits` wait, and `follow` copies from a leader.
 
+mod activity;
 mod answers;
 mod aside;
+mod checkpoints;
 mod context;
 mod durability;
 mod follow;
@@ -14,7 +16,6 @@ mod queue;
 mod removed;
 mod reports;
 mod role;
-mod starts;
 #[cfg(test)]
 mod tests;
 mod tier;
@@ -25,6 +26,7 @@ mod write;
 pub use answers::{
     AppendError, CopyError, FetchError, NotFollower, ReadLimit, ReadOptions, RequiredAcks, Ticket, Unavailable, Written,
 };
+pub use checkpoints::CheckpointKind;
 pub use context::{BrokerContext, Proposals};
 pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
@@ -40,7 +42,7 @@ use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex};
 use queue::{WriteQueue, Writer};
 use reports::Reports;
 use role::Published;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use watch::Waiting;
 
@@ -61,6 +63,10 @@ pub struct Partition {
     cleaned: AtomicI64,
     /// Log end when it was last asked whether the log is idle.
     seen_end: AtomicI64,
+    /// Its number among the active partitions, or [`activity::RESTING`].
+    active_as: AtomicU64,
+    /// Its log is deleted, so its name may belong to another log.
+    is_log_deleted: AtomicBool,
     /// The log starts here or later after a crash.
     checkpointed_start: AtomicI64,
     /// See [`Partition::lost_watermark`]; -1 for none.
@@ -115,6 +121,8 @@ impl Partition {
             published: Published::new(watermark),
             cleaned: AtomicI64::new(cleaned),
             seen_end: AtomicI64::new(-1),
+            active_as: AtomicU64::new(activity::RESTING),
+            is_log_deleted: AtomicBool::new(false),
             durability: Durability::new(&log),
             queue: WriteQueue::new(log, replica),
             reports: Reports::default(),
@@ -225,7 +233,11 @@ impl Partition {
             ReadLimit::Stable => self.stable(),
             ReadLimit::End => self.view.end(),
         };
-        Ok(self.view.read(reading.from, upto, reading.max_bytes, reading.at_least_one)?)
+        let slice = self.view.read(reading.from, upto, reading.max_bytes, reading.at_least_one)?;
+        if slice.file.is_some() {
+            self.activate();
+        }
+        Ok(slice)
     }
 
     /// Works on the log when no other thread does.
@@ -244,6 +256,9 @@ impl Partition {
         let done = work(&mut writer.log);
         self.publish_progress(&writer.log);
         self.tell_rolled(writer);
+        if writer.log.awaits_flush() {
+            self.activate();
+        }
         if self.view.start() != start {
             self.waiting.tell(Change::Trimmed);
         }
@@ -271,16 +286,6 @@ impl Partition {
         self.ring();
     }
 
-    /// Closes the files of a log that has not grown since this was called last; whoever needs one opens it again.
-    pub fn release_if_idle(&self) {
-        let end = self.view.end().0;
-        if self.seen_end.swap(end, Ordering::Relaxed) == end
-            && self.queue.try_writer(|writer| writer.log.release_files()).is_some()
-        {
-            self.write_queued();
-        }
-    }
-
     /// Puts other settings in force.
     pub async fn set_config(&self, config: &Arc<LogConfig>) {
         self.durability.set_flush_messages(config.flush_messages);
@@ -288,7 +293,8 @@ impl Partition {
         self.when_free(|log| log.set_config(config.clone())).await;
         // The end of tiering gives up the remote records, which must not return after a crash.
         if self.view.start() > start {
-            self.checkpoint_start(self.view.start()).await;
+            self.note_checkpoint(CheckpointKind::LogStart);
+            drop(self.settle_checkpoints());
         }
         if config.tiering.is_none() {
             self.published.set_awaits_tier(false);

@@ -450,7 +450,11 @@ impl Broker {
     /// Applies a newer image to the partitions, then publishes it to clients.
     #[cfg(test)]
     pub(crate) async fn apply(&self, image: Image, delta: &Delta) {
-        self.storage.apply(&image, delta).await.expect("a test applies while the broker runs");
+        let mut backlog = crate::storage::DiskBacklog::default();
+        self.storage.apply(&image, delta, &mut backlog).await.expect("a test applies while the broker runs");
+        if backlog.since().is_some() {
+            backlog.next_finished().await;
+        }
         let image = Arc::new(image);
         self.server.cx.coordinators.apply(&image);
         self.server.cx.cluster.image_cell.store(image);

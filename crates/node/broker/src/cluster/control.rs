@@ -216,6 +216,12 @@ impl Control {
         let Decided { answer, last, is_alone } = self.decide(command, budget).await?;
         if is_alone {
             self.membership.until_followed(last).await?;
+            if matches!(
+                command,
+                Command::CreateTopics { .. } | Command::CreatePartitions { .. } | Command::DeleteTopics(_)
+            ) {
+                self.membership.until_stored().await;
+            }
             return Ok(answer);
         }
         let late = self.host.tasks.sleep_until(self.host.clock.monotonic() + SHOWN_MAX);

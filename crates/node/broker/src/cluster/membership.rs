@@ -27,6 +27,10 @@ pub(crate) struct Membership {
     broker_epoch: AtomicI64,
     /// Last metadata offset that this broker has applied.
     followed: Watched<Offset>,
+    /// When this broker began to apply the change that it is applying. Lock order: a leaf.
+    applying_since: Mutex<Option<Monotonic>>,
+    /// When the oldest unfinished creation or removal of logs began.
+    disk_work_since: Watched<Option<Monotonic>>,
     /// Triggers a heartbeat. A stopping broker waits until this broker has reported that it saw the shutdown.
     report: Notify,
 }
@@ -40,6 +44,8 @@ impl Membership {
             incarnation: OnceLock::new(),
             broker_epoch: AtomicI64::new(-1),
             followed: Watched::new(Offset(-1)),
+            applying_since: Mutex::default(),
+            disk_work_since: Watched::new(None),
             report: Notify::new(),
         }
     }
@@ -96,6 +102,27 @@ impl Membership {
         Ok(())
     }
 
+    /// Waits until the logs of the applied metadata are created and removed, or until metadata updates end.
+    pub(super) async fn until_stored(&self) {
+        self.disk_work_since.until(|since| since.is_none()).await;
+    }
+
+    /// Returns for how long this broker has had metadata that is not completely in effect.
+    pub(crate) fn metadata_lag(&self, now: Monotonic) -> Duration {
+        let applying_since = *self.applying_since.lock();
+        self.disk_work_since.get().or(applying_since).map_or(Duration::ZERO, |since| now.since(since))
+    }
+
+    pub(super) fn begin_applying(&self, now: Monotonic) {
+        *self.applying_since.lock() = Some(now);
+    }
+
+    /// Records that a change is applied, and since when disk work is unfinished.
+    pub(super) fn end_applying(&self, disk_work_since: Option<Monotonic>) {
+        *self.applying_since.lock() = None;
+        self.disk_work_since.change(|_| disk_work_since);
+    }
+
     /// Returns the epoch of this broker's registration; None before it has one.
     pub(crate) fn broker_epoch(&self) -> Option<i64> {
         Some(self.broker_epoch.load(Ordering::SeqCst)).filter(|epoch| *epoch >= 0)
@@ -140,5 +167,6 @@ impl Membership {
     /// Records that this broker has stopped applying metadata.
     pub(super) fn end_following(&self) {
         self.followed.change(|_| ENDED);
+        self.end_applying(None);
     }
 }

@@ -5,7 +5,7 @@ use super::news::{News, Newsstand};
 use super::peer_leaders::{LaterLeaders, LeaderProbe};
 use super::{MetadataError, refuse_unknown};
 use crate::coordinators::{Coordinators, warn_of_bounds};
-use crate::storage::{Abandoned, Storage};
+use crate::storage::{Abandoned, DiskBacklog, Storage};
 use arc_swap::ArcSwap;
 use ottla_host::Host;
 use ottla_metadata::{ConfigResource, Delta, Image, concerns};
@@ -34,6 +34,7 @@ struct Follower {
     /// The leaders that other brokers have reported. Each is kept until the committed metadata reaches its epoch.
     later_leaders: LaterLeaders,
     stage: Stage,
+    backlog: DiskBacklog,
 }
 
 /// How a new image is handled.
@@ -67,6 +68,7 @@ pub(super) fn follow(
         image: Image::default(),
         later_leaders: LaterLeaders::new(),
         stage: Stage::Starting,
+        backlog: DiskBacklog::default(),
     };
     let both = async move {
         tokio::select! {
@@ -116,6 +118,11 @@ impl Follower {
                         self.followers.storage.take_settings(&self.image);
                     }
                 },
+                delta = self.backlog.next_finished() => {
+                    if self.apply_again(&delta).await.is_err() {
+                        return self.control.end_following();
+                    }
+                }
                 news = newsstand.next() => match news {
                     Ok(news) => {
                         if self.take(news).await.is_err() {
@@ -129,10 +136,11 @@ impl Follower {
                         return self.control.end_following();
                     }
                 }
-                delta = storage.next_postponed() => match storage.apply(&self.image, &delta).await {
-                    Ok(()) => self.show(),
-                    Err(Abandoned) => return self.control.end_following(),
-                },
+                delta = storage.next_postponed() => {
+                    if self.apply_again(&delta).await.is_err() {
+                        return self.control.end_following();
+                    }
+                }
             }
         }
     }
@@ -163,13 +171,12 @@ impl Follower {
         self.later_leaders.retain(|(topic, index), later| self.image.advance_leader(*topic, *index, later).is_some());
         if !delta.is_empty() {
             if self.stage == Stage::Hosting {
-                self.followers.storage.apply(&self.image, &delta).await?;
+                self.apply(&delta).await?;
                 warn_of_bounds(&self.control.rules().layers(&self.image), &self.image, delta.configs.iter());
                 if self.followers.storage.tier().is_none() {
                     let warnings = delta.configs.iter().filter_map(|topic| concerns::uncopied(&self.image, topic));
                     warnings.for_each(|warning| tracing::warn!("{warning}"));
                 }
-                self.show();
             } else {
                 let has_settings = delta.configs.iter().any(|resource| resource.kind == ConfigResource::BROKER);
                 if self.stage == Stage::Showing && has_settings {
@@ -207,8 +214,29 @@ impl Follower {
                  clients to them; check the network to the controllers"
             );
         }
-        self.followers.storage.apply(&self.image, &delta).await?;
+        self.apply(&delta).await
+    }
+
+    /// Applies a delta to the partitions, and publishes the image.
+    async fn apply(&mut self, delta: &Delta) -> Result<(), Abandoned> {
+        let storage = self.followers.storage.clone();
+        self.control.membership.begin_applying(storage.host().clock.monotonic());
+        storage.apply(&self.image, delta, &mut self.backlog).await?;
         self.show();
+        self.control.membership.end_applying(self.backlog.since());
+        Ok(())
+    }
+
+    /// Applies what has waited for a disk, and wakes the tasks that look for open partitions in each new image.
+    async fn apply_again(&mut self, delta: &Delta) -> Result<(), Abandoned> {
+        if self.followers.storage.registry().is_stopping() {
+            // The directories may be closed already.
+            self.control.membership.end_applying(None);
+            return Ok(());
+        }
+        self.apply(delta).await?;
+        let membership = &self.control.membership;
+        membership.has_followed(membership.followed());
         Ok(())
     }
 

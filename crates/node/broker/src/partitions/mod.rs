@@ -15,18 +15,17 @@ use ottla_messages::produce;
 use ottla_metadata::mirror::MirrorTopic;
 use ottla_metadata::settings::topic_config::SchemaValidation;
 use ottla_metadata::settings::{ReplicaSet, TimestampType as Stamping};
-use ottla_metadata::{BrokerConfig, TopicConfig};
+use ottla_metadata::{BrokerConfig, SharedMap, TopicConfig};
 use ottla_replica::Partition;
 use ottla_tier::plan::TierRules;
 use ottla_wire::batch::{DoorRules, TimestampType};
 use ottla_wire::codec::{Codec, Compression};
 use ottla_wire::ids::PartitionIndex;
 use ottla_wire::{ApiVersion, ErrorCode, Uuid};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// Parts of the registry, each replaced as a whole when one of its topics changes.
+/// Parts of the registry. They keep the search for a topic short.
 const SHARDS: usize = 64;
 /// A log smaller than this is assumed to be in the page cache.
 const WARM_BYTES: u64 = 32 << 20;
@@ -63,6 +62,11 @@ impl Rules {
     /// Returns the compression to convert a batch with this codec to, or None if the batch is stored unchanged.
     pub(crate) fn recompression(&self, codec: Codec) -> Option<Compression> {
         self.compression.filter(|compression| compression.codec() != codec)
+    }
+
+    /// Returns whether the topic is compacted.
+    pub(crate) fn is_compacted(&self) -> bool {
+        self.door.key_required
     }
 
     /// `max.message.bytes`.
@@ -247,7 +251,7 @@ pub(crate) async fn read_ahead(host: &Host, partition: &Partition, slice: &Slice
     host.tasks.offload(partition.view().log_dir().lane(), Box::new(read)).await;
 }
 
-type Shard<K> = ArcSwap<BTreeMap<K, Arc<TopicReplicas>>>;
+type Shard<K> = ArcSwap<SharedMap<K, Arc<TopicReplicas>>>;
 
 /// All topics with a replica on this broker.
 pub(crate) struct Registry {
@@ -302,19 +306,9 @@ impl Registry {
 
     /// Publishes topics, replacing those with the same id. Only one thread changes the registry.
     pub(crate) fn publish(&self, topics: Vec<Arc<TopicReplicas>>) {
-        let mut by_shard: BTreeMap<usize, Vec<Arc<TopicReplicas>>> = BTreeMap::new();
-        for topic in &topics {
-            by_shard.entry(spread(&topic.id.0)).or_default().push(topic.clone());
-        }
-        for (shard, topics) in by_shard {
-            change(&self.by_id[shard], |map| map.extend(topics.into_iter().map(|topic| (topic.id, topic))));
-        }
-        let mut by_shard: BTreeMap<usize, Vec<Arc<TopicReplicas>>> = BTreeMap::new();
         for topic in topics {
-            by_shard.entry(spread(topic.name.as_bytes())).or_default().push(topic);
-        }
-        for (shard, topics) in by_shard {
-            change(&self.by_name[shard], |map| map.extend(topics.into_iter().map(|topic| (topic.name.clone(), topic))));
+            change(&self.by_id[spread(&topic.id.0)], |map| drop(map.insert(topic.id, topic.clone())));
+            change(&self.by_name[spread(topic.name.as_bytes())], |map| drop(map.insert(topic.name.clone(), topic)));
         }
     }
 
@@ -332,8 +326,8 @@ impl Registry {
     }
 }
 
-fn change<K: Ord + Clone>(shard: &Shard<K>, work: impl FnOnce(&mut BTreeMap<K, Arc<TopicReplicas>>)) {
-    let mut map = BTreeMap::clone(&shard.load());
+fn change<K: Ord + Clone>(shard: &Shard<K>, work: impl FnOnce(&mut SharedMap<K, Arc<TopicReplicas>>)) {
+    let mut map = SharedMap::clone(&shard.load());
     work(&mut map);
     shard.store(Arc::new(map));
 }

@@ -1,13 +1,14 @@
 //! Applies image changes to the hosted topics. A change touches only the partitions that it names.
 
 use super::Storage;
+use super::backlog::{DiskBacklog, DiskWork};
 use super::directories::Place;
-use super::lanes::{ByDir, Lanes};
-use super::open::{Pending, unique};
+use super::lanes::ByDir;
+use super::open::Pending;
 use super::phase::Abandoned;
 use super::room::full_replicas;
 use crate::partitions::{PartitionSlot, Rules, Throttled, TopicReplicas, log_config};
-use ottla_log::{LogConfig, LogDir, PartitionName};
+use ottla_log::{LogConfig, PartitionName};
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
 use ottla_metadata::internal::{is_internal_topic, may_tier};
 use ottla_metadata::mirror::{MirrorTopic, State};
@@ -18,7 +19,7 @@ use ottla_replica::state::{Assignment, Intake};
 use ottla_tier::plan::TierRules;
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
 /// The part of a topic that a change affects.
@@ -40,48 +41,104 @@ impl Concern {
 }
 
 impl Storage {
-    /// Applies a delta, after which the image may be published to clients. A change to topics waits until startup has
-    /// opened all logs, so it never sees a partly opened topic.
+    /// Applies a delta, after which the image may be published to clients. Logs may still be created and removed then: see
+    /// [`DiskBacklog`]. A change to topics waits until startup has opened all logs.
     ///
     /// # Errors
     /// The broker is stopping, and the change is not applied.
-    pub(crate) async fn apply(self: &Arc<Self>, image: &Image, delta: &Delta) -> Result<(), Abandoned> {
+    pub(crate) async fn apply(
+        self: &Arc<Self>,
+        image: &Image,
+        delta: &Delta,
+        backlog: &mut DiskBacklog,
+    ) -> Result<(), Abandoned> {
+        let mut concerns = concerns(image, delta);
         if delta.configs.iter().any(|resource| resource.kind == ConfigResource::BROKER) {
             self.take_settings(image);
+            if self.take_topic_defaults(image) {
+                concerns.extend(image.topics().map(|topic| (topic.id, Concern::Topic)));
+            }
         }
         if !delta.brokers.is_empty() {
             self.follow_brokers(image);
         }
-        let concerns = concerns(image, delta);
-        if concerns.is_empty() && delta.deleted.is_empty() {
-            return Ok(());
+        if !concerns.is_empty() || !delta.deleted.is_empty() {
+            self.until_open().await?;
         }
-        self.until_open().await?;
-        for (id, topic) in &delta.deleted {
-            self.remove_topic(*id, topic).await;
-        }
-        let (mut pending, mut hosted, mut left) = (ByDir::new(), Vec::new(), Vec::new());
+        let mut work = self.withdraw_deleted(delta, backlog);
+        let mut hosted = Vec::new();
         for (id, concern) in &concerns {
             let Some(topic) = image.topic_by_id(id) else { continue };
             if self.assign_open(topic, concern).await {
                 continue;
             }
-            let former = self.registry.by_id(*id);
-            match self.host_topic(image, topic, concern, &mut pending).await {
-                Some(topic) => hosted.push(topic),
-                None => drop(self.registry.withdraw(*id)),
+            if backlog.is_busy(&topic.name) {
+                self.assign_busy(topic, concern).await;
+                backlog.defer(&topic.name, topic.id);
+            } else {
+                hosted.extend(self.rehost(image, topic, concern, &mut work).await);
             }
-            left.extend(former.iter().flat_map(|former| gone(former, topic, self.config.node_id)));
         }
-        // A new partition is made at once on the thread that deletes and syncs.
-        self.open_on(pending, Lanes::Own).await;
+        self.start_work(work, backlog).await;
         self.registry.publish(hosted);
-        for partition in left {
+        Ok(())
+    }
+
+    /// Stops serving the deleted topics, and returns the removals that can begin.
+    fn withdraw_deleted(&self, delta: &Delta, backlog: &mut DiskBacklog) -> DiskWork {
+        for hosted in delta.deleted.keys().filter_map(|id| self.registry.withdraw(*id)) {
+            tracing::info!(topic = %hosted.name, "topic deleted");
+            hosted.open().for_each(|partition| partition.delete());
+            backlog.add_deleted(hosted);
+        }
+        let mut work = DiskWork::default();
+        for hosted in backlog.take_deleted() {
+            // Some logs may have been opened after the deletion.
+            hosted.open().for_each(|partition| partition.delete());
+            work.removed.extend(hosted.open().cloned());
+            work.topics.insert(hosted.name.clone());
+        }
+        work
+    }
+
+    /// Builds a topic anew, and adds its new and its former logs to `work`. Returns None if no replica is left here.
+    async fn rehost(
+        &self,
+        image: &Image,
+        topic: &Topic,
+        concern: &Concern,
+        work: &mut DiskWork,
+    ) -> Option<Arc<TopicReplicas>> {
+        let size = |work: &DiskWork| work.removed.len() + work.pending.values().map(VecDeque::len).sum::<usize>();
+        let before = size(work);
+        let former = self.registry.by_id(topic.id);
+        let hosted = self.host_topic(image, topic, concern, &mut work.pending).await;
+        if hosted.is_none() {
+            self.registry.withdraw(topic.id);
+        }
+        for partition in former.iter().flat_map(|former| gone(former, topic, self.config.node_id)) {
             tracing::info!(partition = %partition.view().name(), "the replica has moved to another broker");
             partition.move_away();
-            self.remove(&partition).await;
+            work.removed.push(partition);
         }
-        Ok(())
+        if size(work) > before {
+            work.topics.insert(topic.name.clone());
+        }
+        hosted
+    }
+
+    /// Gives the open partitions of a topic with unfinished disk work their roles. The rest of the change has to wait.
+    async fn assign_busy(&self, topic: &Topic, concern: &Concern) {
+        let Some(hosted) = self.registry.by_id(topic.id) else { return };
+        for partition in hosted.open().filter(|partition| concern.names(partition.index())) {
+            match topic.partitions.get(&partition.index()).filter(|fact| fact.replicas.contains(self.config.node_id)) {
+                Some(fact) => {
+                    let assignment = assignment(topic, fact, hosted.min_insync, hosted.mirror.as_deref());
+                    self.assign(partition, fact, &assignment).await;
+                }
+                None => partition.stop_leading(),
+            }
+        }
     }
 
     /// Updates the brokers eligible for the ISR, and makes leaders recheck which followers they wait for.
@@ -197,16 +254,8 @@ impl Storage {
 
     /// Returns the effective settings of a topic, whether or not this broker has replicas of it.
     pub(crate) fn topic_config(&self, image: &Image, topic: &Topic) -> TopicConfig {
-        let broker = image.configs(&ConfigResource::broker(self.config.node_id));
-        let cluster = image.configs(&ConfigResource::all_brokers());
-        let own = image.topic_configs(&topic.name);
-        let mut config = TopicConfig::effective(&Layers {
-            topic: own.map(|configs| &**configs),
-            broker: broker.map(|configs| &**configs),
-            cluster: cluster.map(|configs| &**configs),
-            file: Some(&self.config.given),
-            provided: None,
-        });
+        let own = image.topic_configs(&topic.name).map(|configs| &**configs);
+        let mut config = TopicConfig::effective(&Layers { topic: own, ..self.layers(image) });
         config.tiering.take_if(|_| self.config.tiering.is_none() || !may_tier(&topic.name));
         config
     }
@@ -214,47 +263,6 @@ impl Storage {
     fn log_config_of(&self, settings: &TopicConfig) -> Arc<LogConfig> {
         let config = log_config(settings, &self.settings());
         if config == *self.default_config { self.default_config.clone() } else { Arc::new(config) }
-    }
-
-    async fn remove_topic(&self, id: Uuid, topic: &Topic) {
-        let Some(hosted) = self.registry.withdraw(id) else { return };
-        tracing::info!(topic = %topic.name, "topic deleted");
-        for partition in hosted.open() {
-            partition.delete();
-            self.remove(partition).await;
-        }
-    }
-
-    /// Removes the log of a partition that is not served any more.
-    async fn remove(&self, partition: &Arc<Partition>) {
-        self.tell_removed(partition);
-        self.cleaner.forget(partition);
-        let unique = unique(&self.host);
-        let now = self.host.clock.wall();
-        self.moves.forget(partition.view().name());
-        let has_entries = partition.cleaned().is_some() || partition.view().start().0 > 0;
-        // The log can move to another directory until this thread acquires it, but not afterwards.
-        let deleted = partition.when_free(|log| (log.view().log_dir().clone(), log.delete(&unique, now)));
-        let (dir, deleted) = deleted.await;
-        match deleted {
-            Ok(doomed) => self.doom(&dir, doomed),
-            Err(error) => dir.fail("rename the directory of a deleted partition", &error),
-        }
-        if has_entries {
-            self.forget_deleted(&dir, partition.view().name().clone()).await;
-        }
-        self.release_place(&dir);
-    }
-
-    /// Removes a deleted partition from the checkpoints that would mislead a later one of the same name.
-    async fn forget_deleted(&self, dir: &Arc<LogDir>, name: PartitionName) {
-        let own = dir.clone();
-        let work = move || {
-            if let Err(error) = own.forget_deleted(&name) {
-                own.fail_unless_full("write a checkpoint", &error);
-            }
-        };
-        self.host.tasks.offload(dir.lane(), Box::new(work)).await;
     }
 }
 
@@ -270,9 +278,6 @@ fn concerns(image: &Image, delta: &Delta) -> BTreeMap<Uuid, Concern> {
     let of_configs = delta.configs.iter().filter(|resource| resource.kind == ConfigResource::TOPIC);
     let changed = of_configs.filter_map(|resource| image.topic(&resource.name)).map(|topic| topic.id);
     concerns.extend(changed.map(|topic| (topic, Concern::Topic)));
-    if delta.configs.iter().any(|resource| resource.kind == ConfigResource::BROKER) {
-        concerns.extend(image.topics().map(|topic| (topic.id, Concern::Topic)));
-    }
     concerns.extend(delta.created.iter().map(|topic| (*topic, Concern::Topic)));
     concerns
 }

@@ -52,33 +52,36 @@ impl Storage {
     }
 
     fn open_job(self: Arc<Self>, dir: Arc<LogDir>, queue: Arc<Mutex<VecDeque<Pending>>>) -> Box<dyn FnOnce() + Send> {
-        let next = move |storage: &Storage| {
-            if storage.opening.is_abandoned() {
-                return None;
-            }
-            queue.lock().pop_front()
-        };
         Box::new(move || {
-            while let Some(pending) = next(&self) {
-                self.open_one(&dir, &pending);
+            while !self.opening.is_abandoned() && !self.registry.is_stopping() {
+                let Some(pending) = queue.lock().pop_front() else { return };
+                if let Some(again) = self.open_one(&dir, pending) {
+                    queue.lock().push_back(again);
+                }
             }
         })
     }
 
-    fn open_one(&self, dir: &Arc<LogDir>, pending: &Pending) {
+    /// Opens a log. If a stray log was in its place, it returns the new log to create. That happens after the other strays are
+    /// set aside, so that they leave the checkpoints in one write.
+    fn open_one(&self, dir: &Arc<LogDir>, pending: Pending) -> Option<Pending> {
         let name = pending.name();
-        let log = match open_log(dir, pending, &self.host) {
-            Ok(log) => log,
+        let log = match open_log(dir, &pending, &self.host) {
+            Ok(Some(log)) => log,
+            Ok(None) => {
+                self.found.lock().remove(&name);
+                return Some(Pending { dir_name: None, ..pending });
+            }
             Err(error) => {
                 if Shortage::of(&error).is_some() {
                     self.release_place(dir);
-                    self.postpone(pending, &error);
+                    self.postpone(&pending, &error);
                 } else {
                     tracing::error!(partition = %name, %error, "the partition is offline");
                     self.broken.lock().insert(name);
                 }
                 pending.hosted.put(pending.index, PartitionSlot::Broken);
-                return;
+                return None;
             }
         };
         let watermark = dir.high_watermark(&name).unwrap_or(log.view().start());
@@ -86,11 +89,11 @@ impl Storage {
             Identity { topic: pending.hosted.name.clone(), topic_id: pending.hosted.id, index: pending.index };
         let partition = Partition::new(identity, &self.context, &self.host, log, watermark);
         partition.assign_on_thread(&pending.assignment);
-        pending.hosted.put(pending.index, PartitionSlot::Open(partition.clone()));
+        // Once the slot is filled, a later assignment may arrive. This one must not overtake it.
         self.tell_assigned(&partition, &pending.assignment);
         self.compare_directory(&partition, pending.told);
-        // Remove the entry only after the slot is filled. A checkpoint then has either the open log's offset or the one
-        // found at startup.
+        pending.hosted.put(pending.index, PartitionSlot::Open(partition));
         self.found.lock().remove(&name);
+        None
     }
 }

@@ -3,6 +3,7 @@
 //! Slow work runs on the threads of the affected directory. Image changes are applied one at a time, and only after
 //! startup has opened the logs.
 
+mod backlog;
 pub(crate) mod cleaner;
 mod directories;
 mod follow;
@@ -25,6 +26,7 @@ pub(crate) mod throttles;
 use crate::partitions::copies::Copies;
 use crate::partitions::{Registry, log_config};
 use arc_swap::{ArcSwap, ArcSwapOption};
+pub(crate) use backlog::DiskBacklog;
 use cleaner::Cleaner;
 use directories::Misplaced;
 pub(crate) use directories::Placement;
@@ -100,6 +102,8 @@ pub(crate) struct Storage {
     doomed: Mutex<Vec<(Arc<LogDir>, PendingDeletion)>>,
     /// Settings that many topics share.
     default_config: Arc<LogConfig>,
+    /// The defaults with which the topics are hosted.
+    topic_defaults: Mutex<settings::TopicDefaults>,
     cleaner: Arc<Cleaner>,
     /// Copies partitions from their leaders; none in a cluster of one broker.
     replication: OnceLock<Arc<dyn Replication>>,
@@ -218,6 +222,7 @@ impl Storage {
             dirs: Mutex::new(dirs.into_iter().map(|dir| Dir { dir, partitions: 0 }).collect()),
             doomed: Mutex::new(doomed),
             default_config: Arc::new(default_config),
+            topic_defaults: Mutex::default(),
             cleaner: Arc::default(),
             replication: OnceLock::new(),
             tier: OnceLock::new(),

@@ -35,26 +35,25 @@ impl Pending {
     }
 }
 
-pub(super) fn open_log(dir: &Arc<LogDir>, pending: &Pending, host: &Host) -> io::Result<Log> {
+/// Opens or creates a log. Returns None if it has set the log of a deleted topic of the same name aside instead.
+pub(super) fn open_log(dir: &Arc<LogDir>, pending: &Pending, host: &Host) -> io::Result<Option<Log>> {
     let (name, topic_id, now) = (pending.name(), pending.hosted.id, host.clock.wall());
     let Some(dir_name) = &pending.dir_name else {
         dir.admit(Claim::of_topic(&name.topic).max(Claim::Copies), NEW_LOG_BYTES)?;
         let made = Log::create(dir, &name, Some(topic_id), pending.config.clone(), now);
-        return made.inspect_err(|error| dir.fail_unless_full("make the directory of a partition", error));
+        return made.map(Some).inspect_err(|error| dir.fail_unless_full("make the directory of a partition", error));
     };
     let opening = Opening { can_refetch: pending.can_refetch, ..Opening::of(dir, &name) };
     let opened = Log::open(dir, (&name, dir_name), opening, pending.config.clone(), now);
     let mut log = opened
         .map_err(|error| if let OpenError::Io { error, .. } = error { error } else { io::Error::other(error) })?;
     match log.topic_id() {
-        // The log belongs to a deleted topic of the same name.
         Some(id) if id != topic_id => {
             drop(log);
-            set_aside(host, dir, &name, dir_name)?;
-            Log::create(dir, &name, Some(topic_id), pending.config.clone(), now)
+            set_aside(host, dir, &name, dir_name).map(|()| None)
         }
-        Some(_) => Ok(log),
-        None => log.assign_topic_id(topic_id).map(|()| log),
+        Some(_) => Ok(Some(log)),
+        None => log.assign_topic_id(topic_id).map(|()| Some(log)),
     }
 }
 
@@ -62,7 +61,9 @@ pub(super) fn open_log(dir: &Arc<LogDir>, pending: &Pending, host: &Host) -> io:
 pub(super) fn set_aside(host: &Host, dir: &LogDir, name: &PartitionName, dir_name: &str) -> io::Result<()> {
     let to = name.dir_name(DirKind::Stray, &unique(host));
     tracing::warn!(partition = %name, dir = %dir.path().display(), to, "a log that the cluster does not know is set aside");
-    dir.host().disk.rename(&dir.path().join(dir_name), &dir.path().join(to))
+    dir.host().disk.rename(&dir.path().join(dir_name), &dir.path().join(to))?;
+    dir.forget_log(name);
+    Ok(())
 }
 
 /// Returns 32 hexadecimal digits that make a directory name unique.

@@ -10,6 +10,7 @@ use ottla_host::BoxFuture;
 use ottla_host::clock::Monotonic;
 use ottla_log::PartitionName;
 use ottla_log::dir::boot::LastEnd;
+use ottla_log::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, RECOVERY_POINT};
 use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::internal::is_internal_topic;
 use ottla_metadata::{Image, Topic};
@@ -21,7 +22,10 @@ impl Storage {
     /// for [`Storage::open_rest`], whose slots stay empty until then.
     pub(crate) async fn begin(self: &Arc<Self>, image: &Image) -> ByDir {
         self.take_settings(image);
+        self.take_topic_defaults(image);
         self.follow_brokers(image);
+        // The high watermark of a missing log stays, because it shows the loss.
+        self.forget_missing_logs(&[RECOVERY_POINT, LOG_START, CLEANER]);
         let topics: Vec<_> = image.topics().cloned().collect();
         self.note_missing(&topics);
         let (mut internal, mut rest) = (ByDir::new(), ByDir::new());
@@ -33,6 +37,18 @@ impl Storage {
         self.registry.publish(hosted);
         self.open_on(internal, Lanes::Own).await;
         rest
+    }
+
+    /// Removes the entries of logs that are not in their directories from these checkpoints.
+    fn forget_missing_logs(&self, files: &[&str]) {
+        for (at, dir) in self.dirs().iter().enumerate() {
+            // A log that was found twice counts as broken.
+            let exists = |name: &PartitionName| {
+                let is_here = self.found.lock().get(name).is_some_and(|log| log.at == at);
+                is_here || self.broken.lock().contains(name)
+            };
+            files.iter().for_each(|file| dir.forget_missing_logs(file, exists));
+        }
     }
 
     /// Opens no logs, because this node has no broker role. Its directories stay unchanged.
@@ -47,6 +63,7 @@ impl Storage {
             for (at, dir) in self.dirs().into_iter().enumerate() {
                 self.settle(at, &dir).await;
             }
+            self.forget_missing_logs(&[HIGH_WATERMARK]);
         }
         self.opening.end();
     }

@@ -1,5 +1,7 @@
 //! Simulated startups in which logs open slowly or cannot be opened.
 
+mod backlog;
+
 use super::client::Client;
 use super::crashes::format_dirs;
 use super::stalled::{FAST, SLOW, config};

@@ -6,6 +6,7 @@
 //! so it is never synced. A stale epoch is harmless, because the controller accepts only that of the last registration.
 
 use super::boot::LastEnd;
+use super::checkpoint::HIGH_WATERMARK;
 use super::names::PartitionName;
 use super::{LogDir, SMALL_FILE_MAX};
 use ottla_host::CollectTree;
@@ -68,7 +69,8 @@ impl LogDir {
     /// renames a directory long before it removes it, so another program has removed this one.
     pub fn missing_log(&self) -> io::Result<Option<PartitionName>> {
         let present: BTreeSet<PartitionName> = self.partitions()?.0.into_iter().map(|found| found.name).collect_tree();
-        let mut expected = self.high_watermarks.iter().filter(|(_, offset)| offset.0 > 0).map(|(name, _)| name);
-        Ok(expected.find(|name| !present.contains(*name)).cloned())
+        let mut expected =
+            self.all_checkpointed(HIGH_WATERMARK).into_iter().filter(|(_, offset)| offset.0 > 0).map(|(name, _)| name);
+        Ok(expected.find(|name| !present.contains(name)))
     }
 }

@@ -12,6 +12,7 @@ pub(crate) mod losses;
 pub mod marker;
 pub mod meta;
 pub mod names;
+mod offsets;
 mod removal;
 mod room;
 mod seal;
@@ -20,22 +21,23 @@ mod sync;
 pub(crate) mod writeback;
 
 pub use appends::Appends;
+pub use offsets::{CheckpointLoad, CheckpointRevision};
 pub use removal::PendingDeletion;
 pub use room::{Claim, DirSpace};
 pub use sync::{Flush, SyncFailed};
 
 use boot::{BOOT, Boot, LastEnd};
-use checkpoint::{CHECKPOINT_BYTES_MAX, CLEANER, CheckpointError, HIGH_WATERMARK, LOG_START, Offsets, RECOVERY_POINT};
+use checkpoint::{CHECKPOINT_BYTES_MAX, HIGH_WATERMARK};
 use journal::{Found as JournalEnd, Journal, Replayed};
 use marker::CLEAN_SHUTDOWN;
 use meta::{META_PROPERTIES, MetaError, MetaProperties};
 use names::{DirKind, MOVED, PartitionName};
+use offsets::OffsetCheckpoints;
 use ottla_host::disk::DirLock;
 use ottla_host::reserves::Shortage;
-use ottla_host::{CollectTree, Disk, Host, Watched};
-use ottla_wire::ids::Offset;
+use ottla_host::{Disk, Host, Watched};
 use room::{Room, Spares};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -108,10 +110,7 @@ pub struct LogDir {
     last_end: LastEnd,
     was_ours: bool,
     broker_epoch: Option<i64>,
-    recovery_points: Offsets,
-    log_starts: Offsets,
-    high_watermarks: Offsets,
-    cleaned: Offsets,
+    checkpoints: OffsetCheckpoints,
     pub(crate) spares: Arc<Spares>,
     journal: OnceLock<Arc<Journal>>,
     journal_found: JournalEnd,
@@ -156,7 +155,8 @@ impl LogDir {
         let LastUse { last_end, was_ours, broker_epoch } = begin_use(disk, path)?;
         let (journal_found, replayed) =
             spares.retry(Claim::Quorum, || journal::settle_at_start(disk, path, last_end)).map_err(io_at(path))?;
-        let offsets = |name| read_offsets(disk, path, name).map_err(io_at(&path.join(name)));
+        let files = offsets::FILES.map(|name| path.join(name));
+        let [first, second, third, fourth] = files.map(|file| offsets::read(disk, &file).map_err(io_at(&file)));
         let lane = format!("log-dir {}", path.display());
         Ok(Arc::new(LogDir {
             journal: OnceLock::new(),
@@ -168,10 +168,7 @@ impl LogDir {
             last_end,
             was_ours,
             broker_epoch,
-            recovery_points: offsets(RECOVERY_POINT)?,
-            log_starts: offsets(LOG_START)?,
-            high_watermarks: offsets(HIGH_WATERMARK)?,
-            cleaned: offsets(CLEANER)?,
+            checkpoints: OffsetCheckpoints::new([first?, second?, third?, fourth?]),
             spares,
             offline: AtomicBool::new(false),
             is_hung: Watched::new(false),
@@ -240,34 +237,6 @@ impl LogDir {
         self.broker_epoch.filter(|_| self.last_end == LastEnd::Clean)
     }
 
-    /// Checkpointed high watermark of a partition, as it was at opening.
-    #[must_use]
-    pub fn high_watermark(&self, name: &PartitionName) -> Option<Offset> {
-        self.high_watermarks.get(name).copied()
-    }
-
-    pub(crate) fn high_watermarks(&self) -> &Offsets {
-        &self.high_watermarks
-    }
-
-    /// Checkpointed log start of a partition, as it was at opening.
-    #[must_use]
-    pub fn log_start(&self, name: &PartitionName) -> Option<Offset> {
-        self.log_starts.get(name).copied()
-    }
-
-    /// Checkpointed recovery point of a partition, as it was at opening.
-    #[must_use]
-    pub fn recovery_point(&self, name: &PartitionName) -> Option<Offset> {
-        self.recovery_points.get(name).copied()
-    }
-
-    /// Checkpointed offset up to which a partition was compacted, as it was at opening.
-    #[must_use]
-    pub fn cleaned(&self, name: &PartitionName) -> Option<Offset> {
-        self.cleaned.get(name).copied()
-    }
-
     /// Returns the directories of partitions, including those scheduled for removal, and the names of all other
     /// directories.
     pub fn partitions(&self) -> io::Result<(Vec<Found>, Vec<String>)> {
@@ -285,79 +254,6 @@ impl LogDir {
             }
         }
         Ok((found, foreign))
-    }
-
-    /// Writes and syncs a checkpoint, as Kafka does. `file` is one of the names in [`checkpoint`]. Partitions that this
-    /// process has not opened keep their previous offsets, because nothing newer is known about them.
-    pub fn write_checkpoint(&self, file: &str, offsets: &BTreeMap<PartitionName, Offset>) -> io::Result<()> {
-        let mut all: BTreeMap<&PartitionName, Offset> =
-            offsets.iter().map(|(name, offset)| (name, *offset)).collect_tree();
-        let before = match file {
-            RECOVERY_POINT => Some(&self.recovery_points),
-            LOG_START => Some(&self.log_starts),
-            HIGH_WATERMARK => Some(&self.high_watermarks),
-            CLEANER => Some(&self.cleaned),
-            _ => None,
-        };
-        for (name, offset) in before.into_iter().flatten() {
-            if !self.has_opened(name) && self.disk().stat(&self.path.join(name.to_string()))?.is_some() {
-                all.entry(name).or_insert(*offset);
-            }
-        }
-        let text = checkpoint::write_offsets(all.into_iter());
-        self.replace_checkpoint(file, &text)
-    }
-
-    /// Lowers the offset of a partition in a checkpoint after its log was truncated, unless it is lower. Call it on the log
-    /// directory's thread, which writes all checkpoints, before anything is appended to the log.
-    pub fn lower_checkpoint(&self, file: &str, name: &PartitionName, to: Offset) -> io::Result<()> {
-        self.change_checkpoint(file, |offsets| match offsets.get_mut(name) {
-            Some(offset) if *offset > to => {
-                *offset = to;
-                true
-            }
-            Some(_) | None => false,
-        })
-    }
-
-    /// Writes the log start after a truncation, because no file of a tiered log tells its start.
-    /// Call it on the log directory's thread.
-    pub fn checkpoint_log_start(&self, name: &PartitionName, start: Offset) -> io::Result<()> {
-        self.set_in_checkpoint(LOG_START, name, Some(start).filter(|start| *start > Offset(0)))
-    }
-
-    /// Writes the log starts of several partitions with one sync. Call it on the log directory's thread.
-    pub fn checkpoint_log_starts(&self, mut starts: Offsets) -> io::Result<()> {
-        self.change_checkpoint(LOG_START, |offsets| {
-            let has_changed = starts.iter().any(|(name, start)| offsets.get(name) != Some(start));
-            offsets.append(&mut starts);
-            has_changed
-        })
-    }
-
-    /// Removes a deleted partition from the checkpoints of compaction and of log starts. After a crash, they would say of a
-    /// later partition of the same name that its records are compacted or deleted. Call it on the log directory's thread.
-    pub fn forget_deleted(&self, name: &PartitionName) -> io::Result<()> {
-        self.set_in_checkpoint(LOG_START, name, None)?;
-        self.set_in_checkpoint(CLEANER, name, None)
-    }
-
-    /// Sets or removes the offset of one partition in a checkpoint. Call it on the log directory's thread.
-    pub(crate) fn set_in_checkpoint(&self, file: &str, name: &PartitionName, to: Option<Offset>) -> io::Result<()> {
-        self.change_checkpoint(file, |offsets| match to {
-            Some(to) => offsets.insert(name.clone(), to) != Some(to),
-            None => offsets.remove(name).is_some(),
-        })
-    }
-
-    /// Writes a checkpoint anew if `change` returns true.
-    fn change_checkpoint(&self, file: &str, change: impl FnOnce(&mut Offsets) -> bool) -> io::Result<()> {
-        let mut offsets = read_offsets(self.disk(), &self.path, file)?;
-        if !change(&mut offsets) {
-            return Ok(());
-        }
-        let text = checkpoint::write_offsets(offsets.iter().map(|(name, offset)| (name, *offset)));
-        self.replace_checkpoint(file, &text)
     }
 
     /// Returns whether a partition's directory has replaced one of the same name in another log directory, which a crash
@@ -551,16 +447,4 @@ fn create_durably(disk: &dyn Disk, path: &Path) -> io::Result<()> {
         });
     }
     missing.into_iter().try_for_each(|dir| disk.sync_dir(&parent_of(dir)))
-}
-
-/// Reads a checkpoint. An unreadable checkpoint counts as empty, as in Kafka, and its offsets are recovered by scanning
-/// the logs.
-fn read_offsets(disk: &dyn Disk, dir: &Path, name: &str) -> io::Result<Offsets> {
-    let path = dir.join(name);
-    let bytes = disk.read(&path, CHECKPOINT_BYTES_MAX)?.unwrap_or_default();
-    let parsed: Result<Offsets, CheckpointError> = checkpoint::read_offsets(&String::from_utf8_lossy(&bytes));
-    Ok(parsed.unwrap_or_else(|error| {
-        tracing::warn!(file = %path.display(), %error, "checkpoint unreadable, taken as empty");
-        Offsets::new()
-    }))
 }

@@ -94,8 +94,8 @@ impl Log {
         out: &mut Vec<Appended>,
     ) {
         let mut batches = batches.into_iter();
-        if self.takes_nothing() {
-            out.extend(repeat_n(Appended::Refused(Refusal::Offline), batches.len()));
+        if let Err(refusal) = self.prepare_append() {
+            out.extend(repeat_n(Appended::Refused(refusal), batches.len()));
             return;
         }
         let mut group = self.new_group(batches.len());

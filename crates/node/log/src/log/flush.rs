@@ -30,6 +30,13 @@ impl Log {
                 || now.0.saturating_sub(self.last_flush.0) >= self.config.flush_ms)
     }
 
+    /// Returns whether a sync is due, or becomes due without another append.
+    #[must_use]
+    pub fn awaits_flush(&self) -> bool {
+        let has_deadline = self.config.flush_ms < i64::MAX && self.end() > self.recovery_point && !self.is_removed;
+        has_deadline || self.flush_due(self.last_flush)
+    }
+
     /// Returns whether `flush.messages` or `flush.ms` requires a sync of the active segment, in addition to the closed
     /// segments.
     #[must_use]

@@ -58,9 +58,7 @@ impl Log {
         now: WallClock,
         records: &[u8],
     ) -> Result<Followed, FollowError> {
-        if self.takes_nothing() {
-            return Err(FollowError::Storage(Refusal::Offline));
-        }
+        self.prepare_append().map_err(FollowError::Storage)?;
         let mut written = 0;
         let mut at = 0;
         let mut run = self.new_run(0);

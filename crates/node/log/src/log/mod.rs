@@ -31,10 +31,10 @@ pub use crate::view::SegmentFacts;
 
 use crate::config::LogConfig;
 use crate::dir::LogDir;
-use crate::dir::checkpoint;
 use crate::dir::entries::Entries;
 use crate::dir::meta::write_partition_metadata;
 use crate::dir::names::{DirKind, LEADER_EPOCHS, PARTITION_METADATA, PartitionName};
+use crate::dir::{CheckpointRevision, checkpoint};
 use crate::epochs::Epochs;
 use crate::home::Home;
 use crate::producers::{FirstBatch, Guard, Producers, Refusal, changes_cluster};
@@ -68,6 +68,8 @@ pub struct Log {
     recovery_point: i64,
     /// The log is compacted up to this offset: after that compaction, no key occurred twice below it.
     cleaned: Option<Offset>,
+    /// After a truncation, the log appends nothing until this revision of the checkpoints is durable.
+    awaited_checkpoints: Option<CheckpointRevision>,
     /// When a sync last finished, or the log was opened.
     last_flush: WallClock,
     /// Whether leader epochs changed since their file was written.
@@ -116,6 +118,8 @@ impl Log {
         now: WallClock,
     ) -> io::Result<Log> {
         let home = Home::new(Arc::clone(dir), name.clone(), &name.dir_name(DirKind::Current, ""));
+        // The files may still have the entries of a deleted log of this name.
+        dir.settle_removal(name)?;
         home.disk().create_dir_all(&home.path())?;
         let view = View::new(home, Vec::new(), Epochs::default(), 0, 0);
         view.set_tiered(config.tiering.is_some());
@@ -131,6 +135,7 @@ impl Log {
             outdated: Vec::new(),
             recovery_point: 0,
             cleaned: None,
+            awaited_checkpoints: None,
             last_flush: now,
             epochs_dirty: false,
             entries: Entries::default(),

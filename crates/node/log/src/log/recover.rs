@@ -149,6 +149,7 @@ fn unloaded(home: Home, found: &Found, start: i64, config: Arc<LogConfig>, now: 
         outdated: Vec::new(),
         recovery_point: 0,
         cleaned: None,
+        awaited_checkpoints: None,
         last_flush: now,
         epochs_dirty: false,
         entries: Entries::default(),
@@ -200,7 +201,7 @@ fn open_stored(home: Home, found: Found, opening: Opening, config: Arc<LogConfig
     if opening.last_end != LastEnd::Clean {
         log.entries.change();
     }
-    log.cleaned = log.home().log_dir().cleaned(log.view.name());
+    log.take_checkpoints();
     log.sync_for_journal(opening.last_end, now)?;
     log.check();
     Ok(log)
@@ -436,7 +437,7 @@ fn drop_unused(home: &Home, stored: &mut Vec<Stored>) -> io::Result<()> {
 
 fn read_epochs(home: &Home) -> io::Result<Epochs> {
     let path = home.path().join(LEADER_EPOCHS);
-    let Some(bytes) = home.disk().read(&path, SMALL_FILE_MAX)? else { return Ok(Epochs::default()) };
+    let Some(bytes) = home.disk().read(&path, checkpoint::CHECKPOINT_BYTES_MAX)? else { return Ok(Epochs::default()) };
     match checkpoint::read_epochs(&String::from_utf8_lossy(&bytes)) {
         Ok(entries) => Ok(Epochs::from_entries(entries)),
         Err(error) => {

@@ -158,6 +158,9 @@ impl Relocation {
 
     /// Removes the copy: the log stays where it is.
     pub fn abandon(&self) -> io::Result<()> {
+        if !Arc::ptr_eq(self.view.log_dir(), &self.to) {
+            self.to.forget_log(self.view.name());
+        }
         self.to.disk().remove_dir_all(&self.path)
     }
 
@@ -248,11 +251,15 @@ impl Relocation {
     fn write_checkpoints(&self, log: &Log, watermark: Offset) -> io::Result<()> {
         let name = self.view.name();
         let start = Some(self.view.start()).filter(|start| *start > Offset(0));
+        self.to.forget_log(name);
         self.to.note_opened(name);
-        self.to.set_in_checkpoint(LOG_START, name, start)?;
-        self.to.set_in_checkpoint(HIGH_WATERMARK, name, Some(watermark))?;
-        self.to.set_in_checkpoint(RECOVERY_POINT, name, Some(self.view.end()))?;
-        self.to.set_in_checkpoint(CLEANER, name, log.cleaned)
+        let end = Some(self.view.end());
+        let entries =
+            [(LOG_START, start), (HIGH_WATERMARK, Some(watermark)), (RECOVERY_POINT, end), (CLEANER, log.cleaned)];
+        for (file, offset) in entries {
+            offset.map_or(Ok(()), |offset| self.to.write_checkpoint(file, &[(name.clone(), offset)].into()))?;
+        }
+        self.to.settle_checkpoints(self.to.checkpoint_revision())
     }
 }
 
@@ -327,13 +334,15 @@ impl Log {
             self.journal_change(Kind::Removed, 0, 0);
         }
         self.continue_in(relocation, home, now);
-        match is_synced {
-            Ok(()) => Ok(Some(self.leave(&original, unique, now))),
+        let doomed = match is_synced {
+            Ok(()) => self.leave(&original, unique, now),
             Err(error) => {
                 relocation.to.sync_failed(&error);
-                Ok(Some(PendingDeletion::default()))
+                PendingDeletion::default()
             }
-        }
+        };
+        original.0.forget_log(self.view.name());
+        Ok(Some(doomed))
     }
 
     /// Removes the note of the move that brought the log here, if a crash has left it: only the copy may have one.
@@ -359,6 +368,7 @@ impl Log {
         self.outdated.clear();
         self.entries.promise().done();
         self.recovery_point = self.end();
+        self.awaited_checkpoints = None;
         self.last_flush = now;
         self.check();
     }

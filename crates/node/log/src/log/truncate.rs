@@ -3,10 +3,11 @@
 use super::Log;
 use super::active::Active;
 use crate::dir::PendingDeletion;
+use crate::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, RECOVERY_POINT};
 use crate::dir::journal::Kind;
 use crate::dir::names::{DELETED, FileKind};
 use crate::epochs::Epochs;
-use crate::producers::Producers;
+use crate::producers::{Producers, Refusal};
 use crate::segment::{Segment, Tip};
 use ottla_host::WallClock;
 use ottla_host::planted::{self, Bug};
@@ -17,7 +18,7 @@ use std::sync::Arc;
 
 impl Log {
     /// Truncates the log to `end`. If `end` lies inside a batch, the whole batch is removed. The recovery point moves
-    /// back to the base offset of the truncated segment. The caller must checkpoint it before the next append:
+    /// back to the base offset of the truncated segment. The caller then calls [`Log::revise_checkpoints`]:
     /// otherwise the old checkpoint claims that the new records are synced. Returns whether records were removed.
     /// Leader epochs that start at or after the log end are removed in any case (KIP-101).
     pub fn truncate_to(&mut self, end: Offset, now: WallClock) -> io::Result<bool> {
@@ -53,6 +54,48 @@ impl Log {
         self.reload_producers(now)?;
         self.check();
         Ok(true)
+    }
+
+    /// Corrects the checkpoints in memory after a truncation. Entries beyond the new end would claim that the records written
+    /// there next are synced, committed or compacted. So the next append writes the checkpoints first, unless
+    /// [`crate::LogDir::settle_checkpoints`] has done that for many logs at once.
+    pub fn revise_checkpoints(&mut self) {
+        let dir = self.home().log_dir();
+        let name = self.view.name();
+        dir.update_checkpoint(RECOVERY_POINT, name, |entry| entry.min(Some(Offset(self.recovery_point))));
+        dir.update_checkpoint(HIGH_WATERMARK, name, |entry| entry.min(Some(self.view.end())));
+        dir.update_checkpoint(CLEANER, name, |entry| entry.min(self.cleaned));
+        // The log may be opened with tiering. A start that is too high would then make the remote records before it
+        // expire. One that is too low would promise records that no segment has.
+        dir.update_checkpoint(LOG_START, name, |_| Some(self.view.start()).filter(|start| *start > Offset(0)));
+        self.awaited_checkpoints = Some(dir.checkpoint_revision());
+    }
+
+    /// Reads how far the opened log is compacted. A crash may have come between a truncation and its checkpoints, so entries
+    /// beyond the end are lowered as by [`Log::revise_checkpoints`]. The high watermark stays, because it shows a loss.
+    pub(super) fn take_checkpoints(&mut self) {
+        let dir = self.view.log_dir();
+        let name = self.view.name();
+        let end = Some(self.view.end());
+        if dir.recovery_point(name).max(dir.cleaned(name)) > end {
+            dir.update_checkpoint(RECOVERY_POINT, name, |entry| entry.min(end));
+            dir.update_checkpoint(CLEANER, name, |entry| entry.min(end));
+            self.awaited_checkpoints = Some(dir.checkpoint_revision());
+        }
+        self.cleaned = dir.cleaned(name);
+    }
+
+    /// Returns why the log refuses all appends. Waits for the device if the checkpoints lack a truncation.
+    pub(super) fn prepare_append(&mut self) -> Result<(), Refusal> {
+        if self.takes_nothing() {
+            return Err(Refusal::Offline);
+        }
+        if let Some(revision) = self.awaited_checkpoints {
+            let settled = self.home().log_dir().settle_checkpoints(revision);
+            settled.map_err(|error| self.refuse("write a checkpoint", &error))?;
+            self.awaited_checkpoints = None;
+        }
+        Ok(())
     }
 
     /// Limits flushes in progress: they cannot raise the recovery point above `offset`, because they began before the
@@ -261,6 +304,7 @@ impl Log {
         self.is_removed = true;
         self.home().disk().rename(&from, &to)?;
         self.home().moved(to.clone());
+        self.home().log_dir().forget_log(self.view.name());
         // The journal may refer to these segments for a long time, and an open file keeps its disk space.
         self.release_files();
         Ok(PendingDeletion { paths: vec![to], due: WallClock(now.0.saturating_add(self.config.delete_delay_ms)) })

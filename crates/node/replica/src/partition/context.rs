@@ -1,7 +1,7 @@
 //! What all partitions of a broker share: which broker it is, and what it knows of the others.
 
 use crate::partition::Partition;
-use crate::partition::starts::RaisedStarts;
+use crate::partition::activity::ActivePartitions;
 use crate::state::{Eligible, Proposal};
 use arc_swap::ArcSwap;
 use ottla_host::striped::Striped;
@@ -37,7 +37,7 @@ pub struct BrokerContext {
     eligible: Striped<ArcSwap<Eligible>>,
     /// Idempotent producers of which this broker has refused a batch. Lock order: a leaf.
     refused: Mutex<BTreeSet<ProducerId>>,
-    pub(super) raised_starts: RaisedStarts,
+    pub(super) active: ActivePartitions,
 }
 
 impl BrokerContext {
@@ -52,7 +52,7 @@ impl BrokerContext {
             proposals: OnceLock::new(),
             eligible: Striped::default(),
             refused: Mutex::default(),
-            raised_starts: RaisedStarts::default(),
+            active: ActivePartitions::default(),
         })
     }
 
@@ -60,6 +60,12 @@ impl BrokerContext {
     #[must_use]
     pub fn alone(broker: BrokerId, durable: bool) -> Arc<BrokerContext> {
         BrokerContext::new(broker, durable, Duration::MAX)
+    }
+
+    /// Returns the partitions that were written, read or assigned lately, or that await a sync.
+    #[must_use]
+    pub fn active_partitions(&self) -> Vec<Arc<Partition>> {
+        self.active.all()
     }
 
     /// Says who takes the ISRs that partitions propose. To be called before the first partition has a follower.

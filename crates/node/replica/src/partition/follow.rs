@@ -11,7 +11,6 @@ use crate::fetch::{Position, common_end};
 use crate::state::{Event, Role};
 use bytes::Bytes;
 use ottla_host::planted::{self, Bug};
-use ottla_log::dir::checkpoint::{CLEANER, HIGH_WATERMARK, RECOVERY_POINT};
 use ottla_log::epochs::EpochEnd;
 use ottla_log::log::FollowError;
 use ottla_log::{Claim, Refusal};
@@ -48,7 +47,11 @@ impl Partition {
     ///
     /// # Errors
     /// Why not all of it is in the log.
-    pub async fn append_fetched(self: &Arc<Self>, fetched: FetchedRecords) -> Result<(), CopyError> {
+    pub async fn append_fetched(self: &Arc<Self>, mut fetched: FetchedRecords) -> Result<(), CopyError> {
+        if let Some(base) = self.base_before_start(&fetched) {
+            Box::pin(self.begin_in_batch(&fetched, base)).await?;
+            fetched.from = base;
+        }
         if self.view.log_dir().appends().take_long(|| self.clock.monotonic()) {
             // The thread of the caller has other leaders and requests to serve.
             let this = self.clone();
@@ -66,7 +69,7 @@ impl Partition {
         }
         let mut outcome = Ok(());
         if !fetched.batches.is_empty() {
-            self.begin_in_batch(writer, &fetched.batches)?;
+            self.activate();
             let appended = self.view.log_dir().appends().note(
                 || self.clock.monotonic(),
                 || writer.log.append_as_follower(fetched.epoch, self.clock.wall(), &fetched.batches),
@@ -88,21 +91,32 @@ impl Partition {
         outcome
     }
 
-    /// A leader whose log starts inside a batch sends the whole batch to a follower that begins there. The empty log then
-    /// begins with the batch, and its start is raised afterwards.
-    fn begin_in_batch(&self, writer: &mut Writer, batches: &[u8]) -> Result<(), CopyError> {
+    /// Returns the base offset of the first batch, if the log is empty and starts inside that batch. A leader whose log starts
+    /// there sends the whole batch. The empty log then begins with the batch, and its start is raised afterwards.
+    fn base_before_start(&self, fetched: &FetchedRecords) -> Option<Offset> {
         let end = self.view.end();
         if self.view.start() != end {
-            return Ok(());
+            return None;
         }
-        let Some(Ok((header, bytes))) = StoredBatches::new(batches).next() else { return Ok(()) };
+        let (header, bytes) = StoredBatches::new(&fetched.batches).next()?.ok()?;
         // The header of a compressed message in format 0 or 1 lacks the first offset. The append reports any damage.
-        let Ok(bytes) = header.to_current(bytes) else { return Ok(()) };
-        let Ok(first) = BatchHeader::read(&bytes) else { return Ok(()) };
-        if first.base_offset() < end && first.last_offset() >= end && first.base_offset() >= Offset(0) {
-            self.restart_writer(writer, first.base_offset())?;
-        }
-        Ok(())
+        let bytes = header.to_current(bytes).ok()?;
+        let first = BatchHeader::read(&bytes).ok()?;
+        Some(first.base_offset()).filter(|base| (Offset(0)..end).contains(base) && first.last_offset() >= end)
+    }
+
+    /// Lets the empty log at `fetched.from` begin at `base`.
+    async fn begin_in_batch(self: &Arc<Self>, fetched: &FetchedRecords, base: Offset) -> Result<(), CopyError> {
+        let this = self.clone();
+        let FetchedRecords { epoch, from, .. } = *fetched;
+        let work = move |writer: &mut Writer| {
+            this.check_follows(writer, epoch)?;
+            if this.view.start() != from || this.view.end() != from {
+                return Err(CopyError::Changed);
+            }
+            this.restart_writer(writer, base)
+        };
+        self.write_on_directory_thread(work).await
     }
 
     /// Truncates the log to where it parts from the leader's: see [`common_end`].
@@ -166,12 +180,15 @@ impl Partition {
         self.write_on_directory_thread(work).await
     }
 
-    pub(super) async fn write_on_directory_thread<R: Send + 'static>(
+    /// Runs work that may truncate the log, and then waits for the checkpoints. Truncations that queue up share that write.
+    pub(super) async fn write_on_directory_thread(
         self: &Arc<Self>,
-        work: impl FnMut(&mut Writer) -> R + Send + 'static,
-    ) -> R {
+        work: impl FnMut(&mut Writer) -> Result<(), CopyError> + Send + 'static,
+    ) -> Result<(), CopyError> {
         let this = self.clone();
-        self.on_directory_thread(move || this.queue.on_thread(&this, work)).await
+        self.on_directory_thread(move || this.queue.on_thread(&this, work)).await?;
+        self.settle_checkpoints().await;
+        Ok(())
     }
 
     fn restart_writer(&self, writer: &mut Writer, at: Offset) -> Result<(), CopyError> {
@@ -183,8 +200,7 @@ impl Partition {
         Ok(())
     }
 
-    /// Truncates the log, and puts right what is known of it elsewhere before anything is appended. A checkpoint that lay
-    /// beyond the new end would say of the records written there next that they are synced, committed or compacted.
+    /// Truncates the log, and corrects what is known of it elsewhere. The log appends nothing until the checkpoints are written.
     pub(super) fn truncate_writer(
         &self,
         writer: &mut Writer,
@@ -192,22 +208,17 @@ impl Partition {
     ) -> Result<(), CopyError> {
         let dir = self.view.log_dir();
         dir.check_headroom(Claim::Upkeep)?;
-        let truncated = truncate(&mut writer.log, self.clock.wall()).and_then(|()| {
-            self.publish_progress(&writer.log);
-            dir.lower_checkpoint(RECOVERY_POINT, self.view.name(), self.recovery_point())?;
-            dir.lower_checkpoint(HIGH_WATERMARK, self.view.name(), self.view.end())?;
-            // The log may be opened with tiering. A start that is too high would then make the remote records before it
-            // expire. One that is too low would promise records that no segment has.
-            dir.checkpoint_log_start(self.view.name(), self.view.start())?;
-            self.checkpointed_start.store(self.view.start().0, Ordering::SeqCst);
-            dir.lower_checkpoint(CLEANER, self.view.name(), self.cleaned().unwrap_or(Offset(0)))
-        });
-        if let Err(error) = truncated {
+        self.activate();
+        if let Err(error) = truncate(&mut writer.log, self.clock.wall()) {
             dir.fail("truncate a log", &error);
             return Err(error.into());
         }
+        self.publish_progress(&writer.log);
+        self.checkpointed_start.fetch_min(self.view.start().0, Ordering::SeqCst);
         self.durability.reset_counted(self.view.journalled_end());
         self.step(writer, Event::Truncated(self.view.end()));
+        // The lower offsets are published by now, so `note_checkpoint` cannot bring the former ones back.
+        writer.log.revise_checkpoints();
         if writer.replica.leader().is_some() {
             // Fetches that were reported before the truncation are void.
             self.reports.lead(None, std::iter::empty());

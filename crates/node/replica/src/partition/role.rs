@@ -126,6 +126,7 @@ impl Partition {
     }
 
     fn assign_writer(&self, writer: &mut Writer, assignment: &Assignment) {
+        self.activate();
         let log = self.view.end();
         let counted = if self.context.durable { self.view.journalled_end() } else { log };
         // Between two epochs the log may have been truncated, and what was counted before is more than there is.
@@ -135,8 +136,10 @@ impl Partition {
         writer.replica.step(&moment, event, &mut writer.effects);
         writer.is_copy = assignment.intake.is_copy();
         self.await_tier_if_short(writer);
-        if assignment.leader.is_some() {
-            self.lost_watermark.store(-1, Ordering::SeqCst);
+        if assignment.leader.is_some() && self.lost_watermark.swap(-1, Ordering::SeqCst) >= 0 {
+            // The checkpointed watermark must not cover the records that take the place of the lost ones.
+            writer.log.revise_checkpoints();
+            drop(self.settle_checkpoints());
         }
         self.publish_role(writer);
         self.publish_followers(writer, &moment);
@@ -292,6 +295,7 @@ impl Partition {
         for effect in writer.effects.drain(..) {
             match effect {
                 Effect::Watermark(offset) => {
+                    self.activate();
                     self.published.watermark.store(offset.0, Ordering::SeqCst);
                     writer.log.watermark_moved(offset);
                     change = change.or(Some(Change::Committed));

@@ -1,5 +1,6 @@
 //! A partition on a simulated disk.
 
+mod activity;
 mod following;
 mod mirroring;
 mod order;

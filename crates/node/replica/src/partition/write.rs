@@ -120,6 +120,7 @@ impl Partition {
         let epoch = writer.replica.leader_epoch();
         let batches = group.range(..count).map(|entry| Append { batch: entry.batch.get(), origin: entry.origin });
         writer.appended.clear();
+        self.activate();
         let end = self.view.end();
         self.view.log_dir().appends().note(
             || self.clock.monotonic(),

@@ -67,7 +67,8 @@ pub(crate) async fn handle<'a>(
         }
         response.topics.push(DeleteRecordsTopicResult { name: topic.name, partitions });
     }
-    checkpoint(cx, &raised).await;
+    let partitions: Vec<_> = raised.iter().map(|one| one.partition.clone()).collect();
+    write_log_starts(&cx.partitions.storage, &partitions).await;
     for Raised { partition, to, topic, at } in raised {
         let result = &mut response.topics[topic].partitions[at];
         match until_deleted(cx, &partition, to, deadline).await {
@@ -105,16 +106,6 @@ fn admit(
         return Err(ErrorCode::POLICY_VIOLATION);
     }
     Ok(hosted)
-}
-
-/// Writes one checkpoint in each log directory that has one of the partitions.
-async fn checkpoint(cx: &RequestContext, raised: &[Raised]) {
-    let storage = &cx.partitions.storage;
-    for dir in storage.dirs() {
-        if raised.iter().any(|one| Arc::ptr_eq(one.partition.view().log_dir(), &dir)) {
-            write_log_starts(storage, &dir).await;
-        }
-    }
 }
 
 /// Raises the log start of the leader. Returns the partition, and the offset that all replicas have to reach.

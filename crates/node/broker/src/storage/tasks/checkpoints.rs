@@ -1,83 +1,66 @@
-//! The checkpoints of a log directory: every partition has its entry, whether or not its log is open.
+//! Writes the checkpoints of the log directories, which hold them in memory.
 //!
-//! A checkpoint is written as a whole. A log that is still being opened, or is broken, keeps the offset read at
-//! startup. Otherwise the next startup would restore deleted records or lose the high watermark.
-//!
-//! The thread that writes a checkpoint also looks up the partitions and reads their offsets. Truncations and partitions
-//! moving into the directory update the file on that same thread. Stale offsets therefore never overwrite their
-//! entries.
+//! A log that is still being opened, or is broken, keeps the offsets read at startup. Otherwise the next startup would
+//! restore deleted records or lose the high watermark.
 
-use super::facts::{InDir, in_dir};
+use super::facts::{InDir, active_by_dir, by_dir};
 use crate::storage::Storage;
 use crate::storage::threads::on_directory_thread;
-use ottla_host::CollectTree;
-use ottla_log::dir::checkpoint::{CLEANER, HIGH_WATERMARK, LOG_START, Offsets, RECOVERY_POINT};
-use ottla_log::{LogDir, PartitionName};
-use ottla_replica::Partition;
-use ottla_wire::ids::Offset;
+use ottla_log::LogDir;
+use ottla_replica::{CheckpointKind, Partition};
+use std::io;
 use std::sync::Arc;
 
-/// A kind of checkpoint.
-pub(super) struct Checkpoint {
-    file: &'static str,
-    /// Returns the offset that the file had at startup.
-    at_start: fn(&LogDir, &PartitionName) -> Option<Offset>,
-    /// Returns the offset to write for an open log, or None for no entry.
-    now: fn(&Partition) -> Option<Offset>,
-}
+/// A checkpoint of at most this many watermarks is written also without a change. So an idle broker notices a failed disk
+/// within seconds. A broker with more partitions notices it by the other checkpoints.
+const ALWAYS_WRITTEN_MAX: usize = 1_000;
 
-/// A shortened log keeps its former high watermark until a leader is elected, so that another restart does not hide the loss.
-pub(super) static WATERMARKS: Checkpoint = Checkpoint {
-    file: HIGH_WATERMARK,
-    at_start: LogDir::high_watermark,
-    now: |partition| Some(partition.lost_watermark().unwrap_or(partition.watermark())),
-};
-
-pub(super) static RECOVERY_POINTS: Checkpoint = Checkpoint {
-    file: RECOVERY_POINT,
-    at_start: LogDir::recovery_point,
-    now: |partition| Some(partition.recovery_point()),
-};
-
-pub(super) static LOG_STARTS: Checkpoint = Checkpoint {
-    file: LOG_START,
-    at_start: LogDir::log_start,
-    now: |partition| Some(partition.view().start()).filter(|start| *start > Offset(0)),
-};
-
-pub(super) static CLEANED: Checkpoint =
-    Checkpoint { file: CLEANER, at_start: LogDir::cleaned, now: Partition::cleaned };
-
-/// Writes a checkpoint in every log directory.
-pub(super) async fn write_all(storage: &Arc<Storage>, checkpoint: &'static Checkpoint) {
-    for dir in storage.dirs() {
-        write(storage, &dir, checkpoint).await;
+/// Writes a checkpoint with the offsets of all partitions, in every log directory.
+pub(super) async fn write_all(storage: &Storage, kind: CheckpointKind) {
+    for InDir { dir, partitions } in by_dir(storage) {
+        write(&dir, kind, partitions).await;
     }
 }
 
-/// Makes the log starts of a log directory durable. On a full disk they stay in memory.
-pub(crate) async fn write_log_starts(storage: &Arc<Storage>, dir: &Arc<LogDir>) {
-    write(storage, dir, &LOG_STARTS).await;
+/// Writes the checkpoints of the high watermarks. Only those of active partitions can have changed.
+pub(super) async fn write_watermarks(storage: &Storage) {
+    for InDir { dir, partitions } in active_by_dir(storage) {
+        let write = |dir: &LogDir, file: &str| match dir.checkpoint_load(file).entries {
+            0..=ALWAYS_WRITTEN_MAX => dir.rewrite_checkpoint(file),
+            _ => dir.save_checkpoint(file),
+        };
+        note_and_write(&dir, CheckpointKind::HighWatermark, partitions, write).await;
+    }
 }
 
-/// Writes the checkpoint of one log directory.
-pub(super) async fn write(storage: &Arc<Storage>, dir: &Arc<LogDir>, checkpoint: &'static Checkpoint) {
-    let (own, asked) = (storage.clone(), dir.clone());
-    let write = move || {
-        let Some(InDir { dir, partitions, unopened }) = in_dir(&own, &asked) else { return Ok(()) };
-        let kept = unopened.iter().filter_map(|name| Some((name.clone(), (checkpoint.at_start)(&dir, name)?)));
-        let mut offsets: Offsets = kept.collect_tree();
-        for partition in &partitions {
-            let name = partition.view().name();
-            match (checkpoint.now)(partition) {
-                Some(offset) => drop(offsets.insert(name.clone(), offset)),
-                None => drop(offsets.remove(name)),
-            }
+/// Writes a checkpoint of one log directory, with the present offsets of `partitions`.
+pub(super) async fn write(dir: &Arc<LogDir>, kind: CheckpointKind, partitions: Vec<Arc<Partition>>) {
+    note_and_write(dir, kind, partitions, LogDir::rewrite_checkpoint).await;
+}
+
+/// Makes the log starts of some partitions durable, with one write for each directory. On a full disk they stay in memory.
+pub(crate) async fn write_log_starts(storage: &Storage, partitions: &[Arc<Partition>]) {
+    for dir in storage.dirs() {
+        let is_here = |partition: &&Arc<Partition>| Arc::ptr_eq(partition.view().log_dir(), &dir);
+        let here: Vec<_> = partitions.iter().filter(is_here).cloned().collect();
+        if !here.is_empty() {
+            note_and_write(&dir, CheckpointKind::LogStart, here, LogDir::save_checkpoint).await;
         }
-        dir.write_checkpoint(checkpoint.file, &offsets)
+    }
+}
+
+async fn note_and_write(
+    dir: &Arc<LogDir>,
+    kind: CheckpointKind,
+    partitions: Vec<Arc<Partition>>,
+    write: fn(&LogDir, &str) -> io::Result<()>,
+) {
+    let own = dir.clone();
+    let work = move || {
+        partitions.iter().for_each(|partition| partition.note_checkpoint(kind));
+        if own.is_offline() { Ok(()) } else { write(&own, kind.file()) }
     };
-    let written = on_directory_thread(storage.host(), dir, write).await;
-    if let Err(error) = written {
+    if let Err(error) = on_directory_thread(dir.host(), dir, work).await {
         dir.fail_unless_full("write a checkpoint", &error);
     }
 }

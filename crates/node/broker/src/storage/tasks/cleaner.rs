@@ -1,11 +1,10 @@
-//! Background log compaction. Each worker takes the log with the highest dirty ratio, and compacts it on a dedicated
-//! thread of its directory. Then it deletes old segments of compacted logs.
+//! Background log compaction. In each round a worker finds the logs that are due, and compacts them in the order of their
+//! dirty ratios, on a dedicated thread of their directory. Then it deletes old segments of compacted logs.
 
-use super::checkpoints::{self, CLEANED, RECOVERY_POINTS};
-use super::facts::{InDir, by_dir};
+use super::facts::{InDir, compacted_by_dir};
 use super::retention;
 use crate::storage::Storage;
-use crate::storage::cleaner::{Look, Taken};
+use crate::storage::cleaner::Look;
 use crate::storage::holds::Retention;
 use crate::storage::threads::on_thread;
 use ottla_host::Host;
@@ -14,7 +13,7 @@ use ottla_log::compact::{CompactError, Compaction, Group, Limits, Plan, Progress
 use ottla_log::log::Swapped;
 use ottla_log::{Log, LogDir};
 use ottla_metadata::settings::config::cleaner::CleanerConfig;
-use ottla_replica::Partition;
+use ottla_replica::{CheckpointKind, Partition};
 use ottla_wire::ids::Offset;
 use std::io;
 use std::sync::Arc;
@@ -27,6 +26,11 @@ const TURN_BYTES: u64 = 8 << 20;
 const TURNS_A_SECOND: u64 = 10;
 /// Interval between checks whether the journal has recorded a segment swap.
 const ANNOUNCED_INTERVAL: Duration = Duration::from_millis(1);
+/// A round lasts for `log.cleaner.backoff.ms`, and for at least this many times its look at all logs.
+const ROUND_PER_SCAN: u32 = 10;
+/// During a round, the checkpoint of compaction is written after one compaction for this many of its entries. An entry that a
+/// crash loses only makes that log be compacted again.
+const ENTRIES_PER_COMPACTION: usize = 16;
 
 /// One of `log.cleaner.threads`.
 struct Worker {
@@ -36,11 +40,10 @@ struct Worker {
     number: usize,
 }
 
-/// A log that is to be compacted.
-struct Candidate {
-    of_dir: InDir,
-    partition: Arc<Partition>,
+/// The part of a log that can be compacted.
+struct PlannedLog {
     plan: Plan,
+    is_due: bool,
 }
 
 /// Why a compaction ended early.
@@ -65,8 +68,8 @@ pub(super) async fn work(storage: Arc<Storage>, number: usize, settings_changed:
             continue;
         }
         let worker = Worker { storage: storage.clone(), host: storage.host().clone(), config, number };
-        let has_compacted = worker.compact_dirtiest().await;
-        for of_dir in by_dir(&worker.storage) {
+        let has_compacted = worker.compact_round().await;
+        for of_dir in compacted_by_dir(&worker.storage) {
             let lane = worker.lane(&of_dir.dir);
             retention::delete_compacted(&worker.storage, of_dir, &lane).await;
         }
@@ -86,84 +89,98 @@ impl Worker {
         format!("{} cleaner {}", dir.lane(), self.number)
     }
 
-    /// Compacts one log. False if there was none to compact, or it could not be done.
-    async fn compact_dirtiest(&self) -> bool {
-        let Some((candidate, taken)) = self.choose().await else { return false };
-        let Candidate { of_dir, partition, plan } = candidate;
-        // Recovery after a power loss drops records after an offset gap, unless the recovery point covers them.
-        checkpoints::write(&self.storage, &of_dir.dir, &RECOVERY_POINTS).await;
+    /// Compacts the logs that are due, until it is time to look at all logs again. Returns false if it has compacted none.
+    async fn compact_round(&self) -> bool {
+        let settings = self.storage.settings();
         let begun = self.host.clock.monotonic();
-        let ended = self.compact(&partition, plan).await;
+        let due = self.find_due().await;
+        let found = self.host.clock.monotonic();
+        let end = found + Duration::from_millis(self.config.backoff_ms).max(found.since(begun) * ROUND_PER_SCAN);
+        let mut has_compacted = false;
+        for partition in due {
+            has_compacted |= self.compact_if_due(&partition).await;
+            let is_over = self.host.clock.monotonic() > end || !Arc::ptr_eq(&settings, &self.storage.settings());
+            if has_compacted && is_over {
+                break;
+            }
+        }
+        for dir in self.storage.dirs().iter().filter(|dir| !dir.is_offline()) {
+            if dir.checkpoint_load(CheckpointKind::Cleaner.file()).unwritten > 0 {
+                self.save_checkpoint(dir, CheckpointKind::Cleaner).await;
+            }
+        }
+        has_compacted
+    }
+
+    /// Returns the logs that are due, the dirtiest first.
+    async fn find_due(&self) -> Vec<Arc<Partition>> {
+        let mut due = Vec::new();
+        let mut look = Look::default();
+        for InDir { dir, mut partitions } in compacted_by_dir(&self.storage) {
+            partitions.retain(|partition| partition.view().segment_count() > 1);
+            let storage = self.storage.clone();
+            let plans = move || partitions.into_iter().map(|one| (plan(&storage, &one), one)).collect::<Vec<_>>();
+            for (planned, partition) in on_thread(&self.host, &self.lane(&dir), plans).await {
+                let Some(PlannedLog { plan, is_due }) = planned else { continue };
+                look.note(&plan);
+                if is_due && self.storage.cleaner().is_free(&partition) {
+                    due.push((plan.dirty_ppm(), partition));
+                }
+            }
+        }
+        self.storage.cleaner().looked(&look, self.host.clock.monotonic());
+        due.sort_by_key(|(dirty_ppm, _)| std::cmp::Reverse(*dirty_ppm));
+        due.into_iter().map(|(_, partition)| partition).collect()
+    }
+
+    /// Compacts one log. Returns false if another worker has it, if it is no longer due, or if that could not be done.
+    async fn compact_if_due(&self, partition: &Arc<Partition>) -> bool {
+        let Some(taken) = self.storage.cleaner().take(partition) else { return false };
+        let dir = partition.view().log_dir().clone();
+        let storage = self.storage.clone();
+        let own = partition.clone();
+        let planned = on_thread(&self.host, &self.lane(&dir), move || plan(&storage, &own)).await;
+        let Some(PlannedLog { plan, is_due: true }) = planned else { return false };
+        // Recovery after a power loss drops records after an offset gap, unless the recovery point covers them. The first
+        // write of a round has the recovery points of all its logs.
+        if !self.save_checkpoint(&dir, CheckpointKind::RecoveryPoint).await {
+            return false;
+        }
+        let begun = self.host.clock.monotonic();
+        let ended = self.compact(partition, plan).await;
         let name = partition.view().name();
         match ended {
             Ok(stats) => {
                 let took = self.host.clock.monotonic() - begun;
                 tracing::info!(partition = %name, ?took, ?stats, "log compacted");
                 taken.done(stats, took);
-                checkpoints::write(&self.storage, &of_dir.dir, &CLEANED).await;
-                true
+                partition.note_checkpoint(CheckpointKind::Cleaner);
+                let load = dir.checkpoint_load(CheckpointKind::Cleaner.file());
+                if load.unwritten * ENTRIES_PER_COMPACTION >= load.entries {
+                    self.save_checkpoint(&dir, CheckpointKind::Cleaner).await;
+                }
+                return true;
             }
-            Err(Ended::Changed) => {
-                tracing::info!(partition = %name, "the log has changed, its compaction begins anew");
-                false
-            }
+            Err(Ended::Changed) => tracing::info!(partition = %name, "the log has changed, its compaction begins anew"),
             // A full disk does not fail the directory. The partial output is removed, and the next attempt may find
             // more space.
-            Err(Ended::Failed(CompactError::Io(error))) => {
-                of_dir.dir.fail_unless_full("compact a log", &error);
-                false
-            }
+            Err(Ended::Failed(CompactError::Io(error))) => dir.fail_unless_full("compact a log", &error),
             // The next attempt would end in the same way.
             Err(Ended::Failed(
                 error @ (CompactError::Damaged { .. } | CompactError::NoRoom(_) | CompactError::TooLarge { .. }),
             )) => {
                 tracing::error!(partition = %name, %error, "the log cannot be compacted and grows from now on");
                 taken.is_uncleanable(plan.dirty_bytes);
-                false
             }
         }
+        false
     }
 
-    /// Claims the log that most needs compaction.
-    async fn choose(&self) -> Option<(Candidate, Taken)> {
-        let mut found: Vec<Candidate> = Vec::new();
-        let mut look = Look::default();
-        for of_dir in by_dir(&self.storage) {
-            let (partitions, now) = (of_dir.partitions.clone(), self.host.clock.wall());
-            let storage = self.storage.clone();
-            let plans = move || {
-                let plan = |partition: Arc<Partition>| {
-                    let planned = compactable_end(&storage, &partition).and_then(|end| {
-                        partition.on_thread(|log| match log.config().compact {
-                            true => Ok(log.plan_compaction(end, now)?.map(|plan| (plan, plan.is_due(log.config())))),
-                            false => Ok(None),
-                        })
-                    });
-                    (partition, planned)
-                };
-                let closed = partitions.into_iter().filter(|partition| partition.view().segment_count() > 1);
-                closed.map(plan).collect::<Vec<(_, io::Result<_>)>>()
-            };
-            for (partition, planned) in on_thread(&self.host, &self.lane(&of_dir.dir), plans).await {
-                match planned {
-                    Ok(Some((plan, is_due))) => {
-                        look.note(&plan);
-                        if is_due && self.storage.cleaner().is_free(&partition) {
-                            found.push(Candidate { of_dir: of_dir.clone(), partition, plan });
-                        }
-                    }
-                    Ok(None) => {}
-                    Err(error) => of_dir.dir.fail_unless_full("look at a log to compact", &error),
-                }
-            }
-        }
-        self.storage.cleaner().looked(&look, self.host.clock.monotonic());
-        found.sort_by_key(|candidate| std::cmp::Reverse(candidate.plan.dirty_ppm()));
-        let take = |candidate: Candidate| {
-            let taken = self.storage.cleaner().take(&candidate.partition)?;
-            Some((candidate, taken))
-        };
-        found.into_iter().find_map(take)
+    /// Returns whether the file of a checkpoint has all changes now.
+    async fn save_checkpoint(&self, dir: &Arc<LogDir>, kind: CheckpointKind) -> bool {
+        let own = dir.clone();
+        let saved = on_thread(&self.host, &self.lane(dir), move || own.save_checkpoint(kind.file())).await;
+        saved.inspect_err(|error| dir.fail_unless_full("write a checkpoint", error)).is_ok()
     }
 
     async fn compact(&self, partition: &Arc<Partition>, plan: Plan) -> Result<ottla_log::compact::Stats, Ended> {
@@ -243,6 +260,23 @@ impl Worker {
         self.storage.doom(&dir, doomed);
         Ok(())
     }
+}
+
+/// Plans the compaction of a log, and notes the recovery point that a due plan depends on. Call it on a thread that may wait.
+fn plan(storage: &Storage, partition: &Partition) -> Option<PlannedLog> {
+    let now = storage.host().clock.wall();
+    let dir = partition.view().log_dir();
+    let plan_up_to = |end, log: &Log| -> io::Result<_> {
+        let plan = if log.config().compact && !dir.is_offline() { log.plan_compaction(end, now)? } else { None };
+        let planned = plan.map(|plan| PlannedLog { plan, is_due: plan.is_due(log.config()) });
+        let is_uncovered = |plan: Plan| dir.recovery_point(partition.view().name()) < Some(plan.first_uncleanable);
+        if planned.as_ref().is_some_and(|planned| planned.is_due && is_uncovered(planned.plan)) {
+            partition.note_checkpoint(CheckpointKind::RecoveryPoint);
+        }
+        Ok(planned)
+    };
+    let planned = compactable_end(storage, partition).and_then(|end| partition.on_thread(|log| plan_up_to(end, log)));
+    planned.inspect_err(|error| dir.fail_unless_full("look at a log to compact", error)).ok()?
 }
 
 /// Returns the last stable offset, or less if the topic's table needs records. The time of a tombstone begins with its

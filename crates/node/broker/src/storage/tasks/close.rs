@@ -1,13 +1,13 @@
 //! Shutdown: closes the logs, writes the checkpoints and marks the directories clean.
 
-use super::checkpoints::{self, CLEANED, LOG_STARTS, RECOVERY_POINTS, WATERMARKS};
 use super::facts::{InDir, by_dir};
-use super::{SYNC_GROUP, mover, sync_flushes, sync_group};
+use super::{SYNC_GROUP, checkpoints, mover, sync_flushes, sync_group};
 use crate::storage::Storage;
 use crate::storage::threads::on_directory_thread;
 use ottla_host::Host;
 use ottla_log::LogDir;
 use ottla_log::dir::boot::LastEnd;
+use ottla_replica::CheckpointKind::{Cleaner, HighWatermark, LogStart, RecoveryPoint};
 use ottla_replica::Partition;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,7 @@ pub(crate) async fn close(storage: &Arc<Storage>, broker_epoch: i64) {
     for of_dir in by_dir(storage) {
         if is_open {
             close_dir(storage, &of_dir).await;
-            mark_clean(&of_dir, broker_epoch);
+            mark_clean(storage, &of_dir.dir, broker_epoch);
             continue;
         }
         tokio::select! {
@@ -50,7 +50,7 @@ pub(crate) async fn close(storage: &Arc<Storage>, broker_epoch: i64) {
 
 async fn close_dir(storage: &Arc<Storage>, of_dir: &InDir) {
     let host = storage.host();
-    let InDir { dir, partitions, .. } = of_dir;
+    let InDir { dir, partitions } = of_dir;
     let (together, apart): (Vec<_>, Vec<_>) =
         partitions.iter().cloned().partition(|partition| dir.syncs_together(&partition.view().path()));
     let (together, apart) = match together.len() {
@@ -61,15 +61,14 @@ async fn close_dir(storage: &Arc<Storage>, of_dir: &InDir) {
         close_group(host, dir, group).await;
     }
     close_together(host, dir, together).await;
-    for checkpoint in [&WATERMARKS, &RECOVERY_POINTS, &LOG_STARTS, &CLEANED] {
-        checkpoints::write(storage, dir, checkpoint).await;
+    for kind in [HighWatermark, RecoveryPoint, LogStart, Cleaner] {
+        checkpoints::write(dir, kind, partitions.clone()).await;
     }
 }
 
 /// Marks a directory clean, unless one of its logs has not been validated since an unclean shutdown.
-fn mark_clean(of_dir: &InDir, broker_epoch: i64) {
-    let InDir { dir, unopened, .. } = of_dir;
-    if !unopened.is_empty() && dir.last_end() != LastEnd::Clean {
+fn mark_clean(storage: &Storage, dir: &Arc<LogDir>, broker_epoch: i64) {
+    if !storage.unopened(dir).is_empty() && dir.last_end() != LastEnd::Clean {
         tracing::warn!(dir = %dir.path().display(), "not marked clean: a log that cannot be opened was not checked");
         return;
     }

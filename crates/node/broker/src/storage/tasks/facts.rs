@@ -1,40 +1,47 @@
 //! Input of the background tasks: the partitions of each log directory.
 
 use crate::storage::Storage;
-use ottla_log::{LogDir, PartitionName};
+use ottla_log::LogDir;
 use ottla_replica::Partition;
 use std::sync::Arc;
 
 /// An online log directory and its logs.
-#[derive(Clone)]
 pub(super) struct InDir {
     pub(super) dir: Arc<LogDir>,
     /// Partitions whose logs are open.
     pub(super) partitions: Vec<Arc<Partition>>,
-    /// Logs of the directory that are not open. A log opened concurrently may be in both lists.
-    pub(super) unopened: Vec<PartitionName>,
 }
 
-/// Returns the online log directories.
+/// Returns the online log directories with all their partitions.
 pub(super) fn by_dir(storage: &Storage) -> Vec<InDir> {
-    within(storage, storage.dirs())
+    let mut partitions = Vec::new();
+    storage.registry().each(|_, partition| partitions.push(partition.clone()));
+    grouped(storage, partitions)
 }
 
-/// Returns a directory's logs, or None if it is offline.
-pub(super) fn in_dir(storage: &Storage, dir: &Arc<LogDir>) -> Option<InDir> {
-    within(storage, vec![dir.clone()]).pop()
+/// Returns the online log directories with their active partitions.
+pub(super) fn active_by_dir(storage: &Storage) -> Vec<InDir> {
+    grouped(storage, storage.context.active_partitions())
 }
 
-fn within(storage: &Storage, dirs: Vec<Arc<LogDir>>) -> Vec<InDir> {
-    // List unopened logs first, so that a log opened between the two scans is seen twice and never missed.
-    let facts = dirs.into_iter().map(|dir| InDir { unopened: storage.unopened(&dir), partitions: Vec::new(), dir });
-    let mut dirs: Vec<InDir> = facts.collect();
-    storage.registry().each(|_, partition| {
-        let own = partition.view().log_dir();
-        if let Some(of_dir) = dirs.iter_mut().find(|of_dir| Arc::ptr_eq(&of_dir.dir, own)) {
-            of_dir.partitions.push(partition.clone());
+/// Returns the online log directories with the partitions of compacted topics.
+pub(super) fn compacted_by_dir(storage: &Storage) -> Vec<InDir> {
+    let mut partitions = Vec::new();
+    storage.registry().each_topic(|topic| {
+        if topic.rules.is_compacted() {
+            partitions.extend(topic.open().cloned());
         }
     });
-    dirs.retain(|of_dir| !of_dir.dir.is_offline());
+    grouped(storage, partitions)
+}
+
+fn grouped(storage: &Storage, partitions: Vec<Arc<Partition>>) -> Vec<InDir> {
+    let online = storage.dirs().into_iter().filter(|dir| !dir.is_offline());
+    let mut dirs: Vec<InDir> = online.map(|dir| InDir { dir, partitions: Vec::new() }).collect();
+    for partition in partitions {
+        if let Some(of_dir) = dirs.iter_mut().find(|of_dir| Arc::ptr_eq(&of_dir.dir, partition.view().log_dir())) {
+            of_dir.partitions.push(partition);
+        }
+    }
     dirs
 }

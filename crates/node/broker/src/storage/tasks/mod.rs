@@ -16,13 +16,12 @@ pub(crate) use reserves::keep_reserves;
 
 use crate::storage::Storage;
 use crate::storage::threads::on_directory_thread;
-use checkpoints::{LOG_STARTS, RECOVERY_POINTS, WATERMARKS};
-use facts::{InDir, by_dir};
+use facts::{InDir, active_by_dir, by_dir};
 use ottla_host::Host;
 use ottla_host::tasks::TaskHandle;
 use ottla_log::{Flush, LogDir};
 use ottla_metadata::BrokerConfig;
-use ottla_replica::Partition;
+use ottla_replica::{CheckpointKind, Partition};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,7 +62,15 @@ static TABLE: &[Row] = &[
     Row {
         name: "idle files",
         interval: |_| millis(2_000),
-        run: |storage| Box::pin(async move { storage.registry().each(|_, partition| partition.release_if_idle()) }),
+        run: |storage| {
+            Box::pin(async move { storage.context.active_partitions().iter().for_each(|one| one.rest_if_idle()) })
+        },
+    },
+    Row {
+        // Retention, compaction and searches open files without making their partitions active.
+        name: "files of resting partitions",
+        interval: |_| millis(60_000),
+        run: |storage| Box::pin(async move { storage.registry().each(|_, partition| partition.rest_if_idle()) }),
     },
     Row {
         name: "stray logs",
@@ -83,17 +90,17 @@ static TABLE: &[Row] = &[
     Row {
         name: "high watermark checkpoint",
         interval: |config| millis(config.tasks.high_watermark_checkpoint_ms),
-        run: |storage| Box::pin(async move { checkpoints::write_all(&storage, &WATERMARKS).await }),
+        run: |storage| Box::pin(async move { checkpoints::write_watermarks(&storage).await }),
     },
     Row {
         name: "recovery point checkpoint",
         interval: |config| millis(config.tasks.recovery_point_checkpoint_ms),
-        run: |storage| Box::pin(async move { checkpoints::write_all(&storage, &RECOVERY_POINTS).await }),
+        run: |storage| Box::pin(async move { checkpoints::write_all(&storage, CheckpointKind::RecoveryPoint).await }),
     },
     Row {
         name: "log start checkpoint",
         interval: |config| millis(config.tasks.log_start_checkpoint_ms),
-        run: |storage| Box::pin(async move { checkpoints::write_all(&storage, &LOG_STARTS).await }),
+        run: |storage| Box::pin(async move { checkpoints::write_all(&storage, CheckpointKind::LogStart).await }),
     },
     Row {
         name: "lagging followers",
@@ -178,7 +185,7 @@ async fn remove_doomed(storage: &Storage) {
 /// Syncs the logs that are due because of `flush.messages`, `flush.ms` or closed segments.
 async fn flush_due(storage: &Storage) {
     let host = storage.host();
-    for InDir { dir, partitions, .. } in by_dir(storage) {
+    for InDir { dir, partitions } in active_by_dir(storage) {
         let now = host.clock.wall();
         let mut due = Vec::new();
         for partition in partitions {

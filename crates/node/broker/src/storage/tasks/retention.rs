@@ -26,7 +26,7 @@ pub(super) async fn delete_uncompacted(storage: &Arc<Storage>) {
         tokio::select! {
             biased;
             () = dir.until_hung() => {}
-            () = delete(storage, of_dir, dir.lane(), move |_, log| !has_cleaner || !log.config().compact) => {}
+            () = delete(storage, of_dir.partitions, dir.lane(), move |_, log| !has_cleaner || !log.config().compact) => {}
         }
     }
 }
@@ -43,7 +43,8 @@ pub(super) async fn make_room(storage: &Arc<Storage>) {
 /// skipped, because its compaction would have to restart.
 pub(super) async fn delete_compacted(storage: &Arc<Storage>, of_dir: InDir, lane: &str) {
     let cleaner = storage.cleaner().clone();
-    delete(storage, of_dir, lane, move |partition, log| log.config().compact && cleaner.is_free(partition)).await;
+    delete(storage, of_dir.partitions, lane, move |partition, log| log.config().compact && cleaner.is_free(partition))
+        .await;
 }
 
 /// Deletes old copies of the records that truncations have removed.
@@ -66,7 +67,7 @@ pub(super) async fn expire_copies(storage: &Storage) {
 /// would then take the records between its checkpoint and its first file for remote ones.
 async fn delete(
     storage: &Arc<Storage>,
-    InDir { dir, mut partitions, .. }: InDir,
+    mut partitions: Vec<Arc<Partition>>,
     lane: &str,
     is_due: impl Fn(&Partition, &Log) -> bool + Clone + Send + 'static,
 ) {
@@ -80,7 +81,7 @@ async fn delete(
     if expired.is_empty() {
         return;
     }
-    checkpoints::write_log_starts(storage, &dir).await;
+    checkpoints::write_log_starts(storage, &expired).await;
     let own = storage.clone();
     let remove = move || {
         for partition in &expired {

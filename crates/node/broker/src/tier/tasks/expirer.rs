@@ -5,7 +5,6 @@ use super::steps::StepError;
 use super::work::{Next, Work, key};
 use crate::storage::RemoteSegments;
 use crate::storage::holds::Retention;
-use crate::storage::tasks::write_log_starts;
 use crate::storage::threads::on_thread;
 use crate::tier::{name_of, noted};
 use ottla_host::planted::{self, Bug};
@@ -121,7 +120,7 @@ async fn turn(work: &Work, partition: &Partition) -> Result<usize, StepError> {
     drop(remote);
     if !doomed.is_empty() {
         // After a crash, the log start is served from the checkpoint until the metadata of the segments is loaded.
-        write_log_starts(&work.storage, partition.view().log_dir()).await;
+        partition.checkpoint_start(partition.view().start()).await;
     }
     let is_wanted = || rules(work, partition) == Some(before.rules);
     for id in &doomed {

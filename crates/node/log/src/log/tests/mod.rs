@@ -2,6 +2,7 @@
 
 mod appends;
 mod blocks;
+mod checkpoints;
 mod clocks;
 mod compaction;
 mod crashes;
