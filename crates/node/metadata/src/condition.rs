@@ -39,6 +39,8 @@ lines! {
     role: Option<String> = "role",
     /// The number of logs that it cannot compact.
     uncleanable: Option<usize> = "uncleanable",
+    /// For how long it has had metadata that is not completely in effect, from one second on.
+    metadata_lag_ms: Option<i64> = "metadata-lag",
     /// Its latest removal of committed records.
     removal: Option<RecordRemoval> = "removed",
     /// The number of requests that wait for memory.

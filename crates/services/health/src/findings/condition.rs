@@ -7,6 +7,8 @@ use crate::words::{counted, quoted, span_ms};
 
 /// A removal of committed records is reported for this long.
 const RECENT_MS: i64 = 86_400_000;
+/// A broker may take this long for a change of the metadata.
+const METADATA_LAG_MS_MAX: i64 = 10_000;
 
 pub(super) fn connections(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
@@ -18,6 +20,18 @@ pub(super) fn connections(facts: &Facts, findings: &mut Vec<Finding>) {
                         client that leaks connections, or raise the limits of open files and memory.";
         let finding = Finding::new(Kind::ConnectionsFull, Severity::Critical, &sentence, evidence, "ss -tn");
         findings.push(finding.about(Subject::Broker(broker.id)).affecting(held_by(facts, broker.id)));
+    }
+}
+
+pub(super) fn metadata_lags(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let Some(lag_ms) = broker.condition.metadata_lag_ms.filter(|ms| *ms > METADATA_LAG_MS_MAX) else { continue };
+        let sentence = format!("Broker {} is {} behind its metadata", broker.id, span_ms(lag_ms));
+        let evidence = "Its new partitions take no records, and changes of leaders or settings may wait. It is still opening, \
+                        creating or removing logs. If this lasts, check its disks.";
+        let command = format!("ottla log-dirs --describe --broker-list {}", broker.id);
+        let finding = Finding::new(Kind::BrokerBehindMetadata, Severity::Warning, &sentence, evidence, &command);
+        findings.push(finding.about(Subject::Broker(broker.id)));
     }
 }
 

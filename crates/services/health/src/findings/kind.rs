@@ -53,6 +53,8 @@ kinds! {
     BrokerOutOfSync = "broker-out-of-sync",
     /// A broker delays requests.
     BrokerSlow = "broker-slow",
+    /// A broker has not put a change of the metadata into effect.
+    BrokerBehindMetadata = "broker-behind-metadata",
     /// A broker refuses new clients.
     ConnectionsFull = "connections-full",
     /// Requests wait for the memory of a broker.

@@ -27,6 +27,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     brokers::down,
     disks::troubled,
     condition::connections,
+    condition::metadata_lags,
     condition::removals,
     condition::clocks,
     condition::compactions,

@@ -181,11 +181,13 @@ fn condition(cx: &RequestContext) -> BrokerCondition {
     let others = storage.other_files();
     let renewal = cx.access.tls_listeners().iter().find_map(|tls| tls.refused_renewal(&cx.host));
     let renewal = renewal.or_else(|| cx.cluster.control.outgoing().refused_renewal(&cx.host));
+    let lag = cx.cluster.control.membership.metadata_lag(cx.host.clock.monotonic());
     let text = |path: &Path| path.display().to_string();
     BrokerCondition {
         connections: Some(ConnectionCount { open: reserves.connections(), limit: reserves.descriptors().clients }),
         role: cx.config.roles.controller.then(|| CONTROLLER.to_owned()),
         uncleanable: Some(storage.cleaner().uncleanable()),
+        metadata_lag_ms: i64::try_from(lag.as_millis()).ok().filter(|_| lag.as_secs() > 0),
         removal: storage.latest_loss().map(|loss| RecordRemoval { at: loss.at, copy: loss.copy.as_deref().map(text) }),
         memory_waits: Some(cx.timings.memory_waits()),
         clock: cx

@@ -37,6 +37,7 @@ impl Step {
             | Kind::ServerDown
             | Kind::StrayLogs
             | Kind::ClockWrong
+            | Kind::BrokerBehindMetadata
             | Kind::DiskMoveFailed => own("See the broker"),
             Kind::QuorumIncomplete | Kind::ControllerWithoutVote => to("See the quorum", "/brokers"),
             Kind::BrokerSlow | Kind::CertificateExpiring => to("Compare brokers", "/brokers"),
