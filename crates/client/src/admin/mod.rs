@@ -37,6 +37,7 @@ pub use hanging::HangingTransactions;
 pub use topics::elections::Election;
 pub use topics::epochs::{EpochEnd, LogEpoch};
 pub use topics::log_offsets::{At, LogOffset, LogOffsets};
+pub use topics::pages::TopicPages;
 pub use topics::positions::{Correction, PlannedOffset, Positions};
 pub use topics::ranges::{RangeError, RangeReader};
 pub use topics::records::Records;

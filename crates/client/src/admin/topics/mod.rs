@@ -3,6 +3,7 @@
 pub(super) mod elections;
 pub(super) mod epochs;
 pub(super) mod log_offsets;
+pub(super) mod pages;
 pub(super) mod positions;
 pub(super) mod ranges;
 pub(super) mod records;
@@ -10,7 +11,7 @@ pub(super) mod true_ends;
 
 use crate::admin::boxed;
 use crate::admin::configs::Configs;
-use crate::admin::{Admin, Alter, Create, Delete, Describe, List, is_unsupported, item, missing, only, read};
+use crate::admin::{Admin, Alter, Create, Delete, Describe, List, item, missing, only, read};
 use crate::cluster::{RequestError, Route};
 use crate::connection::Layouts;
 use ottla_host::CollectTree;
@@ -21,14 +22,13 @@ use ottla_messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreatableTopicResult, CreateTopicsRequest,
 };
 use ottla_messages::delete_topics::{self, DeleteTopicState, DeleteTopicsRequest};
-use ottla_messages::describe_topic_partitions::{
-    DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponsePartition, RequestCursor, TopicRequest,
-};
+use ottla_messages::describe_topic_partitions::DescribeTopicPartitionsResponsePartition;
 use ottla_messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponsePartition, MetadataResponseTopic,
 };
 use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
+use pages::TopicPages;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
@@ -294,42 +294,7 @@ impl Describe for Topic {
 
     /// Partitions come page by page.
     fn describe(self, admin: &Admin) -> impl Future<Output = Result<TopicDescription, RequestError>> + Send {
-        boxed(async move {
-            let mut description = TopicDescription {
-                name: self.name.clone(),
-                id: Uuid::ZERO,
-                is_internal: false,
-                partitions: Vec::new(),
-            };
-            let mut next = None;
-            loop {
-                let request = DescribeTopicPartitionsRequest {
-                    topics: vec![TopicRequest { name: self.name.as_str().into() }],
-                    response_partition_limit: self.page,
-                    cursor: next.map(|partition_index| RequestCursor {
-                        topic_name: self.name.as_str().into(),
-                        partition_index,
-                    }),
-                };
-                let reply = match admin.ask(&Route::Any, &request).await {
-                    // Kafka before 3.8.
-                    Err(error) if is_unsupported(&error) => return described_by_metadata(admin, &self).await,
-                    reply => reply?,
-                };
-                let response = read(&reply)?;
-                let found = response.topics.iter().find(|topic| topic.name.as_deref() == Some(&self.name));
-                let found = found.ok_or_else(|| missing(self.subject()))?;
-                item(self.subject(), found.error_code, None)?;
-                (description.id, description.is_internal) = (found.topic_id, found.is_internal);
-                description.partitions.extend(found.partitions.iter().map(described));
-                let last = next;
-                next = response.next_cursor.map(|cursor| cursor.partition_index);
-                // A page without progress would be asked for again and again.
-                if next.is_none() || next <= last {
-                    return Ok(description);
-                }
-            }
-        })
+        boxed(async move { only(TopicPages::named([self.name]).page(self.page).describe(admin).await?) })
     }
 }
 
@@ -364,14 +329,6 @@ impl List for Topics {
             Ok(topics)
         })
     }
-}
-
-async fn described_by_metadata(admin: &Admin, topic: &Topic) -> Result<TopicDescription, RequestError> {
-    let reply = admin.ask(&Route::Any, &metadata_request(Some(&[&topic.name]))).await?;
-    let response = read(&reply)?;
-    let found = response.topics.first().ok_or_else(|| missing(topic.subject()))?;
-    item(topic.subject(), found.error_code, None)?;
-    Ok(of_metadata(found))
 }
 
 /// Returns a request for these topics, or for all. It creates none.

@@ -23,10 +23,7 @@ struct Row {
 
 /// Prints a table for each group.
 pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool) -> Result<(), Ended> {
-    let mut tables = Vec::new();
-    for group in described {
-        tables.push(rows(admin, group).map_err(Ended::wrapped)?);
-    }
+    let tables = tables(admin, described).map_err(Ended::wrapped)?;
     for (group, rows) in described.iter().zip(tables) {
         if shows(group, rows.len())? {
             rows.iter().for_each(|row| json::item(|| as_json(&group.name, row)));
@@ -36,13 +33,25 @@ pub(super) fn print(admin: &Admin, described: &[GroupDescription], verbose: bool
     Ok(())
 }
 
-fn rows(admin: &Admin, group: &GroupDescription) -> Result<Vec<Row>, Trouble> {
-    let committed = admin.describe(Offsets::of(&group.name)).wait()?;
+/// Returns the rows of each group. All groups share their requests.
+fn tables(admin: &Admin, groups: &[GroupDescription]) -> Result<Vec<Vec<Row>>, Trouble> {
+    let offsets = admin.describe(groups.iter().map(|group| Offsets::of(&group.name)).collect::<Vec<_>>()).wait()?;
+    let offsets = offsets.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let assigned = groups.iter().flat_map(|group| &group.members).flat_map(|member| &member.assigned);
+    let places: BTreeSet<&TopicPartition> = assigned.chain(offsets.iter().flat_map(BTreeMap::keys)).collect_tree();
+    let ends = ends(admin, places.into_iter().cloned())?;
+    Ok(groups.iter().zip(&offsets).map(|(group, committed)| rows(group, committed, &ends)).collect())
+}
+
+fn rows(
+    group: &GroupDescription,
+    committed: &BTreeMap<TopicPartition, Committed>,
+    ends: &BTreeMap<TopicPartition, i64>,
+) -> Vec<Row> {
     let mut readers: Vec<_> = group.members.iter().filter(|member| !member.assigned.is_empty()).collect();
     readers.sort_by_key(|member| std::cmp::Reverse(member.assigned.len()));
     let assigned: BTreeSet<&TopicPartition> = readers.iter().flat_map(|member| &member.assigned).collect_tree();
     let unread: BTreeSet<&TopicPartition> = committed.keys().filter(|place| !assigned.contains(place)).collect_tree();
-    let ends = ends(admin, assigned.union(&unread).map(|place| (*place).clone()))?;
     let row = |place: &TopicPartition, reader: Option<[String; 3]>| {
         let end = ends.get(place).copied();
         Row { place: place.clone(), committed: committed.get(place).cloned(), end, reader }
@@ -53,7 +62,7 @@ fn rows(admin: &Admin, group: &GroupDescription) -> Result<Vec<Row>, Trouble> {
         rows.extend(member.assigned.iter().map(|place| row(place, Some(reader.clone()))));
     }
     rows.extend(unread.into_iter().map(|place| row(place, None)));
-    Ok(rows)
+    rows
 }
 
 /// The end of each partition's log, unless no broker leads it.

@@ -17,6 +17,7 @@ use crate::failure::Failure;
 use crate::output;
 use ottla_client::admin::{Group, GroupDescription};
 use ottla_client::{Admin, Wait};
+use ottla_wire::ErrorCode;
 
 /// The protocol type of consumers.
 const CONSUMERS: &str = "consumer";
@@ -49,10 +50,7 @@ fn act(arguments: &Arguments) -> Result<(), Ended> {
 
 fn describe(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     let chosen = chosen(admin, arguments)?;
-    let mut described = Vec::new();
-    for group in &chosen {
-        described.push(describe_group(admin, group)?);
-    }
+    let mut described = describe_groups(admin, &chosen)?;
     described.sort_by(|left: &GroupDescription, right| left.name.cmp(&right.name));
     described.dedup_by(|left, right| left.name == right.name);
     if arguments.options.members {
@@ -64,9 +62,26 @@ fn describe(admin: &Admin, arguments: &Arguments) -> Result<(), Ended> {
     }
 }
 
+/// Describes groups of consumers, with one request for hundreds of them.
+fn describe_groups(admin: &Admin, names: &[String]) -> Result<Vec<GroupDescription>, Trouble> {
+    let together = admin.describe(names.iter().map(Group::named).collect::<Vec<_>>()).wait()?;
+    let mut described = Vec::new();
+    for (name, result) in names.iter().zip(together) {
+        described.push(match result {
+            // The request for one group returns Kafka's text about a group that does not exist.
+            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => describe_group(admin, name)?,
+            result => of_consumers(result?)?,
+        });
+    }
+    Ok(described)
+}
+
 /// Describes a group, which has to be one of consumers.
 fn describe_group(admin: &Admin, name: &str) -> Result<GroupDescription, Trouble> {
-    let group = admin.describe(Group::named(name)).wait()?;
+    of_consumers(admin.describe(Group::named(name)).wait()?)
+}
+
+fn of_consumers(group: GroupDescription) -> Result<GroupDescription, Trouble> {
     if group.protocol.is_empty() || group.protocol == CONSUMERS {
         return Ok(group);
     }

@@ -4,13 +4,16 @@ use super::Arguments;
 use crate::failure::Failure;
 use crate::output::{self, json};
 use ottla_client::admin::{
-    Configs, PartitionDescription, Reassignment, Reassignments, SettingSource, TopicDescription,
+    Configs, PartitionDescription, Reassignment, Reassignments, Setting, SettingSource, TopicDescription, TopicPages,
 };
-use ottla_client::{Admin, CallError, RequestError, Topic, TopicPartition, Wait};
+use ottla_client::{Admin, CallError, RequestError, TopicPartition, Wait};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+
+/// Topics that are described together. Their settings take about 1 MB.
+const TOPICS_PER_REQUEST: usize = 200;
 
 /// A topic's settings that are not the default.
 struct Settings {
@@ -24,21 +27,26 @@ struct Settings {
 /// Prints each topic with its partitions, filtered as the arguments say.
 pub(super) fn describe(admin: &Admin, arguments: &Arguments, topics: &[TopicDescription]) -> Result<(), Failure> {
     let mut running = None;
-    for listed @ TopicDescription { name, .. } in topics {
-        let settings = settings(admin, arguments, name)?;
-        if arguments.topics_with_overrides && !settings.has_own {
-            continue;
-        }
-        let mut topic = Topic::named(name);
+    for some in topics.chunks(TOPICS_PER_REQUEST) {
+        let configs: Vec<_> = some.iter().map(|topic| Configs::topic(&topic.name)).collect();
+        let mut pages = TopicPages::named(some.iter().map(|topic| &topic.name));
         if let Some(limit) = arguments.partition_size_limit_per_response {
-            topic = topic.page(limit);
+            pages = pages.page(limit);
         }
-        let partitions = admin.describe(topic).wait().map_err(Failure::of)?.partitions;
-        // A reassignment ends when all replicas are in sync, so a healthy cluster needs no request to the controller.
-        if running.is_none() && partitions.iter().any(|partition| partition.isr.len() < partition.replicas.len()) {
-            running = Some(reassignments(admin)?);
+        let configs = admin.describe(configs).wait()?;
+        let described = admin.describe(pages).wait().map_err(Failure::of)?;
+        for ((listed, configs), described) in some.iter().zip(configs).zip(described) {
+            let settings = settings(arguments, configs)?;
+            if arguments.topics_with_overrides && !settings.has_own {
+                continue;
+            }
+            let partitions = described.map_err(Failure::of)?.partitions;
+            // A reassignment ends when all replicas are in sync, so a healthy cluster needs no request to the controller.
+            if running.is_none() && partitions.iter().any(|partition| partition.isr.len() < partition.replicas.len()) {
+                running = Some(reassignments(admin)?);
+            }
+            print(arguments, &TopicDescription { partitions, ..listed.clone() }, &settings, running.as_ref());
         }
-        print(arguments, &TopicDescription { partitions, ..listed.clone() }, &settings, running.as_ref());
     }
     Ok(())
 }
@@ -139,10 +147,10 @@ fn ids(brokers: Option<&Vec<BrokerId>>) -> String {
 
 /// Reads the settings of a topic. Those that the user may not see are left out, unless a filter depends on them: its empty
 /// result would look like a healthy topic.
-fn settings(admin: &Admin, arguments: &Arguments, topic: &str) -> Result<Settings, Failure> {
+fn settings(arguments: &Arguments, described: Result<Vec<Setting>, RequestError>) -> Result<Settings, Failure> {
     let are_needed =
         arguments.under_min_isr_partitions || arguments.at_min_isr_partitions || arguments.topics_with_overrides;
-    let settings = match admin.describe(Configs::topic(topic)).wait() {
+    let settings = match described {
         Err(RequestError::Refused { .. }) if !are_needed => Vec::new(),
         settings => settings?,
     };
