@@ -2,6 +2,7 @@
 #![cfg(target_os = "linux")]
 #![forbid(unsafe_code)]
 
+mod aged;
 mod clients;
 mod cluster;
 mod compare;
@@ -43,6 +44,8 @@ enum Command {
     Startup(proof::startup::Options),
     /// Many partitions: created, idle, restarted.
     Partitions(proof::partitions::Options),
+    /// An old cluster at two sizes, ten times apart: the ratios of CPU and memory for single changes and for work on everything.
+    Aged(aged::Options),
     /// Much data, kill -9, serving again.
     Recovery(proof::recovery::Options),
     /// kafka-producer-perf-test against each server.
@@ -155,6 +158,7 @@ fn run(command: Command) -> Result<()> {
         Command::Produce(options) => produce(&options),
         Command::Startup(options) => proof::startup::run(&options),
         Command::Partitions(options) => proof::partitions::run(&options),
+        Command::Aged(options) => aged::run(&options),
         Command::Recovery(options) => proof::recovery::run(&options),
         Command::Performance(options) => proof::performance::run(&options),
         Command::Kill9(options) => proof::kill9::run(&options),

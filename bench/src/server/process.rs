@@ -82,6 +82,13 @@ pub(crate) fn resident(pid: u32) -> Result<u64> {
     bytes_of(&status, "VmRSS:").ok_or_else(|| Failure::Said(format!("/proc/{pid}/status names no VmRSS")))
 }
 
+/// Returns the most resident memory since the last call, in bytes.
+pub(crate) fn take_peak(pid: u32) -> Result<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).doing("read the server's memory")?;
+    std::fs::write(format!("/proc/{pid}/clear_refs"), "5").doing("reset the server's peak of memory")?;
+    bytes_of(&status, "VmHWM:").ok_or_else(|| Failure::Said(format!("/proc/{pid}/status names no VmHWM")))
+}
+
 /// Returns the bytes of a line such as `MemFree: 12 kB` in a file of `/proc`.
 pub(super) fn bytes_of(facts: &str, name: &str) -> Option<u64> {
     let line = facts.lines().find_map(|line| line.strip_prefix(name))?;
