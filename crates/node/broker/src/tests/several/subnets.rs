@@ -222,7 +222,7 @@ fn consumer_returns_to_the_leader_when_its_near_replica_is_killed() {
         };
         assert_eq!(next_offset().await, Some(0));
         assert_eq!(zones.flows(&zones.to_near, zones.near).await, [format!("local consume {}", RACKS[zones.near])]);
-        zones.nodes[zones.near].crash(Crash::Kill);
+        zones.nodes[zones.near].crash(Crash::Process);
         // The record is committed when the follower has left the ISR.
         let _ = produce(&zones.sim, &zones.unmapped, 0, zones.producer, 1).await;
         assert_eq!(next_offset().await, Some(1));
