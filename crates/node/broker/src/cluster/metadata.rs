@@ -230,7 +230,7 @@ impl Follower {
     /// Applies what has waited for a disk, and wakes the tasks that look for open partitions in each new image.
     async fn apply_again(&mut self, delta: &Delta) -> Result<(), Abandoned> {
         if self.followers.storage.registry().is_stopping() {
-            // The directories may be closed already.
+            // The directories may be closed already. The shutdown removes the logs of deleted topics before that.
             self.control.membership.end_applying(None);
             return Ok(());
         }

@@ -131,7 +131,7 @@ pub(crate) struct TopicReplicas {
     pub(crate) tier_rules: TierRules,
     pub(crate) meters: Arc<Meters>,
     /// Indexed by partition. A slot is empty while its local log is being opened, and is filled once.
-    pub(crate) slots: Box<[OnceLock<PartitionSlot>]>,
+    pub(crate) slots: Arc<[OnceLock<PartitionSlot>]>,
 }
 
 /// Replicas that are copied at a limited speed while they are out of sync.

@@ -3,11 +3,11 @@
 //!
 //! A topic name is in at most one piece of work, and each piece removes before it creates. So the log of a re-created
 //! topic never meets the directory of its predecessor. A change to a topic with unfinished work reaches its open partitions
-//! at once, and is applied again as a whole when that work has ended.
+//! at once, with its settings, and is applied again as a whole when that work has ended.
 
 use super::Storage;
 use super::lanes::{ByDir, Lanes};
-use crate::partitions::TopicReplicas;
+use super::threads::on_directory_thread;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use ottla_host::{BoxFuture, CollectTree, Monotonic};
@@ -42,8 +42,6 @@ pub(crate) struct DiskBacklog {
     since: Option<Monotonic>,
     /// Topics that have changed while their names were busy.
     deferred: BTreeMap<Arc<str>, Uuid>,
-    /// Deleted topics whose logs are yet to be removed.
-    deleted: Vec<Arc<TopicReplicas>>,
 }
 
 impl DiskBacklog {
@@ -74,16 +72,6 @@ impl DiskBacklog {
     pub(super) fn defer(&mut self, name: &Arc<str>, id: Uuid) {
         self.deferred.insert(name.clone(), id);
     }
-
-    /// Notes that the logs of a topic are to be removed.
-    pub(super) fn add_deleted(&mut self, topic: Arc<TopicReplicas>) {
-        self.deleted.push(topic);
-    }
-
-    /// Takes the deleted topics of which no log is being opened or removed.
-    pub(super) fn take_deleted(&mut self) -> Vec<Arc<TopicReplicas>> {
-        self.deleted.extract_if(.., |topic| !self.busy.contains_key(&topic.name)).collect()
-    }
 }
 
 impl Storage {
@@ -112,6 +100,23 @@ impl Storage {
             finished.await;
             topics
         }));
+    }
+
+    /// Removes the logs of deleted topics that still wait for other disk work. Call it when the broker stops.
+    pub(super) async fn remove_deleted(self: &Arc<Self>) {
+        let deleted = std::mem::take(&mut *self.deleted.lock());
+        if deleted.is_empty() {
+            return;
+        }
+        // A thread may still be creating one of their logs.
+        for dir in self.dirs() {
+            on_directory_thread(&self.host, &dir, || ()).await;
+        }
+        let partitions: Vec<_> = deleted.iter().flat_map(|hosted| hosted.open().cloned()).collect();
+        for partition in partitions {
+            partition.delete();
+            self.remove(partition).await;
+        }
     }
 
     /// Queues the removal of a log on the thread of its directory.

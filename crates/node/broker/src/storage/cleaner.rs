@@ -127,12 +127,10 @@ impl Cleaner {
         !state.taken.contains(&id) && !state.uncleanable.contains_key(&id)
     }
 
-    /// Claims a partition. Returns None if another worker has claimed it, or has found it uncleanable.
+    /// Claims a partition. Returns None if another worker has claimed it.
     pub(crate) fn take(self: &Arc<Cleaner>, partition: &Partition) -> Option<Taken> {
         let id = id_of(partition);
-        let mut state = self.state.lock();
-        let is_first = !state.uncleanable.contains_key(&id) && state.taken.insert(id);
-        drop(state);
+        let is_first = self.state.lock().taken.insert(id);
         let dir = partition.view().log_dir().path().display().to_string();
         is_first.then(|| Taken { cleaner: self.clone(), id, dir })
     }

@@ -73,7 +73,7 @@ impl Storage {
                 continue;
             }
             if backlog.is_busy(&topic.name) {
-                self.assign_busy(topic, concern).await;
+                hosted.extend(self.rehost_busy(image, topic, concern).await);
                 backlog.defer(&topic.name, topic.id);
             } else {
                 hosted.extend(self.rehost(image, topic, concern, &mut work).await);
@@ -85,14 +85,15 @@ impl Storage {
     }
 
     /// Stops serving the deleted topics, and returns the removals that can begin.
-    fn withdraw_deleted(&self, delta: &Delta, backlog: &mut DiskBacklog) -> DiskWork {
+    fn withdraw_deleted(&self, delta: &Delta, backlog: &DiskBacklog) -> DiskWork {
         for hosted in delta.deleted.keys().filter_map(|id| self.registry.withdraw(*id)) {
             tracing::info!(topic = %hosted.name, "topic deleted");
             hosted.open().for_each(|partition| partition.delete());
-            backlog.add_deleted(hosted);
+            self.deleted.lock().push(hosted);
         }
         let mut work = DiskWork::default();
-        for hosted in backlog.take_deleted() {
+        let ready: Vec<_> = self.deleted.lock().extract_if(.., |topic| !backlog.is_busy(&topic.name)).collect();
+        for hosted in ready {
             // Some logs may have been opened after the deletion.
             hosted.open().for_each(|partition| partition.delete());
             work.removed.extend(hosted.open().cloned());
@@ -127,18 +128,24 @@ impl Storage {
         hosted
     }
 
-    /// Gives the open partitions of a topic with unfinished disk work their roles. The rest of the change has to wait.
-    async fn assign_busy(&self, topic: &Topic, concern: &Concern) {
-        let Some(hosted) = self.registry.by_id(topic.id) else { return };
-        for partition in hosted.open().filter(|partition| concern.names(partition.index())) {
+    /// Gives the open partitions of a topic with unfinished disk work their roles and settings. Its set of logs has to stay.
+    async fn rehost_busy(&self, image: &Image, topic: &Topic, concern: &Concern) -> Option<Arc<TopicReplicas>> {
+        let former = self.registry.by_id(topic.id)?;
+        let settings = self.topic_config(image, topic);
+        let (config, rules) = (self.log_config_of(&settings), Rules::of(&settings, &self.host.reserves));
+        let mirror = running_mirror(image, topic);
+        let hosted = hosted(&settings, rules, topic, mirror, Some(&former), former.slots.clone());
+        for partition in former.open().filter(|partition| concern.names(partition.index())) {
             match topic.partitions.get(&partition.index()).filter(|fact| fact.replicas.contains(self.config.node_id)) {
                 Some(fact) => {
+                    self.unless_hung(partition, partition.set_config(&config)).await;
                     let assignment = assignment(topic, fact, hosted.min_insync, hosted.mirror.as_deref());
                     self.assign(partition, fact, &assignment).await;
                 }
                 None => partition.stop_leading(),
             }
         }
+        Some(Arc::new(hosted))
     }
 
     /// Updates the brokers eligible for the ISR, and makes leaders recheck which followers they wait for.
@@ -211,7 +218,7 @@ impl Storage {
         let former = self.registry.by_id(topic.id);
         let settings = self.topic_config(image, topic);
         let (config, min_insync) = (self.log_config_of(&settings), min_insync(&settings));
-        let mirror = MirrorTopic::find(image, &topic.name).filter(|mirror| mirror.state != State::Stopped);
+        let mirror = running_mirror(image, topic);
         let count = topic.partitions.keys().next_back().map_or(0, |last| usize::try_from(last.0 + 1).unwrap_or(0));
         let mut slots: Vec<_> = (0..count).map(|_| OnceLock::from(PartitionSlot::Elsewhere)).collect();
         let mut places = Vec::new();
@@ -240,7 +247,7 @@ impl Storage {
             return None;
         }
         let rules = Rules::of(&settings, &self.host.reserves);
-        let hosted = Arc::new(hosted(&settings, rules, topic, mirror, former.as_deref(), slots));
+        let hosted = Arc::new(hosted(&settings, rules, topic, mirror, former.as_deref(), slots.into()));
         for (index, Place { at, dir_name }, fact) in places {
             let assignment = assignment(topic, fact, min_insync, hosted.mirror.as_deref());
             let (config, node) = (config.clone(), self.config.node_id);
@@ -300,7 +307,7 @@ fn hosted(
     topic: &Topic,
     mirror: Option<MirrorTopic>,
     former: Option<&TopicReplicas>,
-    slots: Vec<OnceLock<PartitionSlot>>,
+    slots: Arc<[OnceLock<PartitionSlot>]>,
 ) -> TopicReplicas {
     TopicReplicas {
         name: topic.name.clone(),
@@ -315,9 +322,13 @@ fn hosted(
             as_follower: settings.follower_throttled.clone(),
         },
         tier_rules: TierRules::of(settings),
-        slots: slots.into(),
+        slots,
         meters: former.map(|former| former.meters.clone()).unwrap_or_default(),
     }
+}
+
+fn running_mirror(image: &Image, topic: &Topic) -> Option<MirrorTopic> {
+    MirrorTopic::find(image, &topic.name).filter(|mirror| mirror.state != State::Stopped)
 }
 
 fn assignment(topic: &Topic, partition: &Fact, min_insync: usize, mirror: Option<&MirrorTopic>) -> Assignment {

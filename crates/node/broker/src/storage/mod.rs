@@ -24,7 +24,7 @@ pub(crate) mod threads;
 pub(crate) mod throttles;
 
 use crate::partitions::copies::Copies;
-use crate::partitions::{Registry, log_config};
+use crate::partitions::{Registry, TopicReplicas, log_config};
 use arc_swap::{ArcSwap, ArcSwapOption};
 pub(crate) use backlog::DiskBacklog;
 use cleaner::Cleaner;
@@ -100,6 +100,8 @@ pub(crate) struct Storage {
     lacks_dirs: bool,
     /// Files and directories scheduled for deletion.
     doomed: Mutex<Vec<(Arc<LogDir>, PendingDeletion)>>,
+    /// Deleted topics whose logs are yet to be removed. Lock order: a leaf.
+    deleted: Mutex<Vec<Arc<TopicReplicas>>>,
     /// Settings that many topics share.
     default_config: Arc<LogConfig>,
     /// The defaults with which the topics are hosted.
@@ -221,6 +223,7 @@ impl Storage {
             lacks_dirs,
             dirs: Mutex::new(dirs.into_iter().map(|dir| Dir { dir, partitions: 0 }).collect()),
             doomed: Mutex::new(doomed),
+            deleted: Mutex::default(),
             default_config: Arc::new(default_config),
             topic_defaults: Mutex::default(),
             cleaner: Arc::default(),

@@ -179,6 +179,7 @@ fn open_stored(home: Home, found: Found, opening: Opening, config: Arc<LogConfig
         let bytes = log.view.size();
         tracing::warn!(partition = %log.view.name(), end = log.end(), start, bytes, "log ends before its start, emptied");
         log.truncate_fully(Offset(start), now)?;
+        log.take_checkpoints();
         return Ok(log);
     }
     // As in Kafka: a log closed without a snapshot has no producers.

@@ -54,6 +54,8 @@ pub struct Relocation {
     copies: BTreeMap<i64, SegmentCopy>,
     /// Has the journal of the new directory replay none of the entries that it has of the partition, if it was there before.
     settled: Option<Awaited>,
+    /// The checkpoints of the new directory have entries of this copy. Any others of its name belong to another log.
+    has_entries: bool,
 }
 
 /// What was copied of a segment.
@@ -101,7 +103,14 @@ impl Relocation {
             journal.append(&Change { log: &log, file_id: 0, file: &file, end: 0 }, &entry, &[]);
             journal.await_newest()
         });
-        Ok(Relocation { view: Arc::clone(view), to: Arc::clone(to), path, copies: BTreeMap::new(), settled })
+        Ok(Relocation {
+            view: Arc::clone(view),
+            to: Arc::clone(to),
+            path,
+            copies: BTreeMap::new(),
+            settled,
+            has_entries: false,
+        })
     }
 
     /// The log directory to which the log moves.
@@ -158,7 +167,7 @@ impl Relocation {
 
     /// Removes the copy: the log stays where it is.
     pub fn abandon(&self) -> io::Result<()> {
-        if !Arc::ptr_eq(self.view.log_dir(), &self.to) {
+        if self.has_entries && !Arc::ptr_eq(self.view.log_dir(), &self.to) {
             self.to.forget_log(self.view.name());
         }
         self.to.disk().remove_dir_all(&self.path)
@@ -323,6 +332,7 @@ impl Log {
             return Err(MoveError::From(io::ErrorKind::UnexpectedEof.into()));
         }
         self.forget_last_move().map_err(MoveError::From)?;
+        relocation.has_entries = true;
         relocation.write_checkpoints(self, watermark).map_err(MoveError::To)?;
         relocation.note_move().map_err(MoveError::To)?;
         let home = relocation.to.path().join(self.view.name().to_string());

@@ -135,7 +135,8 @@ impl Worker {
 
     /// Compacts one log. Returns false if another worker has it, if it is no longer due, or if that could not be done.
     async fn compact_if_due(&self, partition: &Arc<Partition>) -> bool {
-        let Some(taken) = self.storage.cleaner().take(partition) else { return false };
+        let cleaner = self.storage.cleaner();
+        let Some(taken) = cleaner.is_free(partition).then(|| cleaner.take(partition)).flatten() else { return false };
         let dir = partition.view().log_dir().clone();
         let storage = self.storage.clone();
         let own = partition.clone();

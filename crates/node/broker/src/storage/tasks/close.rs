@@ -29,6 +29,7 @@ pub(crate) async fn close(storage: &Arc<Storage>, broker_epoch: i64) {
     if is_open {
         // No replica moves before all logs are open.
         mover::stop(storage).await;
+        storage.remove_deleted().await;
     }
     for of_dir in by_dir(storage) {
         if is_open {

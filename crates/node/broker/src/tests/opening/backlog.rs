@@ -2,12 +2,15 @@
 
 use super::{FAST, RECORDS, SLOW, STALL, World};
 use crate::broker::Broker;
+use ottla_client::Client;
+use ottla_client::admin::Configs;
+use ottla_log::LogDir;
 use ottla_log::dir::checkpoint::LOG_START;
 use ottla_messages::records::metadata::{ConfigRecord, MetadataRecord};
 use ottla_metadata::Image;
 use ottla_metadata::controller::{Command, NewTopic, TopicChoice};
 use ottla_sim::{Crash, Sim};
-use ottla_wire::Uuid;
+use ottla_wire::{ErrorCode, Uuid};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +30,24 @@ async fn follow(world: &World, broker: &Broker, command: &Command) {
     broker.server.cx.cluster.control.commit(command).await.expect("it takes commands");
     world.sim.sleep(SECOND).await;
     assert_eq!(broker.metadata().load().topic("t").is_some(), matches!(command, Command::CreateTopics { .. }));
+}
+
+/// Creates `t` anew. Its log in the slow directory is not made for a quarter of `STALL`.
+async fn create_on_stalled_disk(sim: Sim) -> (World, Broker) {
+    let world = World::prepare(sim).await;
+    let broker = world.start().await;
+    world.sim.sleep(SECOND).await;
+    follow(&world, &broker, &delete()).await;
+    world.node.disk().stall_lane("log-dir /slow", STALL / 4);
+    follow(&world, &broker, &create()).await;
+    (world, broker)
+}
+
+fn assert_no_log(dirs: &[Arc<LogDir>]) {
+    for dir in dirs {
+        let (logs, _) = dir.partitions().expect("the disk answers");
+        assert!(logs.iter().all(|log| !["t-0", "t-1"].contains(&log.dir_name.as_str())), "{logs:?}");
+    }
 }
 
 #[test]
@@ -65,18 +86,35 @@ fn stalled_directory_delays_no_metadata_and_is_reported_as_lag() {
 #[test]
 fn topic_that_is_deleted_while_its_logs_are_created_leaves_no_log() {
     Sim::run(1, async |sim: Sim| {
-        let world = World::prepare(sim).await;
-        let broker = world.start().await;
-        world.sim.sleep(SECOND).await;
-        follow(&world, &broker, &delete()).await;
-        world.node.disk().stall_lane("log-dir /slow", STALL / 4);
-        follow(&world, &broker, &create()).await;
+        let (world, broker) = create_on_stalled_disk(sim).await;
         follow(&world, &broker, &delete()).await;
         world.sim.sleep(STALL / 4).await;
-        for dir in broker.server.cx.partitions.storage.dirs() {
-            let (logs, _) = dir.partitions().expect("the disk answers");
-            assert!(logs.iter().all(|log| !["t-0", "t-1"].contains(&log.dir_name.as_str())), "{logs:?}");
-        }
+        assert_no_log(&broker.server.cx.partitions.storage.dirs());
+    });
+}
+
+#[test]
+fn shutdown_removes_the_logs_of_a_deleted_topic_that_waits_for_a_disk() {
+    Sim::run(1, async |sim: Sim| {
+        let (world, broker) = create_on_stalled_disk(sim).await;
+        follow(&world, &broker, &delete()).await;
+        let dirs = broker.server.cx.partitions.storage.dirs();
+        broker.stop().await;
+        assert_no_log(&dirs);
+    });
+}
+
+#[test]
+fn setting_is_in_force_while_logs_of_its_topic_wait_for_a_disk() {
+    Sim::run(1, async |sim: Sim| {
+        let (world, broker) = create_on_stalled_disk(sim).await;
+        let client = Client::config().host(world.client.host()).bootstrap("broker:9092").connect().await;
+        let change = Configs::topic("t").set("max.message.bytes", 20);
+        client.expect("it serves").admin().alter(change).await.expect("the setting is valid");
+        let hosted = broker.server.cx.partitions.topic("t").expect("the topic is hosted");
+        let open = hosted.open().next().expect("the fast directory has made its log").index();
+        let code = world.connect().await.produce(open.0).await.0;
+        assert_eq!(ErrorCode::from_code(code), ErrorCode::MESSAGE_TOO_LARGE);
     });
 }
 

@@ -1,6 +1,7 @@
 //! Moves to another log directory: the log goes on in the copy, and a crash at any operation loses nothing.
 
 use super::world::{NOW, World, append_all, assert_filled, batch, fill, host, mark, name, of, small, transactional};
+use crate::dir::checkpoint::LOG_START;
 use crate::dir::names::DirKind;
 use crate::log::{Appended, DeletePlan, Log, MoveError, Opening, Relocation, finish_moves};
 use crate::{LogConfig, LogDir};
@@ -199,6 +200,19 @@ fn a_copy_that_cannot_be_written_leaves_the_log_where_it_is() {
     fill(&mut log, 10);
     assert_filled(&log, 0, 500);
     assert!(to.partitions().unwrap().0.is_empty() && !from.is_offline());
+}
+
+#[test]
+fn abandoned_move_keeps_the_checkpoints_of_a_new_log_of_its_name() {
+    let world = World::new(small());
+    let [from, to] = dirs(&world).unwrap();
+    let mut log = create(&world, &from).unwrap();
+    let relocation = begin(&log, &to).unwrap();
+    drop(log.delete(UNIQUE, NOW).unwrap());
+    let _successor = create(&world, &to).unwrap();
+    to.write_checkpoint(LOG_START, &[(name(), Offset(5))].into()).unwrap();
+    relocation.abandon().unwrap();
+    assert_eq!(to.log_start(&name()), Some(Offset(5)));
 }
 
 #[test]
