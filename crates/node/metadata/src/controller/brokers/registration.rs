@@ -120,8 +120,8 @@ fn end_former_process(
             // When the broker serves, it is elected only for the replicas in directories that still work.
             return leave(rules, id);
         }
-        // Nobody else can lead, so the leaderships stay. The broker has not read its logs yet, so the end of one may be
-        // missing even after a clean stop. A new epoch tells that to the clients that have seen more.
+        // The broker has not read its logs yet, so the end of one may be missing even after a clean stop. A new epoch tells
+        // that to the clients that have seen more. A fenced broker is elected again when it serves.
         return rules
             .change_all(|partition| partition.leader == id, |_| Wish { begins_epoch: true, ..Wish::default() });
     }
