@@ -1,9 +1,9 @@
 //! The racks of clients by their addresses (`ottla.rack.subnets`).
 
 use crate::acl::HostPattern;
+use core::net::IpAddr;
 use ottla_host::setting::Fault;
 use std::cmp::Reverse;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 /// The name of the setting.
