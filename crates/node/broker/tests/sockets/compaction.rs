@@ -175,14 +175,18 @@ fn compaction_is_as_slow_as_it_is_told_to_be_and_shows_what_it_did() {
     check(&mut Client::connect(fixture.address), cleaned);
 }
 
+/// Overwrites the length of a segment's second batch.
+pub(crate) fn damage_second_batch(segment: &Path) {
+    let mut bytes = std::fs::read(segment).expect("a segment");
+    let second = 12 + u32::from_be_bytes(*bytes[8..].first_chunk().expect("a length")) as usize;
+    bytes[second + 8..second + 12].fill(0xff);
+    std::fs::write(segment, bytes).expect("it can be written");
+}
+
 #[test]
 fn a_damaged_log_is_not_compacted_and_takes_records_as_before() {
     let dir = written().stop();
-    let log = dir.path().join("t-0/00000000000000000000.log");
-    let mut bytes = std::fs::read(&log).expect("a segment");
-    let second = 12 + u32::from_be_bytes(*bytes[8..].first_chunk().expect("a length")) as usize;
-    bytes[second + 8..second + 12].fill(0xff);
-    std::fs::write(&log, bytes).expect("it can be written");
+    damage_second_batch(&dir.path().join("t-0/00000000000000000000.log"));
     let fixture = Fixture::start_in(dir, &SETTINGS);
     let path = fixture.dir.path().display().to_string();
     let metric = |name: &str| {

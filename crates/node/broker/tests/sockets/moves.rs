@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test looks into directories")]
 
+use crate::compaction::damage_second_batch;
 use crate::raw::{Client, Fixture};
 use ottla_messages::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse,
@@ -168,4 +169,28 @@ fn cordoned_directory_gets_no_new_replicas() {
     assert_eq!(place(&mut client, "t", Path::new(&one)), ErrorCode::INVALID_REPLICA_ASSIGNMENT.code());
     let described = call!(client, DescribeLogDirs 5, DescribeLogDirsRequest { topics: None }, DescribeLogDirsResponse);
     assert_eq!(described.results.iter().map(|dir| dir.is_cordoned).collect::<Vec<_>>(), [true, false]);
+}
+
+#[test]
+fn log_that_cannot_be_compacted_can_be_moved() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let [one, other] = ["one", "other"].map(|name| dir.path().join(name));
+    let log_dirs = format!("{},{}", one.display(), other.display());
+    let settings = [("log.dirs", log_dirs.as_str()), ("log.segment.bytes", "1048576")];
+    let fixture = Fixture::start_in(dir, &settings);
+    let mut client = Client::connect(fixture.address);
+    create(&mut client);
+    (0..30).for_each(|offset| produce(&mut client, offset));
+    let dir = fixture.stop();
+    let (from, to) = if one.join("t-0").exists() { (&one, &other) } else { (&other, &one) };
+    damage_second_batch(&from.join("t-0/00000000000000000000.log"));
+
+    let compacted = [("log.cleanup.policy", "compact"), ("log.cleaner.backoff.ms", "20")];
+    let fixture = Fixture::start_in(dir, &[&settings[..], &compacted].concat());
+    let series =
+        format!("kafka_log_logcleanermanager_uncleanable_partitions_count{{logDirectory=\"{}\"}}", from.display());
+    until("the damage is noticed", || fixture.metric(&series).is_some_and(|count| count > 0.0));
+    let mut client = Client::connect(fixture.address);
+    assert_eq!(place(&mut client, "t", to), 0);
+    until("the replica moves", || places(&mut client) == [(to.display().to_string(), false)]);
 }
