@@ -82,6 +82,14 @@ pub(crate) fn savings<'a>(flows: &'a [ZoneFlow], facts: &Facts) -> Vec<(ZoneReme
     savings
 }
 
+/// Returns the racks that clients have and no broker has, each with one of its flows. No remedy helps those clients.
+pub(crate) fn racks_without_brokers<'a>(flows: &'a [ZoneFlow], facts: &Facts) -> BTreeMap<&'a str, &'a ZoneFlow> {
+    let has_broker = |rack: &str| facts.brokers.iter().any(|broker| broker.rack.as_deref() == Some(rack));
+    let of_clients = flows.iter().filter(|flow| flow.cause != TrafficCause::Replicate);
+    let racks = of_clients.filter_map(|flow| Some((flow.peer_rack.as_deref()?, flow)));
+    racks.filter(|(rack, _)| !has_broker(rack)).collect_tree()
+}
+
 /// Returns the pins that save bytes. A pin makes the bytes from its rack local, and all others cross.
 fn pins<'a>(flows: &'a [ZoneFlow], with_brokers: &BTreeSet<&str>) -> BTreeMap<ZoneRemedy<'a>, f64> {
     let mut by_topic = BTreeMap::<&str, Vec<&ZoneFlow>>::new();

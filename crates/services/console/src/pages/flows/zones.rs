@@ -2,7 +2,7 @@
 
 use super::clients;
 use crate::cluster::View;
-use crate::cluster::zones::{FlowPath, TrafficCause, ZoneFlow, ZoneRemedy, savings};
+use crate::cluster::zones::{FlowPath, TrafficCause, ZoneFlow, ZoneRemedy, racks_without_brokers, savings};
 use crate::parts::PageAddress;
 use crate::parts::number::counted;
 use crate::parts::picture::Scale;
@@ -61,6 +61,9 @@ fn traffic(place: &PageAddress, view: &View, flows: &[ZoneFlow]) -> Markup {
         h2 { "What would save the most" }
         @if let Some(flow) = unknown.max_by(|left, right| left.rate.total_cmp(&right.rate)) {
             p.warn { "The zone of some clients is unknown, such as " (client(&flow.client_id)) " at " (visible(&flow.address)) ". Add their subnets to " code { "ottla.rack.subnets" } "." }
+        }
+        @for (rack, flow) in racks_without_brokers(flows, view).into_iter().take(ROWS_MAX) {
+            p.warn { "No broker has the rack " code { (visible(rack)) } " of " (client(&flow.client_id)) " at " (visible(&flow.address)) ". Check its spelling in " code { "ottla.rack.subnets" } " or " code { "client.rack" } "." }
         }
         @if savings.is_empty() { p.empty { "No change is known that would save bytes between zones." } } @else {
             (table::plain(&[Column::text("Change"), Column::number("Saves up to")], html! {
