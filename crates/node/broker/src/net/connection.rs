@@ -306,7 +306,7 @@ impl Connection {
         }
         let slot = self.next_slot;
         self.next_slot = (slot + 1) % REQUESTS_MAX;
-        self.peer.pipeline.set_stage(slot, Stage::Working);
+        self.peer.pipeline.begin(slot);
         self.peer.pipeline.note_request(self.flights.len());
         let bytes = frame.len();
         let stopwatch = self.watches.start(&self.peer, &frame, self.last_read);

@@ -13,6 +13,7 @@ use ottla_host::{Backoff, Host, Monotonic};
 use ottla_log::epochs::EpochEnd;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchResponse, PartitionData};
+use ottla_messages::metadata::MetadataRequest;
 use ottla_replica::fetch::{Effect, Event, Fetcher as Core, Found, PartitionId, SessionError};
 use ottla_replica::{FetchedRecords, Partition};
 use ottla_wire::batch::StoredBatches;
@@ -56,8 +57,6 @@ enum Failure {
     Unreadable(#[from] DecodeError),
     #[error("it refuses the fetch: {0}")]
     Refused(ErrorCode),
-    #[error("its fetch lacks a new partition")]
-    Abandoned,
 }
 
 /// The fetcher of one connection.
@@ -83,7 +82,6 @@ enum Next<T> {
     Answered(T),
     Done(Done),
     Ordered,
-    Abandoned,
 }
 
 impl Fetcher {
@@ -206,7 +204,7 @@ impl Fetcher {
         let version = self.around.image.load().metadata_version().fetch_version();
         let version = connection.versions(ApiKey::Fetch).map_or(version, |both| version.min(ApiVersion(both.max)));
         let rejoins_at = if self.works.is_empty() { self.core.rested_at() } else { Some(self.now()) };
-        let wait = self.wait.begin(self.now(), request, rejoins_at);
+        let wait = self.wait.begin(self.now(), rejoins_at);
         let message = request::fetch(&self.around, request, version, wait);
         let deadline = self.now() + self.around.settings.timeout;
         let call = connection.call(&message, Some(version), deadline);
@@ -250,7 +248,7 @@ impl Fetcher {
     ///
     /// # Errors
     /// The leader's process has ended, so no response will come. After a power loss the connection stays open, and only
-    /// the metadata reveals the failure. Or the fetch is abandoned for a new partition.
+    /// the metadata reveals the failure.
     async fn attend<T>(&mut self, answer: impl Future<Output = T>) -> Result<T, Failure> {
         tokio::pin!(answer);
         loop {
@@ -259,12 +257,13 @@ impl Fetcher {
                 answer = &mut answer => Next::Answered(answer),
                 done = self.works.next() => Next::Done(done),
                 () = self.inbox.arrived() => Next::Ordered,
-                () = sleep_until(&self.around.host, self.wait.abandoned_at()) => Next::Abandoned,
             };
             match next {
                 Next::Answered(answer) => return Ok(answer),
-                Next::Done(done) => self.take(done),
-                Next::Abandoned => return Err(Failure::Abandoned),
+                Next::Done(done) => {
+                    self.take(done);
+                    self.interrupt();
+                }
                 Next::Ordered => {
                     self.take_orders();
                     if self.copied.is_empty() || self.registered != self.around.registered(self.leader) {
@@ -272,6 +271,17 @@ impl Fetcher {
                     }
                 }
             }
+        }
+    }
+
+    /// Makes the leader end a long wait, so that the next fetch can add a partition to the session. Ottla's leaders do that
+    /// when any request follows the fetch. A new connection would need a new session, which costs as much as all partitions.
+    fn interrupt(&mut self) {
+        if let Some(connection) = &self.connection
+            && self.wait.end()
+        {
+            // The request leaves while the fetch is awaited, and its response is discarded.
+            drop(connection.call(&MetadataRequest::default(), None, self.now()));
         }
     }
 
@@ -298,21 +308,15 @@ impl Fetcher {
     async fn fail(&mut self, failure: &Failure) {
         let error = match failure {
             Failure::Refused(code) => SessionError::Refused(*code),
-            Failure::Unknown
-            | Failure::Ended
-            | Failure::Open(_)
-            | Failure::Call(_)
-            | Failure::Unreadable(_)
-            | Failure::Abandoned => SessionError::Lost,
+            Failure::Unknown | Failure::Ended | Failure::Open(_) | Failure::Call(_) | Failure::Unreadable(_) => {
+                SessionError::Lost
+            }
         };
         self.core.failed(error);
         if matches!(failure, Failure::Refused(code) if is_of_session(*code)) {
             return;
         }
         self.connection = None;
-        if matches!(failure, Failure::Abandoned) {
-            return;
-        }
         if self.failures == 0 {
             tracing::info!(leader = self.leader.0, reason = %failure, "fetching from a leader fails; it is tried again");
         } else if self.failures == UNREACHABLE_FAILURES && matches!(failure, Failure::Open(_)) {

@@ -254,6 +254,8 @@ async fn look_or_wait(
                 () = turn.changed() => false,
                 () = remote.ended() => false,
                 () = &mut timer => true,
+                // A follower sends another request when it has a partition to add.
+                () = call.peer.pipeline.until_followed(call.slot), if follower.is_some() => true,
             };
         if follower.is_some() {
             cx.partitions.rounds.until_released(&cx.host).await;

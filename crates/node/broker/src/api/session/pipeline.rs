@@ -1,6 +1,7 @@
 //! The stage of each request of a connection.
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
+use std::task::Poll;
 
 /// Maximum requests in flight on a connection. At this limit the connection is not read.
 pub(crate) const REQUESTS_MAX: usize = 16;
@@ -25,6 +26,8 @@ pub(crate) enum Stage {
 #[derive(Default)]
 pub(crate) struct Pipeline {
     stages: [AtomicU8; REQUESTS_MAX],
+    /// The slot of the request that has begun last.
+    newest: AtomicUsize,
     is_short_of_memory: AtomicBool,
     /// What is left of `PIPELINED_REQUESTS`.
     pipelined_for: AtomicU8,
@@ -57,6 +60,19 @@ impl Pipeline {
     /// Returns whether the client has lately sent requests without waiting for responses, and has room for further ones.
     pub(crate) fn is_pipelined(&self) -> bool {
         self.pipelined_for.load(Ordering::Relaxed) > 0
+    }
+
+    /// Gives `slot` to a request that begins.
+    pub(crate) fn begin(&self, slot: usize) {
+        self.newest.store(slot, Ordering::Relaxed);
+        self.set_stage(slot, Stage::Working);
+    }
+
+    /// Waits until a later request has begun, whose response the request in `slot` delays. This needs no waker, because the
+    /// connection polls all its requests after it has begun one.
+    pub(crate) async fn until_followed(&self, slot: usize) {
+        let is_followed = || self.newest.load(Ordering::Relaxed) != slot;
+        std::future::poll_fn(|_| if is_followed() { Poll::Ready(()) } else { Poll::Pending }).await;
     }
 
     /// Sets the stage of the request in `slot`.

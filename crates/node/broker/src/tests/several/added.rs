@@ -3,8 +3,10 @@
 use super::SECOND;
 use super::separate::Cluster;
 use crate::tests::records::{batch, produce_request};
+use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_messages::metadata::MetadataRequest;
 use ottla_sim::Sim;
-use ottla_wire::ErrorCode;
+use ottla_wire::{ApiVersion, ErrorCode};
 use std::time::Duration;
 
 /// Returns the time from the creation of a topic to its first acknowledgement, after the cluster was idle for `idle`.
@@ -27,6 +29,27 @@ fn first_write_to_a_new_partition_does_not_wait_for_the_end_of_an_idle_fetch() {
         let took = Sim::run(1, async move |sim: Sim| first_acknowledgement(sim, SECOND / 10 * tenths).await).answer;
         assert!(took < SECOND / 10, "{took:?}, after {tenths} tenths of a second");
     }
+}
+
+#[test]
+fn later_request_ends_the_wait_of_a_follower_but_not_of_a_consumer() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim, Vec::new()).await;
+        cluster.create("t", &[&[1, 2]]).await;
+        let connection = cluster.connect(1).await;
+        for (replica_id, expected) in [(2, Duration::ZERO..SECOND), (-1, 5 * SECOND..6 * SECOND)] {
+            let partitions = vec![FetchPartition { partition_max_bytes: 1, ..FetchPartition::default() }];
+            let topics = vec![FetchTopic { topic: "t".into(), partitions, ..FetchTopic::default() }];
+            let fetch =
+                FetchRequest { replica_id, max_wait_ms: 5_000, min_bytes: 1, topics, ..FetchRequest::default() };
+            let began = cluster.sim.now();
+            let waiting = connection.call(&fetch, Some(ApiVersion(12)), began + 60 * SECOND);
+            drop(connection.call(&MetadataRequest::default(), None, began));
+            let reply = waiting.await.expect("the broker responds");
+            assert_eq!(reply.body().expect("a whole response").responses[0].partitions[0].error_code, 0);
+            assert!(expected.contains(&cluster.sim.now().since(began)), "replica {replica_id}");
+        }
+    });
 }
 
 #[test]
