@@ -8,6 +8,7 @@ use ottla_wire::Uuid;
 use ottla_wire::ids::{BrokerId, PartitionIndex};
 
 use super::{ConfigResource, Image, Topic};
+use crate::shared_map::SharedMap;
 
 /// What changed. Look the new state up in the image.
 #[derive(Clone, Default, Debug, PartialEq)]
@@ -40,6 +41,12 @@ pub struct TopicChange<'a> {
 }
 
 impl<'a> TopicChange<'a> {
+    /// Returns the name of the topic.
+    #[must_use]
+    pub fn name(&self) -> &'a Arc<str> {
+        &self.after.or(self.before).expect("a change has at least one topic").name
+    }
+
     /// Returns the topic that was deleted, also if another one has its name now.
     #[must_use]
     pub fn deleted(&self) -> Option<&'a Topic> {
@@ -58,12 +65,25 @@ impl Image {
     /// misses some images needs no deltas, and still pays only for what has changed.
     #[must_use]
     pub fn topic_changes<'a>(&'a self, former: &'a Image) -> Vec<TopicChange<'a>> {
-        let pairs = self.topics.unshared(&former.topics).into_iter();
-        let changed = pairs.filter(|(before, after)| before.map(Arc::as_ptr) != after.map(Arc::as_ptr));
-        changed
-            .map(|(before, after)| TopicChange { before: before.map(Arc::as_ref), after: after.map(Arc::as_ref) })
-            .collect()
+        let changed = changed_entries(&self.topics, &former.topics);
+        changed.map(|(_, before, after)| TopicChange { before, after }).collect()
     }
+
+    /// Returns the resources whose settings differ in `former`, at the same cost as [`Image::topic_changes`].
+    #[must_use]
+    pub fn config_changes<'a>(&'a self, former: &'a Image) -> Vec<&'a ConfigResource> {
+        changed_entries(&self.configs, &former.configs).map(|(resource, ..)| resource).collect()
+    }
+}
+
+/// Returns the keys whose values have been replaced, each with the former and the present value.
+fn changed_entries<'a, K: Ord, V>(
+    map: &'a SharedMap<K, Arc<V>>,
+    former: &'a SharedMap<K, Arc<V>>,
+) -> impl Iterator<Item = (&'a K, Option<&'a V>, Option<&'a V>)> {
+    let entries = map.unshared(former).into_iter();
+    let changed = entries.filter(|(_, before, after)| before.map(Arc::as_ptr) != after.map(Arc::as_ptr));
+    changed.map(|(key, before, after)| (key, before.map(Arc::as_ref), after.map(Arc::as_ref)))
 }
 
 impl Delta {

@@ -29,8 +29,9 @@ fn map_agrees_with_a_btree_and_copies_see_no_later_change() {
             assert_eq!(map.after(|other| *other < key).next(), model.range(key..).next());
         }
         assert!(map.iter().eq(&model) && map.len() == model.len() && former.iter().eq(&former_model));
-        let expected = (0..3_000).map(|key| (former_model.get(&key), model.get(&key))).filter(|(old, new)| old != new);
-        assert!(map.unshared(&former).into_iter().filter(|(old, new)| old != new).eq(expected));
+        let expected = (0..3_000).map(|key| (key, former_model.get(&key), model.get(&key)));
+        let found = map.unshared(&former).into_iter().map(|(key, old, new)| (*key, old, new));
+        assert!(found.filter(|(_, old, new)| old != new).eq(expected.filter(|(_, old, new)| old != new)));
     }
     model.keys().for_each(|key| assert!(map.remove(key).is_some()));
     assert!(map.is_empty() && map.iter().next().is_none());

@@ -43,25 +43,25 @@ impl<K, V> SharedMap<K, V> {
 }
 
 impl<K: Ord, V> SharedMap<K, V> {
-    /// Returns the former and the present value of every key that may differ in `former`. Shared nodes are skipped, so the
+    /// Returns every key that may differ in `former`, with its former and its present value. Shared nodes are skipped, so the
     /// cost follows the changes since the copy. Neighbours of a changed key are returned with equal values.
-    pub(crate) fn unshared<'a>(&'a self, former: &'a SharedMap<K, V>) -> Vec<(Option<&'a V>, Option<&'a V>)> {
+    pub(crate) fn unshared<'a>(&'a self, former: &'a SharedMap<K, V>) -> Vec<(&'a K, Option<&'a V>, Option<&'a V>)> {
         let mut old = MapWalk::of(former);
         let mut new = MapWalk::of(self);
         let mut pairs = Vec::new();
         loop {
-            let order = match (old.next_key(), new.next_key()) {
+            let (key, order) = match (old.next_key(), new.next_key()) {
                 (None, None) => return pairs,
-                (Some(_), None) => Ordering::Less,
-                (None, Some(_)) => Ordering::Greater,
-                (Some(one), Some(other)) => one.cmp(other),
+                (Some(one), None) => (one, Ordering::Less),
+                (None, Some(other)) => (other, Ordering::Greater),
+                (Some(one), Some(other)) => (one.min(other), one.cmp(other)),
             };
             if order.is_eq() && old.pass_shared(&mut new) {
                 continue;
             }
             let before = order.is_le().then(|| old.next()).flatten();
             let after = order.is_ge().then(|| new.next()).flatten();
-            pairs.push((before.map(|(_, value)| value), after.map(|(_, value)| value)));
+            pairs.push((key, before.map(|(_, value)| value), after.map(|(_, value)| value)));
         }
     }
 }

@@ -11,8 +11,10 @@ use ottla_backup::{Backups, platform};
 use ottla_broker::Broker;
 use ottla_host::Host;
 use ottla_host::real::Runtime;
+use ottla_metadata::Image;
 use ottla_metadata::settings::BrokerConfig;
 use ottla_mirror::settings::Patterns;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the metadata is searched for a topic of the platform.
@@ -83,15 +85,15 @@ fn start_beside_tier(
     let metadata = broker.metadata();
     let timers = host.clone();
     let work = async move {
-        let mut seen = std::sync::Weak::new();
+        let mut seen = Arc::<Image>::default();
         loop {
-            let image = metadata.load_full();
-            let is_new = !std::mem::replace(&mut seen, std::sync::Arc::downgrade(&image)).ptr_eq(&seen);
-            if is_new && image.topics().any(|topic| patterns.matches(&topic.name)) {
+            let former = std::mem::replace(&mut seen, metadata.load_full());
+            if seen.topic_changes(&former).iter().any(|change| patterns.matches(change.name())) {
                 break;
             }
             timers.sleep(LOOK_EVERY).await;
         }
+        drop(seen);
         match writer.run().await {}
     };
     host.tasks.spawn("backup beside the tier", Box::pin(work));

@@ -91,7 +91,6 @@ impl Worker {
 
     /// Compacts the logs that are due, until it is time to look at all logs again. Returns false if it has compacted none.
     async fn compact_round(&self) -> bool {
-        let settings = self.storage.settings();
         let begun = self.host.clock.monotonic();
         let due = self.find_due().await;
         let found = self.host.clock.monotonic();
@@ -99,7 +98,7 @@ impl Worker {
         let mut has_compacted = false;
         for partition in due {
             has_compacted |= self.compact_if_due(&partition).await;
-            let is_over = self.host.clock.monotonic() > end || !Arc::ptr_eq(&settings, &self.storage.settings());
+            let is_over = self.host.clock.monotonic() > end || self.config != self.storage.settings().cleaner;
             if has_compacted && is_over {
                 break;
             }

@@ -19,8 +19,10 @@ struct Cleaners {
 
 struct Worker {
     task: Arc<dyn TaskHandle>,
-    /// Ends the worker's pause when settings have changed.
+    /// Ends the worker's pause. It then visits all topics, so only the settings of compaction may do that.
     changed: Arc<Notify>,
+    /// The settings of which the worker has been notified.
+    config: CleanerConfig,
 }
 
 /// Starts the workers.
@@ -39,11 +41,15 @@ impl Cleaners {
     fn configure(&self, storage: &Arc<Storage>, config: &CleanerConfig) {
         let mut workers = self.workers.lock();
         let Some(workers) = &mut *workers else { return };
-        workers.iter().for_each(|worker| worker.changed.notify_one());
+        for worker in workers.iter_mut().filter(|worker| worker.config != *config) {
+            worker.config = config.clone();
+            worker.changed.notify_one();
+        }
         for number in workers.len()..config.threads.min(WORKERS_MAX) {
             let changed = Arc::new(Notify::new());
             let work = cleaner::work(storage.clone(), number, changed.clone());
-            workers.push(Worker { task: storage.host().tasks.spawn("log cleaner", Box::pin(work)), changed });
+            let task = storage.host().tasks.spawn("log cleaner", Box::pin(work));
+            workers.push(Worker { task, changed, config: config.clone() });
         }
     }
 }

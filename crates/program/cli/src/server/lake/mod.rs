@@ -3,6 +3,7 @@
 mod apart;
 mod arguments;
 mod metrics;
+mod topics;
 
 pub(crate) use apart::run;
 pub(crate) use arguments::Arguments;
@@ -15,15 +16,14 @@ use crate::configuration;
 use crate::failure::Failure;
 use ottla_host::Host;
 use ottla_host::properties::providers::Resolved;
-use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, LakeTopic, Member, Wanted};
-use ottla_metadata::mirror::MirrorTopic;
-use ottla_metadata::settings::broker::lake::{ENABLE, effective, has_table, is_true};
-use ottla_metadata::settings::{BrokerConfig, Layers, TopicConfig};
-use ottla_metadata::{ConfigResource, Image};
+use ottla_lake::{Board, CatalogServer, Lake, LakeConfig, Member};
+use ottla_metadata::Image;
+use ottla_metadata::settings::broker::lake::is_true;
 use ottla_net::http::Origin;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use topics::TableTopics;
 
 /// The location that a quick start gives unless the user names one. Its directory is made with the first table.
 const QUICK_LOCATION: &str = "ottla.lake.quick.location";
@@ -32,6 +32,8 @@ const QUICK_REGISTRY: &str = "http://127.0.0.1:8081";
 const CATALOG: &str = "Iceberg";
 /// How often the broker's metadata is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The pause after the lake's threads could not be started.
+const START_PAUSE: Duration = Duration::from_secs(10);
 /// The settings of the lake's bucket, with those of tiered storage that give their defaults.
 const OF_TIERS: [(&str, &str); 7] = [
     ("proxy.url", "s3.proxy.url"),
@@ -55,8 +57,9 @@ pub(super) struct Running {
     config: LakeConfig,
     member: Member,
     board: Board,
-    /// Returns what the lake has to do, if the metadata has changed.
-    changes: Box<dyn FnMut() -> Option<Wanted>>,
+    /// Returns the broker's latest metadata.
+    metadata: Box<dyn Fn() -> Arc<Image>>,
+    topics: TableTopics,
     _catalog: Option<CatalogServer>,
 }
 
@@ -166,45 +169,10 @@ pub(super) async fn open(
     broker.add_metrics(Box::new(board.clone()));
     let member =
         Member { name, group: "ottla-lake".to_owned(), directory, client, place: ottla_broker::place_of(host, own) };
-    Ok(Some(Running { host: host.clone(), config, member, board, changes: changes(node), _catalog: catalog }))
-}
-
-fn changes(node: Node<'_>) -> Box<dyn FnMut() -> Option<Wanted>> {
-    let metadata = node.broker.metadata();
-    let own = node.config.clone();
-    // The weak pointer keeps the address of the last image from being reused, but not its content.
-    let mut seen = std::sync::Weak::new();
-    Box::new(move || {
-        let image = metadata.load_full();
-        (!std::mem::replace(&mut seen, Arc::downgrade(&image)).ptr_eq(&seen)).then(|| wanted(&image, &own))
-    })
-}
-
-fn wanted(image: &Image, own: &BrokerConfig) -> Wanted {
-    let stored = |resource| image.configs(&resource).map(|configs| &**configs);
-    let broker = stored(ConfigResource::broker(own.node_id));
-    let node =
-        Layers { broker, cluster: stored(ConfigResource::all_brokers()), file: Some(&own.given), ..Layers::default() };
-    let mut topics = Vec::new();
-    for topic in image.topics() {
-        let configs = image.topic_configs(&topic.name).map(|configs| &**configs);
-        let layers = Layers { topic: configs, ..node.clone() };
-        if !has_table(&topic.name, &layers) {
-            continue;
-        }
-        let log = TopicConfig::effective(&layers);
-        topics.push(LakeTopic {
-            name: topic.name.to_string(),
-            id: topic.id,
-            partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
-            is_named: configs.is_some_and(|configs| configs.contains_key(ENABLE)),
-            is_copy: MirrorTopic::state_of(image, &topic.name).is_copy(),
-            tombstone_ms: log.compact.then_some(log.delete_retention_ms),
-            retention_ms: if log.delete { log.retention_ms } else { -1 },
-            settings: effective(&layers),
-        });
-    }
-    Wanted { topics, is_alone: image.brokers().count() == 1 }
+    let cell = broker.metadata();
+    let metadata = Box::new(move || cell.load_full());
+    let topics = TableTopics::new(own.node_id, own.given.clone());
+    Ok(Some(Running { host: host.clone(), config, member, board, metadata, topics, _catalog: catalog }))
 }
 
 /// Writes the tables until `end` ends.
@@ -225,25 +193,28 @@ pub(super) async fn serve<T>(running: Option<Running>, end: impl Future<Output =
 impl Running {
     async fn follow(&mut self, lake: &mut Option<Lake>) -> std::convert::Infallible {
         loop {
-            if let Some(wanted) = (self.changes)() {
-                if lake.is_none() && !wanted.topics.is_empty() {
-                    let started = Lake::start(
-                        self.config.clone(),
-                        self.member.clone(),
-                        self.board.clone(),
-                        self.host.loggers.clone(),
-                    );
-                    *lake = started
-                        .inspect_err(
-                            |error| tracing::error!(%error, "no table is written, because the lake has no thread"),
-                        )
-                        .ok();
+            if self.topics.follow((self.metadata)()) {
+                if lake.is_none() && !self.topics.is_empty() {
+                    *lake = Some(self.start().await);
+                    // The start may have taken long.
+                    self.topics.follow((self.metadata)());
                 }
                 if let Some(lake) = lake {
-                    lake.set(wanted);
+                    lake.set(self.topics.wanted());
                 }
             }
             self.host.sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// Starts the lake's threads, and repeats that until it succeeds.
+    async fn start(&self) -> Lake {
+        loop {
+            match Lake::start(self.config.clone(), self.member.clone(), self.board.clone(), self.host.loggers.clone()) {
+                Ok(lake) => return lake,
+                Err(error) => tracing::error!(%error, "no table is written, because the lake has no thread"),
+            }
+            self.host.sleep(START_PAUSE).await;
         }
     }
 }
