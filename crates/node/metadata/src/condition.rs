@@ -178,16 +178,20 @@ two_parts!(RecordRemoval, |it: Self| (it.at.0, it.copy.unwrap_or_default()), |(a
     at: WallClock(at),
     copy: (!copy.is_empty()).then_some(copy)
 });
-two_parts!(ClockSkew, |it: Self| (if it.has_jumped { "jumped" } else { "differs" }, it.ahead_ms), |(
-    cause,
-    ahead_ms,
-): (
-    String,
-    i64
-)| Self {
-    ahead_ms,
-    has_jumped: cause == "jumped"
-});
+
+impl Display for ClockSkew {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", if self.has_jumped { "jumped" } else { "differs" }, self.ahead_ms)
+    }
+}
+
+impl FromStr for ClockSkew {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<ClockSkew, ()> {
+        pair(text).map(|(cause, ahead_ms): (String, i64)| ClockSkew { ahead_ms, has_jumped: cause == "jumped" })
+    }
+}
 
 #[cfg(test)]
 mod tests {

@@ -52,8 +52,8 @@ impl Running {
 
 fn run(balancer: Balancer, settings: &BTreeMap<String, String>, is_stopped_within: &dyn Fn(Duration) -> bool) {
     while !is_stopped_within(balancer.interval.min(STOP_WITHIN)) {
-        let config = settings.iter().fold(Client::config(), |config, (name, value)| config.set(name, value));
-        match config.set("client.id", "ottla-balancer").connect_timeout(Duration::ZERO).connect().wait() {
+        let config = Client::config().set_all(settings).set("client.id", "ottla-balancer");
+        match config.connect_timeout(Duration::ZERO).connect().wait() {
             Ok(client) => return balancer.run(&Remote { admin: client.admin(), is_stopped_within }),
             Err(error) => tracing::warn!(%error, "the balancer cannot connect to its broker, and tries again later"),
         }

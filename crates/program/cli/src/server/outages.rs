@@ -10,8 +10,9 @@ fn outages() -> MutexGuard<'static, BTreeMap<&'static str, String>> {
     OUTAGES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub(super) fn begin(server: &'static str, reason: String) {
-    outages().insert(server, reason);
+/// Returns false if the server was down already.
+pub(super) fn begin(server: &'static str, reason: String) -> bool {
+    outages().insert(server, reason).is_none()
 }
 
 pub(super) fn end(server: &str) {

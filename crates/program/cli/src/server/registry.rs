@@ -58,7 +58,11 @@ impl Service for Registry {
             // A restart would forget the last copy of the schemas, so the node goes on.
             loop {
                 match self.lost_schemas() {
-                    Some(reason) => outages::begin(Registry::TITLE, reason),
+                    Some(reason) => {
+                        if outages::begin(Registry::TITLE, reason.clone()) {
+                            tracing::error!(reason, "the {} is down for writes", Registry::TITLE);
+                        }
+                    }
                     None => outages::end(Registry::TITLE),
                 }
                 tokio::time::sleep(LOSS_INTERVAL).await;

@@ -63,7 +63,7 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
                 tracing::info!("{name}: stopping before the node has joined its cluster");
                 return Ok(());
             }
-            started = Broker::start_watched(host.clone(), config, &start.progress) => started.map_err(|error| explained(&error))?,
+            started = Broker::start_watched(host.clone(), config, &start.progress) => started.map_err(|error| explained(&error, start))?,
         };
         broker.add_metrics(Box::new(ProcessMetrics));
         health::add_metric(&own, &broker);
@@ -165,7 +165,7 @@ fn resident() -> Option<u64> {
 }
 
 /// A start that failed, with who holds the port if one is taken.
-fn explained(error: &StartError) -> Failure {
+fn explained(error: &StartError, start: &Start) -> Failure {
     let taken = match error {
         StartError::Listen { error, address, .. } if error.kind() == std::io::ErrorKind::AddrInUse => {
             address.rsplit_once(':').and_then(|(_, port)| holder(port.parse().ok()?))
@@ -174,9 +174,10 @@ fn explained(error: &StartError) -> Failure {
     };
     match taken {
         Some((name, id)) => {
-            let text =
-                format!("{error}: {name} (process {id}) has it. Stop that, or take another address with --listen.");
-            Failure::new(text)
+            let option = if start.data.is_some() { "--listen" } else { "the setting listeners" };
+            Failure::new(format!(
+                "{error}: {name} (process {id}) has it. Stop that, or take another address with {option}."
+            ))
         }
         None => Failure::new(error.to_string()),
     }

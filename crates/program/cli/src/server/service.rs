@@ -130,7 +130,7 @@ pub(super) fn as_process(
 /// Reports that a server inside a broker is down, and waits until it may start again. Returns the result of `stop` if that ends first.
 pub(super) async fn pause_after<S: Service, T>(error: String, stop: impl Future<Output = T>) -> Option<T> {
     tracing::error!(error, "the {} is down, and can start again in {RESTART_PAUSE:?}", S::TITLE);
-    outages::begin(S::TITLE, error);
+    outages::begin(S::TITLE, format!("{error}. It starts again by itself, at the latest with its next request"));
     tokio::time::timeout(RESTART_PAUSE, stop).await.ok()
 }
 

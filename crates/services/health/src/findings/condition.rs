@@ -105,9 +105,7 @@ pub(super) fn servers(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
         for (server, reason) in broker.condition.servers_down.iter().filter_map(|outage| outage.split_once(": ")) {
             let sentence = format!("The {server} of broker {} is down", broker.id);
-            let evidence = format!(
-                "If it has stopped, it starts again by itself, at the latest with its next request. Cause: {reason}"
-            );
+            let evidence = format!("Cause: {reason}.");
             let command = "grep 'is down' BROKER-LOG";
             let finding = Finding::new(Kind::ServerDown, Severity::Critical, &sentence, &evidence, command);
             findings.push(finding.about(Subject::Broker(broker.id)));
