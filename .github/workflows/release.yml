@@ -35,6 +35,9 @@ jobs:
       - run: cargo xtask package
       - run: cargo xtask image
       - run: cargo xtask image --java
+      - name: Leave the files of all platforms to the job for x86-64
+        if: runner.arch == 'ARM64'
+        run: rm target/package/licences.txt target/package/ottla-*-npm.tgz
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.runner }}

@@ -170,13 +170,19 @@ def _python(folder: pathlib.Path) -> None:
 
 def _node(folder: pathlib.Path) -> None:
     project = shutil.copytree(EXAMPLES / "testing/node", folder / "node")
-    processes.output(["npm", "install", "--no-audit", "--ignore-scripts", "--save-dev", *_packages(folder)[1:]], cwd=project)
+    install = ["npm", "install", "--no-audit", "--ignore-scripts", "--save-dev"]
+    processes.output([*install, f"ottla@file:{_packages(folder)[1]}"], cwd=project)
+    processes.output(["npm", "ci", "--no-audit", "--ignore-scripts"], cwd=project)
     assert processes.output([project / "node_modules/.bin/ottla", "--version"]).startswith("ottla ")
     processes.output(["npm", "test"], cwd=project, env=_environment(project))
     start = "require('ottla').start().then((it) => console.log(it.directory))"
     _killed_test_leaves_nothing(["node", "-e", f"{start}; setInterval(() => {{}}, 1000)"], project)
     processes.output(["node", "-e", start], cwd=project, env=_environment(project))
     until("a cluster that was never closed is removed", lambda: not _leftovers(project))
+    # As it is published: `ottla` selects the package of the platform.
+    selecting = shutil.copytree(EXAMPLES / "testing/node", folder / "selecting")
+    processes.output([*install, *_packages(folder)[1:]], cwd=selecting)
+    processes.output(["npm", "test"], cwd=selecting, env=_environment(selecting))
 
 
 def _example(source: str, command: str, expected: str, folder: pathlib.Path) -> None:

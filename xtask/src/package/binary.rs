@@ -37,7 +37,7 @@ pub(crate) fn program(root: &Path, given: Option<&Path>, dir: &Path) -> Result<P
 }
 
 /// Returns the target for which the program is built.
-pub(super) fn triple() -> String {
+fn triple() -> String {
     format!("{}-unknown-linux-gnu", env::consts::ARCH)
 }
 

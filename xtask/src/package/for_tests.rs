@@ -98,7 +98,9 @@ impl Contents<'_> {
         let outer = self.work.join(name);
         let tree = outer.join("package");
         shell::copy(&source.join(script), &tree.join("index.js"), 0o644)?;
-        shell::copy(&source.join("index.d.ts"), &tree.join("index.d.ts"), 0o644)?;
+        for file in ["index.d.ts", "README.md"] {
+            shell::copy(&source.join(file), &tree.join(file), 0o644)?;
+        }
         let manifest = shell::read(&source.join("package.json"))?;
         let mut manifest: Value = manifest.parse().map_err(|error| format!("read package.json: {error}"))?;
         manifest["version"] = json!(VERSION);

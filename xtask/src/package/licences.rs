@@ -1,6 +1,7 @@
-//! The list of all that is linked into the program, with the text of each licence.
+//! The list of all that is linked into the program on any of its platforms, with the text of each licence.
 
-use super::binary::{FEATURES, triple};
+use super::binary::FEATURES;
+use super::platform::Platform;
 use super::shell::{self, run};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,12 +16,15 @@ const DEPTH_MAX: usize = 3;
 
 /// Returns the list, followed by each distinct text with the crates that it belongs to.
 pub(crate) fn text(root: &Path) -> Result<String, String> {
-    let cargo = |arguments: &[&str]| run(Command::new("cargo").args(arguments).arg("--locked").current_dir(root));
-    let tree =
-        cargo(&["tree", "--package", "ottla-cli", FEATURES, "--edges", "normal,no-proc-macro", "--prefix", "none"])?;
+    let cargo = |arguments: &[&str], option: &str| {
+        let platforms = Platform::ALL.map(|platform| format!("{option}={}", platform.triple()));
+        run(Command::new("cargo").args(arguments).args(platforms).arg("--locked").current_dir(root))
+    };
+    let edges = "--edges=normal,no-proc-macro";
+    let tree = cargo(&["tree", "--package=ottla-cli", FEATURES, edges, "--prefix=none"], "--target")?;
     let linked: BTreeSet<String> =
         tree.lines().map(|line| line.split(' ').take(2).collect::<Vec<_>>().join(" ")).collect();
-    let metadata = cargo(&["metadata", "--format-version", "1", "--filter-platform", &triple()])?;
+    let metadata = cargo(&["metadata", "--format-version=1"], "--filter-platform")?;
     let metadata: Value = serde_json::from_str(&metadata).map_err(|error| format!("read cargo metadata: {error}"))?;
     let mut list = shell::read(&root.join("packaging/licences.txt"))?;
     let mut texts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();

@@ -39,6 +39,12 @@ impl Platform {
         }
     }
 
+    /// Returns Rust's name of the target.
+    pub(super) fn triple(self) -> String {
+        let system = if self.is_macos { "apple-darwin" } else { "unknown-linux-gnu" };
+        format!("{}-{system}", if self.is_arm64 { "aarch64" } else { "x86_64" })
+    }
+
     /// Returns Node's `process.platform`.
     pub(super) fn node_os(self) -> &'static str {
         if self.is_macos { "darwin" } else { "linux" }
