@@ -203,9 +203,14 @@ impl ClientSession {
         }
     }
 
+    /// Returns whether the other end has fetched as a follower, with the right to do so.
+    pub(crate) fn is_follower(&self) -> bool {
+        self.is_follower.load(Ordering::Relaxed)
+    }
+
     /// Returns whether the connection counts as a link between nodes.
     pub(crate) fn is_node(&self) -> bool {
-        self.kind == ListenerKind::Controller || self.is_follower.load(Ordering::Relaxed)
+        self.kind == ListenerKind::Controller || self.is_follower()
     }
 
     /// Returns whether this is the connection's first warning, so that repeated invalid requests cannot flood the log.

@@ -161,3 +161,16 @@ fn address_that_opens_too_many_connections_is_not_served() {
     set_for_all(&mut admin, "ip", ("connection_creation_rate", None));
     assert!(answered_after(&mut Client::connect(fixture.address), Instant::now()) < Duration::from_secs(60));
 }
+
+#[test]
+fn quota_of_request_time_mutes_no_follower() {
+    let fixture = Fixture::start(&[]);
+    let [mut admin, mut follower, mut client] = [(); 3].map(|()| Client::connect(fixture.address));
+    call!(follower, Fetch 12, FetchRequest { replica_id: 2, ..FetchRequest::default() }, FetchResponse);
+    set(&mut admin, "request_percentage", Some(1e-6));
+    // The time of one request is charged with the next one.
+    let is_throttled = |client: &mut Client| {
+        (0..3).any(|_| call!(client, Metadata 9, MetadataRequest::default(), MetadataResponse).throttle_time_ms > 0)
+    };
+    assert_eq!([is_throttled(&mut client), is_throttled(&mut follower)], [true, false]);
+}

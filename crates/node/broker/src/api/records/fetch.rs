@@ -95,7 +95,6 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
         read_cold_ahead(cx, &looked).await;
     }
     if audience == Audience::Followers {
-        call.throttle.exempt();
         note_sent(cx, &looked);
     }
     traffic::note_rack(cx, &call, follower);
