@@ -174,10 +174,8 @@ fn explained(error: &StartError, start: &Start) -> Failure {
     };
     match taken {
         Some((name, id)) => {
-            let option = if start.data.is_some() { "--listen" } else { "the setting listeners" };
-            Failure::new(format!(
-                "{error}: {name} (process {id}) has it. Stop that, or take another address with {option}."
-            ))
+            let how = if start.data.is_some() { "with --listen" } else { "in the node's settings" };
+            Failure::new(format!("{error}: {name} (process {id}) has it. Stop that, or take another address {how}."))
         }
         None => Failure::new(error.to_string()),
     }
