@@ -9,6 +9,7 @@ mod directories;
 mod follow;
 pub(crate) mod holds;
 mod lanes;
+mod listing;
 pub(crate) mod moves;
 mod open;
 mod other_files;
@@ -31,11 +32,11 @@ use cleaner::Cleaner;
 use directories::Misplaced;
 pub(crate) use directories::Placement;
 use holds::{Hold, Holds};
+use listing::DirListing;
 use moves::Moves;
 use open::unique;
 use ottla_host::metric::Scrape;
 use ottla_host::{BoxFuture, Host};
-use ottla_log::dir::names::DirKind;
 use ottla_log::log::finish_moves;
 use ottla_log::removed::{Loss, latest_loss};
 use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
@@ -154,15 +155,6 @@ pub(crate) trait RemoteSegments: Send + Sync {
     fn refresh_copied<'a>(&'a self, partition: &'a Partition) -> BoxFuture<'a, ()>;
 }
 
-fn log_found_twice(partition: &impl std::fmt::Display, one: &LogDir, other: &LogDir) {
-    let [one, other] = [one, other].map(|dir| dir.path().display());
-    tracing::error!(
-        %partition,
-        "the partition is offline: {one} and {other} both have it; stop the broker, remove the older directory of the \
-         partition, and start again"
-    );
-}
-
 impl Storage {
     /// Lists the logs in the directories without opening them. `lacks_dirs` means that other directories have failed.
     pub(crate) fn new(
@@ -171,40 +163,7 @@ impl Storage {
         (dirs, lacks_dirs): (Vec<Arc<LogDir>>, bool),
     ) -> io::Result<Storage> {
         finish_moves(&dirs, || unique(&host))?;
-        let (mut found, mut broken): (BTreeMap<_, Found>, _) = (BTreeMap::new(), BTreeSet::new());
-        let (mut doomed, moves) = (Vec::new(), Moves::default());
-        for (at, dir) in dirs.iter().enumerate() {
-            let (partitions, foreign) = dir.partitions()?;
-            for name in foreign {
-                tracing::warn!(dir = %dir.path().display(), name, "unknown directory in a log directory is left alone");
-            }
-            for partition in partitions {
-                match partition.kind {
-                    DirKind::Current if partition.name.topic.as_ref() == "__cluster_metadata" => {}
-                    DirKind::Current => match found.get_mut(&partition.name) {
-                        None => {
-                            let log = Found { at, dir_name: partition.dir_name, is_wanted: false, is_torn: false };
-                            found.insert(partition.name, log);
-                        }
-                        Some(other) => {
-                            // Neither log is marked stray, because the operator must decide which one has the records.
-                            other.is_wanted = true;
-                            log_found_twice(&partition.name, &dirs[other.at], dir);
-                            broken.insert(partition.name);
-                        }
-                    },
-                    DirKind::Delete | DirKind::Future => {
-                        let paths = vec![dir.path().join(partition.dir_name)];
-                        doomed.push((dir.clone(), PendingDeletion { paths, due: host.clock.wall() }));
-                        if partition.kind == DirKind::Future {
-                            // The copy begins again.
-                            moves.want(partition.name, dir);
-                        }
-                    }
-                    DirKind::Stray => {}
-                }
-            }
-        }
+        let DirListing { found, broken, doomed, moves } = DirListing::read(&host, &dirs)?;
         let default_config = log_config(&config.log, &config);
         let registry = Arc::new(Registry::new());
         for dir in &dirs {
