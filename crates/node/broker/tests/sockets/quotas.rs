@@ -166,7 +166,9 @@ fn address_that_opens_too_many_connections_is_not_served() {
 fn quota_of_request_time_mutes_no_follower() {
     let fixture = Fixture::start(&[]);
     let [mut admin, mut follower, mut client] = [(); 3].map(|()| Client::connect(fixture.address));
-    call!(follower, Fetch 12, FetchRequest { replica_id: 2, ..FetchRequest::default() }, FetchResponse);
+    let fetch = FetchRequest { replica_id: 2, ..FetchRequest::default() };
+    follower.send(ApiKey::Fetch, 12, 1, |out, version| fetch.encode(out, version));
+    follower.receive().expect("the broker responds");
     set(&mut admin, "request_percentage", Some(1e-6));
     // The time of one request is charged with the next one.
     let is_throttled = |client: &mut Client| {
