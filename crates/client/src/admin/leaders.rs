@@ -105,6 +105,8 @@ fn has_moved(error: Option<&RequestError>, had_leader: bool) -> bool {
             ErrorCode::FENCED_LEADER_EPOCH,
             ErrorCode::OFFSET_NOT_AVAILABLE,
             ErrorCode::BROKER_NOT_AVAILABLE,
+            // The leader is still loading the metadata of its remote segments.
+            ErrorCode::REPLICA_NOT_AVAILABLE,
         ]
         .contains(&code),
         None => error.may_pass(),

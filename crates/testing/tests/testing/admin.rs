@@ -109,6 +109,15 @@ async fn leader_that_has_moved_is_asked_again() {
 }
 
 #[tokio::test]
+async fn leader_that_loads_its_remote_metadata_is_asked_again() {
+    let (broker, admin) = cluster(&[]).await;
+    let loading = broker.answer(ApiKey::ListOffsets, ErrorCode::REPLICA_NOT_AVAILABLE);
+    let ends = admin.describe(LogOffsets::of([place(0)], At::LatestTiered)).await.unwrap();
+    assert!(ends[&place(0)].is_ok(), "{ends:?}");
+    assert_eq!(loading.met(), 1);
+}
+
+#[tokio::test]
 async fn cluster_shows_its_brokers_features_and_directories() {
     let (_broker, admin) = cluster(&[]).await;
     assert_eq!(admin.list(Brokers::all()).await.unwrap()[0].id, BrokerId(1));
