@@ -33,6 +33,7 @@ pub use serve::Refusal;
 pub use stores::StateError;
 #[doc(hidden)]
 pub use {
+    driver::InProcess,
     dsl::Opened,
     operators::{Finder, Finding, Use},
 };

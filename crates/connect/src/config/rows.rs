@@ -157,6 +157,8 @@ settings! {
             .doc("Client settings that connectors may override if the override policy is `Allowlist`."),
         pub(crate) registry_url: String = Setting::new("ottla.schema.registry.url", Kind::String, "")
             .doc("Default `schema.registry.url` of converters."),
+        pub(crate) state_dir: String = Setting::new("ottla.state.dir", Kind::String, "")
+            .doc("Directory for the state of SQL queries. If it is empty, the system's directory for temporary files is used."),
         ;
         Setting::new("key.converter", Kind::Class, "").required().high().doc("Default converter for record keys."),
         Setting::new("value.converter", Kind::Class, "").required().high().doc("Default converter for record values."),

@@ -96,13 +96,20 @@ impl Shared {
         config: &Properties,
     ) -> Result<(&'static ConverterClass, Properties), Invalid> {
         let setting = format!("{part}.converter");
+        let chooser = if config.contains_key(&setting) { config } else { &self.worker.values };
+        Ok((class::find(self.catalogue.converters(part), &setting, chooser)?, self.converter_settings(part, config)))
+    }
+
+    /// Returns the settings of that converter, which may also be one in Java.
+    pub(super) fn converter_settings(&self, part: &str, config: &Properties) -> Properties {
+        let setting = format!("{part}.converter");
         let config = if config.contains_key(&setting) { config } else { &self.worker.values };
         let mut settings = below(config, &format!("{setting}."));
         settings.insert(CONVERTER_TYPE.name.to_owned(), part.to_owned());
         if !self.defaults.registry_url.is_empty() {
             settings.entry("schema.registry.url".to_owned()).or_insert_with(|| self.defaults.registry_url.clone());
         }
-        Ok((class::find(self.catalogue.converters(part), &setting, config)?, settings))
+        settings
     }
 
     /// Makes that converter, and returns it with the name of its class.

@@ -1,5 +1,6 @@
 //! Runs connectors and their tasks. A worker decides what runs where, and stores states and offsets.
 
+mod application;
 mod attempt;
 mod java;
 mod job;

@@ -5,7 +5,7 @@ use super::java::{self, Plugin};
 use super::job::{Job, Shared};
 use super::reports::{Reports, State};
 use super::restarts::{Failure, Recovery, Restarts};
-use super::{partitions, sink, source};
+use super::{application, partitions, sink, source};
 use crate::config::rows::{Limits, NAME, RELOAD};
 use crate::{Done, Fault, Properties, Settings};
 use ottla_connector::plugin::Instance;
@@ -242,6 +242,9 @@ impl Supervisor {
                 Box::pin(source::run(attempt, &*instance, *id, task, &**offsets)).await
             }
             (Work::Task { id, .. }, Instance::Sink(instance)) => Box::pin(sink::run(attempt, &*instance, *id)).await,
+            (Work::Task { id, .. }, Instance::Application(instance)) => {
+                instance.run(application::task(attempt.job, *id), attempt).await
+            }
         }
     }
 

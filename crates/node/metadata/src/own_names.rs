@@ -10,7 +10,7 @@ pub const SCHEMAS_TOPIC: &str = "_schemas";
 pub const PROGRESS_GROUPS: &str = "ottla-(lake|backup)([-.].*)?";
 
 /// The topics that Ottla's servers create for themselves as clients.
-const SERVER_TOPICS: [&str; 7] = [
+const SERVER_TOPICS: [&str; 8] = [
     SCHEMAS_TOPIC,
     "_ottla_backups",
     "_ottla_mirrors",
@@ -18,6 +18,7 @@ const SERVER_TOPICS: [&str; 7] = [
     "__ottla_connect_configs",
     "__ottla_connect_offsets",
     "__ottla_connect_status",
+    "__ottla_sql",
 ];
 /// Beginnings of the topics that the servers of Kafka, Ottla and other platforms reserve.
 const RESERVED_PREFIXES: [&str; 4] = ["__", "_ottla", "_confluent", "_redpanda"];

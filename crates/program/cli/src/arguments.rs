@@ -227,7 +227,8 @@ fn by_script_name(arguments: &mut Vec<OsString>) -> Result<Caller, Unparsed> {
     let name = arguments.first().and_then(|first| Path::new(first).file_name()).and_then(|name| name.to_str());
     let script = name.map(|name| name.strip_suffix(".sh").unwrap_or(name)).unwrap_or_default();
     if let Some((_, command, _)) = SCRIPTS.iter().find(|(known, ..)| script == *known) {
-        arguments.splice(1..1, command.split(' ').map(OsString::from));
+        // A usage line then shows `ottla topics`, which can be typed, instead of `kafka-topics.sh topics`.
+        arguments.splice(..1, ["ottla"].into_iter().chain(command.split(' ')).map(OsString::from));
         return Ok(Caller::Script);
     }
     if SCRIPT_FAMILIES.iter().any(|family| script.starts_with(family)) {

@@ -25,4 +25,5 @@ pub mod when;
 
 pub use cluster::levels::{print_dependencies, print_mapping};
 pub use table::{Tool, run};
+pub use terminal::sql::store_sql;
 pub use topics::tiers::{TierArguments, print_tiers};

@@ -3,7 +3,7 @@
 pub mod json;
 pub(crate) mod progress;
 
-use rustix::event::{PollFd, PollFlags, poll};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::fstat;
 use std::fmt;
 use std::io::{ErrorKind, Write};
@@ -57,6 +57,12 @@ pub(crate) fn until_unread() {
     // No event is asked for: the system reports a closed pipe all the same.
     let mut watched = [PollFd::new(&screen, PollFlags::empty())];
     while poll(&mut watched, None).is_err() {}
+}
+
+/// Returns whether nobody can read standard output any more.
+pub(crate) fn is_unread() -> bool {
+    let screen = std::io::stdout();
+    poll(&mut [PollFd::new(&screen, PollFlags::empty())], Some(&Timespec::default())).is_ok_and(|ready| ready > 0)
 }
 
 /// Tells something beside the output; where nobody listens, nothing is lost.

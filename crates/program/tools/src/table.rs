@@ -60,6 +60,8 @@ tools! {
     Consume => terminal::consume,
     /// Write lines, JSON or CSV to a topic, encoded with its schema.
     Produce => terminal::produce,
+    /// Run SQL on topics, and store queries that keep running.
+    Sql => terminal::sql,
     /// List, show, register, check and delete the schemas of a registry.
     Schemas => terminal::subjects,
     /// List, apply, pause, resume, restart and delete connectors.

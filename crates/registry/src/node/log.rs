@@ -90,7 +90,7 @@ impl Log {
 
     /// Appends a record and waits until the store has read it. Returns its offset if the broker knows it.
     async fn append(&self, record: &Record, epoch: Option<i64>) -> Result<Option<i64>, RestError> {
-        self.state.check_topic()?;
+        self.check_topic()?;
         let epoch = epoch.map(|epoch| epoch.to_string());
         let mut new = NewRecord::to(&self.topic).partition(0).key(&record.key).value(&record.value);
         if let Some(epoch) = &epoch {
@@ -102,7 +102,11 @@ impl Log {
             None => self.following.catch_up().await,
         };
         applied.map_err(failed)?;
-        self.state.check_topic().map(|()| offset)
+        self.check_topic().map(|()| offset)
+    }
+
+    fn check_topic(&self) -> Result<(), RestError> {
+        self.loss().map_or(Ok(()), |loss| Err(failed(loss)))
     }
 
     async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T, RestError> {
@@ -118,6 +122,7 @@ impl Writer<'_> {
 
     /// Brings the store to the end of the topic, and repairs what a deposed writer has left.
     pub(super) async fn prepare(&mut self) -> Result<(), RestError> {
+        self.log.check_topic()?;
         if self.epoch.is_some() {
             // A process that was paused may not know yet that another one has led meanwhile.
             self.log.in_time(Box::pin(self.log.following.catch_up())).await?.map_err(failed)?;
@@ -138,12 +143,6 @@ impl Writer<'_> {
             *self.epoch = Some(epoch);
         }
         Ok(())
-    }
-}
-
-impl State {
-    fn check_topic(&self) -> Result<(), RestError> {
-        self.loss.get().map_or(Ok(()), |loss| Err(failed(format_args!("{loss}, {AFTER_LOSS}"))))
     }
 }
 

@@ -109,6 +109,7 @@
     "?": () => document.getElementById("keys")?.showModal(),
   }
   addEventListener("keydown", event => {
+    if (event.key == "Enter" && (event.ctrlKey || event.metaKey)) return event.target.closest("form.sql")?.requestSubmit()
     if (event.ctrlKey || event.metaKey || event.altKey) return
     if (event.target.matches("input, textarea, select")) return void (event.key == "Escape" && event.target.blur())
     const section = isGoing && [...document.querySelectorAll("nav a[data-key]")].find(link => link.dataset.key == event.key)

@@ -34,7 +34,7 @@ impl Cursor {
     }
 
     /// Returns the first range of a partition.
-    pub(super) fn get(&self, partition: i32) -> Option<&Range<i64>> {
+    pub fn get(&self, partition: i32) -> Option<&Range<i64>> {
         self.0.iter().find(|(own, _)| *own == partition).map(|(_, range)| range)
     }
 }

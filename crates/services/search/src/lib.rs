@@ -14,6 +14,7 @@ mod error;
 pub mod export;
 mod filter;
 mod matcher;
+pub mod ordered;
 mod originals;
 mod plan;
 mod query;

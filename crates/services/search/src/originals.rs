@@ -3,7 +3,7 @@
 use super::cursor::Cursor;
 use super::error::{InputError, SearchError};
 use super::query::Query;
-use super::run::Searches;
+use super::run::{Searches, fetch_range};
 use crate::display::{Decoder, RawRecord, correct};
 use ottla_client::consume::{RangeRecords, ReadRange};
 use ottla_client::data::Part;
@@ -54,7 +54,7 @@ impl Searches {
         while let Some(&(partition, offset)) = offsets.get(originals.len()) {
             let range =
                 ReadRange { offsets: offset..i64::MAX, bytes_max: FETCH_BYTES, is_committed: query.is_committed };
-            let fetched = Box::pin(self.fetch(client, &TopicPartition::new(&query.topic, partition), &range)).await?;
+            let fetched = Box::pin(fetch_range(client, &TopicPartition::new(&query.topic, partition), &range)).await?;
             let (offsets, done, correction) = (offsets.clone(), originals.len(), correction.clone());
             let work = move |decoder: &Decoder<'_>| {
                 copies(decoder, fetched.clone(), &offsets[done..], correction.as_ref(), bytes_left)

@@ -199,31 +199,30 @@ impl Searches {
         self.turn().await.pass(matcher, move |pass| work(&pass.decoder)).await
     }
 
-    /// Fetches a range. A broker responds without records while it downloads them from tiered storage.
-    pub async fn fetch(
-        &self,
-        client: &Client,
-        place: &TopicPartition,
-        range: &ReadRange,
-    ) -> Result<RangeRecords, RequestError> {
-        let host = &self.host;
-        let mut fetched = client.read_range(place, range).await?;
-        if fetched.bytes > 0 || !is_remote(&client.admin(), place, range.offsets.start).await {
-            return Ok(fetched);
-        }
-        let deadline = host.clock.monotonic() + DOWNLOAD_MAX;
-        while fetched.bytes == 0 && host.clock.monotonic() < deadline {
-            host.sleep(DOWNLOAD_PAUSE).await;
-            fetched = client.read_range(place, range).await?;
-        }
-        Ok(fetched)
-    }
-
     async fn turn(&self) -> Turn<'_> {
         let permit = self.turns.acquire().await.ok();
         let thread = self.idle_threads.lock().pop().expect("each permit stands for an idle thread");
         Turn { searches: self, thread, _permit: permit }
     }
+}
+
+/// Fetches a range. A broker responds without records while it downloads them from tiered storage.
+pub(crate) async fn fetch_range(
+    client: &Client,
+    place: &TopicPartition,
+    range: &ReadRange,
+) -> Result<RangeRecords, RequestError> {
+    let host = client.host();
+    let mut fetched = client.read_range(place, range).await?;
+    if fetched.bytes > 0 || !is_remote(&client.admin(), place, range.offsets.start).await {
+        return Ok(fetched);
+    }
+    let deadline = host.clock.monotonic() + DOWNLOAD_MAX;
+    while fetched.bytes == 0 && host.clock.monotonic() < deadline {
+        host.sleep(DOWNLOAD_PAUSE).await;
+        fetched = client.read_range(place, range).await?;
+    }
+    Ok(fetched)
 }
 
 /// Returns the partitions in which a key is looked for after its likely one.
@@ -298,7 +297,7 @@ impl Turn<'_> {
         let Window { partition, offsets, bytes_max, .. } = window.clone();
         let (place, clock) = (TopicPartition::new(&query.topic, partition), &self.searches.host.clock);
         let range = ReadRange { offsets: offsets.clone(), bytes_max, is_committed: query.is_committed };
-        let fetched = Box::pin(self.searches.fetch(client, &place, &range)).await?;
+        let fetched = Box::pin(fetch_range(client, &place, &range)).await?;
         let (reached, bytes, began) = (fetched.reached, fetched.bytes, clock.monotonic());
         if window.is_backwards && (offsets.start + 1..offsets.end).contains(&reached) {
             return Ok((Searched { reached, bytes, ..Searched::default() }, None));

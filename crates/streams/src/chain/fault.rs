@@ -52,7 +52,7 @@ pub enum Cause {
 
 impl Cause {
     /// Returns whether a format could not reach its service, also inside a closure.
-    pub(super) fn is_outage(&self) -> bool {
+    pub fn is_outage(&self) -> bool {
         let error = match self {
             Cause::Data(error) => Some(error),
             Cause::Closure(failure) => failure.0.downcast_ref::<DataError>(),

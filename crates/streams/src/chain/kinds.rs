@@ -104,12 +104,13 @@ pub struct JoinWindows {
     pub(crate) before_ms: i64,
     pub(crate) after_ms: i64,
     pub(crate) grace_ms: i64,
+    pub(crate) is_eager: bool,
 }
 
 impl JoinWindows {
     /// Joins records that are at most so much time apart, whichever comes first.
     pub fn within(difference: Duration) -> JoinWindows {
-        JoinWindows { before_ms: millis(difference), after_ms: millis(difference), grace_ms: 0 }
+        JoinWindows { before_ms: millis(difference), after_ms: millis(difference), grace_ms: 0, is_eager: false }
     }
 
     /// Sets how much earlier the record of the other stream may be.
@@ -125,6 +126,12 @@ impl JoinWindows {
     /// Takes late records until so much stream time has passed since the end of their window. Zero by default.
     pub fn grace(self, grace: Duration) -> JoinWindows {
         JoinWindows { grace_ms: millis(grace), ..self }
+    }
+
+    /// Emits a record without a partner at once instead of when its window closes, like Kafka's deprecated `JoinWindows.of`.
+    /// A partner that arrives later still makes a second result.
+    pub fn eager(self) -> JoinWindows {
+        JoinWindows { is_eager: true, ..self }
     }
 
     /// Returns for how long each side keeps its records.

@@ -21,7 +21,7 @@ pub use punctuator::Timer;
 pub(crate) use punctuator::{Punctuator, Rhythm};
 pub(crate) use record::At;
 pub use record::{Header, Headers, RawRecord, Record};
-pub(crate) use silence::{IdleClose, Silence};
+pub(crate) use silence::{END_OF_INPUT, IdleClose, Silence};
 pub(crate) use windows::ends;
 pub use windows::{Closes, Session, Windowed};
 

@@ -37,6 +37,9 @@ impl Silence {
     }
 }
 
+/// The length of the silence behind the last record of a finite input. A running application never has it.
+pub(crate) const END_OF_INPUT: i64 = i64::MAX;
+
 type Close = Box<dyn Fn(&Cx, i64) -> Result<(), Fault>>;
 
 /// Closes the windows of an operator after a silence.

@@ -73,7 +73,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         let turned = pair.clone();
         let turned: Meeting<K, T, V, R> = Arc::new(move |key, other, value| turned(key, value, other));
         let (left, right) = (self.handle.id, other.handle.id);
-        let JoinWindows { before_ms, after_ms, grace_ms } = windows;
+        let JoinWindows { before_ms, after_ms, grace_ms, .. } = windows;
         let make = |step: StepId| {
             let this = Side { step, is_left: true, keeps_unmatched: keeps[0], before_ms, after_ms, grace_ms };
             let other =

@@ -43,6 +43,13 @@ impl<K, V> KStream<K, V> {
         self.handle.say(|naming| naming.reset = Some(reset));
         self
     }
+
+    /// Declares that records with equal keys are still in one partition, although their keys have changed (KIP-759). Joins and
+    /// aggregates of this stream then need no repartition topic. Their results are wrong if the declaration is wrong.
+    pub fn mark_as_partitioned(self) -> Self {
+        self.handle.say(|naming| naming.is_partitioned = true);
+        self
+    }
 }
 
 impl<K: 'static, V: 'static> KStream<K, V> {

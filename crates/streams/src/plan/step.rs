@@ -29,6 +29,8 @@ pub(crate) struct Naming {
     pub(crate) retention_ms: Option<i64>,
     /// After which silence windows close by the clock.
     pub(crate) idle_ms: Option<i64>,
+    /// Whether equal keys are in one partition, although the step may have changed them.
+    pub(crate) is_partitioned: bool,
     /// Partitions of a repartition topic.
     pub(crate) partitions: Option<i32>,
     /// Sink that chooses the partitions itself.

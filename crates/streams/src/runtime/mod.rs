@@ -167,6 +167,7 @@ impl Streams {
             shape,
             cache_bytes_max: options.cache_bytes_max,
             idling: options.idling,
+            skew_max_ms: options.skew_max_ms,
             extractor: options.extractor,
             handler,
             dead_letters: options.dead_letters.as_deref().map(Arc::from),

@@ -6,7 +6,7 @@ mod punctuation;
 
 pub(crate) use order::Queues;
 
-use crate::chain::{Child, Cx, Fault, IdleClose, Punctuator, RawRecord};
+use crate::chain::{Child, Cx, END_OF_INPUT, Fault, IdleClose, Punctuator, RawRecord};
 use crate::plan::{Building, Entry, Kind, Made, Plan};
 use crate::stores::{Bases, CacheMemory, Store};
 use punctuation::Punctuation;
@@ -167,7 +167,7 @@ impl Task {
 
     /// Whether windows close by the clock if no record arrives.
     pub(crate) fn closes_when_idle(&self) -> bool {
-        !self.idle_closes.is_empty()
+        self.idle_closes.iter().any(|close| close.after_ms < END_OF_INPUT)
     }
 
     /// Closes windows by the clock after a silence of so many milliseconds. What waits in caches goes first, because it may change

@@ -30,6 +30,11 @@ impl Queues {
         self.heap.is_empty()
     }
 
+    /// Returns the time of the next record.
+    pub(crate) fn next_time(&self) -> Option<i64> {
+        self.waiting.iter().filter_map(|queue| Some(queue.front()?.timestamp)).min()
+    }
+
     /// Returns the next record and its partition.
     pub(crate) fn pop(&mut self) -> Option<(usize, RawRecord)> {
         let partition = self.heap.pop()?;

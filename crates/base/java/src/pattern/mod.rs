@@ -136,6 +136,15 @@ impl Search {
         replace(text, self.find_all(text), replacement)
     }
 
+    /// Returns one group of each match. Group 0 is the whole match, and a group without a part in a match is None.
+    pub fn groups<'a>(
+        &self,
+        text: &'a str,
+        group: usize,
+    ) -> impl Iterator<Item = Result<Option<&'a str>, TooManySteps>> {
+        self.find_all(text).map(move |groups| Ok(groups?.get(group).map(|found| found.as_str())))
+    }
+
     /// Returns the texts before, between and behind the matches, also the empty ones.
     ///
     /// # Errors

@@ -48,6 +48,8 @@ pub static WITH_REGISTRY: &[ConverterClass] = &[registry::AVRO, registry::JSON_S
 pub use header::SIMPLE_HEADER;
 #[doc(hidden)]
 pub use registry::{ANY_JSON, AvroEncoder, EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT, ONE_OF};
+#[doc(hidden)]
+pub use registry::{PRECISION, payload};
 
 /// Converts one part of the records of one task.
 ///

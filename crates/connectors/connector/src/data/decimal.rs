@@ -49,8 +49,21 @@ impl Decimal {
         Ok(self.with_scale(scale).ok_or_else(too_fine)?.to_bytes())
     }
 
+    /// Returns `unscaled / 10^scale` for a number of any size.
+    #[doc(hidden)]
+    pub fn from_unscaled(unscaled: BigInt, scale: i32) -> Decimal {
+        Decimal { unscaled, scale }
+    }
+
+    /// Returns the digits without the point.
+    #[doc(hidden)]
+    pub fn unscaled(&self) -> &BigInt {
+        &self.unscaled
+    }
+
     /// Returns the number of digits.
-    pub(crate) fn precision(&self) -> u32 {
+    #[doc(hidden)]
+    pub fn precision(&self) -> u32 {
         self.unscaled.magnitude().to_string().len() as u32
     }
 

@@ -1,6 +1,9 @@
 //! Plugins as the runtime holds them, whatever their Rust type or their language.
 
+mod application;
 mod native;
+
+pub use application::{Application, ApplicationTask, RecordCounts, TaskObserver};
 
 use crate::{About, Batch, Departure, Done, OldName, Properties, Room, Setting, TopicPartition};
 use ottla_host::BoxFuture;
@@ -78,6 +81,7 @@ pub struct Opened {
 pub enum Instance {
     Source(Box<dyn AnySource>),
     Sink(Box<dyn AnySink>),
+    Application(Box<dyn Application>),
 }
 
 /// A [`crate::Source`] whose partitions and cursors are JSON.

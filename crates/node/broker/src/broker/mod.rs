@@ -192,14 +192,9 @@ impl Broker {
         let (following, hosting) = cluster::follow(&host, (&cx.cluster.control, config.node_id), followers, opened);
         let server = Arc::new(Server::new(host, cx, Limits::new(bounds)));
         bounds::follow(&server.host, &storage, &server.limits);
-        let mut tasks = if config.roles.broker { tasks::start(&server.host, &config, &storage) } else { Vec::new() };
-        if let Some(remote) = &server.cx.partitions.remote {
-            tasks.extend(tier::tasks::start(&remote.tier, &server.cx.cluster, &storage, &server.cx.coordinators));
-        }
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
-        tasks.extend(storage.dirs().iter().chain(&metadata_dir).map(tasks::keep_reserves));
-        tasks.extend(storage.dirs().into_iter().filter(|_| config.roles.broker).map(tasks::watch_for_hangs));
-        tasks.extend(clients::start_tasks(&server.cx));
+        let mut tasks = start_tasks(&server, &config, &storage);
+        tasks.extend(metadata_dir.iter().map(tasks::keep_reserves));
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));
         let mut broker = Broker {
@@ -231,14 +226,18 @@ impl Broker {
         broker.start_audit();
         broker.trace_to(collector);
         if config.roles.broker {
-            let own_client = broker.own_client_settings();
-            let schemas = broker.server.cx.partitions.schemas.clone();
-            let schema_trouble = Box::new(move || schemas.trouble());
-            broker.tasks.extend(mirror::start(&broker.server.cx.cluster, &broker.storage, own_client, schema_trouble));
-            broker.tasks.extend(broker.server.cx.access.quotas.watch_volumes());
+            broker.start_mirrors_and_volume_quotas();
         }
         broker.shown.accepting.store(true, Ordering::SeqCst);
         Ok(broker)
+    }
+
+    fn start_mirrors_and_volume_quotas(&mut self) {
+        let own_client = self.own_client_settings();
+        let schemas = self.server.cx.partitions.schemas.clone();
+        let schema_trouble = Box::new(move || schemas.trouble());
+        self.tasks.extend(mirror::start(&self.server.cx.cluster, &self.storage, own_client, schema_trouble));
+        self.tasks.extend(self.server.cx.access.quotas.watch_volumes());
     }
 
     /// Waits until the quorum has a leader, and periodically logs the reason for the wait.
@@ -542,6 +541,18 @@ impl Broker {
         }
         tasks::close(&self.storage, epoch).await;
     }
+}
+
+/// Starts the background tasks of the log directories, of the tier and of the clients' telemetry.
+fn start_tasks(server: &Server, config: &Arc<BrokerConfig>, storage: &Arc<Storage>) -> Vec<Arc<dyn TaskHandle>> {
+    let mut tasks = if config.roles.broker { tasks::start(&server.host, config, storage) } else { Vec::new() };
+    if let Some(remote) = &server.cx.partitions.remote {
+        tasks.extend(tier::tasks::start(&remote.tier, &server.cx.cluster, storage, &server.cx.coordinators));
+    }
+    tasks.extend(storage.dirs().iter().map(tasks::keep_reserves));
+    tasks.extend(storage.dirs().into_iter().filter(|_| config.roles.broker).map(tasks::watch_for_hangs));
+    tasks.extend(clients::start_tasks(&server.cx));
+    tasks
 }
 
 /// Creates the handles around `storage`, and gives it its tier and its replication.

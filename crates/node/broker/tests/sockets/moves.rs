@@ -18,13 +18,38 @@ use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceRespo
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;
 use ottla_wire::{ErrorCode, Records, Uuid};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const BROKER: i8 = 4;
 const SET: i8 = 0;
 const LIMIT: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 const VALUE_BYTES: usize = 100_000;
+
+/// The log directories of a broker that has the topic `t` in `from`.
+struct TwoDirectories {
+    from: PathBuf,
+    to: PathBuf,
+    log_dirs: String,
+}
+
+impl TwoDirectories {
+    fn start() -> (TwoDirectories, Fixture) {
+        let dir = tempfile::tempdir().expect("a directory");
+        let [from, to] = ["one", "other"].map(|name| dir.path().join(name));
+        let mut dirs = TwoDirectories { log_dirs: format!("{},{}", from.display(), to.display()), from, to };
+        let fixture = Fixture::start_in(dir, &dirs.settings());
+        create(&mut Client::connect(fixture.address));
+        if !dirs.from.join("t-0").exists() {
+            std::mem::swap(&mut dirs.from, &mut dirs.to);
+        }
+        (dirs, fixture)
+    }
+
+    fn settings(&self) -> [(&str, &str); 2] {
+        [("log.dirs", &self.log_dirs), ("log.segment.bytes", "1048576")]
+    }
+}
 
 fn create(client: &mut Client) {
     let topic = CreatableTopic { name: "t".into(), num_partitions: 1, replication_factor: 1, ..Default::default() };
@@ -102,14 +127,10 @@ fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 
 #[test]
 fn a_replica_moves_while_records_come() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let [one, other] = ["one", "other"].map(|name| dir.path().join(name));
-    let log_dirs = format!("{},{}", one.display(), other.display());
-    let settings = [("log.dirs", log_dirs.as_str()), ("log.segment.bytes", "1048576")];
-    let fixture = Fixture::start_in(dir, &settings);
+    let (dirs, fixture) = TwoDirectories::start();
+    let TwoDirectories { from, to, .. } = &dirs;
+    let settings = dirs.settings();
     let mut client = Client::connect(fixture.address);
-    create(&mut client);
-    let (from, to) = if one.join("t-0").exists() { (&one, &other) } else { (&other, &one) };
     for offset in 0..50 {
         produce(&mut client, offset);
     }
@@ -173,16 +194,12 @@ fn cordoned_directory_gets_no_new_replicas() {
 
 #[test]
 fn log_that_cannot_be_compacted_can_be_moved() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let [one, other] = ["one", "other"].map(|name| dir.path().join(name));
-    let log_dirs = format!("{},{}", one.display(), other.display());
-    let settings = [("log.dirs", log_dirs.as_str()), ("log.segment.bytes", "1048576")];
-    let fixture = Fixture::start_in(dir, &settings);
+    let (dirs, fixture) = TwoDirectories::start();
+    let TwoDirectories { from, to, .. } = &dirs;
+    let settings = dirs.settings();
     let mut client = Client::connect(fixture.address);
-    create(&mut client);
     (0..30).for_each(|offset| produce(&mut client, offset));
     let dir = fixture.stop();
-    let (from, to) = if one.join("t-0").exists() { (&one, &other) } else { (&other, &one) };
     damage_second_batch(&from.join("t-0/00000000000000000000.log"));
 
     let compacted = [("log.cleanup.policy", "compact"), ("log.cleaner.backoff.ms", "20")];

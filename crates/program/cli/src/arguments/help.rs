@@ -16,7 +16,7 @@ const GROUPS: [Group; 11] = [
     },
     Group {
         heading: "Commands to write and read records",
-        names: "produce consume console-producer console-consumer console-share-consumer",
+        names: "produce consume sql console-producer console-consumer console-share-consumer",
     },
     Group {
         heading: "Commands to manage topics",

@@ -81,7 +81,7 @@ fn worker() -> Worker {
     let worker = Worker::new();
     #[cfg(feature = "databases")]
     let worker = worker.with(ottla_databases::connectors());
-    let worker = worker.with(ottla_http_sinks::connectors()).with([ottla_mqtt::connector()]);
+    let worker = worker.with(ottla_http_sinks::connectors()).with([ottla_mqtt::connector(), ottla_sql::connector()]);
     #[cfg(feature = "mongodb")]
     let worker = worker.with(ottla_mongodb::connectors());
     #[cfg(feature = "lake")]

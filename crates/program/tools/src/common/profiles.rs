@@ -38,14 +38,17 @@ impl fmt::Display for Name {
     }
 }
 
+/// Returns `ottla` in the user's folder of settings.
+pub(crate) fn settings_folder() -> Result<PathBuf, Failure> {
+    let folder = |variable| env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
+    let settings = folder("XDG_CONFIG_HOME").or_else(|| Some(folder("HOME")?.join(".config")));
+    Ok(settings.ok_or_else(|| Failure::new("profiles need HOME or XDG_CONFIG_HOME"))?.join("ottla"))
+}
+
 impl Profiles {
     /// Returns `ottla/profiles` in the user's folder of settings.
     pub(crate) fn of_user() -> Result<Profiles, Failure> {
-        let folder = |variable| env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
-        let settings = folder("XDG_CONFIG_HOME").or_else(|| Some(folder("HOME")?.join(".config")));
-        Ok(Profiles(
-            settings.ok_or_else(|| Failure::new("profiles need HOME or XDG_CONFIG_HOME"))?.join("ottla/profiles"),
-        ))
+        Ok(Profiles(settings_folder()?.join("profiles")))
     }
 
     pub(crate) fn file(&self, name: &Name) -> PathBuf {

@@ -1,4 +1,4 @@
-//! The commands for a developer's day: records, schemas, connectors, and the profiles of clusters.
+//! The commands for a developer's day: records, SQL, schemas, connectors, and the profiles of clusters.
 
 pub(crate) mod connectors;
 pub(crate) mod consume;
@@ -7,4 +7,5 @@ pub(crate) mod produce;
 pub(crate) mod profile;
 mod rest;
 mod schema_file;
+pub(crate) mod sql;
 pub(crate) mod subjects;

@@ -27,6 +27,7 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { label: "Topics", path: "/topics", key: 't' },
     Section { label: "Groups", path: "/groups", key: 'g' },
     Section { label: "Clients", path: "/~clients", key: 'l' },
+    Section { label: "SQL", path: "/~sql", key: 'q' },
     Section { label: "Streams", path: "/streams", key: 's' },
     Section { label: "Connectors", path: "/connectors", key: 'c' },
     Section { label: "Tables", path: "/~tables", key: 'i' },

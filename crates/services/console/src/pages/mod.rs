@@ -14,6 +14,7 @@ mod overview;
 mod records;
 mod schemas;
 mod sections;
+mod sql;
 mod streams;
 mod team;
 mod topics;
@@ -30,6 +31,7 @@ const ROUTES: &[&[Route]] = &[
     flows::ROUTES,
     brokers::ROUTES,
     transactions::ROUTES,
+    sql::ROUTES,
     streams::ROUTES,
     connectors::ROUTES,
     schemas::ROUTES,
@@ -47,6 +49,7 @@ const SAMPLES: &[&[gallery::Sample]] = &[
     flows::SAMPLES,
     brokers::SAMPLES,
     transactions::SAMPLES,
+    sql::SAMPLES,
     streams::SAMPLES,
     connectors::SAMPLES,
     schemas::SAMPLES,

@@ -74,6 +74,14 @@ impl Mask {
         self.0.iter().any(|hidden| matches!(hidden, Hidden::Field(own, _) if *own == part))
     }
 
+    /// Returns the paths of the hidden fields of the key or the value. A step is a name in any case, or `*`.
+    pub fn paths(&self, part: Part) -> impl Iterator<Item = &[String]> {
+        self.0.iter().filter_map(move |hidden| match hidden {
+            Hidden::Field(own, path) if *own == part => Some(path.as_slice()),
+            Hidden::Field(..) | Hidden::Header(_) => None,
+        })
+    }
+
     /// Returns true if the value of the header is hidden.
     pub fn hides_header(&self, name: &[u8]) -> bool {
         let hides = |own: &Option<String>| own.as_ref().is_none_or(|own| own.as_bytes().eq_ignore_ascii_case(name));

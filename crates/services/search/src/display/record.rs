@@ -10,7 +10,7 @@ use ottla_wire::batch::{Header, Headers};
 use std::fmt::Write;
 
 /// What stands for a masked value.
-pub(crate) const MASKED: &str = "••••";
+pub const MASKED: &str = "••••";
 
 /// A record as it is stored.
 #[derive(Clone, Copy, Debug, Default)]

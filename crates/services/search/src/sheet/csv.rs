@@ -21,12 +21,12 @@ pub(super) fn cell(text: &str) -> String {
 }
 
 /// Returns the cell of a field that is a string. It is marked whenever it would be read as anything else.
-pub(super) fn text_cell(text: &str) -> String {
+pub fn text_cell(text: &str) -> String {
     quoted(text, needs_mark(text) || is_literal(text))
 }
 
 /// Returns the cell of JSON that is no string. A number that a spreadsheet would round is marked.
-pub(super) fn json_cell(json: &str) -> String {
+pub fn json_cell(json: &str) -> String {
     let is_bare = !json.contains([',', '"', '\r', '\n', ';', '\t']) && !is_fragile_number(json);
     if is_bare { json.trim().to_owned() } else { quoted(json, is_fragile_number(json)) }
 }

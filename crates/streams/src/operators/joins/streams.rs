@@ -1,6 +1,6 @@
 //! Joins of two streams: each side keeps its records for the length of the window, and each record meets those of the other side.
 
-use crate::chain::{Act, At, Cx, Data, Failure, Fault, JoinTimes, Outputs, Values};
+use crate::chain::{Act, At, Cx, Data, END_OF_INPUT, Failure, Fault, Headers, IdleClose, JoinTimes, Outputs, Values};
 use crate::operators::{made, next};
 use crate::plan::{Building, Maker, StepId};
 use crate::stores::{
@@ -89,7 +89,16 @@ pub(crate) fn meet_records<K: Data, V: Data, T: Data, R: 'static>(side: Side, pa
     Maker::new::<()>(move |building, children| {
         let others = Table::<K, T>::new(own_store(building, 0));
         let waiting = (building.node.stores.len() > 1).then(|| own_store(building, 1));
-        let side = Meeter { side: side.clone(), pair: pair.clone(), others, waiting, next: next(children) };
+        let side = Rc::new(Meeter { side: side.clone(), pair: pair.clone(), others, waiting, next: next(children) });
+        if side.side.is_left && side.waiting.is_some() {
+            let left = side.clone();
+            let close = Box::new(move |cx: &Cx, _| left.close_all_windows(cx));
+            building.idle_closes.borrow_mut().push(IdleClose {
+                operator: building.node.name.clone(),
+                after_ms: END_OF_INPUT,
+                close,
+            });
+        }
         made::<K, Values<V>>(Act(move |cx: &Cx, key: &K, value: &V, at: At<'_>| side.process(cx, key, value, at)))
     })
 }
@@ -146,6 +155,11 @@ impl<K: Data, V: Data, T: Data, R: 'static> Meeter<K, V, T, R> {
             }
             _ => self.next.forward(cx, key, &(self.pair)(key, Some(value), None)?, at),
         }
+    }
+
+    fn close_all_windows(&self, cx: &Cx) -> Result<(), Fault> {
+        cx.set_join_times(self.side.step, JoinTimes { stream_time: i64::MAX, ..JoinTimes::default() });
+        self.emit_unmatched(cx, At { timestamp: cx.stream_time.get(), headers: &Headers::default() })
     }
 
     /// Keeps a record until its window closes. Records of one key and time share a row.

@@ -1,7 +1,7 @@
 //! What a closure knows beside its record, and what it hands on.
 
-use crate::chain::{At, Cx, Fault, Headers};
-use std::cell::Cell;
+use crate::chain::{At, Cx, Failure, Fault, Headers};
+use std::cell::{Cell, OnceCell};
 use std::ops::Deref;
 
 /// What a closure may know about its task, and what it may ask for.
@@ -11,12 +11,21 @@ pub struct Context {
     stream_time: i64,
     wall_clock: i64,
     commits: Cell<bool>,
+    failure: OnceCell<Failure>,
+    is_dropped: Cell<bool>,
 }
 
 impl Context {
     fn new(cx: &Cx) -> Context {
         let (stream_time, wall_clock) = (cx.stream_time.get(), cx.wall_clock.get());
-        Context { task: (cx.group, cx.partition), stream_time, wall_clock, commits: Cell::new(false) }
+        Context {
+            task: (cx.group, cx.partition),
+            stream_time,
+            wall_clock,
+            commits: Cell::new(false),
+            failure: OnceCell::new(),
+            is_dropped: Cell::new(false),
+        }
     }
 
     /// Returns the largest timestamp that the task has seen, in milliseconds since 1970; -1 before the first record.
@@ -37,6 +46,16 @@ impl Context {
     /// Asks for a commit as soon as the record is processed, without waiting for `commit.interval.ms`.
     pub fn commit(&self) {
         self.commits.set(true);
+    }
+
+    /// Counts the record as dropped, as the operators count one without a key.
+    pub fn count_as_dropped(&self) {
+        self.is_dropped.set(true);
+    }
+
+    /// Fails the record when the closure returns, like an error of `try_map`. Nothing that the closure has forwarded is delivered.
+    pub fn fail(&self, failure: impl Into<Failure>) {
+        self.failure.get_or_init(|| failure.into());
     }
 }
 
@@ -84,6 +103,12 @@ impl<K, V> Forward<K, V> {
         cx: &Cx,
         mut each: impl FnMut(&K, &V, At<'_>) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
+        if let Some(failure) = self.context.failure.into_inner() {
+            return Err(failure.into());
+        }
+        if self.context.is_dropped.get() {
+            cx.drop_record();
+        }
         if self.context.commits.get() {
             cx.asks_for_commit.set(true);
         }

@@ -41,7 +41,7 @@ impl Lowering<'_> {
             |name: String| StoreSpec { kind: StoreKind::Records(kept), cached: false, ..self.store_called(id, name) };
         let (this_store, other_store) =
             (records(stored(this_suffix, &this_number)), records(stored(other_suffix, &other_number)));
-        let waiting = left_kept.then(|| {
+        let waiting = (left_kept && !join.windows.is_eager).then(|| {
             let digits = &this_number[this_number.len() - 10..];
             let suffix = if right_kept { "-outer-shared-join" } else { "-left-shared-join" };
             let name = stored(suffix, &format!("KSTREAM-OUTERSHARED-{digits}"));

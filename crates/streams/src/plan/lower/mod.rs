@@ -109,6 +109,7 @@ impl<'a> Lowering<'a> {
         };
         for (id, step) in steps.iter().enumerate() {
             let mut lowered = lowering.step(id, &step.operation);
+            lowered.changed &= !step.naming.is_partitioned;
             if let Some(idle_ms) = step.naming.idle_ms {
                 lowering.close_when_idle(&mut lowered, &step.operation, idle_ms);
             }

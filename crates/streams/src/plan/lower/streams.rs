@@ -23,7 +23,8 @@ impl Lowering<'_> {
 
     pub(super) fn transform(&mut self, id: StepId, of: StepId, prefix: &str, effect: Effect, make: &Maker) -> Lowered {
         let name = self.name(self.processor_name(id).as_deref(), prefix);
-        let (changes_key, changes_value) = (effect == Effect::NewKey, effect == Effect::NewValue);
+        let changes_key = effect == Effect::NewKey && !self.steps[id].naming.is_partitioned;
+        let changes_value = effect == Effect::NewValue;
         let lowered = self.behind(of, &name, make, GraphNode { changes_key, changes_value, ..GraphNode::default() });
         Lowered { changed: lowered.changed || changes_key, ..lowered }
     }

@@ -75,6 +75,8 @@ struct Running {
     queues: Queues,
     /// The queues have the numbers of the inputs.
     inputs: Vec<Input>,
+    /// Whether it keeps in step with other tasks, by `ottla.task.skew.max.ms`.
+    is_aligned: bool,
     /// It is dropped last, because another worker writes the rows on disk from then on.
     _lease: Option<Lease>,
 }
@@ -117,6 +119,7 @@ pub(super) struct Common {
     /// Memory of the caches of one worker; with 0, each change is handed on at once.
     pub(super) cache_bytes_max: usize,
     pub(super) idling: Idling,
+    pub(super) skew_max_ms: Option<i64>,
     pub(super) extractor: Extractor,
     pub(super) handler: Handler,
     pub(super) dead_letters: Option<Arc<str>>,
@@ -126,8 +129,11 @@ pub(super) struct Common {
 impl Common {
     /// Records of repartition topics keep the time that they got at their first source.
     fn extractor_of(&self, topic: &str) -> Extractor {
-        let is_internal = self.shape.internal.iter().any(|internal| internal.name == topic);
-        if is_internal { Extractor::SkipInvalid } else { self.extractor }
+        if self.is_internal(topic) { Extractor::SkipInvalid } else { self.extractor }
+    }
+
+    fn is_internal(&self, topic: &str) -> bool {
+        self.shape.internal.iter().any(|internal| internal.name == topic)
     }
 }
 
@@ -212,8 +218,10 @@ impl Engine {
         let input = |(topic, partition)| {
             Some(Input::new(topic, partition, task.source(topic)?, self.common.extractor_of(topic)))
         };
-        let inputs = self.common.shape.inputs(id).filter_map(input).collect();
-        self.tasks.insert(id, Running { task, queues: Queues::default(), inputs, _lease: lease.flatten() });
+        let inputs: Vec<Input> = self.common.shape.inputs(id).filter_map(input).collect();
+        let is_aligned =
+            self.common.skew_max_ms.is_some() && inputs.iter().all(|it| !self.common.is_internal(&it.topic));
+        self.tasks.insert(id, Running { task, queues: Queues::default(), inputs, is_aligned, _lease: lease.flatten() });
         Ok(Some(restoring))
     }
 

@@ -14,6 +14,7 @@ impl Running {
     /// Keeps what the task has done.
     pub(super) fn end(self, counts: &mut Counts) {
         counts.processed += self.processed();
+        counts.dropped += self.task.cx.dropped.get();
         counts.closed += 1;
     }
 }
@@ -21,10 +22,13 @@ impl Running {
 impl Engine {
     /// Returns what all tasks of this worker have done.
     pub(in crate::runtime) fn counts(&self) -> Counts {
-        let (processed, running): (u64, u64) =
-            self.tasks.values().fold((0, 0), |(sum, count), running| (sum + running.processed(), count + 1));
-        let Counts { processed: before, closed, .. } = self.ended;
-        Counts { processed: before + processed, opened: closed + running, closed }
+        let sum = |count: fn(&Running) -> u64| self.tasks.values().map(count).sum::<u64>();
+        Counts {
+            processed: self.ended.processed + sum(Running::processed),
+            dropped: self.ended.dropped + sum(|running| running.task.cx.dropped.get()),
+            opened: self.ended.closed + sum(|_| 1),
+            closed: self.ended.closed,
+        }
     }
 
     /// Returns what the tasks look like now. `lag` returns how many records of a partition were not read yet.

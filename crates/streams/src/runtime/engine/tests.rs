@@ -15,6 +15,10 @@ fn engine(topology: Topology) -> Engine {
 }
 
 fn idling_engine(topology: Topology, idling: Idling) -> Engine {
+    aligned_engine(topology, idling, None)
+}
+
+fn aligned_engine(topology: Topology, idling: Idling, skew_max_ms: Option<i64>) -> Engine {
     let shape = Shape::new(&topology.0, "app", &|_| Some(2)).unwrap();
     let (application, handler) = ("app".to_owned(), Arc::new(|_: &_| Decision::Fail));
     Engine::new(
@@ -24,6 +28,7 @@ fn idling_engine(topology: Topology, idling: Idling) -> Engine {
             shape,
             cache_bytes_max: CACHE_BYTES,
             idling,
+            skew_max_ms,
             extractor: Extractor::SkipInvalid,
             handler,
             dead_letters: None,
@@ -63,6 +68,29 @@ fn written(engine: &Engine) -> Vec<String> {
         format!("{} {:?} {}", produced.topic, produced.chosen, value.unwrap_or(-1))
     };
     engine.take().iter().map(text).collect()
+}
+
+#[test]
+fn aligned_tasks_keep_within_their_skew_and_wait_for_records_of_the_broker() {
+    let builder = StreamsBuilder::new();
+    builder.stream::<String, String>("words").to("out");
+    let mut engine = aligned_engine(builder.build().unwrap(), Idling::For(0), Some(5));
+    for partition in [0, 1] {
+        engine.open(TaskId { group: 0, partition }).unwrap();
+    }
+    let fill = |engine: &mut Engine, partition, times: &[i64]| {
+        for (time, offset) in times.iter().zip(0..) {
+            push(engine, RawRecord { partition, ..record("words", offset, *time, "a") });
+        }
+    };
+
+    fill(&mut engine, 0, &[10, 14, 30, 50]);
+    assert_eq!(engine.run(turn(100, &|_, partition| partition == 1)).unwrap(), 0);
+    fill(&mut engine, 1, &[11, 20, 40]);
+    while engine.run(turn(100, &|_, _| false)).unwrap() > 0 {}
+
+    let times: Vec<i64> = engine.take().iter().map(|produced| produced.timestamp).collect();
+    assert_eq!(times, [10, 14, 11, 20, 30, 40, 50]);
 }
 
 #[test]

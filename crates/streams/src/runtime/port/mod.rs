@@ -36,6 +36,16 @@ impl Running {
         self.http
     }
 
+    /// Returns how many records this instance has processed, also those of repartition topics. The count is up to a second old.
+    pub fn processed(&self) -> u64 {
+        self.shared.reports.lock().values().map(|thread| thread.counts.processed).sum()
+    }
+
+    /// Returns how many records operators have dropped: without a key, too late, or as the error handler decided.
+    pub fn dropped(&self) -> u64 {
+        self.shared.reports.lock().values().map(|thread| thread.counts.dropped).sum()
+    }
+
     /// Returns the metrics of this instance in Prometheus' text format, under the names that Kafka Streams has for them.
     pub fn metrics(&self) -> String {
         View(self.shared.clone()).metrics()

@@ -24,6 +24,7 @@ pub(in crate::runtime) struct ThreadReport {
 #[derive(Clone, Copy, Default, Debug)]
 pub(in crate::runtime) struct Counts {
     pub(in crate::runtime) processed: u64,
+    pub(in crate::runtime) dropped: u64,
     pub(in crate::runtime) opened: u64,
     pub(in crate::runtime) closed: u64,
 }

@@ -92,6 +92,9 @@ const MAX_TASK_IDLE_MS: Setting = Setting::new("max.task.idle.ms", Kind::Long, "
     "Time that a task with several inputs waits for records of one that is read to its end. With 0 it waits only for records that the broker has, with -1 not even for these.",
 );
 
+const TASK_SKEW_MAX_MS: Setting = Setting::new("ottla.task.skew.max.ms", Kind::Long, "-1").valid(Valid::AtLeast(-1)).doc(
+    "Time by which the records of one task may be ahead of those that wait for another task of its thread. With -1, tasks run independently.",
+);
 const TASK_TIMEOUT_MS: Setting = Setting::new("task.timeout.ms", Kind::Long, "300000").valid(Valid::AtLeast(0)).doc(
     "Time that tasks keep trying after a request has timed out. With exactly_once_v2, they try without end if it is not set.",
 );
@@ -129,6 +132,7 @@ const OWN: &[Setting] = &[
     MAX_WARMUP_REPLICAS,
     PROBING_INTERVAL_MS,
     MAX_TASK_IDLE_MS,
+    TASK_SKEW_MAX_MS,
     NUM_STANDBY_REPLICAS,
     PURGE_INTERVAL_MS,
     CLEANUP_DELAY_MS,
@@ -179,6 +183,8 @@ pub(super) struct Options {
     /// Memory of the caches of one worker.
     pub(super) cache_bytes_max: usize,
     pub(super) idling: Idling,
+    /// None if tasks run independently of each other.
+    pub(super) skew_max_ms: Option<i64>,
     pub(super) replication: i16,
     /// Whether a new store may begin empty beside the state of an unknown one.
     pub(super) accepts_change: bool,
@@ -258,6 +264,7 @@ impl Given {
             is_group_writable: self.value(&GROUP_WRITE_ACCESS)? == Some(Value::Boolean(true)),
             queries_committed: self.text(&QUERY_ISOLATION)?.eq_ignore_ascii_case("read_committed"),
             cache_bytes_max: usize::try_from(self.number(cache)? / threads).unwrap_or(usize::MAX),
+            skew_max_ms: Some(self.number(&TASK_SKEW_MAX_MS)?).filter(|ms| *ms >= 0),
             idling: Idling::of_setting(self.number(&MAX_TASK_IDLE_MS)?),
             replication: i16::try_from(self.number(&REPLICATION_FACTOR)?).unwrap_or(-1),
             accepts_change: self.text(&TOPOLOGY_CHANGED)? == ACCEPT,

@@ -6,6 +6,7 @@ use ottla_schema::Schema as Registered;
 use ottla_schema::client::Definition;
 use serde_json::{Map, Value as Json};
 use std::fmt::Display;
+use std::sync::Arc;
 
 /// The deepest nesting of a schema that is read. A type that contains itself reaches it, too.
 const DEPTH_MAX: usize = 64;
@@ -15,7 +16,7 @@ const PARTS_MAX: usize = 100_000;
 const TEXT_BYTES_MAX: usize = 64 << 20;
 
 /// The parameter of a decimal that holds its number of digits.
-pub(super) const PRECISION: &str = "connect.decimal.precision";
+pub const PRECISION: &str = "connect.decimal.precision";
 /// The remedy for a setting that selects a mapping which these converters lack.
 pub(super) const DEFAULT_ONLY: &str = "remove it; only the default mapping is built in";
 
@@ -54,6 +55,9 @@ pub(super) trait Mapping: Settings + Send + 'static {
     fn memory(_reader: &Self::Reader) -> usize {
         0
     }
+    /// Returns the schema of the data that a reader returns, or None if the data has none. `message` names one of a Protobuf file.
+    fn schema(&self, reader: &mut Self::Reader, message: Option<&str>) -> Mapped<Option<Arc<Schema>>>;
+
     /// Reads all that follows the id of the schema.
     fn decode(&self, reader: &mut Self::Reader, bytes: &[u8]) -> Mapped<Data>;
 }

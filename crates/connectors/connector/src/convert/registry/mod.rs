@@ -5,6 +5,7 @@ mod converter;
 mod exact;
 mod json_schema;
 mod mapping;
+pub mod payload;
 mod protobuf;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ mod tests;
 pub use avro::AvroEncoder;
 pub use exact::{EXACT_TYPES, FIELD_ALIASES, MICRO_INSTANT, NANO_INSTANT};
 pub use json_schema::{ANY_JSON, ONE_OF};
+pub use mapping::PRECISION;
 
 use super::{Class, ConverterClass};
 use crate::{Setting, Settings};

@@ -2,10 +2,11 @@
 
 mod read;
 mod schema;
-pub(crate) mod split;
+pub mod split;
 mod write;
 
-pub(crate) use write::{list, string};
+pub(crate) use write::list;
+pub use write::string;
 
 use super::BadRecord;
 
@@ -29,6 +30,7 @@ impl From<serde_json::Error> for BadRecord {
     }
 }
 
-pub(crate) fn in_field(name: &str, error: &BadRecord) -> BadRecord {
+/// Returns the error with the name of the field in which it has occurred.
+pub fn in_field(name: &str, error: &BadRecord) -> BadRecord {
     BadRecord(format!("field {name}: {error}"))
 }

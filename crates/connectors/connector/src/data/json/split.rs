@@ -9,12 +9,12 @@ use std::borrow::Cow;
 struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// Returns the items, or None if the text is no array.
-pub(crate) fn items(text: &str) -> Option<Vec<&str>> {
+pub fn items(text: &str) -> Option<Vec<&str>> {
     separated(text.strip_prefix('[')?.strip_suffix(']')?, |rest| Some(next::<IgnoredAny>(rest)?.1))
 }
 
 /// Returns the members in their order, or None if the text is no object.
-pub(crate) fn members(text: &str) -> Option<Vec<(Cow<'_, str>, &str)>> {
+pub fn members(text: &str) -> Option<Vec<(Cow<'_, str>, &str)>> {
     separated(text.strip_prefix('{')?.strip_suffix('}')?, |rest| {
         let (Name(name), _) = next(rest)?;
         *rest = rest.strip_prefix(':')?;

@@ -7,7 +7,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use std::fmt::Display;
 use std::io::Write;
 
-pub(super) type Written = Result<(), BadRecord>;
+pub(crate) type Written = Result<(), BadRecord>;
 
 /// The bytes that begin an escaped letter. Most strings are too short for vector instructions, so a table is faster.
 static IS_ESCAPED: [bool; 256] = {
@@ -22,7 +22,7 @@ static IS_ESCAPED: [bool; 256] = {
 
 impl Format {
     /// Appends the JSON of `value` to `out`.
-    pub(crate) fn write(self, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Written {
+    pub fn write(self, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Written {
         let value = schema.map_or(Ok(value), |schema| self.checked(schema, value))?;
         match value {
             Value::String(text) => string(text, out),
@@ -127,7 +127,7 @@ pub(super) fn plain(value: impl Display, out: &mut Vec<u8>) {
 }
 
 /// Writes a string with Jackson's escapes: capital hex digits, and surrogate pairs above U+FFFF.
-pub(crate) fn string(text: &str, out: &mut Vec<u8>) {
+pub fn string(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
     let has_escapes = text.bytes().fold(false, |found, byte| found | IS_ESCAPED[usize::from(byte)]);
     if has_escapes {

@@ -132,11 +132,7 @@ pub(super) fn build(given: &Configs, plugins: &Configs, mut warnings: Vec<String
         authorizer: authorization::authorizer(read)?,
         groups_file: read.text("ottla.groups.file"),
         has_audit_topic: read.flag("ottla.audit.enable"),
-        tokens: TokensConfig {
-            key: read.text("delegation.token.secret.key").and_then(|text| TokenKey::new(&text)),
-            lifetime_ms_max: read.number("delegation.token.max.lifetime.ms"),
-            renewal_ms_max: read.number("delegation.token.expiry.time.ms"),
-        },
+        tokens: tokens(read),
         quota_windows: windows(read, "quota.window.num", "quota.window.size.seconds"),
         static_quotas: strimzi::static_quotas(read)?,
         replication_windows: windows(read, "replication.quota.window.num", "replication.quota.window.size.seconds"),
@@ -148,15 +144,27 @@ pub(super) fn build(given: &Configs, plugins: &Configs, mut warnings: Vec<String
         tiering: tiering::tiering(read, plugins, &mut warnings)?,
         log,
         durable_acks: read.flag("ottla.durable.acks"),
-        http: HttpListener {
-            address: read.text("ottla.http.listener").map(|text| http_address(&text)).transpose()?,
-            configured: read.given.contains_key("ottla.http.listener"),
-        },
+        http: http_listener(read)?,
         listeners,
         machine_name: "localhost".to_owned(),
         given: read.given.clone(),
         provided: BTreeSet::new(),
         warnings,
+    })
+}
+
+fn tokens(read: &Given<'_>) -> TokensConfig {
+    TokensConfig {
+        key: read.text("delegation.token.secret.key").and_then(|text| TokenKey::new(&text)),
+        lifetime_ms_max: read.number("delegation.token.max.lifetime.ms"),
+        renewal_ms_max: read.number("delegation.token.expiry.time.ms"),
+    }
+}
+
+fn http_listener(read: &Given<'_>) -> Result<HttpListener, Fault> {
+    Ok(HttpListener {
+        address: read.text("ottla.http.listener").map(|text| http_address(&text)).transpose()?,
+        configured: read.given.contains_key("ottla.http.listener"),
     })
 }
 

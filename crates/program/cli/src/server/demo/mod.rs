@@ -1,5 +1,6 @@
 //! `ottla --demo`: the thread of the small shop.
 
+mod countries;
 mod shipping;
 
 use crate::failure::{Failure, While};
@@ -43,7 +44,7 @@ impl Demo {
     }
 }
 
-/// Runs the shop, and its connector if there is a worker.
+/// Runs the shop, and its connector and its query if there is a worker.
 async fn run(
     host: Host,
     brokers: &str,
@@ -51,12 +52,16 @@ async fn run(
     worker: Option<String>,
     until: impl Future<Output = ()>,
 ) -> Result<(), ottla_demo::Failure> {
-    let mut shipping = worker.map(|worker| Shipping::new(host, &worker)).transpose()?;
+    let mut shipping = worker.as_ref().map(|worker| Shipping::new(host.clone(), worker)).transpose()?;
     let connector = async {
         if let Some(shipping) = &mut shipping
             && let Err(error) = Box::pin(shipping.start(registry)).await
         {
             tracing::warn!("the demo has no connector: {error}");
+        } else if let Some(worker) = &worker
+            && let Err(error) = countries::store(&host, [brokers, registry, worker]).await
+        {
+            tracing::warn!("the demo has no stored query: {error}");
         }
     };
     let ended = Box::pin(ottla_demo::run(brokers, registry, connector, until)).await;

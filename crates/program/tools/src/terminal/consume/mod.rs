@@ -1,14 +1,11 @@
 //! `ottla consume`: prints the records of topics with the filters and the decoding of the console.
 //!
-//! `source` finds the offsets, `merge` reads them in the order of time, and `tail` waits for more. `printer` and `sheet`
-//! show the records.
+//! `source` finds the offsets and reads them in the order of time. `printer` and `sheet` show the records.
 
 mod arguments;
-mod merge;
 mod printer;
 mod sheet;
 mod source;
-mod tail;
 
 pub(crate) use arguments::Arguments;
 

@@ -1,8 +1,6 @@
 //! The topic that is read: which offsets are wanted, which records match, and what had to be left out.
 
 use super::arguments::Arguments;
-use super::merge::{Fetcher, Merge, Step};
-use super::tail::{TailReader, in_order};
 use crate::connection::{admin_client, named_brokers};
 use crate::failure::{Failure, While};
 use crate::output::progress::{Amount, Progress};
@@ -15,6 +13,7 @@ use ottla_host::real::Runtime;
 use ottla_schema::client::{KnownSchemas, RegistryClient, SchemaCache};
 use ottla_search::display::Masks;
 use ottla_search::export::Inspection;
+use ottla_search::ordered::{Merge, Step, TailReader, in_order};
 use ottla_search::{Audience, Cursor, Limits, Matcher, Query, Searches, Spans, Start, spans};
 use ottla_wire::ErrorCode;
 use std::cell::{Cell, RefCell};
@@ -26,6 +25,13 @@ use std::time::Duration;
 /// One step of the search for the newest records.
 const PAGE: Limits = Limits { hits: 10_000, time: Duration::from_secs(1) };
 const REMARKS_MAX: usize = 100;
+
+/// What fetches records and their schemas.
+pub(super) struct Fetcher {
+    client: Client,
+    searches: Searches,
+    runtime: Runtime,
+}
 
 /// A topic with the query for it.
 pub(super) struct Source<'a> {
@@ -73,7 +79,7 @@ pub(super) fn connect(arguments: &Arguments, query: &Query) -> Result<Fetcher, F
     // A page takes a wrong expression for plain text. In a script, that would look like a topic without matches.
     searches.matcher(&Query { audience: Audience::Programs, ..query.clone() }).map_err(Failure::of)?;
     let client = admin_client(named_brokers(&settings).unwrap_or_default(), &settings)?;
-    Ok(Fetcher { client, searches, runtime, is_committed: query.is_committed })
+    Ok(Fetcher { client, searches, runtime })
 }
 
 impl<'a> Source<'a> {
@@ -137,14 +143,14 @@ impl<'a> Source<'a> {
     pub(super) fn new_records(&mut self) -> Result<Vec<Batch>, Failure> {
         let name = &self.query.topic;
         let start = || TailReader::start(&self.fetcher.client, self.query.is_committed);
-        let mut tail = self.tail.take().map_or_else(start, Ok)?;
+        let mut tail = self.tail.take().map_or_else(start, Ok).map_err(Failure::of)?;
         let assigned = tail.0.assignment();
         for place in self.partitions()?.into_iter().map(|partition| TopicPartition::new(name, partition)) {
             if !assigned.contains(&place) {
                 tail.add(&place, self.positions.get_mut().remove(&place.partition).unwrap_or(Position::at(0)));
             }
         }
-        let batches = tail.round(self.arguments.topics.len(), &|sentence| self.gap(sentence))?;
+        let batches = tail.round(self.arguments.topics.len(), &|sentence| self.gap(sentence)).map_err(Failure::of)?;
         let topic = describe_topic(&self.fetcher.client, name)?;
         if std::mem::replace(&mut self.topic, topic).id != self.topic.id {
             return Err(Failure::new(format!("the topic {name} was deleted and created again")));
@@ -196,7 +202,7 @@ impl<'a> Source<'a> {
 
     /// Searches backwards, and returns the ends of the partitions that hold the newest `count` matches.
     fn newest(&self, all: Cursor, mut count: usize) -> Result<Cursor, Failure> {
-        let Fetcher { client, searches, runtime, .. } = self.fetcher;
+        let Fetcher { client, searches, runtime } = self.fetcher;
         let mut starts = BTreeMap::new();
         let mut rest = all.clone();
         while count > 0 && !rest.is_empty() {
@@ -244,7 +250,7 @@ impl<'a> Source<'a> {
     fn read_stored(&self, wanted: &Cursor, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
         let known = || self.fetcher.searches.schemas().map(SchemaCache::known);
         let mut schemas = known();
-        Merge::new(self.fetcher, &self.query.topic, wanted).run(&mut |step| match step {
+        let mut take = |step: Step<'_>| match step {
             Step::Record(record) if self.arguments.follow && !self.pass(record) => Ok(ControlFlow::Continue(())),
             Step::Record(record) => self.inspect(record, &mut schemas, reader),
             Step::Fetching { offsets_left } => {
@@ -262,7 +268,13 @@ impl<'a> Source<'a> {
                 self.gap(sentence);
                 Ok(ControlFlow::Continue(()))
             }
-        })
+        };
+        let merge = Merge::new(&self.fetcher.client, &[(&self.query.topic, wanted)], self.query.is_committed);
+        let ended = merge.run(&mut |step| match take(step) {
+            Ok(ControlFlow::Continue(())) => ControlFlow::Continue(()),
+            outcome => ControlFlow::Break(outcome),
+        });
+        ended.map_err(Failure::of)?.break_value().unwrap_or(Ok(ControlFlow::Continue(())))
     }
 
     fn inspect(

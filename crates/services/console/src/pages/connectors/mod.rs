@@ -3,7 +3,7 @@
 mod actions;
 mod config;
 mod list;
-mod page;
+pub(super) mod page;
 #[cfg(test)]
 mod samples;
 

@@ -26,11 +26,11 @@ pub(super) struct Data {
     pub(super) may_write: bool,
 }
 
-pub(super) fn link(place: &PageAddress, name: &str) -> String {
+pub(crate) fn link(place: &PageAddress, name: &str) -> String {
     place.link(&format!("/connectors/{}", segment(name)))
 }
 
-pub(super) fn state(state: &str) -> Markup {
+pub(crate) fn state(state: &str) -> Markup {
     let state = state.to_lowercase();
     html! { span.bad[state == "failed"].warn[state != "failed" && state != "running"] { (visible(&state)) } }
 }

@@ -152,15 +152,16 @@ impl<'v> Parties<'v> {
 
 impl<'v> Party<'v> {
     /// Connect names a producer `connector-producer-NAME-TASK`, and Streams `APPLICATION-UUID-StreamThread-1-producer`.
+    /// That of a stored query is `connector-NAME-TASK-StreamThread-1-producer`.
     fn of_writer(view: &View, id: &'v str) -> Party<'v> {
         const UUID_PARTS: usize = 5;
-        let connector = id.strip_prefix("connector-producer-").and_then(|task| task.rsplit_once('-'));
+        let process = id.split_once("-StreamThread-").map(|(process, _)| process);
+        let of_query = process.and_then(|process| process.strip_prefix("connector-"));
+        let connector = id.strip_prefix("connector-producer-").or(of_query).and_then(|task| task.rsplit_once('-'));
         if let Some((name, _)) = connector.filter(|(name, _)| has_connector(view, name)) {
             return Party::Connector(name);
         }
-        let application = id
-            .split_once("-StreamThread-")
-            .and_then(|(process, _)| process.rsplitn(UUID_PARTS + 1, '-').nth(UUID_PARTS));
+        let application = process.and_then(|process| process.rsplitn(UUID_PARTS + 1, '-').nth(UUID_PARTS));
         let name = application.unwrap_or(id);
         if view.group(name).is_some() { Party::Group(name) } else { Party::Client(id) }
     }

@@ -1,5 +1,6 @@
 //! The topics in which the platform keeps its own state. The console marks them, and makes no change that breaks them.
 
+use crate::settings::Options;
 use crate::visit::{PageContext, Problem};
 use ottla_metadata::own_names::{SCHEMAS_TOPIC, is_own_topic};
 
@@ -8,13 +9,19 @@ const CONNECT_ENDS: [&str; 5] = ["configs", "config", "offsets", "status", "stat
 
 /// Returns what a topic holds, if that is the state of a server.
 pub(crate) fn content(cx: &PageContext, topic: &str) -> Option<&'static str> {
-    let options = cx.options();
+    content_of(cx.options(), topic)
+}
+
+/// Like [`content`], outside of a request.
+pub(crate) fn content_of(options: &Options, topic: &str) -> Option<&'static str> {
     let stem = CONNECT_ENDS.iter().find_map(|end| options.connect_topic.strip_suffix(end));
     let is_sibling = stem.and_then(|stem| topic.strip_prefix(stem)).is_some_and(|end| CONNECT_ENDS.contains(&end));
     if topic == options.registry_topic || topic == SCHEMAS_TOPIC {
         Some("all schemas of the schema registry")
     } else if topic == options.connect_topic || is_sibling || topic.starts_with("__ottla_connect_") {
         Some("the state of Connect")
+    } else if topic == ottla_sql::CATALOG_TOPIC {
+        Some("the definitions of SQL")
     } else {
         is_own_topic(topic).then_some("the cluster's own state")
     }

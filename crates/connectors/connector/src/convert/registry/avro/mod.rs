@@ -68,6 +68,10 @@ impl Mapping for Avro {
         reader.memory
     }
 
+    fn schema(&self, reader: &mut Reader, _: Option<&str>) -> Mapped<Option<Arc<Schema>>> {
+        Ok(reader.schema.clone())
+    }
+
     fn decode(&self, Reader { avro, schema, .. }: &mut Reader, bytes: &[u8]) -> Mapped<Data> {
         let mut walk = Walk::new(avro, bytes, bytes.len() * MEMORY_PER_BYTE_MAX + FURTHER_MEMORY_MAX);
         let value = match schema {

@@ -52,6 +52,10 @@ impl Mapping for JsonSchema {
         Ok((schema.name.as_deref() != Some(ANY_JSON)).then(|| schema.into()))
     }
 
+    fn schema(&self, schema: &mut Self::Reader, _: Option<&str>) -> Mapped<Option<Arc<Schema>>> {
+        Ok(schema.clone())
+    }
+
     fn decode(&self, schema: &mut Self::Reader, bytes: &[u8]) -> Mapped<Data> {
         let text = str::from_utf8(bytes).map_err(|error| bad(format!("the JSON is not UTF-8: {error}")))?;
         let value = match schema {

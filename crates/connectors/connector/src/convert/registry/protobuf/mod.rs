@@ -23,6 +23,7 @@ use prost_reflect::prost::Message;
 use prost_reflect::{FileDescriptor, MessageDescriptor};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::sync::Arc;
 
 /// A registered file, and the schemas for its records.
 pub(super) struct Messages {
@@ -65,6 +66,13 @@ impl Mapping for Protobuf {
 
     fn reader(&self, registered: Registered) -> Mapped<Messages> {
         Ok(Messages { file: compile(&registered)?, known: BTreeMap::new() })
+    }
+
+    fn schema(&self, messages: &mut Messages, name: Option<&str>) -> Mapped<Option<Arc<Schema>>> {
+        let is_wanted = |message: MessageDescriptor| name.is_none_or(|name| message.full_name() == name);
+        let unknown = || bad(format!("the schema has no message {}", name.unwrap_or_default()));
+        let at = messages.file.messages().position(is_wanted).ok_or_else(unknown)?;
+        Ok(Some(messages.derived(self, vec![at], 0)?.schema.clone()))
     }
 
     fn decode(&self, messages: &mut Messages, mut bytes: &[u8]) -> Mapped<Data> {

@@ -1,7 +1,8 @@
-//! The records that `--follow` waits for. A consumer reads them, and goes back by itself after a truncation.
+//! The records that arrive behind the end. A consumer reads them, and goes back by itself after a truncation.
 
-use crate::failure::Failure;
-use ottla_client::{Batch, Client, ConsumeError, Consumer, Event, Position, Record, Start, TopicPartition, Wait};
+use ottla_client::{
+    Batch, Client, ConsumeError, Consumer, Event, Position, Record, Start, StartError, TopicPartition, Wait,
+};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -10,23 +11,25 @@ const ROUND_TIME: Duration = Duration::from_millis(200);
 const ROUND_BYTES: usize = 4 << 20;
 
 /// The consumer of the partitions that are followed.
-pub(super) struct TailReader(pub(super) Consumer);
+pub struct TailReader(pub Consumer);
 
 impl TailReader {
-    pub(super) fn start(client: &Client, is_committed: bool) -> Result<TailReader, Failure> {
+    /// Starts a reader without partitions.
+    pub fn start(client: &Client, is_committed: bool) -> Result<TailReader, StartError> {
         let level = if is_committed { "read_committed" } else { "read_uncommitted" };
         let reader = client.reader().start_at(Start::Earliest).set("isolation.level", level);
-        Ok(TailReader(reader.fetch_ahead(Some(ROUND_BYTES)).start().wait().map_err(Failure::of)?))
+        Ok(TailReader(reader.fetch_ahead(Some(ROUND_BYTES)).start().wait()?))
     }
 
-    pub(super) fn add(&mut self, place: &TopicPartition, position: Position) {
+    /// Follows a partition from a position on.
+    pub fn add(&mut self, place: &TopicPartition, position: Position) {
         self.0.assign(&[place.clone()].into(), Start::Offset(position.offset));
         self.0.seek_to(place, position);
     }
 
     /// Returns the next records, which may be none. `gap` gets a sentence for those that cannot be read.
     /// The time of a round is shared by the readers of that many `topics`.
-    pub(super) fn round(&mut self, topics: usize, gap: &dyn Fn(String)) -> Result<Vec<Batch>, Failure> {
+    pub fn round(&mut self, topics: usize, gap: &dyn Fn(String)) -> Result<Vec<Batch>, ConsumeError> {
         let size = |record: Record<'_>| {
             size_of_val(&record) + record.key.into_iter().chain(record.value).map(<[u8]>::len).sum::<usize>()
         };
@@ -46,7 +49,7 @@ impl TailReader {
                     gap(format!("The rest of {place} is left out from offset {offset} on: {error}"));
                     self.0.seek(&place, Start::Latest);
                 }
-                Err(error) => return Err(Failure::of(error)),
+                Err(error) => return Err(error),
             }
         }
         Ok(batches)
@@ -54,11 +57,11 @@ impl TailReader {
 }
 
 /// Returns the records by their times, as far as each partition keeps its order.
-pub(super) fn in_order(batches: &[Batch]) -> impl Iterator<Item = Record<'_>> {
+pub fn in_order(batches: &[Batch]) -> impl Iterator<Item = Record<'_>> {
     let mut newest = BTreeMap::new();
     let mut timed = Vec::new();
     for record in batches.iter().flat_map(Batch::records) {
-        let time = newest.entry(record.partition).or_insert(record.timestamp);
+        let time = newest.entry((record.topic, record.partition)).or_insert(record.timestamp);
         *time = record.timestamp.max(*time);
         timed.push((*time, record));
     }

@@ -1,5 +1,9 @@
 //! Runs a topology without a broker, on a clock that the test moves.
 
+mod in_process;
+
+pub use in_process::InProcess;
+
 use crate::chain::{Cx, Data, Decision, Fault, Handler, Headers, Outgoing, Output, ProcessError, RawRecord, To};
 use crate::plan::Topology;
 use crate::stores::{CacheMemory, Row, Store, StoreKind};

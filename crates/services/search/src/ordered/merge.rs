@@ -2,17 +2,16 @@
 //!
 //! A partition has one batch open, and fetches only when that is used up. So its records come once and in order.
 
-use crate::failure::Failure;
+use crate::Cursor;
+use crate::run::fetch_range;
 use ottla_client::admin::LogOffsets;
 use ottla_client::consume::{RangeRecords, ReadRange, Records};
 use ottla_client::{At, Batch, Client, Record, RequestError, TopicPartition, Wait};
-use ottla_host::real::Runtime;
-use ottla_search::{Cursor, Searches};
 use ottla_wire::ErrorCode;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 use std::ops::{ControlFlow, Range};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Above this, a partition waits with its next batch until others have used up theirs.
 const HELD_BYTES_MAX: usize = 24 << 20;
@@ -24,33 +23,38 @@ const EMPTY_FETCHES_FOR: Duration = Duration::from_secs(30);
 const EMPTY_FETCH_PAUSE: Duration = Duration::from_millis(100);
 
 /// What fetches records.
-pub(super) struct Fetcher {
-    pub(super) client: Client,
-    pub(super) searches: Searches,
-    pub(super) runtime: Runtime,
-    pub(super) is_committed: bool,
+#[derive(Clone, Copy)]
+struct Fetcher<'c> {
+    client: &'c Client,
+    is_committed: bool,
 }
 
 /// What happens next in the stream.
-pub(super) enum Step<'a> {
+pub enum Step<'a> {
+    /// The next record.
     Record(&'a Record<'a>),
+    /// The next record may take a while.
     Fetching {
+        /// The offsets of all partitions that were not fetched yet.
         offsets_left: i64,
     },
-    /// Some offsets cannot be read.
+    /// Some offsets cannot be read, as this sentence says.
     Gap(String),
-    /// The log has become shorter than the range, which was read up to this offset.
+    /// The log has become shorter than the range.
     Shortened {
+        /// The number of the partition.
         partition: i32,
+        /// The range was read up to this offset.
         offset: i64,
     },
 }
 
-type Reader<'r> = &'r mut dyn FnMut(Step<'_>) -> Result<ControlFlow<()>, Failure>;
+/// Takes the steps, and breaks when it has enough.
+type Reader<'r, B> = &'r mut dyn FnMut(Step<'_>) -> ControlFlow<B>;
 
 /// The state of one stream.
-pub(super) struct Merge<'f> {
-    fetcher: &'f Fetcher,
+pub struct Merge<'c> {
+    fetcher: Fetcher<'c>,
     partitions: Vec<Partition>,
     /// The partitions with an open batch, by the time of their next record.
     ready: BinaryHeap<Reverse<Turn>>,
@@ -87,47 +91,52 @@ self_cell::self_cell! {
     }
 }
 
-impl<'f> Merge<'f> {
-    pub(super) fn new(fetcher: &'f Fetcher, topic: &str, wanted: &Cursor) -> Merge<'f> {
-        let partitions = wanted.0.iter().filter(|(_, range)| !range.is_empty()).map(|(number, range)| Partition {
-            place: TopicPartition::new(topic, *number),
-            left: range.clone(),
-            fetched: None,
-            open: None,
-            open_bytes: 0,
-        });
-        let partitions: Vec<Partition> = partitions.collect();
+impl<'c> Merge<'c> {
+    /// Reads the offsets of each topic. Of records with equal times, those of an earlier topic come first.
+    pub fn new(client: &'c Client, topics: &[(&str, &Cursor)], is_committed: bool) -> Merge<'c> {
+        let mut partitions = Vec::new();
+        for (topic, wanted) in topics {
+            partitions.extend(wanted.0.iter().filter(|(_, range)| !range.is_empty()).map(|(number, range)| {
+                Partition {
+                    place: TopicPartition::new(*topic, *number),
+                    left: range.clone(),
+                    fetched: None,
+                    open: None,
+                    open_bytes: 0,
+                }
+            }));
+        }
+        let fetcher = Fetcher { client, is_committed };
         Merge { fetcher, waiting: (0..partitions.len()).collect(), partitions, ready: BinaryHeap::new() }
     }
 
     /// Hands each step to `reader`, until all is read or the reader has enough.
-    pub(super) fn run(mut self, reader: Reader<'_>) -> Result<ControlFlow<()>, Failure> {
+    pub fn run<B>(mut self, reader: Reader<'_, B>) -> Result<ControlFlow<B>, RequestError> {
         loop {
-            if self.fill(reader)?.is_break() {
-                return Ok(ControlFlow::Break(()));
+            let filled = self.fill(reader)?;
+            if filled.is_break() || self.ready.is_empty() {
+                return Ok(filled);
             }
-            if self.ready.is_empty() {
-                return Ok(ControlFlow::Continue(()));
-            }
-            if self.drain(reader)?.is_break() {
-                return Ok(ControlFlow::Break(()));
+            if let ControlFlow::Break(end) = self.drain(reader) {
+                return Ok(ControlFlow::Break(end));
             }
         }
     }
 
     /// Opens the next batch of the waiting partitions, as long as there is room.
-    fn fill(&mut self, reader: Reader<'_>) -> Result<ControlFlow<()>, Failure> {
+    fn fill<B>(&mut self, reader: Reader<'_, B>) -> Result<ControlFlow<B>, RequestError> {
         let bytes_max = (ROUND_BYTES / self.partitions.len().max(1)).max(FETCH_BYTES_MIN);
         while (self.ready.is_empty() || self.partitions.iter().map(Partition::bytes).sum::<usize>() < HELD_BYTES_MAX)
             && let Some(at) = self.waiting.pop_front()
         {
             let offsets_left = self.partitions.iter().map(|it| (it.left.end - it.left.start).max(0)).sum();
-            if reader(Step::Fetching { offsets_left })?.is_break() {
-                return Ok(ControlFlow::Break(()));
-            }
             let partition = &mut self.partitions[at];
-            while let Some(step) = partition.open_next(self.fetcher, bytes_max).map_err(Failure::of)? {
-                let _ = reader(step)?;
+            let mut next = Some(Step::Fetching { offsets_left });
+            while let Some(step) = next {
+                if let ControlFlow::Break(end) = reader(step) {
+                    return Ok(ControlFlow::Break(end));
+                }
+                next = partition.open_next(self.fetcher, bytes_max)?;
             }
             self.ready.extend(partition.next().map(|record| Reverse(Turn { timestamp: record.timestamp, at })));
         }
@@ -135,14 +144,14 @@ impl<'f> Merge<'f> {
     }
 
     /// Hands out records until a batch is used up.
-    fn drain(&mut self, reader: Reader<'_>) -> Result<ControlFlow<()>, Failure> {
+    fn drain<B>(&mut self, reader: Reader<'_, B>) -> ControlFlow<B> {
         while let Some(Reverse(Turn { at, .. })) = self.ready.pop() {
             let partition = &mut self.partitions[at];
-            let of_others = self.ready.peek().map_or(i64::MAX, |Reverse(turn)| turn.timestamp);
-            while let Some(record) = partition.next().filter(|record| record.timestamp <= of_others) {
-                if reader(Step::Record(record))?.is_break() {
-                    return Ok(ControlFlow::Break(()));
-                }
+            let of_others = self.ready.peek().map(|Reverse(turn)| *turn);
+            let is_next =
+                |record: &&Record<'_>| of_others.is_none_or(|it| Turn { timestamp: record.timestamp, at } < it);
+            while let Some(record) = partition.next().filter(is_next) {
+                reader(Step::Record(record))?;
                 partition.advance();
             }
             let Some(record) = partition.next() else {
@@ -152,7 +161,7 @@ impl<'f> Merge<'f> {
             };
             self.ready.push(Reverse(Turn { timestamp: record.timestamp, at }));
         }
-        Ok(ControlFlow::Continue(()))
+        ControlFlow::Continue(())
     }
 }
 
@@ -179,7 +188,7 @@ impl Partition {
     }
 
     /// Opens the next batch, if there is one. Returns early with a step about offsets that it has passed over.
-    fn open_next(&mut self, fetcher: &Fetcher, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
+    fn open_next(&mut self, fetcher: Fetcher<'_>, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
         while self.next().is_none() {
             self.close();
             match self.fetched.as_mut().and_then(Iterator::next) {
@@ -214,20 +223,21 @@ impl Partition {
         }));
     }
 
-    fn fetch(&mut self, fetcher: &Fetcher, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
-        let Fetcher { client, searches, runtime, is_committed } = fetcher;
+    fn fetch(&mut self, fetcher: Fetcher<'_>, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {
+        let Fetcher { client, is_committed } = fetcher;
         let bytes_max = i32::try_from(bytes_max).unwrap_or(i32::MAX);
-        let range = ReadRange { offsets: self.left.clone(), bytes_max, is_committed: *is_committed };
-        let begun = Instant::now();
-        while begun.elapsed() < EMPTY_FETCHES_FOR {
-            match runtime.block_on(searches.fetch(client, &self.place, &range)) {
+        let range = ReadRange { offsets: self.left.clone(), bytes_max, is_committed };
+        let host = client.host();
+        let deadline = host.clock.monotonic() + EMPTY_FETCHES_FOR;
+        while host.clock.monotonic() < deadline {
+            match fetch_range(client, &self.place, &range).wait() {
                 Ok(fetched) if fetched.reached > self.left.start || fetched.clone().next().is_some() => {
                     self.left.start = fetched.reached;
                     self.fetched = Some(fetched);
                     return Ok(None);
                 }
                 Ok(_) if self.is_shortened(client)? => return Ok(Some(self.give_up())),
-                Ok(_) => std::thread::sleep(EMPTY_FETCH_PAUSE),
+                Ok(_) => host.sleep(EMPTY_FETCH_PAUSE).wait(),
                 Err(error) if error.code() == Some(ErrorCode::OFFSET_OUT_OF_RANGE) => {
                     return Ok(Some(
                         match self.offset(client, At::Earliest)?.filter(|start| *start > self.left.start) {

@@ -1,0 +1,197 @@
+//! Writes the results of statements to standard output.
+
+use super::interrupt::Interrupt;
+use crate::failure::{Failure, While};
+use crate::output;
+use crate::terminal::rest::printable_lines;
+use ottla_search::display::with_codes;
+use ottla_search::sheet::csv;
+use ottla_sql::{ResultColumn, ResultSink, SqlType, Value};
+use std::io::{self, ErrorKind, Write, stdout};
+use std::ops::ControlFlow;
+use unicode_width::UnicodeWidthStr;
+
+/// The output is written when it has this size, and before each wait for records. A table is aligned within such a part.
+const BUFFER_BYTES: usize = 256 << 10;
+/// The last column of a result from which rows can leave again.
+const DELETED: &str = "__deleted";
+/// A longer cell does not widen its column.
+const WIDTH_MAX: usize = 60;
+
+/// How rows are printed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, clap::ValueEnum)]
+pub(super) enum ResultStyle {
+    /// Aligned columns.
+    #[default]
+    Table,
+    /// An object on each line.
+    Json,
+    /// A line of names, and a line for each row.
+    Csv,
+    #[value(skip)]
+    Silent,
+}
+
+pub(super) struct ResultPrinter {
+    style: ResultStyle,
+    pub(super) interrupt: Interrupt,
+    result: PrintedResult,
+    failure: Option<io::Error>,
+    /// What a CSV file begins with, until that is printed.
+    start: &'static str,
+}
+
+/// The result of the present statement.
+#[derive(Default)]
+struct PrintedResult {
+    columns: Vec<ResultColumn>,
+    /// The lines that are not written yet, as cells of a table or as text.
+    cells: Vec<Vec<String>>,
+    text: String,
+    bytes: usize,
+    widths: Vec<usize>,
+    has_rows: bool,
+    is_following: bool,
+    was_cut_short: bool,
+}
+
+impl ResultPrinter {
+    pub(super) fn new(style: ResultStyle, interrupt: Interrupt) -> ResultPrinter {
+        ResultPrinter { style, interrupt, result: PrintedResult::default(), failure: None, start: csv::START }
+    }
+
+    /// Ends a statement. Returns false if Ctrl-C has ended a result that would have ended by itself.
+    pub(super) fn finish(&mut self) -> Result<bool, Failure> {
+        self.flush();
+        let result = std::mem::take(&mut self.result);
+        let failure = self.failure.take().filter(|error| error.kind() != ErrorKind::BrokenPipe);
+        failure
+            .map_or(Ok(!result.was_cut_short || result.is_following), Err)
+            .during(|| "write to standard output".to_owned())
+    }
+
+    fn add(&mut self, row: &[Value], is_deleted: bool) -> ControlFlow<()> {
+        let result = &mut self.result;
+        let flag = Value::Boolean(is_deleted);
+        let row = result.columns.iter().zip(row.iter().chain([&flag]));
+        let before = result.text.len();
+        match self.style {
+            ResultStyle::Table => {
+                let cell = |(column, value): (&ResultColumn, _)| {
+                    column.of.cell(value).map_or("NULL".to_owned(), |it| with_codes(&it))
+                };
+                let cells: Vec<String> = row.map(cell).collect();
+                result.bytes += cells.iter().map(|cell| cell.len() + size_of::<String>()).sum::<usize>();
+                result.cells.push(cells);
+            }
+            ResultStyle::Json => {
+                let member = |(column, value): (&ResultColumn, _)| {
+                    format!("{}:{}", serde_json::Value::from(&*column.name), column.of.json(value))
+                };
+                result.text += &format!("{{{}}}\n", row.map(member).collect::<Vec<_>>().join(","));
+            }
+            ResultStyle::Csv => {
+                result.text +=
+                    &(row.map(|(column, value)| csv_cell(&column.of, value)).collect::<Vec<_>>().join(",") + "\r\n");
+            }
+            ResultStyle::Silent => {}
+        }
+        result.bytes += result.text.len() - before;
+        result.has_rows = true;
+        if result.bytes >= BUFFER_BYTES {
+            self.flush();
+        }
+        self.flow()
+    }
+
+    fn flow(&mut self) -> ControlFlow<()> {
+        self.result.was_cut_short |= self.interrupt.is_raised();
+        if self.result.was_cut_short || self.failure.is_some() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    }
+
+    fn flush(&mut self) {
+        let text = self.result.take_lines();
+        if !text.is_empty() && self.failure.is_none() {
+            self.failure = stdout().write_all(text.as_bytes()).and_then(|()| stdout().flush()).err();
+        }
+    }
+}
+
+impl PrintedResult {
+    fn take_lines(&mut self) -> String {
+        let rows = std::mem::take(&mut self.cells);
+        self.widths.resize(self.columns.len(), 0);
+        for (width, cell) in
+            rows.iter().flat_map(|cells| cells.iter().enumerate()).filter(|(_, it)| it.width() <= WIDTH_MAX)
+        {
+            self.widths[width] = self.widths[width].max(cell.width());
+        }
+        for cells in rows {
+            let padded = cells.iter().zip(&self.columns).zip(&self.widths).map(|((cell, column), width)| {
+                let gap = " ".repeat(width.saturating_sub(cell.width()));
+                if column.of.is_number() { format!("{gap}{cell}  ") } else { format!("{cell}{gap}  ") }
+            });
+            self.text += padded.collect::<String>().trim_end();
+            self.text.push('\n');
+        }
+        self.bytes = 0;
+        std::mem::take(&mut self.text)
+    }
+}
+
+/// Returns the cell that `ottla consume` has for such a field.
+fn csv_cell(of: &SqlType, value: &Value) -> String {
+    match of.json(value) {
+        _ if *value == Value::Null => String::new(),
+        json if json.starts_with('"') => csv::text_cell(&of.text(value)),
+        json => csv::json_cell(&json),
+    }
+}
+
+impl ResultSink for ResultPrinter {
+    fn columns(&mut self, mut columns: Vec<ResultColumn>, may_delete: bool) {
+        columns.extend(may_delete.then(|| ResultColumn { name: DELETED.to_owned(), of: SqlType::Boolean }));
+        let names = columns.iter().map(|column| column.name.as_str());
+        match self.style {
+            ResultStyle::Table => self.result.cells.push(names.map(with_codes).collect()),
+            ResultStyle::Csv => self.result.text = std::mem::take(&mut self.start).to_owned() + &csv::line(names),
+            ResultStyle::Json | ResultStyle::Silent => {}
+        }
+        self.result.columns = columns;
+    }
+
+    fn row(&mut self, row: &[Value]) -> ControlFlow<()> {
+        self.add(row, false)
+    }
+
+    fn deletion(&mut self, row: &[Value]) -> ControlFlow<()> {
+        self.add(row, true)
+    }
+
+    fn pause(&mut self, is_waiting: bool) -> ControlFlow<()> {
+        // The line of names waits for the first rows, whose widths it needs.
+        if self.result.has_rows || is_waiting {
+            self.flush();
+        }
+        self.result.is_following |= is_waiting;
+        if is_waiting && output::is_unread() { ControlFlow::Break(()) } else { self.flow() }
+    }
+
+    fn done(&mut self, sentence: &str) {
+        self.flush();
+        match self.style {
+            ResultStyle::Table => output::line(printable_lines(sentence)),
+            ResultStyle::Json | ResultStyle::Csv => output::note(printable_lines(sentence)),
+            ResultStyle::Silent => {}
+        }
+    }
+
+    fn warn(&mut self, sentence: &str) {
+        self.flush();
+        output::note(printable_lines(sentence));
+    }
+}

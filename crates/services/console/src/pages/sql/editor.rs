@@ -1,0 +1,102 @@
+//! The editor. Statements that only read run at once, and their page has a link of its own. Others run after a confirmation.
+
+use super::SECTION;
+use super::results::{PageSink, Shown};
+use super::session::with_session;
+use crate::pages::sections::guard;
+use crate::parts::PageAddress;
+use crate::parts::form::{self, Field, Submit};
+use crate::parts::text::lines;
+use crate::visit::{Outcome, Page, PageContext};
+use maud::{Markup, html};
+use ottla_net::http::StatusCode;
+use ottla_sql::{Statement, parse};
+
+const TEXT: &str = "text";
+const EXAMPLE: &str = "SELECT country, SUM(cents) AS cents FROM shop.orders GROUP BY country";
+
+#[derive(Default)]
+pub(super) struct EditorData {
+    pub(super) text: String,
+    pub(super) shown: Vec<Shown>,
+    /// The statements that wait for a confirmation.
+    pub(super) changes: Vec<String>,
+    pub(super) command: String,
+}
+
+pub(super) async fn show(cx: &PageContext) -> Outcome {
+    Ok(render(&cx.place, &EditorData { text: cx.query(TEXT).to_owned(), ..EditorData::default() }).into())
+}
+
+pub(super) async fn read(cx: &PageContext) -> Outcome {
+    let mut data = typed(cx, cx.query(TEXT));
+    let statements = parse(&data.text).unwrap_or_default();
+    data.changes = statements.iter().filter(|it| it.changes_cluster()).map(|it| it.text().to_owned()).collect();
+    if data.changes.is_empty() { run(cx, data).await } else { Ok(render(&cx.place, &data).into()) }
+}
+
+pub(super) async fn change(cx: &PageContext) -> Outcome {
+    let data = typed(cx, cx.field(TEXT));
+    if cx.cluster.config.services.registry.is_some() {
+        // Statements register and delete schemas with the console's login.
+        guard::registry(cx).await?.writable()?;
+    }
+    run(cx, data).await
+}
+
+fn typed(cx: &PageContext, text: &str) -> EditorData {
+    // Browsers send a line break as CR LF.
+    let text = text.replace("\r\n", "\n");
+    cx.audit(text.trim());
+    EditorData { command: cx.shell("sql", &[&text]), text, ..EditorData::default() }
+}
+
+async fn run(cx: &PageContext, mut data: EditorData) -> Outcome {
+    let (text, host) = (data.text.clone(), cx.host.clone());
+    let work = move |mut session: ottla_sql::SqlSession| {
+        let mut sink = PageSink::new(host);
+        let execute = |all: Vec<Statement<'_>>| all.iter().try_for_each(|it| session.execute(it, &mut sink));
+        let error = parse(&text).and_then(execute).err();
+        sink.shown.extend(error.map(|error| Shown::Error(error.in_script(&text).to_string())));
+        sink.shown
+    };
+    data.shown = with_session(cx, work).await?;
+    let has_failed = matches!(data.shown.last(), Some(Shown::Error(_)));
+    Ok(render(&cx.place, &data).status(if has_failed { StatusCode::BAD_REQUEST } else { StatusCode::OK }).into())
+}
+
+/// Renders the heading of the section with its tabs.
+pub(super) fn heading(place: &PageAddress) -> Markup {
+    let queries = place.link("/~sql/queries");
+    let is_editor = !place.is_within(&queries);
+    html! {
+        h1 { "SQL" }
+        nav.tabs aria-label="Tabs" {
+            a href=(place.link(SECTION)) aria-current=[is_editor.then_some("page")] { "Editor" }
+            a href=(queries) aria-current=[(!is_editor).then_some("page")] { "Stored queries" }
+        }
+    }
+}
+
+pub(super) fn render(place: &PageAddress, data: &EditorData) -> Page {
+    let hint = "SHOW TOPICS, SHOW FUNCTIONS and DESCRIBE name what there is. Ctrl+Enter runs the statements.";
+    let body = html! {
+        (heading(place))
+        form.fields.sql action=(place.link("/~sql/result")) {
+            (Field::new(TEXT, "Statements").value(&data.text).placeholder(EXAMPLE).hint(hint).required().area())
+            div { button.go { "Run" } }
+        }
+        @if !data.changes.is_empty() { section.action {
+            h2 { "These statements change the cluster" }
+            @for statement in &data.changes { pre.text { (lines(statement)) } }
+            @if place.may_change {
+                (form::post(place.link("/~sql/change"), form::hidden(TEXT, &data.text), Submit::Go("Carry them out")))
+            } @else {
+                p.empty { "You can only read in this console." }
+            }
+        } }
+        @for part in &data.shown { (part.render()) }
+        @if !data.command.is_empty() { (form::shell(&data.command)) }
+    };
+    Page::new("SQL", body).section(SECTION).still()
+}

@@ -1,0 +1,25 @@
+//! SQL: an editor with its results, and the stored queries.
+
+mod editor;
+mod queries;
+mod results;
+#[cfg(test)]
+mod samples;
+mod session;
+
+#[cfg(test)]
+pub(super) use samples::SAMPLES;
+
+use crate::visit::Route;
+
+const SECTION: &str = "/~sql";
+
+#[rustfmt::skip]
+pub(super) const ROUTES: &[Route] = &[
+    Route::page(SECTION, |cx| Box::pin(editor::show(cx))),
+    Route::reading("/~sql/result", "read with SQL", |cx| Box::pin(editor::read(cx))),
+    Route::action("/~sql/change", "change with SQL", |cx| Box::pin(editor::change(cx))),
+    Route::page("/~sql/queries", |cx| Box::pin(queries::show_all(cx))),
+    Route::page("/~sql/queries/{query}", |cx| Box::pin(queries::show_one(cx))),
+    Route::page("/~sql/queries/{query}/picture", |cx| Box::pin(queries::picture(cx))),
+];

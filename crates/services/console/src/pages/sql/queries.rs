@@ -1,0 +1,103 @@
+//! The stored queries: their states and lags, and for each its statement and its picture.
+
+use super::SECTION;
+use super::editor::heading;
+use super::session::with_session;
+use crate::pages::connectors::page::{link as connector_link, state};
+use crate::parts::form;
+use crate::parts::number::exact;
+use crate::parts::table::{self, Column};
+use crate::parts::text::{lines, visible};
+use crate::parts::{PageAddress, segment};
+use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
+use maud::{Markup, html};
+use ottla_net::http::{StatusCode, escape, response};
+use ottla_sql::QueryStatus;
+
+pub(super) async fn show_all(cx: &PageContext) -> Outcome {
+    let queries = with_session(cx, |session| session.queries(None)).await?;
+    Ok(render_all(&cx.place, &queries.map_err(|error| Problem::unavailable(error.to_string()))?).into())
+}
+
+async fn named(cx: &PageContext) -> Result<QueryStatus, Problem> {
+    let name = cx.argument("query").to_owned();
+    let missing = Problem::missing(format!("There is no query {name}."));
+    let found = with_session(cx, move |session| session.queries(Some(&name))).await?;
+    found.map_err(|error| Problem::unavailable(error.to_string()))?.pop().ok_or(missing)
+}
+
+pub(super) async fn show_one(cx: &PageContext) -> Outcome {
+    Ok(render_one(&cx.place, &named(cx).await?).into())
+}
+
+pub(super) async fn picture(cx: &PageContext) -> Outcome {
+    let name = cx.argument("query").to_owned();
+    let svg = with_session(cx, move |session| session.picture(&name)).await?;
+    Ok(Answer::Raw(response(
+        StatusCode::OK,
+        "image/svg+xml",
+        svg.map_err(|error| Problem::missing(error.to_string()))?,
+    )))
+}
+
+fn link(place: &PageAddress, query: &QueryStatus) -> String {
+    place.link(&format!("/~sql/queries/{}", segment(&query.name)))
+}
+
+fn lag(query: &QueryStatus) -> Markup {
+    html! { @match query.lag { Some(lag) => (exact(lag)), None => span.quiet { "unknown" } } }
+}
+
+pub(super) fn render_all(place: &PageAddress, queries: &[QueryStatus]) -> Page {
+    let columns = [
+        Column::text("Query"),
+        Column::text("Writes to"),
+        Column::text("State"),
+        Column::number("Lag"),
+        Column::text("Note").wide(),
+    ];
+    let rows = html! {
+        @for query in queries { tr {
+            td.name { a href=(link(place, query)) { (visible(&query.name)) } }
+            td { a.link href=(place.topic(&query.topic)) { (visible(&query.topic)) } }
+            td { (state(&query.state)) }
+            td.n { (lag(query)) }
+            td.wide.wrap { (visible(&query.note)) }
+        } }
+    };
+    let body = html! {
+        (heading(place))
+        @if queries.is_empty() {
+            p.empty { "No query is stored yet. CREATE STREAM name AS SELECT … stores one, which then keeps running." }
+        } @else { (table::plain(&columns, rows)) }
+    };
+    Page::new("Stored queries", body).section(SECTION)
+}
+
+pub(super) fn render_one(place: &PageAddress, query: &QueryStatus) -> Page {
+    let action = if query.state == "RUNNING" { ("PAUSE", "Pause") } else { ("RESUME", "Resume") };
+    let body = html! {
+        div.title {
+            h1 { (visible(&query.target)) " " small { "stored query, " (state(&query.state)) } }
+            div.buttons {
+                @if place.may_change { form method="post" action=(place.link("/~sql/change")) {
+                    (form::hidden("text", &format!("{} `{}`", action.0, query.name))) button { (action.1) }
+                } }
+                a.button href={ (place.link(SECTION)) "?text=" (escape(&query.statement)) } { "Open in the editor" }
+            }
+        }
+        @if !query.note.is_empty() { p.reason.bad[query.state == "FAILED"] { (visible(&query.note)) } }
+        dl.facts {
+            dt { "Lag" } dd { (lag(query)) }
+            dt { "Writes to" } dd { a.link href=(place.topic(&query.topic)) { (visible(&query.topic)) } }
+            dt { "Connector" } dd { a.link href=(connector_link(place, &query.name)) { (visible(&query.name)) } }
+        }
+        h2 { "Statement" }
+        pre.text { (lines(&query.statement)) }
+        h2 { "Operators" }
+        div.topology role="group" aria-label="Operators" tabindex="0" {
+            img src={ (link(place, query)) "/picture" } alt="The operators and stores of the query, which EXPLAIN lists as text";
+        }
+    };
+    Page::new(&query.target, body).section(SECTION)
+}

@@ -1,0 +1,120 @@
+//! Collects what statements return, within the limits of a page, and renders it.
+
+use crate::parts::number::counted;
+use crate::parts::text::{lines, visible};
+use maud::{Markup, html};
+use ottla_host::{Host, Monotonic};
+use ottla_sql::{ResultColumn, ResultSink, Value};
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+const ROWS_MAX: usize = 500;
+/// The most characters of a cell, and the most bytes of all cells of a page.
+const CELL_CHARS_MAX: usize = 2000;
+const BYTES_MAX: usize = 2 << 20;
+const TIME_MAX: Duration = Duration::from_secs(10);
+const USE_COMMAND: &str = "The shell command below has no such limit.";
+
+/// A part of the output.
+pub(super) enum Shown {
+    /// The cells of `NULL` are None. The flag of a row says that it was deleted.
+    Rows(Vec<ResultColumn>, Vec<(Vec<Option<String>>, bool)>),
+    Done(String),
+    Warning(String),
+    /// With the line of the statement, and with marks under the place.
+    Error(String),
+}
+
+pub(super) struct PageSink {
+    pub(super) shown: Vec<Shown>,
+    host: Host,
+    deadline: Monotonic,
+    bytes: usize,
+}
+
+impl PageSink {
+    pub(super) fn new(host: Host) -> PageSink {
+        PageSink { shown: Vec::new(), deadline: host.clock.monotonic() + TIME_MAX, host, bytes: 0 }
+    }
+
+    fn stop(&mut self, why: &str) -> ControlFlow<()> {
+        self.warn(&format!("{why} {USE_COMMAND}"));
+        ControlFlow::Break(())
+    }
+
+    fn add(&mut self, row: &[Value], is_deleted: bool) -> ControlFlow<()> {
+        let last = self
+            .shown
+            .iter_mut()
+            .rev()
+            .find_map(|it| if let Shown::Rows(columns, rows) = it { Some((columns, rows)) } else { None });
+        let Some((columns, rows)) = last else { return ControlFlow::Continue(()) };
+        if rows.len() == ROWS_MAX || self.bytes > BYTES_MAX {
+            return self.stop("The result has more rows than this page shows.");
+        }
+        let cells: Vec<_> =
+            columns.iter().zip(row).map(|(column, value)| column.of.cell(value).map(shortened)).collect();
+        self.bytes += cells.iter().map(|cell| size_of_val(cell) + cell.as_ref().map_or(0, String::len)).sum::<usize>();
+        rows.push((cells, is_deleted));
+        ControlFlow::Continue(())
+    }
+}
+
+fn shortened(text: String) -> String {
+    text.char_indices().nth(CELL_CHARS_MAX).map(|(end, _)| format!("{}…", &text[..end])).unwrap_or(text)
+}
+
+impl ResultSink for PageSink {
+    fn columns(&mut self, columns: Vec<ResultColumn>, _: bool) {
+        self.shown.push(Shown::Rows(columns, Vec::new()));
+    }
+
+    fn row(&mut self, row: &[Value]) -> ControlFlow<()> {
+        self.add(row, false)
+    }
+
+    fn deletion(&mut self, row: &[Value]) -> ControlFlow<()> {
+        self.add(row, true)
+    }
+
+    fn pause(&mut self, is_waiting: bool) -> ControlFlow<()> {
+        match (self.host.clock.monotonic() >= self.deadline, is_waiting) {
+            (false, _) => ControlFlow::Continue(()),
+            (true, true) => self.stop(&format!("A page follows changes for {TIME_MAX:?}.")),
+            (true, false) => {
+                self.stop(&format!("The query was stopped after {TIME_MAX:?}, so its result is incomplete."))
+            }
+        }
+    }
+
+    fn done(&mut self, sentence: &str) {
+        self.shown.push(Shown::Done(sentence.to_owned()));
+    }
+
+    fn warn(&mut self, sentence: &str) {
+        self.shown.push(Shown::Warning(sentence.to_owned()));
+    }
+}
+
+impl Shown {
+    pub(super) fn render(&self) -> Markup {
+        html! {
+            @match self {
+                Shown::Done(text) if text.contains('\n') => pre.text { (lines(text)) },
+                Shown::Done(text) => p role="status" { (visible(text)) },
+                Shown::Warning(text) => p.warn role="status" { (visible(text)) },
+                Shown::Error(text) => pre.text.bad role="alert" { (lines(text)) },
+                Shown::Rows(columns, rows) => {
+                    div.table tabindex="0" role="group" aria-label="Result" { table {
+                        thead { tr { @for column in columns { th.n[column.of.is_number()] title=(column.of) { (visible(&column.name)) } } } }
+                        tbody { @for (cells, is_deleted) in rows { tr { @for (column, cell) in columns.iter().zip(cells) {
+                            @let content = html! { @match cell { Some(text) => (visible(text)), None => span.quiet { "NULL" } } };
+                            td.n[column.of.is_number()] { @if *is_deleted { del { (content) } } @else { (content) } }
+                        } } } }
+                    } }
+                    p.quiet { (counted(rows.len(), "row")) }
+                },
+            }
+        }
+    }
+}

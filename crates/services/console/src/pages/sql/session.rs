@@ -1,0 +1,84 @@
+//! Runs SQL as the user: with that user's client, with the console's masks, and with its rules for Connect and the registry.
+
+use crate::cluster::Cluster;
+use crate::pages::sections::{guard, own_topics};
+use crate::services::{Call, ServiceError};
+use crate::visit::{PageContext, Problem};
+use ottla_host::Host;
+use ottla_net::http::{Method, StatusCode};
+use ottla_schema::client::RegistryClient;
+use ottla_search::display::Masks;
+use ottla_sql::{ConnectApi, SqlEndpoints, SqlSession};
+use serde_json::{Value, json};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, mpsc};
+
+/// The memory of one statement, and how many run at once. Further ones wait.
+const MEMORY_MAX_BYTES: usize = 64 << 20;
+const STATEMENTS_MAX: usize = 4;
+
+/// Counts the statements of a cluster, which take turns on the threads.
+#[derive(Default)]
+struct StatementCount(AtomicUsize);
+
+/// Connect with the console's login, as far as the user's rights on the topic of connectors allow it.
+struct GuardedWorkers {
+    host: Host,
+    cluster: Arc<Cluster>,
+    /// Why the user may not see connectors, and why that user may not change them.
+    refusals: [Option<String>; 2],
+}
+
+impl ConnectApi for GuardedWorkers {
+    fn send(&self, method: Method, target: &str, body: Option<&Value>) -> Result<(StatusCode, Value), String> {
+        self.refusals[usize::from(method != Method::GET)].clone().map_or(Ok(()), Err)?;
+        let call = body.cloned().into_iter().fold(Call::new(method, target, &[]), Call::with);
+        let (host, cluster) = (self.host.clone(), self.cluster.clone());
+        let (sender, receiver) = mpsc::sync_channel(1);
+        let request = async move {
+            if let Some(service) = &cluster.config.services.connect {
+                drop(sender.send(service.send(&host, &call).await));
+            }
+        };
+        self.host.tasks.spawn("SQL request", Box::pin(request));
+        match receiver.recv().map_err(|_| "the console is stopping")? {
+            Ok(json) => Ok((StatusCode::OK, json)),
+            Err(ServiceError::Missing(text)) => Ok((StatusCode::NOT_FOUND, json!({ "message": text }))),
+            Err(ServiceError::Refused(text)) => Ok((StatusCode::BAD_REQUEST, json!({ "message": text }))),
+            Err(ServiceError::Unavailable(text)) => Err(text),
+        }
+    }
+}
+
+/// Runs work that blocks on a thread, with a new session.
+pub(super) async fn with_session<T: Send + 'static>(
+    cx: &PageContext,
+    work: impl FnOnce(SqlSession) -> T + Send + 'static,
+) -> Result<T, Problem> {
+    let session = Box::pin(session(cx)).await?;
+    let turn = cx.cluster.kept::<StatementCount>().0.fetch_add(1, Ordering::Relaxed) % STATEMENTS_MAX;
+    let (sender, receiver) = mpsc::sync_channel(1);
+    cx.host.tasks.offload(&format!("console-sql-{turn}"), Box::new(move || drop(sender.send(work(session))))).await;
+    receiver.try_recv().map_err(|_| Problem::unavailable("The console is stopping."))
+}
+
+async fn session(cx: &PageContext) -> Result<SqlSession, Problem> {
+    let refusals = match guard::workers(cx).await {
+        Ok(workers) => [None, workers.writable().err().map(|problem| problem.text)],
+        Err(problem) => [Some(problem.text.clone()), Some(problem.text)],
+    };
+    let decoding = cx.cluster.config.services.decoding.as_ref();
+    let registry = decoding.map(RegistryClient::new).transpose().map_err(|fault| Problem::bad(fault.0))?;
+    let masks = Masks::parse(&cx.options().masks)?;
+    let cluster = cx.cluster.clone();
+    let protection = move |topic: &str| own_topics::content_of(&cluster.config.options, topic).map(own_topics::reason);
+    Ok(SqlSession::new(SqlEndpoints {
+        client: cx.client().await?,
+        registry: registry.map(Arc::new),
+        registry_url: decoding.and_then(|it| it.get("schema.registry.url")).filter(|url| !url.contains('@')).cloned(),
+        connect: Box::new(GuardedWorkers { host: cx.host.clone(), cluster: cx.cluster.clone(), refusals }),
+        masks: Some(Arc::new(move |topic| masks.of(topic))),
+        protection: Some(Box::new(protection)),
+        memory_max_bytes: MEMORY_MAX_BYTES,
+    }))
+}

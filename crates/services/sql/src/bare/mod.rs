@@ -1,0 +1,8 @@
+//! A bare `SELECT` apart from its input: it takes records, and passes rows to a [`ResultSink`].
+
+mod output;
+mod query;
+
+pub use output::{ResultColumn, ResultSink};
+pub(crate) use output::{list, text};
+pub(crate) use query::{BareQuery, execution_of};

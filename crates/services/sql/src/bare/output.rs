@@ -1,0 +1,50 @@
+//! Where the results of statements go.
+
+use crate::types::SqlType;
+use ottla_connector::Value;
+use std::ops::ControlFlow;
+
+/// A column of a result.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ResultColumn {
+    /// Its name.
+    pub name: String,
+    /// Its type, which also turns its values into text.
+    pub of: SqlType,
+}
+
+/// Takes the results of statements. A call that breaks ends the query without an error.
+pub trait ResultSink {
+    /// Begins a result. `may_delete` says whether [`ResultSink::deletion`] may follow.
+    fn columns(&mut self, columns: Vec<ResultColumn>, may_delete: bool);
+
+    /// Takes a row.
+    fn row(&mut self, row: &[Value]) -> ControlFlow<()>;
+
+    /// Takes a row that `EMIT CHANGES` has shown before, and that has left its table.
+    fn deletion(&mut self, row: &[Value]) -> ControlFlow<()>;
+
+    /// Is called before each fetch. `is_waiting` says whether all records that the topics had were read.
+    fn pause(&mut self, is_waiting: bool) -> ControlFlow<()>;
+
+    /// Takes a sentence that says what a statement has done.
+    fn done(&mut self, sentence: &str);
+
+    /// Takes a sentence about something that the result lacks.
+    fn warn(&mut self, sentence: &str);
+}
+
+/// Shows a result whose cells are texts or numbers.
+pub(crate) fn list(out: &mut dyn ResultSink, names: &[&str], rows: impl IntoIterator<Item = Vec<Value>>) {
+    let rows: Vec<Vec<Value>> = rows.into_iter().collect();
+    let column = |(at, name): (usize, &&str)| {
+        let is_number = rows.iter().any(|row| row[at].as_i64().is_some());
+        ResultColumn { name: (*name).to_owned(), of: if is_number { SqlType::BigInt } else { SqlType::String } }
+    };
+    out.columns(names.iter().enumerate().map(column).collect(), false);
+    _ = rows.iter().try_for_each(|row| out.row(row));
+}
+
+pub(crate) fn text(cell: impl ToString) -> Value {
+    Value::String(cell.to_string())
+}

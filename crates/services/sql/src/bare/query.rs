@@ -1,0 +1,224 @@
+//! Runs the topology of a bare `SELECT`, and turns its changes into the rows that a person sees.
+
+use super::output::{ResultColumn, ResultSink};
+use crate::error::{Checked, SqlError};
+use crate::plan::QueryPlan;
+use crate::settings::{MEMORY, TOLERANCE};
+use crate::syntax::tree::{RelationKind, Select};
+use crate::topology::{Execution, SqlRow, Surroundings, bare_topology, record_failure, result_of_no_rows};
+use crate::types::compare_rows;
+use ottla_connector::Value;
+use ottla_streams::{Decision, InProcess, ProcessError, RawRecord, TestSettings};
+use parking_lot::Mutex;
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+/// Records between two flushes of the caches, and between two checks of the memory.
+const FLUSH_RECORDS: u64 = 50_000;
+const CHECK_RECORDS: u64 = 256;
+
+/// The memory of a row of the result beside its values.
+const ROW_BYTES: usize = 96;
+
+type Flow = Checked<ControlFlow<()>>;
+
+/// What the operators have produced since the last look. Lock order: a leaf.
+#[derive(Default)]
+struct ProducedRows {
+    changes: Vec<(SqlRow, SqlRow)>,
+    skipped: u64,
+    first_skipped: Option<String>,
+}
+
+/// The key of a row, in the order of SQL.
+struct SortedKey(Vec<Value>);
+
+pub(crate) struct BareQuery {
+    plan: Arc<QueryPlan>,
+    execution: Execution,
+    operators: InProcess,
+    produced: Arc<Mutex<ProducedRows>>,
+    /// The rows of a result that is a table.
+    table: BTreeMap<SortedKey, Vec<Value>>,
+    table_bytes: usize,
+    memory_max_bytes: usize,
+    /// Whether the result is one row even if there is no input, as for `COUNT(*)` without `GROUP BY`.
+    has_one_group: bool,
+    rows_left: u64,
+    records: u64,
+}
+
+pub(crate) fn execution_of(select: &Select) -> Execution {
+    if select.emit.is_some() { Execution::Following } else { Execution::Finite }
+}
+
+impl BareQuery {
+    /// `skips` says whether a record that fails is left out, instead of ending the query.
+    pub(crate) fn start(
+        plan: QueryPlan,
+        select: &Select,
+        surroundings: &Surroundings,
+        skips: bool,
+        memory_max_bytes: usize,
+    ) -> Checked<BareQuery> {
+        let plan = Arc::new(plan);
+        let execution = execution_of(select);
+        let produced = Arc::<Mutex<ProducedRows>>::default();
+        let (results, failures) = (produced.clone(), produced.clone());
+        let take = move |key: &SqlRow, row: &SqlRow| results.lock().changes.push((key.clone(), row.clone()));
+        let settings = TestSettings::default().on_error(move |error| {
+            let mut produced = failures.lock();
+            produced.skipped += 1;
+            produced.first_skipped.get_or_insert_with(|| record_failure(error));
+            if skips { Decision::Skip } else { Decision::Fail }
+        });
+        Ok(BareQuery {
+            operators: InProcess::new(&bare_topology(plan.clone(), execution, surroundings, take)?, &settings),
+            has_one_group: plan.grouping.is_some() && select.group_by.is_empty() && select.window.is_none(),
+            plan,
+            execution,
+            produced,
+            table: BTreeMap::new(),
+            table_bytes: 0,
+            memory_max_bytes,
+            rows_left: select.limit.unwrap_or(u64::MAX),
+            records: 0,
+        })
+    }
+
+    pub(crate) fn begin(&self, out: &mut dyn ResultSink) {
+        let columns =
+            self.plan.outputs.iter().map(|it| ResultColumn { name: it.name.clone(), of: it.value.of.clone() });
+        out.columns(columns.collect(), self.execution == Execution::Following && self.may_delete());
+    }
+
+    /// Only sessions that merge, `HAVING` and changes of a table take rows out of a result.
+    fn may_delete(&self) -> bool {
+        let plan = &self.plan;
+        let has_sessions = plan.window() == Some(crate::catalog::KeyWindow::Session);
+        match &plan.grouping {
+            Some(grouping) => !grouping.is_final && (has_sessions || plan.having.is_some()),
+            None => plan.input_kind == RelationKind::Table,
+        }
+    }
+
+    pub(crate) fn process(&mut self, record: RawRecord, out: &mut dyn ResultSink) -> Flow {
+        self.operators.process(record).map_err(failed)?;
+        self.records += 1;
+        if self.records.is_multiple_of(FLUSH_RECORDS) {
+            self.operators.flush().map_err(failed)?;
+        }
+        if self.records.is_multiple_of(CHECK_RECORDS)
+            && self.table_bytes + self.operators.memory() > self.memory_max_bytes
+        {
+            return Err(SqlError::new(format!(
+                "the query needs more than {} bytes of memory ({}); narrow it, or store it with CREATE … AS, which keeps its state on disk",
+                self.memory_max_bytes, MEMORY.name
+            )));
+        }
+        Ok(self.deliver(out))
+    }
+
+    /// Shows what has changed, before the next records are fetched.
+    pub(crate) fn pause(&mut self, is_waiting: bool, out: &mut dyn ResultSink) -> Flow {
+        if self.execution == Execution::Following {
+            self.operators.flush().map_err(failed)?;
+        }
+        Ok(if self.deliver(out).is_break() { ControlFlow::Break(()) } else { out.pause(is_waiting) })
+    }
+
+    /// Shows the rest of a finite result. The rows of a table come in the order of their keys.
+    pub(crate) fn finish(&mut self, out: &mut dyn ResultSink) -> Checked<()> {
+        self.operators.finish().map_err(failed)?;
+        let is_empty = self.table.is_empty() && self.produced.lock().changes.is_empty();
+        if self.has_one_group && is_empty && self.operators.memory() == 0 {
+            let row = result_of_no_rows(&self.plan).map_err(SqlError::new)?;
+            self.produced.lock().changes.extend(row.map(|row| (SqlRow::Values(Vec::new()), row)));
+        }
+        if self.deliver(out).is_continue() {
+            _ = std::mem::take(&mut self.table).values().try_for_each(|row| self.show(|| out.row(row)));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn report_losses(&self, out: &mut dyn ResultSink) {
+        let ProducedRows { skipped, first_skipped, .. } = &*self.produced.lock();
+        if let Some(first) = first_skipped {
+            out.warn(&format!("Records that failed were skipped: {skipped}. The first: {first}."));
+        }
+        if let dropped @ 1.. = self.operators.dropped().saturating_sub(*skipped) {
+            out.warn(&format!(
+                "Records were left out, because they came late or their key or group is NULL: {dropped}."
+            ));
+        }
+    }
+
+    fn deliver(&mut self, out: &mut dyn ResultSink) -> ControlFlow<()> {
+        let changes = std::mem::take(&mut self.produced.lock().changes);
+        let is_following = self.execution == Execution::Following;
+        let is_kept = self.plan.kind() == RelationKind::Table && (!is_following || self.may_delete());
+        for (key, row) in changes {
+            if let (SqlRow::Values(row), true) = (&row, is_following || !is_kept) {
+                self.show(|| out.row(row))?;
+            }
+            let is_deletion = row == SqlRow::Null;
+            if let (SqlRow::Values(key), true) = (key, is_kept)
+                && let Some(old) = self.replace(key, row).filter(|_| is_following && is_deletion)
+            {
+                self.show(|| out.deletion(&old))?;
+            }
+        }
+        if self.rows_left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    /// Returns the row that the key had before.
+    fn replace(&mut self, key: Vec<Value>, row: SqlRow) -> Option<Vec<Value>> {
+        let bytes = |values: &[Value]| values.iter().map(Value::size).sum::<usize>();
+        let overhead = ROW_BYTES + bytes(&key);
+        let old = match row {
+            SqlRow::Values(row) => {
+                self.table_bytes += overhead + bytes(&row);
+                self.table.insert(SortedKey(key), row)
+            }
+            SqlRow::Null | SqlRow::Failed(_) => self.table.remove(&SortedKey(key)),
+        };
+        self.table_bytes = self.table_bytes.saturating_sub(old.as_deref().map_or(0, |old| overhead + bytes(old)));
+        old
+    }
+
+    fn show(&mut self, show: impl FnOnce() -> ControlFlow<()>) -> ControlFlow<()> {
+        let Some(left) = self.rows_left.checked_sub(1) else { return ControlFlow::Break(()) };
+        self.rows_left = left;
+        show()
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of map_err")]
+fn failed(error: Box<ProcessError>) -> SqlError {
+    if error.cause.is_outage() {
+        return SqlError::new(&error.cause);
+    }
+    SqlError::new(format!("{}. To skip such records: SET '{}'='all'", record_failure(&error), TOLERANCE.name))
+}
+
+impl Ord for SortedKey {
+    fn cmp(&self, other: &SortedKey) -> Ordering {
+        compare_rows(&self.0, &other.0)
+    }
+}
+
+impl PartialOrd for SortedKey {
+    fn partial_cmp(&self, other: &SortedKey) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for SortedKey {
+    fn eq(&self, other: &SortedKey) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for SortedKey {}

@@ -1,0 +1,165 @@
+//! A stream or a table, and the statement that declares it.
+
+use crate::formats::{Encoding, PartLayout, ProtobufNulls};
+use crate::syntax::tree::RelationKind;
+use crate::syntax::{quoted_name, quoted_text};
+use crate::types::SqlType;
+use ottla_client::data::Part;
+
+/// The names of what a record has beside its key, its value and its headers.
+pub(crate) const PSEUDO_COLUMNS: [&str; 5] = ["ROWTIME", "ROWPARTITION", "ROWOFFSET", "WINDOWSTART", "WINDOWEND"];
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Relation {
+    pub(crate) name: String,
+    pub(crate) kind: RelationKind,
+    pub(crate) is_read_only: bool,
+    pub(crate) topic: String,
+    pub(crate) partitions: i32,
+    pub(crate) key: PartLayout,
+    pub(crate) value: PartLayout,
+    pub(crate) headers: Vec<HeaderColumn>,
+    /// Whether `*` leaves the key out, and a result keeps it unasked. That holds for a topic that was not declared.
+    pub(crate) is_key_implicit: bool,
+    pub(crate) window: Option<KeyWindow>,
+    pub(crate) time: Option<TimeColumn>,
+    /// None as long as no join has needed to know it.
+    pub(crate) partitioner: Option<Partitioner>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct HeaderColumn {
+    pub(crate) name: String,
+    /// None for a column with all headers.
+    pub(crate) header: Option<String>,
+}
+
+/// The window that follows the key in its bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum KeyWindow {
+    /// The bytes have its start.
+    Fixed { size_ms: i64 },
+    /// The bytes have its end, and then its start.
+    Session,
+}
+
+/// The column that has the time of a row, instead of the timestamp of its record.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct TimeColumn {
+    pub(crate) name: String,
+    /// The pattern of a `STRING` column.
+    pub(crate) pattern: Option<String>,
+}
+
+/// How producers choose the partition of a key.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Partitioner {
+    /// The default of Java's clients and of ours.
+    Murmur2,
+    /// The default of librdkafka.
+    Crc32,
+    Other,
+}
+
+impl Partitioner {
+    pub(crate) const NAMES: [(&str, Partitioner); 3] =
+        [("MURMUR2", Partitioner::Murmur2), ("CRC32", Partitioner::Crc32), ("OTHER", Partitioner::Other)];
+
+    pub(crate) fn name(self) -> &'static str {
+        Partitioner::NAMES.iter().find(|(_, own)| *own == self).map_or("", |(name, _)| name)
+    }
+
+    pub(crate) fn partition(self, key: &[u8], partitions: i32) -> Option<i32> {
+        match self {
+            Partitioner::Murmur2 => ottla_client::partition_of_key(key, partitions),
+            Partitioner::Crc32 => {
+                Some(crc_fast::crc32_iso_hdlc(key).checked_rem(partitions.cast_unsigned())?.cast_signed())
+            }
+            Partitioner::Other => None,
+        }
+    }
+}
+
+/// Returns the type of a column with all headers.
+pub(crate) fn headers_type() -> SqlType {
+    SqlType::array(SqlType::Struct(vec![("KEY".to_owned(), SqlType::String), ("VALUE".to_owned(), SqlType::Bytes)]))
+}
+
+impl HeaderColumn {
+    pub(crate) fn of(&self) -> SqlType {
+        if self.header.is_some() { SqlType::Bytes } else { headers_type() }
+    }
+}
+
+impl Relation {
+    pub(crate) fn part(&self, part: Part) -> &PartLayout {
+        match part {
+            Part::Key => &self.key,
+            Part::Value => &self.value,
+        }
+    }
+
+    pub(crate) fn part_mut(&mut self, part: Part) -> &mut PartLayout {
+        match part {
+            Part::Key => &mut self.key,
+            Part::Value => &mut self.value,
+        }
+    }
+
+    /// Returns the columns of the key, and then those of the value.
+    pub(crate) fn columns(&self) -> impl Iterator<Item = &(String, SqlType)> + Clone {
+        self.key.columns.iter().chain(&self.value.columns)
+    }
+
+    /// Returns each column with its type and with the words that say where it is.
+    pub(crate) fn described_columns(&self) -> Vec<(&str, SqlType, String)> {
+        let key = if self.kind == RelationKind::Table { "PRIMARY KEY" } else { "KEY" };
+        let keys = self.key.columns.iter().map(|(name, of)| (name.as_str(), of.clone(), key.to_owned()));
+        let values = self.value.columns.iter().map(|(name, of)| (name.as_str(), of.clone(), String::new()));
+        let place = |it: &HeaderColumn| {
+            it.header.as_ref().map_or("HEADERS".into(), |it| format!("HEADER({})", quoted_text(it)))
+        };
+        keys.chain(values).chain(self.headers.iter().map(|it| (it.name.as_str(), it.of(), place(it)))).collect()
+    }
+
+    /// Returns a statement that declares exactly this relation, whatever the settings and the registry have later.
+    pub(crate) fn definition(&self) -> String {
+        let column = |(name, of, place): (&str, SqlType, String)| format!("{} {of} {place}", quoted_name(name));
+        let columns: Vec<String> =
+            self.described_columns().into_iter().map(|it| column(it).trim_end().to_owned()).collect();
+        let mut options =
+            vec![format!("KAFKA_TOPIC={}", quoted_text(&self.topic)), format!("PARTITIONS={}", self.partitions)];
+        options.extend(encoding_options("KEY", &self.key.encoding));
+        options.extend(encoding_options("VALUE", &self.value.encoding));
+        let wrapped_key = self.key.encoding.is_wrapped && self.key.columns.len() == 1;
+        options.extend(wrapped_key.then(|| "WRAP_SINGLE_KEY=true".to_owned()));
+        options.extend((!self.value.encoding.is_wrapped).then(|| "WRAP_SINGLE_VALUE=false".to_owned()));
+        options.extend(self.is_key_implicit.then(|| "IMPLICIT_KEY=true".to_owned()));
+        options.extend(self.window.map(|window| match window {
+            KeyWindow::Fixed { size_ms } => format!("WINDOW_TYPE='HOPPING', WINDOW_SIZE='{size_ms} MILLISECONDS'"),
+            KeyWindow::Session => "WINDOW_TYPE='SESSION'".to_owned(),
+        }));
+        if let Some(TimeColumn { name, pattern }) = &self.time {
+            options.push(format!("TIMESTAMP={}", quoted_text(&quoted_name(name))));
+            options.extend(pattern.as_ref().map(|pattern| format!("TIMESTAMP_FORMAT={}", quoted_text(pattern))));
+        }
+        options.extend(self.partitioner.map(|partitioner| format!("PARTITIONER='{}'", partitioner.name())));
+        let kind = format!("{}{}", if self.is_read_only { "source " } else { "" }, self.kind).to_uppercase();
+        format!("CREATE {kind} {} ({}) WITH ({})", quoted_name(&self.name), columns.join(", "), options.join(", "))
+    }
+}
+
+fn encoding_options(part: &str, encoding: &Encoding) -> impl Iterator<Item = String> {
+    let nulls = encoding.nulls.map(|nulls| match nulls {
+        ProtobufNulls::Optional => "OPTIONAL",
+        ProtobufNulls::Wrapper => "WRAPPER",
+    });
+    let options = [
+        ("FORMAT", Some(quoted_text(encoding.format.name()))),
+        ("DELIMITER", (encoding.delimiter != ',').then(|| quoted_text(&encoding.delimiter.to_string()))),
+        ("SCHEMA_ID", encoding.schema_id.map(|id| id.to_string())),
+        ("SCHEMA_FULL_NAME", encoding.full_name.as_deref().map(quoted_text)),
+        ("PROTOBUF_NULLABLE_REPRESENTATION", nulls.map(quoted_text)),
+    ];
+    options.into_iter().filter_map(move |(name, value)| Some(format!("{part}_{name}={}", value?)))
+}

@@ -1,0 +1,348 @@
+//! Checks a statement that defines something against the catalog, and decides what has to be created for it.
+
+use super::derived::{check_replacement, derived};
+use super::entries::{CatalogEntry, SqlCatalog};
+use crate::catalog::{Partitioner, Relation, RelationOptions, declared};
+use crate::error::Checked;
+use crate::formats::{RecordFormat, SchemaStore};
+use crate::plan::{Purpose, plan};
+use crate::settings::QuerySettings;
+use crate::stored::StoredQuery;
+use crate::syntax::Statement;
+use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
+use crate::types::SqlType;
+use ottla_client::data::Part;
+use std::hash::{BuildHasher, RandomState};
+
+/// The most characters of a relation's name in that of its query. The names of internal topics are longer still.
+const NAME_CHARS_MAX: usize = 100;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct TopicShape {
+    pub(crate) partitions: i32,
+    /// None stands for the default of the brokers.
+    pub(crate) replicas: Option<i16>,
+}
+
+/// What the topics of a cluster or of a test are like. No call changes anything.
+pub(crate) trait TopicCatalog {
+    /// Returns None if the topic does not exist.
+    fn shape(&self, topic: &str) -> Checked<Option<TopicShape>>;
+
+    fn has_records(&self, topic: &str) -> Checked<bool>;
+
+    /// Returns a stream for a topic that no statement has declared, or None if no topic has this name.
+    fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>>;
+
+    /// Returns the partitioner that fits the records which the topic has.
+    fn partitioner(&self, topic: &str) -> Checked<Partitioner>;
+}
+
+/// A topic that has to be created.
+pub(crate) struct NewTopic {
+    pub(crate) name: String,
+    pub(crate) shape: TopicShape,
+    pub(crate) settings: Vec<(&'static str, String)>,
+}
+
+pub(crate) struct Definition {
+    pub(crate) entry: CatalogEntry,
+    /// The entry that it replaces. If that is the same, the statement was run before.
+    pub(crate) replaced: Option<CatalogEntry>,
+    pub(crate) topic: Option<NewTopic>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Definer<'a> {
+    pub(crate) catalog: &'a SqlCatalog,
+    pub(crate) settings: &'a QuerySettings,
+    pub(crate) topics: &'a dyn TopicCatalog,
+    pub(crate) schemas: &'a dyn SchemaStore,
+}
+
+impl Definition {
+    fn unchanged(entry: &CatalogEntry) -> Definition {
+        Definition { entry: entry.clone(), replaced: Some(entry.clone()), topic: None }
+    }
+
+    pub(crate) fn is_unchanged(&self) -> bool {
+        self.replaced.as_ref().is_some_and(|old| old.json() == self.entry.json())
+    }
+}
+
+impl Definer<'_> {
+    /// Returns the stream or table of a name. A declaration hides a topic of the same name.
+    pub(crate) fn source(&self, name: &Identifier, purpose: Purpose) -> Checked<Relation> {
+        let Some(relation) = self.catalog.find(name)?.and_then(|entry| entry.relation.clone()) else {
+            return self.topics.undeclared(name, purpose)?.ok_or_else(|| self.catalog.unknown(name));
+        };
+        let gone = || name.span.error(format!("the topic {} of {name} does not exist", relation.topic));
+        Ok(Relation { partitions: self.topics.shape(&relation.topic)?.ok_or_else(gone)?.partitions, ..relation })
+    }
+
+    pub(crate) fn sources(&self, select: &Select, purpose: Purpose) -> Checked<Vec<Relation>> {
+        let mut sources = Vec::new();
+        for name in select.sources().map(|source| &source.name) {
+            let mut relation = self.source(name, purpose).map_err(|error| error.or_at(name.span))?;
+            let is_joined = purpose == Purpose::Stored && !select.joins.is_empty();
+            if is_joined && relation.partitioner.is_none() && relation.partitions > 1 {
+                relation.partitioner = Some(self.topics.partitioner(&relation.topic)?);
+            }
+            sources.push(relation);
+        }
+        Ok(sources)
+    }
+
+    pub(crate) fn create(&self, statement: &Statement<'_>, create: &CreateRelation) -> Checked<Definition> {
+        let name = &create.name;
+        let old = self.catalog.exact(&name.name())?;
+        let is_repeated =
+            old.is_some_and(|old| old.is_made_by(&statement.tree) && old.query.is_some() == create.select.is_some());
+        match (old, create.if_exists) {
+            (Some(old), IfExists::Keep) => return Ok(Definition::unchanged(old)),
+            (Some(old), IfExists::Fail) if is_repeated => return Ok(Definition::unchanged(old)),
+            (Some(old), IfExists::Replace) if is_repeated && old.query.is_some() => return Ok(self.with_settings(old)),
+            (Some(_), IfExists::Fail) => {
+                return Err(name
+                    .span
+                    .error(format!("{name} exists with another definition; use CREATE OR REPLACE, or DROP it")));
+            }
+            (None, _) | (Some(_), IfExists::Replace) => {}
+        }
+        let mut entry = CatalogEntry { statement: statement.text().to_owned(), ..CatalogEntry::default() };
+        let topic = match &create.select {
+            None => self.declare(create, &mut entry)?,
+            Some(select) => self.derive(statement, create, select, &mut entry)?,
+        };
+        if let Some(old) = old {
+            check_replacement(old, &mut entry).map_err(|error| error.or_at(name.span))?;
+        }
+        Ok(Definition { entry, replaced: old.cloned(), topic })
+    }
+
+    /// Returns a query as it is, with the settings of this session.
+    fn with_settings(&self, old: &CatalogEntry) -> Definition {
+        let mut same = Definition::unchanged(old);
+        same.entry.query.iter_mut().for_each(|query| query.settings = self.settings.clone());
+        same
+    }
+
+    fn declare(&self, create: &CreateRelation, entry: &mut CatalogEntry) -> Checked<Option<NewTopic>> {
+        let mut relation = declared(create, &self.catalog.types(), self.settings, Some(self.schemas))?;
+        let options = RelationOptions::new(&create.properties)?;
+        let topic = self.missing_topic(&mut relation, options, None).map_err(|error| error.or_at(create.name.span))?;
+        entry.relation = Some(relation);
+        Ok(topic)
+    }
+
+    fn derive(
+        &self,
+        statement: &Statement<'_>,
+        create: &CreateRelation,
+        select: &Select,
+        entry: &mut CatalogEntry,
+    ) -> Checked<Option<NewTopic>> {
+        let sources = self.sources(select, Purpose::Stored)?;
+        let plan = plan(select, sources.clone(), &self.catalog.types(), Purpose::Stored)?;
+        let options = RelationOptions::new(&create.properties)?;
+        let mut target = derived(create, &plan, options, self.settings)?;
+        let span = create.name.span;
+        let is_new = self.catalog.exact(&target.name)?.is_none() && options.find("KAFKA_TOPIC").is_none();
+        if is_new && self.topics.has_records(&target.topic)? {
+            let topic = &target.topic;
+            return Err(span.error(format!(
+                "the topic {topic} has records already; delete it, or add to it WITH (KAFKA_TOPIC='{topic}')"
+            )));
+        }
+        let usual = self.topics.shape(&sources[0].topic)?;
+        let mut topic = self.missing_topic(&mut target, options, usual).map_err(|error| error.or_at(span))?;
+        let retention_ms =
+            select.window.and_then(|window| window.retention_ms).filter(|_| options.find("RETENTION_MS").is_none());
+        topic
+            .iter_mut()
+            .for_each(|topic| topic.settings.extend(retention_ms.map(|ms| ("retention.ms", ms.to_string()))));
+        entry.query = Some(self.query(statement, select, sources, target.clone())?);
+        entry.relation = Some(target);
+        Ok(topic)
+    }
+
+    /// Sets the partitions of a relation, and returns its topic if that has to be created.
+    fn missing_topic(
+        &self,
+        relation: &mut Relation,
+        options: RelationOptions<'_>,
+        usual: Option<TopicShape>,
+    ) -> Checked<Option<NewTopic>> {
+        let name = relation.topic.clone();
+        let partitions = options.positive("PARTITIONS")?;
+        let error = |text: String| Err(crate::error::SqlError::new(text));
+        let partitions = match (self.topics.shape(&name)?, partitions.or(usual.map(|usual| usual.partitions))) {
+            (Some(TopicShape { partitions: has, .. }), _) if partitions.is_some_and(|given| given != has) => {
+                return error(format!("the topic {name} has {has} partitions; correct or remove PARTITIONS"));
+            }
+            (Some(existing), _) => {
+                relation.partitions = existing.partitions;
+                return Ok(None);
+            }
+            (None, None) => {
+                return error(format!("the topic {name} does not exist; to create it, add the option PARTITIONS"));
+            }
+            (None, Some(partitions)) => partitions,
+        };
+        relation.partitions = partitions;
+        let policy = match (relation.kind, relation.window) {
+            (RelationKind::Stream, _) => "delete",
+            (RelationKind::Table, None) => "compact",
+            (RelationKind::Table, Some(_)) => "compact,delete",
+        };
+        let mut settings = vec![("cleanup.policy", options.text("CLEANUP_POLICY").unwrap_or(policy).to_lowercase())];
+        settings.extend(options.text("RETENTION_MS").map(|ms| ("retention.ms", ms.to_owned())));
+        let replicas = options.positive("REPLICAS")?.or(usual.and_then(|usual| usual.replicas));
+        Ok(Some(NewTopic { name, shape: TopicShape { partitions, replicas }, settings }))
+    }
+
+    fn query(
+        &self,
+        statement: &Statement<'_>,
+        select: &Select,
+        sources: Vec<Relation>,
+        target: Relation,
+    ) -> Checked<StoredQuery> {
+        let dead_letters = self.settings.text(&crate::settings::DEAD_LETTERS);
+        if let Some(source) =
+            sources.iter().find(|source| [&target.topic, dead_letters].contains(&source.topic.as_str()))
+        {
+            return Err(select.span.error(format!("the query would write to {}, which it reads", source.topic)));
+        }
+        let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
+        let stem: String = target.name.chars().map(plain).take(NAME_CHARS_MAX).collect();
+        let query = StoredQuery {
+            name: format!("sql-{stem}-{:08x}", RandomState::new().hash_one(0) as u32),
+            text: statement.part(select.span).to_owned(),
+            select: select.clone(),
+            sources,
+            target,
+            types: self.catalog.types(),
+            settings: self.settings.clone(),
+        };
+        query.plan().map(|_| query)
+    }
+
+    /// Returns the stream or table into which a statement may insert.
+    pub(crate) fn writable(&self, name: &Identifier) -> Checked<Relation> {
+        let target = self.catalog.relation(name)?;
+        if target.is_read_only || !target.headers.is_empty() {
+            return Err(name
+                .span
+                .error(format!("{name} is a SOURCE or has columns of headers, so it can only be read")));
+        }
+        self.source(name, Purpose::Stored)
+    }
+
+    pub(crate) fn insert_select(
+        &self,
+        statement: &Statement<'_>,
+        name: &Identifier,
+        select: &Select,
+    ) -> Checked<Definition> {
+        if let Some(old) = self.catalog.entries().find(|entry| entry.is_made_by(&statement.tree)) {
+            return Ok(self.with_settings(old));
+        }
+        let target = self.writable(name)?;
+        if target.kind == RelationKind::Table {
+            return Err(name.span.error("INSERT INTO a table from a query is not supported; use CREATE TABLE … AS"));
+        }
+        let target = self.with_latest_schemas(target)?;
+        let query = self.query(statement, select, self.sources(select, Purpose::Stored)?, target)?;
+        let entry =
+            CatalogEntry { statement: statement.text().to_owned(), query: Some(query), ..CatalogEntry::default() };
+        Ok(Definition { entry, replaced: None, topic: None })
+    }
+
+    /// Has a relation written with the schemas that its topic has, as far as it names none.
+    pub(crate) fn with_latest_schemas(&self, mut relation: Relation) -> Checked<Relation> {
+        for part in relation.parts_without_schema() {
+            relation.part_mut(part).encoding.schema_id = self.schemas.latest(&relation.topic, part)?;
+        }
+        Ok(relation)
+    }
+
+    pub(crate) fn create_type(
+        &self,
+        statement: &Statement<'_>,
+        name: &Identifier,
+        of: &TypeSyntax,
+        if_exists: IfExists,
+    ) -> Checked<Definition> {
+        let of = SqlType::resolve(of, &self.catalog.types())?;
+        let old =
+            self.catalog.entries().find(|entry| entry.named_type.as_ref().is_some_and(|(own, _)| *own == name.name()));
+        let named_type = Some((name.name(), of));
+        match old {
+            Some(old) if if_exists == IfExists::Keep || old.named_type == named_type => Ok(Definition::unchanged(old)),
+            None if SqlType::primitive(&name.typed.to_uppercase()).is_none() => {
+                let entry =
+                    CatalogEntry { statement: statement.text().to_owned(), named_type, ..CatalogEntry::default() };
+                Ok(Definition { entry, replaced: None, topic: None })
+            }
+            Some(_) | None => Err(name.span.error(format!("the type {name} exists with another definition"))),
+        }
+    }
+
+    /// Returns the entry that `DROP` removes. No other query may use it, and `DELETE TOPIC` must not take the topic of another.
+    pub(crate) fn dropped(&self, drop: &DropRelation) -> Checked<Option<&CatalogEntry>> {
+        let name = &drop.name;
+        let Some((entry, relation)) = self.catalog.find(name)?.and_then(|it| Some((it, it.relation.as_ref()?))) else {
+            return if drop.may_be_missing { Ok(None) } else { Err(self.catalog.unknown(name)) };
+        };
+        let is_lost =
+            |other: &Relation| other.name == relation.name || drop.deletes_topic && other.topic == relation.topic;
+        let others = || self.catalog.entries().filter(|other| other.key() != entry.key());
+        let queries = others().filter_map(|other| other.query.as_ref());
+        let mut users = queries.filter(|query| query.sources.iter().chain([&query.target]).any(is_lost));
+        let fault = if relation.kind != drop.kind {
+            format!("{name} is a {}", relation.kind)
+        } else if let Some(query) = users.next() {
+            format!("the query {} uses {name}; first DROP its result, or TERMINATE it", query.name)
+        } else if let Some(other) = others().filter_map(|other| other.relation.as_ref()).find(|other| is_lost(other)) {
+            format!("{} has the same topic; first DROP it, or leave out DELETE TOPIC", other.name)
+        } else if relation.is_read_only && drop.deletes_topic {
+            format!("{name} is a SOURCE, so its topic cannot be deleted")
+        } else {
+            return Ok(Some(entry));
+        };
+        Err(name.span.error(fault))
+    }
+}
+
+impl Relation {
+    fn parts_without_schema(&self) -> Vec<Part> {
+        let lacks_schema = |part: &Part| {
+            let layout = self.part(*part);
+            RecordFormat::has_registry(layout.encoding.format)
+                && layout.encoding.schema_id.is_none()
+                && !layout.columns.is_empty()
+        };
+        [Part::Key, Part::Value].into_iter().filter(lacks_schema).collect()
+    }
+
+    /// Registers a schema for each part that needs one, and checks that the schemas hold the columns.
+    pub(crate) fn register_schemas(&mut self, schemas: &dyn SchemaStore) -> Checked<()> {
+        for part in self.parts_without_schema() {
+            let id = schemas.register(&self.topic, part, self.part(part).definition()?)?;
+            self.part_mut(part).encoding.schema_id = Some(id);
+        }
+        crate::topology::RecordWriter::new(self, schemas)?;
+        Ok(())
+    }
+}
+
+impl CatalogEntry {
+    /// Registers the schemas with which its query writes.
+    pub(crate) fn register_schemas(&mut self, schemas: &dyn SchemaStore) -> Checked<()> {
+        let Some(query) = &mut self.query else { return Ok(()) };
+        query.target.register_schemas(schemas)?;
+        self.relation = self.relation.as_ref().map(|_| query.target.clone());
+        Ok(())
+    }
+}

@@ -1,0 +1,145 @@
+//! The stream or table that `CREATE … AS` makes, and whether it may replace an earlier one.
+
+use super::entries::CatalogEntry;
+use crate::catalog::{Relation, RelationOptions, check_relation};
+use crate::error::{Checked, SqlError};
+use crate::formats::{Encoding, PartLayout, RecordFormat};
+use crate::plan::QueryPlan;
+use crate::settings::{QuerySettings, TOPIC_PREFIX};
+use crate::stored::StoredQuery;
+use crate::syntax::tree::{CreateRelation, RelationKind, Select};
+use crate::types::SqlType;
+use ottla_client::data::Part;
+
+pub(super) fn derived(
+    create: &CreateRelation,
+    plan: &QueryPlan,
+    options: RelationOptions<'_>,
+    settings: &QuerySettings,
+) -> Checked<Relation> {
+    let span = create.name.span;
+    if plan.kind() != create.kind {
+        let right = plan.kind().to_string().to_uppercase();
+        return Err(span.error(format!("the result of this query is a {}; write CREATE {right}", plan.kind())));
+    }
+    if let Some(option) =
+        ["WINDOW_TYPE", "WINDOW_SIZE", "PARTITIONER", "IMPLICIT_KEY"].iter().find_map(|it| options.find(it))
+    {
+        return Err(option.name.span.error(format!("{} follows from the query; remove it", option.name)));
+    }
+    let source = &plan.sources[0].relation;
+    let name = create.name.name();
+    let values = plan.outputs.iter().map(|output| (output.name.clone(), output.value.of.clone())).collect();
+    let mut relation = Relation {
+        topic: options
+            .text("KAFKA_TOPIC")
+            .map_or_else(|| format!("{}{name}", settings.text(&TOPIC_PREFIX)), str::to_owned),
+        kind: create.kind,
+        is_read_only: false,
+        partitions: 0,
+        key: layout(Part::Key, plan.keys.clone(), source, options, settings)?,
+        value: layout(Part::Value, values, source, options, settings)?,
+        headers: Vec::new(),
+        is_key_implicit: source.is_key_implicit && plan.keeps_source_key(),
+        window: plan.window(),
+        time: None,
+        partitioner: None,
+        name,
+    };
+    if relation.is_key_implicit && relation.key.columns.iter().any(|(_, of)| *of == SqlType::Bytes) {
+        // The bytes of a key that nobody has declared stay as they are, whatever FORMAT says.
+        relation.key = source.key.clone();
+    }
+    if relation.key.encoding.format == RecordFormat::Avro && relation.key.encoding.full_name.is_none() {
+        relation.key.encoding.full_name = Some(avro_key_name(&relation.name));
+    }
+    relation.time = options.time_column(&Vec::from_iter(relation.columns()))?;
+    check_relation(&relation, span).map(|()| relation)
+}
+
+/// A part has the format of the first source, unless an option names another. JSON stands in for a key format that cannot hold the key.
+fn layout(
+    part: Part,
+    columns: Vec<(String, SqlType)>,
+    source: &Relation,
+    options: RelationOptions<'_>,
+    settings: &QuerySettings,
+) -> Checked<PartLayout> {
+    let inherited = &source.part(part).encoding;
+    let with_format = |format| {
+        let (delimiter, nulls) =
+            if format == inherited.format { (inherited.delimiter, inherited.nulls) } else { (',', None) };
+        let encoding = options.encoding(part, Encoding { delimiter, nulls, ..Encoding::of(format) })?;
+        let mut layout = PartLayout { encoding, columns: columns.clone() };
+        layout.encoding.is_wrapped = options.is_wrapped(part, &layout, settings)? || columns.is_empty();
+        Ok(layout)
+    };
+    if let Some(format) = options.format(part)? {
+        return with_format(format);
+    }
+    let fallbacks = [inherited.format, RecordFormat::Kafka].into_iter().take(if part == Part::Key { 2 } else { 1 });
+    let fitting = fallbacks.map(with_format).find(|layout: &Checked<PartLayout>| {
+        part == Part::Value || layout.as_ref().map_or(true, |layout| layout.misfit(part).is_none())
+    });
+    fitting.unwrap_or_else(|| with_format(RecordFormat::Json))
+}
+
+/// Returns the name that ksqlDB gives to the Avro record of a key: `BIG_ORDERS` has `BigOrdersKey`.
+fn avro_key_name(relation: &str) -> String {
+    let words = relation.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let name: String = words.map(|word| word[..1].to_uppercase() + &word[1..].to_lowercase()).collect();
+    let start = if name.starts_with(|first: char| first.is_ascii_digit()) { "_" } else { "" };
+    format!("io.confluent.ksql.avro_schemas.{start}{name}Key")
+}
+
+/// Checks that the records and the state of `old` stay right under `new`. The new query then gets the name, and so the offsets
+/// and the state, of the old one.
+pub(super) fn check_replacement(old: &CatalogEntry, new: &mut CatalogEntry) -> Checked<()> {
+    let refusal = |what: &str| Err(SqlError::new(format!("OR REPLACE cannot {what}; DROP it, and create it anew")));
+    let (Some(before), Some(after)) = (&old.relation, &new.relation) else { return Ok(()) };
+    let formats = |it: &Relation| {
+        [&it.key, &it.value].map(|it| (it.encoding.format, it.encoding.is_wrapped, it.encoding.delimiter))
+    };
+    if before.kind != after.kind || before.topic != after.topic {
+        return refusal("change the kind or the topic");
+    }
+    match (&old.query, &mut new.query) {
+        (None, None) => Ok(()),
+        (None, Some(_)) | (Some(_), None) => refusal("add or remove a query"),
+        _ if before.key.columns != after.key.columns || before.window != after.window => refusal("change the key"),
+        _ if formats(before) != formats(after) => refusal("change a format"),
+        _ if !after.value.columns.starts_with(&before.value.columns) => {
+            refusal("change a column, but only add some at the end")
+        }
+        (Some(old), Some(new)) => {
+            new.name.clone_from(&old.name);
+            if keeps_state(old, new)? {
+                Ok(())
+            } else {
+                refusal("change the source, the groups or the aggregates, nor a query with a join or a table")
+            }
+        }
+    }
+}
+
+/// The state of a group has only its aggregates. The stores of joins and tables have rows, whose fields depend on every clause.
+fn keeps_state(old: &StoredQuery, new: &StoredQuery) -> Checked<bool> {
+    let groups = |query: &StoredQuery| {
+        let Select { group_by, window, .. } = &query.select;
+        let plan = query.plan()?;
+        let is_of_stream = plan.joins.is_empty() && plan.input_kind == RelationKind::Stream;
+        let source = &plan.sources[0];
+        let describe = |mut call: crate::expression::Expression| {
+            let fields: Vec<_> = call.columns().into_iter().map(|at| source.fields.get(at).cloned()).collect();
+            call.move_columns(&|_| 0);
+            (call, fields)
+        };
+        let state = plan
+            .grouping
+            .clone()
+            .map(|it| (it.is_final, it.is_repartitioned, Vec::from_iter(it.aggregates.into_iter().map(describe))));
+        Ok::<_, SqlError>(is_of_stream.then(|| (source.relation.topic.clone(), group_by.clone(), *window, state)))
+    };
+    let before = groups(old)?;
+    Ok(before.is_some() && before == groups(new)?)
+}

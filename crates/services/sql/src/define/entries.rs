@@ -1,0 +1,128 @@
+//! All that statements have defined, and its records in the catalog topic.
+//!
+//! The key of a record is `relation NAME`, `type NAME` or `insert QUERY`. Its value is JSON: `statement` is what was typed,
+//! `definition` is a statement that needs no registry and no setting, and `query` is the config of the connector.
+
+use crate::catalog::{Relation, declared};
+use crate::error::{Checked, SqlError, suggestion};
+use crate::settings::QuerySettings;
+use crate::stored::StoredQuery;
+use crate::syntax::tree::{CreateRelation, Identifier, IfExists, StatementTree};
+use crate::syntax::{parse, quoted_name};
+use crate::types::{NamedTypes, SqlType};
+use serde_json::{Value as Json, json};
+use std::collections::BTreeMap;
+
+#[derive(Clone, Default, Debug)]
+pub(crate) struct CatalogEntry {
+    /// The statement that has made it.
+    pub(crate) statement: String,
+    pub(crate) relation: Option<Relation>,
+    pub(crate) named_type: Option<(String, SqlType)>,
+    pub(crate) query: Option<StoredQuery>,
+}
+
+#[derive(Clone, Default, Debug)]
+pub(crate) struct SqlCatalog {
+    /// An entry that cannot be read fails only the statements that use it.
+    entries: BTreeMap<String, Checked<CatalogEntry>>,
+}
+
+impl CatalogEntry {
+    pub(crate) fn key(&self) -> String {
+        match (&self.relation, &self.named_type) {
+            (Some(relation), _) => format!("relation {}", relation.name),
+            (None, Some((name, _))) => format!("type {name}"),
+            (None, None) => format!("insert {}", self.query.as_ref().map_or("", |query| &query.name)),
+        }
+    }
+
+    pub(crate) fn json(&self) -> String {
+        let of_type = self.named_type.as_ref().map(|(name, of)| format!("CREATE TYPE {} AS {of}", quoted_name(name)));
+        let definition = self.relation.as_ref().map(Relation::definition).or(of_type);
+        json!({ "statement": self.statement, "definition": definition, "query": self.query.as_ref().map(StoredQuery::config) }).to_string()
+    }
+
+    pub(crate) fn of_json(bytes: &[u8]) -> Checked<CatalogEntry> {
+        let json: Json = serde_json::from_slice(bytes).map_err(SqlError::new)?;
+        let statement = json["statement"].as_str().ok_or_else(|| SqlError::new("it has no statement"))?.to_owned();
+        let config = serde_json::from_value::<Option<_>>(json["query"].clone()).map_err(SqlError::new)?;
+        let query = config.as_ref().map(StoredQuery::of_config).transpose()?;
+        let mut entry = CatalogEntry { statement, query, ..CatalogEntry::default() };
+        for definition in parse(json["definition"].as_str().unwrap_or_default())? {
+            let none = NamedTypes::new();
+            match definition.tree {
+                StatementTree::Create(it) => {
+                    entry.relation = Some(declared(&it, &none, &QuerySettings::default(), None)?)
+                }
+                StatementTree::CreateType { name, of, .. } => {
+                    entry.named_type = Some((name.name(), SqlType::resolve(&of, &none)?))
+                }
+                _ => return Err(SqlError::new("its definition is no CREATE")),
+            }
+        }
+        Ok(entry)
+    }
+
+    /// Returns whether the entry was made by this statement, apart from spaces, comments, `OR REPLACE` and `IF NOT EXISTS`.
+    pub(crate) fn is_made_by(&self, tree: &StatementTree) -> bool {
+        let plain = |tree: &StatementTree| match tree {
+            StatementTree::Create(it) => {
+                StatementTree::Create(CreateRelation { if_exists: IfExists::Fail, ..it.clone() })
+            }
+            other => other.clone(),
+        };
+        parse(&self.statement).is_ok_and(|own| own.first().is_some_and(|own| plain(&own.tree) == plain(tree)))
+    }
+}
+
+impl SqlCatalog {
+    /// Applies a record of the catalog topic.
+    pub(crate) fn apply(&mut self, key: &str, value: Option<&[u8]>) {
+        let damaged = |why| SqlError::new(format!("the definition of the {key} cannot be read: {why}"));
+        match value {
+            Some(value) => self.entries.insert(key.to_owned(), CatalogEntry::of_json(value).map_err(damaged)),
+            None => self.entries.remove(key),
+        };
+    }
+
+    pub(crate) fn entries(&self) -> impl Iterator<Item = &CatalogEntry> {
+        self.entries.values().flatten()
+    }
+
+    pub(crate) fn unreadable(&self) -> impl Iterator<Item = &SqlError> {
+        self.entries.values().filter_map(|entry| entry.as_ref().err())
+    }
+
+    pub(crate) fn relations(&self) -> impl Iterator<Item = &Relation> {
+        self.entries().filter_map(|entry| entry.relation.as_ref())
+    }
+
+    pub(crate) fn queries(&self) -> impl Iterator<Item = (&CatalogEntry, &StoredQuery)> {
+        self.entries().filter_map(|entry| Some((entry, entry.query.as_ref()?)))
+    }
+
+    pub(crate) fn types(&self) -> NamedTypes {
+        self.entries().filter_map(|entry| entry.named_type.clone()).collect()
+    }
+
+    /// Returns the entry of the stream or table with exactly this name.
+    pub(crate) fn exact(&self, name: &str) -> Checked<Option<&CatalogEntry>> {
+        self.entries.get(&format!("relation {name}")).map(|entry| entry.as_ref().map_err(Clone::clone)).transpose()
+    }
+
+    /// Returns the entry of the stream or table that a name means.
+    pub(crate) fn find(&self, name: &Identifier) -> Checked<Option<&CatalogEntry>> {
+        let names: Vec<&str> = self.entries.keys().filter_map(|key| key.strip_prefix("relation ")).collect();
+        name.position(names.iter().copied()).map_or(Ok(None), |at| self.exact(names[at]))
+    }
+
+    pub(crate) fn relation(&self, name: &Identifier) -> Checked<&Relation> {
+        self.find(name)?.and_then(|entry| entry.relation.as_ref()).ok_or_else(|| self.unknown(name))
+    }
+
+    pub(crate) fn unknown(&self, name: &Identifier) -> SqlError {
+        let hint = suggestion(&name.typed, self.relations().map(|relation| relation.name.as_str()));
+        name.span.error(format!("there is no stream or table {name}{hint}"))
+    }
+}

@@ -1,0 +1,10 @@
+//! What `CREATE` and `INSERT` mean, apart from carrying them out. A session does that on a cluster, and a test in memory.
+
+mod definer;
+mod derived;
+mod entries;
+mod rows;
+
+pub(crate) use definer::{Definer, Definition, NewTopic, TopicCatalog, TopicShape};
+pub(crate) use entries::{CatalogEntry, SqlCatalog};
+pub(crate) use rows::{GivenRow, given_row};

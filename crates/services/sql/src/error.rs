@@ -1,0 +1,92 @@
+//! Why a statement is refused, and where in its text.
+
+use ottla_host::setting::nearest;
+use std::fmt::{self, Display};
+
+/// The most characters of a line that an error shows on each side of its place.
+const CONTEXT_CHARS_MAX: usize = 80;
+
+/// The most names that an error lists.
+const NAMES_MAX: usize = 12;
+
+/// Bytes of a script.
+#[derive(Clone, Copy, Default, Debug)]
+pub(crate) struct Span {
+    pub(crate) start: usize,
+    pub(crate) end: usize,
+}
+
+/// Expressions are equal wherever they stand.
+impl PartialEq for Span {
+    fn eq(&self, _: &Span) -> bool {
+        true
+    }
+}
+
+/// A statement that is wrong, or that the cluster cannot carry out.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct SqlError {
+    message: String,
+    span: Option<Span>,
+}
+
+pub(crate) type Checked<T> = Result<T, SqlError>;
+
+impl Span {
+    pub(crate) fn to(self, last: Span) -> Span {
+        Span { start: self.start, end: last.end }
+    }
+
+    pub(crate) fn error(self, message: impl Display) -> SqlError {
+        SqlError { message: message.to_string(), span: Some(self) }
+    }
+
+    /// Returns the error for a part of SQL that this dialect lacks.
+    pub(crate) fn unsupported(self, feature: impl Display) -> SqlError {
+        self.error(format!("{feature} is not supported"))
+    }
+}
+
+impl SqlError {
+    /// Returns an error that belongs to no place in the statement.
+    pub fn new(message: impl Display) -> SqlError {
+        SqlError { message: message.to_string(), span: None }
+    }
+
+    /// Gives the error a place if it has none.
+    pub(crate) fn or_at(self, span: Span) -> SqlError {
+        SqlError { span: self.span.or(Some(span)), ..self }
+    }
+
+    /// Returns the message with its line of `script`, and with marks under its place.
+    pub fn in_script<'a>(&'a self, script: &'a str) -> impl Display + 'a {
+        fmt::from_fn(move |f| {
+            let Some((span, (before, rest))) = self.span.and_then(|it| Some((it, script.split_at_checked(it.start)?)))
+            else {
+                return f.write_str(&self.message);
+            };
+            let shown = |letter: char| if letter.is_control() { ' ' } else { letter };
+            let line = before.rsplit('\n').next().unwrap_or_default();
+            let left = line.chars().skip(line.chars().count().saturating_sub(CONTEXT_CHARS_MAX));
+            let left: String = left.filter(|letter| *letter != '\u{feff}').map(shown).collect();
+            let right = rest.lines().next().unwrap_or_default().char_indices().take(CONTEXT_CHARS_MAX);
+            let marks = right.clone().filter(|(at, _)| span.start + at < span.end).count().max(1);
+            let right: String = right.map(|(_, letter)| shown(letter)).collect();
+            writeln!(f, "line {}: {}", before.matches('\n').count() + 1, self.message)?;
+            write!(f, "  {left}{right}\n  {}{}", " ".repeat(left.chars().count()), "^".repeat(marks))
+        })
+    }
+}
+
+/// Returns the end of a sentence about an unknown name: the nearest known name, or else all of them if they are few.
+pub(crate) fn suggestion<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    let known: Vec<&str> = known.into_iter().collect();
+    let upper: Vec<String> = known.iter().map(|name| name.to_uppercase()).collect();
+    let similar = nearest(&name.to_uppercase(), upper.iter().map(String::as_str));
+    match upper.iter().position(|name| Some(name.as_str()) == similar) {
+        Some(at) => format!("; did you mean {}?", known[at]),
+        None if (1..=NAMES_MAX).contains(&known.len()) => format!("; there are: {}", known.join(", ")),
+        None => String::new(),
+    }
+}

@@ -1,0 +1,254 @@
+//! Computes an expression for one row.
+//!
+//! As in ksqlDB, a comparison with null is false, so its negation is true. A `BOOLEAN` that is null has SQL's three-valued logic.
+
+use super::{Expression, Operator, like};
+use crate::functions::{Arguments, CallSite, FunctionBody, LambdaUse, map_of};
+use crate::syntax::tree::Comparison;
+use crate::types::{Computed, bad, calculate, cast, compare, is_same, negate};
+use ottla_connector::Value;
+use std::borrow::Cow;
+use std::cell::Cell;
+use std::cmp::Ordering;
+
+/// The most calls of lambdas for one expression and row, and the most bytes of the values that they return. Lambdas are the
+/// only loops, so without these limits a short statement could take any time and memory.
+const LAMBDA_CALLS_MAX: usize = 1 << 20;
+const LAMBDA_BYTES_MAX: usize = 256 << 20;
+
+/// The values that names stand for.
+#[derive(Clone, Copy)]
+struct Bindings<'a> {
+    row: &'a [Value],
+    /// The parameters of the innermost lambda, and the bindings around that lambda.
+    parameters: &'a [&'a Value],
+    outer: Option<&'a Bindings<'a>>,
+    /// The bytes that lambdas may still return. Each call also costs its share of the limit on calls.
+    budget: &'a Cell<usize>,
+    /// Whether a call or an item that fails is null, while the expression around it goes on.
+    is_lenient: bool,
+}
+
+impl Expression {
+    pub(crate) fn evaluate(&self, row: &[Value], is_lenient: bool) -> Computed<Value> {
+        let budget = &Cell::new(LAMBDA_BYTES_MAX);
+        self.owned(Bindings { row, parameters: &[], outer: None, budget, is_lenient })
+    }
+
+    fn owned(&self, bindings: Bindings<'_>) -> Computed<Value> {
+        self.value(bindings).map(Cow::into_owned)
+    }
+
+    fn value<'a>(&'a self, bindings: Bindings<'a>) -> Computed<Cow<'a, Value>> {
+        let operand = |at: usize| self.operands[at].value(bindings);
+        Ok(match &self.operator {
+            Operator::Constant(value) => Cow::Borrowed(value),
+            Operator::Column(at) => Cow::Borrowed(bindings.row.get(*at).unwrap_or(&Value::Null)),
+            Operator::Parameter(at) => Cow::Borrowed(bindings.parameter(*at)),
+            Operator::Field(at) => {
+                part(operand(0)?, |it| if let Value::Struct(all) = it { all.get(*at) } else { None })
+            }
+            Operator::Subscript => {
+                let index = operand(1)?;
+                part(operand(0)?, |collection| item(collection, &index))
+            }
+            Operator::Case => self.chosen(0, bindings, |test| *test == Value::Boolean(true))?,
+            Operator::CaseOf => {
+                let value = operand(0)?;
+                self.chosen(1, bindings, |other| order(&value, other) == Some(Ordering::Equal))?
+            }
+            _ => Cow::Owned(self.computed(bindings)?),
+        })
+    }
+
+    fn computed(&self, bindings: Bindings<'_>) -> Computed<Value> {
+        let operand = |at: usize| self.operands[at].value(bindings);
+        let all = || {
+            self.operands
+                .iter()
+                .map(|operand| bindings.tolerated(operand.owned(bindings)))
+                .collect::<Computed<Vec<Value>>>()
+        };
+        Ok(match &self.operator {
+            Operator::Cast => cast(&*operand(0)?, &self.operands[0].of, &self.of)?,
+            Operator::Negate => negate(&*operand(0)?, &self.of)?,
+            Operator::Arithmetic(operator) => calculate(*operator, &*operand(0)?, &*operand(1)?, &self.of)?,
+            Operator::Comparison(comparison) => {
+                Value::Boolean(order(&*operand(0)?, &*operand(1)?).is_some_and(|order| comparison.allows(order)))
+            }
+            Operator::IsNull => Value::Boolean(*operand(0)? == Value::Null),
+            Operator::IsDistinct => Value::Boolean(!is_same(&*operand(0)?, &*operand(1)?)),
+            Operator::Between => {
+                let value = operand(0)?;
+                let is_above = order(&value, &*operand(1)?).is_some_and(Ordering::is_ge);
+                Value::Boolean(is_above && order(&value, &*operand(2)?).is_some_and(Ordering::is_le))
+            }
+            Operator::In => Value::Boolean(self.is_listed(bindings)?),
+            Operator::Like(escape) => {
+                let (text, pattern) = (operand(0)?, operand(1)?);
+                let texts = text.as_str().zip(pattern.as_str());
+                texts.map_or(Value::Null, |(text, pattern)| Value::Boolean(like::matches(text, pattern, *escape)))
+            }
+            Operator::Not => {
+                if let Value::Boolean(flag) = *operand(0)? {
+                    Value::Boolean(!flag)
+                } else {
+                    Value::Null
+                }
+            }
+            Operator::And => self.decided_by(false, bindings)?,
+            Operator::Or => self.decided_by(true, bindings)?,
+            Operator::Array => Value::Array(all()?),
+            Operator::Struct => Value::Struct(all()?),
+            Operator::Map => map_of(all()?.as_chunks().0.iter().map(|[key, value]| (key.clone(), value.clone()))),
+            Operator::Call(site) => bindings.tolerated(self.called(site, bindings))?,
+            Operator::Lambdas(usage) => self.with_lambdas(*usage, bindings)?,
+            Operator::Constant(_)
+            | Operator::Column(_)
+            | Operator::Parameter(_)
+            | Operator::Field(_)
+            | Operator::Subscript
+            | Operator::Case
+            | Operator::CaseOf => self.owned(bindings)?,
+            Operator::WindowBound(_) => unreachable!("the planner replaces the bounds of a window"),
+        })
+    }
+
+    /// Returns the result of the first branch whose test is wanted, or else that of `ELSE`.
+    fn chosen<'a>(
+        &'a self,
+        first_test: usize,
+        bindings: Bindings<'a>,
+        is_wanted: impl Fn(&Value) -> bool,
+    ) -> Computed<Cow<'a, Value>> {
+        let (branches, otherwise) = self.operands[first_test..].as_chunks();
+        for [test, result] in branches {
+            if is_wanted(&*test.value(bindings)?) {
+                return result.value(bindings);
+            }
+        }
+        otherwise[0].value(bindings)
+    }
+
+    fn is_listed(&self, bindings: Bindings<'_>) -> Computed<bool> {
+        let value = self.operands[0].value(bindings)?;
+        for item in &self.operands[1..] {
+            if order(&value, &*item.value(bindings)?) == Some(Ordering::Equal) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Computes `AND` or `OR`. The operands behind the first one with the deciding value are not computed.
+    fn decided_by(&self, deciding: bool, bindings: Bindings<'_>) -> Computed<Value> {
+        let mut result = Value::Boolean(!deciding);
+        for operand in &self.operands {
+            match *operand.value(bindings)? {
+                Value::Boolean(flag) if flag == deciding => return Ok(Value::Boolean(flag)),
+                Value::Null => result = Value::Null,
+                _ => {}
+            }
+        }
+        Ok(result)
+    }
+
+    fn called(&self, site: &CallSite, bindings: Bindings<'_>) -> Computed<Value> {
+        let values = self.operands.iter().map(|operand| operand.value(bindings)).collect::<Computed<Vec<_>>>()?;
+        let code = match site.function.body {
+            FunctionBody::Strict(_) if values.iter().any(|value| **value == Value::Null) => return Ok(Value::Null),
+            FunctionBody::Strict(code) | FunctionBody::Lenient(code) | FunctionBody::Rows(code) => code,
+            FunctionBody::Aggregate(_) | FunctionBody::Lambdas(_) => unreachable!("these have other operators"),
+        };
+        code(&Arguments { site, values: &values }).map_err(|why| bad(format!("{}: {why}", site.function.name)))
+    }
+
+    fn with_lambdas(&self, usage: LambdaUse, bindings: Bindings<'_>) -> Computed<Value> {
+        let collection = self.operands[0].value(bindings)?;
+        let elements: Vec<Vec<&Value>> = match &*collection {
+            Value::Array(items) => items.iter().map(|item| vec![item]).collect(),
+            Value::Map(entries) => entries.iter().map(|(key, value)| vec![key, value]).collect(),
+            _ if usage == LambdaUse::Reduce => Vec::new(),
+            _ => return Ok(Value::Null),
+        };
+        let mut results = Vec::new();
+        if usage == LambdaUse::Reduce {
+            let step =
+                |state, element: &Vec<&Value>| self.operands[2].applied(&[&[&state], &element[..]].concat(), bindings);
+            let first = self.operands[1].owned(bindings)?;
+            return if first == Value::Null { Ok(first) } else { elements.iter().try_fold(first, step) };
+        }
+        for element in &elements {
+            for body in &self.operands[1..] {
+                match body.applied(element, bindings)? {
+                    result if usage == LambdaUse::Transform => results.push(result),
+                    Value::Boolean(true) => results.extend(element.iter().copied().cloned()),
+                    _ => {}
+                }
+            }
+        }
+        Ok(match *collection {
+            Value::Map(_) => map_of(results.as_chunks().0.iter().map(|[key, value]| (key.clone(), value.clone()))),
+            _ => Value::Array(results),
+        })
+    }
+
+    /// Computes the body of a lambda.
+    fn applied(&self, parameters: &[&Value], outer: Bindings<'_>) -> Computed<Value> {
+        let result = self.owned(Bindings { parameters, outer: Some(&outer), ..outer })?;
+        let left = outer.budget.get().checked_sub(result.size().max(LAMBDA_BYTES_MAX / LAMBDA_CALLS_MAX));
+        outer.budget.set(left.ok_or_else(|| bad("the lambdas are called too often, or return too much"))?);
+        Ok(result)
+    }
+}
+
+impl<'a> Bindings<'a> {
+    fn tolerated(self, result: Computed<Value>) -> Computed<Value> {
+        result.or_else(|why| if self.is_lenient { Ok(Value::Null) } else { Err(why) })
+    }
+
+    fn parameter(self, from_last: usize) -> &'a Value {
+        match (self.parameters.len().checked_sub(from_last + 1), self.outer) {
+            (Some(at), _) => self.parameters[at],
+            (None, Some(outer)) => outer.parameter(from_last - self.parameters.len()),
+            (None, None) => unreachable!("the binder counts the parameters of the same lambdas"),
+        }
+    }
+}
+
+impl Comparison {
+    fn allows(self, order: Ordering) -> bool {
+        match self {
+            Comparison::Equal => order.is_eq(),
+            Comparison::NotEqual => order.is_ne(),
+            Comparison::Less => order.is_lt(),
+            Comparison::LessOrEqual => order.is_le(),
+            Comparison::Greater => order.is_gt(),
+            Comparison::GreaterOrEqual => order.is_ge(),
+        }
+    }
+}
+
+/// Returns None if a value is null.
+fn order(left: &Value, right: &Value) -> Option<Ordering> {
+    (!matches!(left, Value::Null) && !matches!(right, Value::Null)).then(|| compare(left, right))
+}
+
+fn part<'a>(whole: Cow<'a, Value>, choose: impl Fn(&Value) -> Option<&Value>) -> Cow<'a, Value> {
+    match whole {
+        Cow::Borrowed(whole) => Cow::Borrowed(choose(whole).unwrap_or(&Value::Null)),
+        Cow::Owned(whole) => Cow::Owned(choose(&whole).cloned().unwrap_or_default()),
+    }
+}
+
+/// Positions begin at 1, and negative ones count from the end.
+fn item<'a>(collection: &'a Value, index: &Value) -> Option<&'a Value> {
+    match collection {
+        Value::Map(entries) => entries.iter().find(|(key, _)| is_same(key, index)).map(|(_, value)| value),
+        Value::Array(items) => {
+            let position = index.as_i64()?;
+            items.get(usize::try_from(if position < 0 { items.len() as i64 + position } else { position - 1 }).ok()?)
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,63 @@
+//! The columns that an expression can name.
+
+use super::{Expression, Operator};
+use crate::error::{Checked, suggestion};
+use crate::syntax::tree::Identifier;
+
+#[derive(Clone, Debug)]
+pub(crate) struct ScopeColumn {
+    /// A position in [`ColumnScope::sources`]. The bounds of a window and the key of an outer join have no source.
+    pub(crate) source: Option<usize>,
+    pub(crate) name: String,
+    /// What the name stands for.
+    pub(crate) value: Expression,
+    /// Whether `*` includes it.
+    pub(crate) is_listed: bool,
+}
+
+#[derive(Clone, Default, Debug)]
+pub(crate) struct ColumnScope {
+    /// The alias of each source, or else its name.
+    pub(crate) sources: Vec<String>,
+    pub(crate) columns: Vec<ScopeColumn>,
+}
+
+impl ColumnScope {
+    pub(crate) fn source(&self, name: &Identifier) -> Option<usize> {
+        name.position(self.sources.iter().map(String::as_str))
+    }
+
+    pub(crate) fn unknown_source(&self, name: &Identifier) -> crate::error::SqlError {
+        let hint = suggestion(&name.typed, self.sources.iter().map(String::as_str));
+        name.span.error(format!("the query has no source {name}{hint}"))
+    }
+
+    /// Returns the column with a name, in one source or in all. A column without a source hides those of the sources.
+    pub(crate) fn column(&self, source: Option<usize>, name: &Identifier) -> Checked<&ScopeColumn> {
+        let visible: Vec<&ScopeColumn> = self
+            .columns
+            .iter()
+            .filter(|it| {
+                source.is_none() || it.source == source || matches!(it.value.operator, Operator::WindowBound(_))
+            })
+            .collect();
+        let names = || visible.iter().map(|column| column.name.as_str());
+        let matches: Vec<&ScopeColumn> = name.matches(names()).into_iter().map(|at| visible[at]).collect();
+        match (&matches[..], matches.iter().find(|column| column.source.is_none())) {
+            ([only], _) | (_, Some(only)) => Ok(only),
+            ([], None) => {
+                let listed = visible.iter().filter(|column| column.is_listed).map(|column| column.name.as_str());
+                let nearest = Some(suggestion(&name.typed, names())).filter(|hint| hint.ends_with('?'));
+                let hint = nearest.unwrap_or_else(|| suggestion(&name.typed, listed));
+                let quotes = if name.is_quoted { "; a text needs single quotes" } else { "" };
+                Err(name.span.error(format!("there is no column {name}{quotes}{hint}")))
+            }
+            (several, None) => {
+                let full =
+                    |column: &&ScopeColumn| format!("{}.`{}`", self.sources[column.source.unwrap_or(0)], column.name);
+                let choices: Vec<String> = several.iter().map(full).collect();
+                Err(name.span.error(format!("the column {name} is ambiguous; write {}", choices.join(" or "))))
+            }
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The tree of an expression.
+
+use crate::error::Span;
+use crate::functions::{CallSite, FunctionBody, LambdaUse};
+use crate::syntax::tree::{Arithmetic, Comparison};
+use crate::types::SqlType;
+use ottla_connector::Value;
+use std::sync::Arc;
+
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct Expression {
+    pub(crate) operator: Operator,
+    pub(crate) operands: Vec<Expression>,
+    pub(crate) of: SqlType,
+    pub(crate) span: Span,
+}
+
+/// The operands are those of the term with the same name.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) enum Operator {
+    Constant(Value),
+    /// A position in the row.
+    Column(usize),
+    /// A parameter of a lambda, counted from the innermost and last one.
+    Parameter(usize),
+    /// The start (0) or the end (1) of the group's window. The planner replaces it by a column.
+    WindowBound(usize),
+    Field(usize),
+    Subscript,
+    Cast,
+    Negate,
+    Arithmetic(Arithmetic),
+    Comparison(Comparison),
+    IsNull,
+    IsDistinct,
+    Between,
+    In,
+    /// With its escape character.
+    Like(Option<char>),
+    Not,
+    And,
+    Or,
+    Case,
+    CaseOf,
+    Array,
+    Map,
+    Struct,
+    /// The planner replaces the call of an aggregate or of a function that makes rows by a column.
+    Call(Arc<CallSite>),
+    /// The collection, the first state of `REDUCE`, and the bodies.
+    Lambdas(LambdaUse),
+}
+
+impl Expression {
+    pub(crate) fn leaf(operator: Operator, of: SqlType, span: Span) -> Expression {
+        Expression { operator, operands: Vec::new(), of, span }
+    }
+
+    /// Returns the column at a position that has the value of this expression.
+    pub(crate) fn as_column(&self, at: usize) -> Expression {
+        Expression::leaf(Operator::Column(at), self.of.clone(), self.span)
+    }
+
+    /// Returns the position, if this is a column and nothing else.
+    pub(crate) fn column(&self) -> Option<usize> {
+        if let Operator::Column(at) = self.operator { Some(at) } else { None }
+    }
+
+    pub(crate) fn cast_to(self, of: &SqlType) -> Expression {
+        if self.of == *of {
+            return self;
+        }
+        Expression { operator: Operator::Cast, of: of.clone(), span: self.span, operands: vec![self] }
+    }
+
+    /// Returns the first part, from the outside in, that is wanted.
+    pub(crate) fn find(&self, is_wanted: &dyn Fn(&Expression) -> bool) -> Option<&Expression> {
+        if is_wanted(self) { Some(self) } else { self.operands.iter().find_map(|operand| operand.find(is_wanted)) }
+    }
+
+    /// Replaces the outermost parts for which `replacement` returns something.
+    pub(crate) fn replace(&mut self, replacement: &mut dyn FnMut(&Expression) -> Option<Expression>) {
+        match replacement(self) {
+            Some(new) => *self = new,
+            None => self.operands.iter_mut().for_each(|operand| operand.replace(replacement)),
+        }
+    }
+
+    /// Returns the positions of the columns that it reads.
+    pub(crate) fn columns(&self) -> Vec<usize> {
+        self.column().into_iter().chain(self.operands.iter().flat_map(Expression::columns)).collect()
+    }
+
+    pub(crate) fn move_columns(&mut self, new_position: &dyn Fn(usize) -> usize) {
+        self.replace(&mut |part| part.column().map(|at| part.as_column(new_position(at))));
+    }
+
+    pub(crate) fn site(&self) -> Option<&Arc<CallSite>> {
+        if let Operator::Call(site) = &self.operator { Some(site) } else { None }
+    }
+
+    pub(crate) fn is_aggregate(&self) -> bool {
+        self.site().is_some_and(|site| matches!(site.function.body, FunctionBody::Aggregate(_)))
+    }
+
+    pub(crate) fn makes_rows(&self) -> bool {
+        self.site().is_some_and(|site| matches!(site.function.body, FunctionBody::Rows(_)))
+    }
+}

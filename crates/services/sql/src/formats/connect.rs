@@ -1,0 +1,182 @@
+//! Between the types of SQL and the schemas of Connect. Fields are matched by their names, so that schemas can evolve.
+
+use crate::types::{Computed, SqlType, as_double, bad, cast, decimal, parse_as};
+use ottla_connector::convert::PRECISION;
+use ottla_connector::data::json::in_field;
+use ottla_connector::data::{Field, Logical, Type};
+use ottla_connector::{Schema, Value};
+use std::sync::Arc;
+
+/// The digits of a decimal whose schema names none, as in Confluent's converters.
+const PRECISION_DEFAULT: u32 = 64;
+
+pub(crate) fn sql_type(schema: &Schema) -> SqlType {
+    match (schema.logical(), &schema.kind) {
+        (Some(Logical::Decimal(scale)), _) => {
+            let named = schema.parameters.iter().find(|(name, _)| name == PRECISION);
+            let precision = named.and_then(|(_, digits)| digits.parse().ok()).unwrap_or(PRECISION_DEFAULT);
+            let scale = u32::try_from(scale).unwrap_or(0);
+            SqlType::decimal(precision.saturating_sub(scale), scale)
+        }
+        (Some(Logical::Date), _) => SqlType::Date,
+        (Some(Logical::Time), _) => SqlType::Time,
+        (Some(Logical::Timestamp), _) => SqlType::Timestamp,
+        (None, Type::Boolean) => SqlType::Boolean,
+        (None, Type::Int8 | Type::Int16 | Type::Int32) => SqlType::Integer,
+        (None, Type::Int64) => SqlType::BigInt,
+        (None, Type::Float32 | Type::Float64) => SqlType::Double,
+        (None, Type::String) => SqlType::String,
+        (None, Type::Bytes) => SqlType::Bytes,
+        (None, Type::Array(items)) => SqlType::array(sql_type(items)),
+        (None, Type::Map(keys, values)) => SqlType::map(sql_type(keys), sql_type(values)),
+        (None, Type::Struct(all)) => {
+            SqlType::Struct(all.iter().map(|it| (it.name.to_string(), sql_type(&it.schema))).collect())
+        }
+    }
+}
+
+/// Returns an optional schema. With a name, its structs and maps get the names that ksqlDB gives them in Avro.
+pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
+    let inner = |of, end: &str| Arc::new(connect_schema(of, name.map(|name| format!("{name}_{end}")).as_deref()));
+    let named = |kind| Schema { name: name.map(Arc::from), ..Schema::of(kind) };
+    let schema = match of {
+        SqlType::Boolean => Schema::of(Type::Boolean),
+        SqlType::Integer => Schema::of(Type::Int32),
+        SqlType::BigInt => Schema::of(Type::Int64),
+        SqlType::Double => Schema::of(Type::Float64),
+        SqlType::Null | SqlType::String => Schema::of(Type::String),
+        SqlType::Bytes => Schema::of(Type::Bytes),
+        SqlType::Date => Logical::Date.into(),
+        SqlType::Time => Logical::Time.into(),
+        SqlType::Timestamp => Logical::Timestamp.into(),
+        SqlType::Decimal { precision, scale } => {
+            let mut schema = Schema::from(Logical::Decimal(scale.cast_signed()));
+            schema.parameters.push((PRECISION.to_owned(), precision.to_string()));
+            schema
+        }
+        SqlType::Array(items) => Schema::of(Type::Array(connect_schema(items, name).into())),
+        SqlType::Map(keys, values) => named(Type::Map(inner(keys, "MapKey"), inner(values, "MapValue"))),
+        SqlType::Struct(all) => {
+            named(Type::Struct(all.iter().map(|(own, of)| Field::new(&**own, inner(of, own))).collect()))
+        }
+    };
+    schema.optional()
+}
+
+/// Returns the position of the field that a column reads: the one with its name, or else one whose capitals are its name.
+pub(super) fn field_of<'a>(column: &str, mut names: impl Iterator<Item = &'a str> + Clone) -> Option<usize> {
+    let is_capitalized = |name: &str| match name.is_ascii() {
+        true => name.len() == column.len() && name.bytes().map(|it| it.to_ascii_uppercase()).eq(column.bytes()),
+        false => name.to_uppercase() == column,
+    };
+    names.clone().position(|name| name == column).or_else(|| names.position(is_capitalized))
+}
+
+/// Converts a value that follows `schema` to a type. A struct without a schema has the fields of that type already.
+pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Computed<Value> {
+    let items = schema.and_then(Schema::items).map(AsRef::as_ref);
+    Ok(match (value, to) {
+        (Value::Array(all), SqlType::Array(to)) => {
+            Value::Array(all.into_iter().map(|item| import(item, items, to)).collect::<Computed<_>>()?)
+        }
+        (Value::Map(all), SqlType::Map(keys, values)) => {
+            let entry =
+                |(key, value)| Ok((import(key, schema.and_then(Schema::keys), keys)?, import(value, items, values)?));
+            Value::Map(all.into_iter().map(entry).collect::<Computed<_>>()?)
+        }
+        (Value::Map(mut all), SqlType::Struct(fields)) => {
+            let mut field = |(name, to): &(String, SqlType)| {
+                let at = field_of(name, all.iter().map(|(key, _)| key.as_str().unwrap_or_default()));
+                import(at.map_or(Value::Null, |at| all.swap_remove(at).1), items, to)
+                    .map_err(|why| in_field(name, &why))
+            };
+            Value::Struct(fields.iter().map(&mut field).collect::<Computed<_>>()?)
+        }
+        (Value::Struct(mut all), SqlType::Struct(fields)) => {
+            let own = schema.map(Schema::fields);
+            let field = |(likely, (name, to)): (usize, &(String, SqlType))| {
+                let at = own.map_or(Some(likely), |own| field_of(name, own.iter().map(|field| &*field.name)));
+                let value = at.and_then(|at| all.get_mut(at)).map(std::mem::take).unwrap_or_default();
+                import(value, own.zip(at).map(|(own, at)| &*own[at].schema), to).map_err(|why| in_field(name, &why))
+            };
+            Value::Struct(fields.iter().enumerate().map(field).collect::<Computed<_>>()?)
+        }
+        (value, _) => import_single(value, to)?,
+    })
+}
+
+fn import_single(value: Value, to: &SqlType) -> Computed<Value> {
+    let converted = match (&value, to) {
+        (Value::Null, _)
+        | (Value::String(_), SqlType::String)
+        | (Value::Boolean(_), SqlType::Boolean)
+        | (Value::Bytes(_), SqlType::Bytes) => return Ok(value),
+        (Value::Array(_) | Value::Map(_) | Value::Struct(_) | Value::Bytes(_), _) => None,
+        (Value::Float32(number), _) => return import_single(Value::Float64((*number).into()), to),
+        (Value::String(text), _) if to.is_temporal() => return parse_as(text, to),
+        (_, SqlType::String) => Some(Value::String(to.text(&value))),
+        (_, SqlType::Double) => as_double(&value).map(Value::Float64),
+        (_, SqlType::Decimal { precision, scale }) => {
+            decimal::of_value(&value).map(|it| decimal::fit_exactly(&it, *precision, *scale)).transpose()?
+        }
+        (Value::Date(_), SqlType::Timestamp) => return cast(&value, &SqlType::Date, to),
+        _ => value.as_i64().and_then(|number| of_integer(number, to)),
+    };
+    converted.ok_or_else(|| bad(format!("the {} does not fit {to}", value.type_name())))
+}
+
+/// Returns a number as an integer, or as the date or the time for which formats store it.
+pub(super) fn of_integer(number: i64, to: &SqlType) -> Option<Value> {
+    match to {
+        SqlType::Integer => number.try_into().ok().map(Value::Int32),
+        SqlType::BigInt => Some(Value::Int64(number)),
+        SqlType::Date => number.try_into().ok().map(Value::Date),
+        SqlType::Time => number.try_into().ok().filter(|ms| (0..86_400_000).contains(ms)).map(Value::Time),
+        SqlType::Timestamp => Some(Value::Timestamp(number)),
+        _ => None,
+    }
+}
+
+/// Returns why a schema cannot hold the values of a type. No column may be left out.
+pub(super) fn check_export(of: &SqlType, to: &Schema) -> Computed<()> {
+    match (of, &to.kind) {
+        (SqlType::Array(of), Type::Array(to)) | (SqlType::Map(_, of), Type::Map(_, to)) => check_export(of, to),
+        (SqlType::Struct(columns), Type::Struct(fields)) => columns.iter().try_for_each(|(name, of)| {
+            let at = target_of(name, fields).ok_or_else(|| bad(format!("the schema has no field {name}")))?;
+            check_export(of, &fields[at].schema).map_err(|why| in_field(name, &why))
+        }),
+        _ if of.common(&sql_type(to)).is_some() || of.is_temporal() && sql_type(to).is_number() => Ok(()),
+        _ => Err(bad(format!("the schema has {} instead of {of}", sql_type(to)))),
+    }
+}
+
+fn target_of(column: &str, fields: &[Field]) -> Option<usize> {
+    field_of(column, fields.iter().map(|field| &*field.name))
+}
+
+/// Converts a value of a type to a schema for which [`check_export`] holds.
+pub(super) fn export(value: Value, of: &SqlType, to: &Schema) -> Computed<Value> {
+    let narrow = |number: Option<Value>| number.ok_or_else(|| bad(format!("the number is no {}", to.kind.name())));
+    Ok(match (value, of, &to.kind) {
+        (Value::Null, ..) => Value::Null,
+        (Value::Array(all), SqlType::Array(of), Type::Array(to)) => {
+            Value::Array(all.into_iter().map(|item| export(item, of, to)).collect::<Computed<_>>()?)
+        }
+        (Value::Map(all), SqlType::Map(keys, values), Type::Map(to_keys, to_values)) => {
+            let entry = |(key, value)| Ok((export(key, keys, to_keys)?, export(value, values, to_values)?));
+            Value::Map(all.into_iter().map(entry).collect::<Computed<_>>()?)
+        }
+        (Value::Struct(all), SqlType::Struct(columns), Type::Struct(fields)) => {
+            let mut values: Vec<Value> = fields.iter().map(|field| field.schema.default.clone()).collect();
+            for (value, (name, of)) in all.into_iter().zip(columns) {
+                let Some(at) = target_of(name, fields) else { continue };
+                values[at] = export(value, of, &fields[at].schema).map_err(|why| in_field(name, &why))?;
+            }
+            Value::Struct(values)
+        }
+        (value, _, Type::Int8) => narrow(value.as_i64().and_then(|it| it.try_into().ok()).map(Value::Int8))?,
+        (value, _, Type::Int16) => narrow(value.as_i64().and_then(|it| it.try_into().ok()).map(Value::Int16))?,
+        (value, _, Type::Float32) => narrow(as_double(&value).map(|number| Value::Float32(number as f32)))?,
+        (value, ..) => import_single(value, &sql_type(to))?,
+    })
+}

@@ -1,0 +1,129 @@
+//! Reads plain JSON as the types of columns direct, and finds such types for samples. No error shows a part of the record.
+
+use super::connect::{field_of, of_integer};
+use crate::functions::{compact, map_of};
+use crate::types::{Computed, SqlType, bad, decimal, parse_as};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use ottla_connector::Value;
+use ottla_connector::data::Decimal;
+use ottla_connector::data::json::in_field;
+use ottla_connector::data::json::split::{items, members};
+use serde_json::Value as Json;
+use std::borrow::Cow;
+
+/// Objects with more names than this are taken for maps, whose names are data.
+const FIELDS_MAX: usize = 500;
+
+/// Values that lie deeper stay JSON in a `STRING`.
+const INFERRED_DEPTH_MAX: usize = 16;
+
+/// Reads one JSON value without spaces around it. Members that the type does not name are not converted.
+pub(crate) fn read_json(json: &str, to: &SqlType) -> Computed<Value> {
+    let misfit =
+        || bad(format!("the JSON value does not fit {}", if to.is_nested() { shape_of(to) } else { to.to_string() }));
+    if json == "null" {
+        return Ok(Value::Null);
+    }
+    match to {
+        SqlType::Struct(fields) => {
+            let members = members(json).ok_or_else(misfit)?;
+            let field = |(name, to): &(String, SqlType)| {
+                let at = field_of(name, members.iter().rev().map(|(name, _)| &**name));
+                let json = at.map_or("null", |at| members[members.len() - 1 - at].1);
+                read_json(json, to).map_err(|why| in_field(name, &why))
+            };
+            fields.iter().map(field).collect::<Computed<_>>().map(Value::Struct)
+        }
+        SqlType::Array(to) => items(json)
+            .ok_or_else(misfit)?
+            .iter()
+            .map(|it| read_json(it, to))
+            .collect::<Computed<_>>()
+            .map(Value::Array),
+        SqlType::Map(keys, values) => entries(json, keys, values)?.ok_or_else(misfit),
+        _ => single(json, to)?.ok_or_else(misfit),
+    }
+}
+
+fn shape_of(of: &SqlType) -> String {
+    if matches!(of, SqlType::Array(_)) { "an array" } else { "an object" }.to_owned()
+}
+
+/// A map is an object, or an array of pairs if its keys are no strings.
+fn entries(json: &str, keys: &SqlType, values: &SqlType) -> Computed<Option<Value>> {
+    let mut found = Vec::new();
+    if let Some(members) = members(json) {
+        for (name, value) in members {
+            found.push((parse_as(&name, keys)?, read_json(value, values)?));
+        }
+        return Ok(Some(map_of(found)));
+    }
+    let Some(pairs) = items(json) else { return Ok(None) };
+    for pair in pairs {
+        let [key, value] = items(pair).unwrap_or_default()[..] else { return Ok(None) };
+        found.push((read_json(key, keys)?, read_json(value, values)?));
+    }
+    Ok(Some(map_of(found)))
+}
+
+fn single(json: &str, to: &SqlType) -> Computed<Option<Value>> {
+    let text: Option<Cow<'_, str>> = match json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(plain) if !plain.contains(['\\', '"']) => Some(plain.into()),
+        Some(_) => Some(serde_json::from_str::<String>(json).map_err(|_| bad("a JSON string is not valid"))?.into()),
+        None => None,
+    };
+    let number = text.as_deref().unwrap_or(json);
+    let exact = || number.parse::<Decimal>().ok();
+    Ok(match (to, &text) {
+        (SqlType::String, _) => Some(Value::String(text.map_or_else(|| compact(json), Cow::into_owned))),
+        (SqlType::Boolean, _) => number.parse().ok().map(Value::Boolean),
+        (SqlType::Bytes, _) => text.and_then(|text| BASE64_STANDARD.decode(&*text).ok()).map(Value::Bytes),
+        (SqlType::Double, _) => number.parse().ok().map(Value::Float64),
+        (SqlType::Decimal { precision, scale }, _) => {
+            exact().map(|number| decimal::fit_exactly(&number, *precision, *scale)).transpose()?
+        }
+        (_, Some(text)) if to.is_temporal() && text.parse::<i64>().is_err() => Some(parse_as(text, to)?),
+        _ => {
+            let whole = || i64::try_from(exact().filter(|it| it.scale().abs() < 100)?.with_scale(0)?.unscaled()).ok();
+            number.parse().ok().or_else(whole).and_then(|number| of_integer(number, to))
+        }
+    })
+}
+
+/// Returns a type that holds all samples. Where they disagree, it is `STRING`, which holds any JSON.
+pub(crate) fn infer_json(samples: &[&Json]) -> SqlType {
+    inferred(samples, 0)
+}
+
+fn inferred(samples: &[&Json], depth: usize) -> SqlType {
+    let present: Vec<&Json> = samples.iter().copied().filter(|sample| !sample.is_null()).collect();
+    let are_all = |is_wanted: fn(&Json) -> bool| !present.is_empty() && present.iter().all(|sample| is_wanted(sample));
+    if are_all(Json::is_boolean) {
+        SqlType::Boolean
+    } else if are_all(Json::is_i64) {
+        SqlType::BigInt
+    } else if are_all(|sample| sample.is_i64() || sample.is_u64()) {
+        SqlType::decimal(20, 0)
+    } else if are_all(Json::is_number) {
+        SqlType::Double
+    } else if are_all(Json::is_array) && depth < INFERRED_DEPTH_MAX {
+        SqlType::array(inferred(&Vec::from_iter(present.iter().filter_map(|it| it.as_array()).flatten()), depth + 1))
+    } else if are_all(Json::is_object) && depth < INFERRED_DEPTH_MAX {
+        of_objects(&present, depth + 1)
+    } else {
+        SqlType::String
+    }
+}
+
+fn of_objects(objects: &[&Json], depth: usize) -> SqlType {
+    let members = || objects.iter().filter_map(|object| object.as_object()).flatten();
+    let mut fields: Vec<(&str, Vec<&Json>)> = Vec::new();
+    for (name, value) in members() {
+        match fields.iter().position(|(known, _)| known == name) {
+            Some(at) => fields[at].1.push(value),
+            None if fields.len() < FIELDS_MAX && !name.is_empty() => fields.push((name, vec![value])),
+            None => return SqlType::map(SqlType::String, inferred(&Vec::from_iter(members().map(|it| it.1)), depth)),
+        }
+    }
+    SqlType::Struct(fields.into_iter().map(|(name, values)| (name.to_owned(), inferred(&values, depth))).collect())
+}

@@ -1,0 +1,119 @@
+//! Reads some columns of a key or a value.
+
+use super::connect::{field_of, import};
+use super::encoding::{PartLayout, RecordFormat};
+use super::registry::{CodecError, SchemaStore, parsed};
+use super::{delimited, json, kafka};
+use crate::types::{Computed, SqlType, bad};
+use ottla_client::data::Part;
+use ottla_connector::convert::payload::PayloadReader;
+use ottla_connector::data::json::in_field;
+use ottla_connector::{Data, Value};
+use ottla_schema::client::SchemaId;
+use serde::de::IgnoredAny;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The most schemas that a reader keeps.
+const SCHEMAS_MAX: usize = 100;
+
+/// Returns the name of the header that may hold the bytes which otherwise stand before the payload.
+pub(crate) fn id_header(part: Part) -> &'static str {
+    match part {
+        Part::Key => "__key_schema_id",
+        Part::Value => "__value_schema_id",
+    }
+}
+
+pub(crate) struct PartReader {
+    layout: PartLayout,
+    /// Positions among the columns.
+    wanted: Vec<usize>,
+    /// The type of the whole key or value, with only the wanted columns.
+    read_as: SqlType,
+    schemas: Arc<dyn SchemaStore>,
+    /// The key is None for a format whose records name no schema.
+    known: BTreeMap<Option<SchemaId>, Box<dyn PayloadReader>>,
+}
+
+impl PartReader {
+    pub(crate) fn new(layout: &PartLayout, wanted: Vec<usize>, schemas: &Arc<dyn SchemaStore>) -> PartReader {
+        let read_as = match layout.encoding.is_wrapped {
+            true => SqlType::Struct(wanted.iter().map(|at| layout.columns[*at].clone()).collect()),
+            false => layout.whole_type(),
+        };
+        PartReader { layout: layout.clone(), wanted, read_as, schemas: schemas.clone(), known: BTreeMap::new() }
+    }
+
+    pub(crate) fn of_all(layout: &PartLayout, schemas: &Arc<dyn SchemaStore>) -> PartReader {
+        PartReader::new(layout, (0..layout.columns.len()).collect(), schemas)
+    }
+
+    /// Returns the wanted columns, or None if the bytes stand for null. `prefix` is the value of [`id_header`].
+    pub(crate) fn read(&mut self, bytes: &[u8], prefix: Option<&[u8]>) -> Result<Option<Vec<Value>>, CodecError> {
+        let whole = match self.layout.encoding.format {
+            RecordFormat::None => return Ok(None),
+            RecordFormat::Delimited => return Ok(Some(self.read_line(text(bytes)?)?)),
+            RecordFormat::Kafka => {
+                let column = |at: &usize| kafka::read(bytes, &self.layout.columns[*at].1);
+                return Ok(Some(self.wanted.iter().map(column).collect::<Computed<_>>()?));
+            }
+            RecordFormat::Json => self.read_json(text(bytes)?.trim_ascii())?,
+            // The first byte selects the first message of the file.
+            RecordFormat::PlainProtobuf => self.read_payload(None, &[&[0], bytes].concat())?,
+            RecordFormat::Avro | RecordFormat::Protobuf | RecordFormat::JsonSchema => {
+                let joined = prefix.map(|prefix| [prefix, bytes].concat());
+                let mut bytes = joined.as_deref().unwrap_or(bytes);
+                let id = SchemaId::read(&mut bytes).map_err(|_| bad("it does not begin with the id of a schema"))?;
+                self.read_payload(Some(id), bytes)?
+            }
+        };
+        Ok(match whole {
+            Value::Null => None,
+            Value::Struct(values) if self.layout.encoding.is_wrapped => Some(values),
+            only => Some(if self.wanted.is_empty() { Vec::new() } else { vec![only] }),
+        })
+    }
+
+    fn read_line(&self, line: &str) -> Computed<Vec<Value>> {
+        let PartLayout { columns, encoding } = &self.layout;
+        let cells = delimited::cells(line, encoding.delimiter)?;
+        if cells.len() != columns.len() {
+            return Err(bad(format!("it has {} cells instead of {}", cells.len(), columns.len())));
+        }
+        let read = |at: &usize| {
+            delimited::read_cell(&cells[*at], &columns[*at].1).map_err(|it| in_field(&columns[*at].0, &it))
+        };
+        self.wanted.iter().map(read).collect()
+    }
+
+    /// An object or an array is checked while it is split. The whole text is checked only if that has not happened.
+    fn read_json(&self, json: &str) -> Computed<Value> {
+        let value = json::read_json(json, &self.read_as);
+        if (value.is_err() || !self.read_as.is_nested()) && serde_json::from_str::<IgnoredAny>(json).is_err() {
+            return Err(bad("it is no JSON"));
+        }
+        value
+    }
+
+    fn read_payload(&mut self, id: Option<SchemaId>, bytes: &[u8]) -> Result<Value, CodecError> {
+        if !self.known.contains_key(&id) {
+            let schema = id.map_or_else(|| parsed(&self.layout.definition()?), |id| self.schemas.by_id(id))?;
+            if self.known.len() == SCHEMAS_MAX {
+                self.known.clear();
+            }
+            self.known.insert(id, self.layout.encoding.payload_format()?.reader(schema)?);
+        }
+        let Data { schema, value } = self.known.get_mut(&id).expect("the reader is known now").decode(bytes)?;
+        let names = schema.iter().flat_map(|schema| schema.fields()).map(|field| &*field.name);
+        let is_foreign = self.layout.columns.iter().all(|(column, _)| field_of(column, names.clone()).is_none());
+        if is_foreign && self.layout.encoding.is_wrapped && matches!(value, Value::Struct(_)) {
+            return Err(bad("its schema has none of the columns").into());
+        }
+        Ok(import(value, schema.as_deref(), &self.read_as)?)
+    }
+}
+
+fn text(bytes: &[u8]) -> Computed<&str> {
+    str::from_utf8(bytes).map(|text| text.trim_start_matches('\u{feff}')).map_err(|_| bad("it is no text in UTF-8"))
+}

@@ -1,0 +1,292 @@
+//! Functions of all rows of a group.
+//!
+//! The state of each is one value, which is null before the first row. Stores and changelog topics keep these states, so their
+//! layout is a stored format. No change of a state can fail: a sum that overflows becomes a decimal, and fails only as a result.
+
+use super::CallSite;
+use super::FunctionBody::Aggregate;
+use crate::syntax::tree::Arithmetic;
+use crate::types::{Computed, SqlType, as_double, calculate, cast, compare, is_same};
+use ottla_connector::Value;
+
+/// The most items of `COLLECT_LIST` and `COLLECT_SET`, and the most keys of `HISTOGRAM`, as in ksqlDB.
+const COLLECTED_MAX: usize = 1000;
+
+functions! {
+    "COUNT" "[ANY] -> BIGINT" "Counts the values that are not null. `COUNT(*)` counts the rows." "COUNT(x)" => "3", Aggregate(&COUNT);
+    "COUNT_DISTINCT" "T -> BIGINT" "Counts the different values that are not null. The state of a group holds all of them."
+        "COUNT_DISTINCT(x)" => "2", Aggregate(&COUNT_DISTINCT);
+    "SUM" "N -> N" "Adds the values. The sum of no values is 0." "SUM(x)" => "7", Aggregate(&SUM);
+    "AVG" "DOUBLE -> DOUBLE" "Returns the mean. The mean of no values is 0." "ROUND(AVG(x), 2)" => "2.33", Aggregate(&AVG);
+    "MIN" "C -> C" "Returns the smallest value." "MIN(x)" => "1", Aggregate(&MIN);
+    "MAX" "C -> C" "Returns the largest value." "MAX(x)" => "3", Aggregate(&MAX);
+    "STDDEV_SAMPLE" "DOUBLE -> DOUBLE" "Returns the standard deviation of a sample, and 0 for fewer than two values."
+        "ROUND(STDDEV_SAMPLE(x), 2)" => "1.15", Aggregate(&DEVIATION);
+    "CORRELATION" "DOUBLE, DOUBLE -> DOUBLE" "Returns Pearson's coefficient for the rows in which neither value is null."
+        "ROUND(CORRELATION(x, -x), 2)" => "-1.0", Aggregate(&CORRELATION);
+    "EARLIEST_BY_OFFSET" "T, [const BOOLEAN] -> T | T, const INT, [const BOOLEAN] -> ARRAY<T>"
+        "Returns the first value, or so many first values. Nulls count only if the last argument is `FALSE`."
+        "EARLIEST_BY_OFFSET(x, 2)" => "[3,1]", Aggregate(&EARLIEST);
+    "LATEST_BY_OFFSET" "T, [const BOOLEAN] -> T | T, const INT, [const BOOLEAN] -> ARRAY<T>"
+        "Like `EARLIEST_BY_OFFSET`, for the last values." "LATEST_BY_OFFSET(x, 3, FALSE)" => "[null,1,3]", Aggregate(&LATEST);
+    "TOPK" "C, const INT -> ARRAY<C>" "Returns so many largest values." "TOPK(x, 2)" => "[3,3]", Aggregate(&TOP);
+    "TOPKDISTINCT" "C, const INT -> ARRAY<C>" "Returns so many largest different values." "TOPKDISTINCT(x, 2)" => "[3,1]",
+        Aggregate(&TOP_DISTINCT);
+    "COLLECT_LIST" "T -> ARRAY<T>" "Returns the values, which must be at most 1,000." "COLLECT_LIST(x)" => "[3,null,1,3]",
+        Aggregate(&LIST);
+    "COLLECT_SET" "T -> ARRAY<T>" "Returns the different values, which must be at most 1,000." "COLLECT_SET(x)" => "[3,null,1]",
+        Aggregate(&SET);
+    "HISTOGRAM" "STRING -> MAP<STRING, BIGINT>" "Counts each different text, of which there must be at most 1,000."
+        "HISTOGRAM(CAST(x AS STRING))" => r#"{"1":1,"3":2}"#, Aggregate(&HISTOGRAM);
+}
+
+/// How a function computes. A row is added by merging its own state into that of its group.
+pub(crate) struct Aggregator {
+    /// Returns the state of one row from its arguments and its offset. Null means that the row does not count.
+    pub(crate) of_row: fn(&CallSite, &[Value], i64) -> Value,
+    /// Adds a later state to an earlier one. Neither is null.
+    pub(crate) merge: fn(&CallSite, &mut Value, Value),
+    /// Takes the state of a row out again, as the group of a table needs it.
+    pub(crate) remove: Option<fn(&CallSite, &mut Value, Value)>,
+    pub(crate) result: fn(&CallSite, &Value) -> Computed<Value>,
+}
+
+static COUNT: Aggregator = Aggregator {
+    of_row: |_, values, _| if values.contains(&Value::Null) { Value::Null } else { Value::Int64(1) },
+    ..SUM
+};
+
+const SUM: Aggregator = Aggregator {
+    of_row: |_, values, _| values[0].clone(),
+    merge: |site, sum, more| *sum = widened(site, Arithmetic::Add, sum, &more),
+    remove: Some(|site, sum, less| *sum = widened(site, Arithmetic::Subtract, sum, &less)),
+    result: |site, sum| match (sum, &site.result) {
+        (Value::Decimal(_), SqlType::Decimal { .. }) => Ok(sum.clone()),
+        (Value::Null, of) => cast(&Value::Int32(0), &SqlType::Integer, of),
+        (_, of) => cast(sum, &SqlType::Null, of),
+    },
+};
+
+/// The state has the number of rows, and the sum.
+const AVG: Aggregator = Aggregator {
+    of_row: |_, values, _| moments(values, |[x]| vec![1.0, x]),
+    merge: |_, sums, more| add_each(sums, &more, 1.0),
+    remove: Some(|_, sums, less| add_each(sums, &less, -1.0)),
+    result: |_, sums| {
+        Ok(Value::Float64(if let [count @ (1.0..), sum] = doubles(sums)[..] { sum / count } else { 0.0 }))
+    },
+};
+
+/// The state has the number of rows, their mean, and the sum of the squared differences from the mean.
+static DEVIATION: Aggregator = Aggregator {
+    of_row: |_, values, _| moments(values, |[x]| vec![1.0, x, 0.0]),
+    merge: |_, state, more| combine_variances(state, &more, 1.0),
+    remove: Some(|_, state, less| combine_variances(state, &less, -1.0)),
+    result: |_, state| {
+        let variance =
+            if let [count @ (2.0..), _, squares] = doubles(state)[..] { squares / (count - 1.0) } else { 0.0 };
+        Ok(Value::Float64(variance.max(0.0).sqrt()))
+    },
+};
+
+static CORRELATION: Aggregator = Aggregator {
+    of_row: |_, values, _| moments(values, |[x, y]| vec![1.0, x, y, x * x, y * y, x * y]),
+    result: |_, sums| {
+        let [count, x, y, xx, yy, xy] = doubles(sums)[..] else { return Ok(Value::Float64(f64::NAN)) };
+        Ok(Value::Float64((count * xy - x * y) / ((count * xx - x * x) * (count * yy - y * y)).sqrt()))
+    },
+    ..AVG
+};
+
+const MIN: Aggregator = Aggregator {
+    of_row: SUM.of_row,
+    merge: |_, least, other| *least = std::cmp::min_by(std::mem::take(least), other, compare),
+    remove: None,
+    result: |_, state| Ok(state.clone()),
+};
+
+static MAX: Aggregator =
+    Aggregator { merge: |_, most, other| *most = std::cmp::max_by(std::mem::take(most), other, compare), ..MIN };
+
+/// The state has pairs of an offset and a value. The offsets decide the order when two sessions become one.
+const EARLIEST: Aggregator = Aggregator {
+    of_row: |site, values, offset| match &values[0] {
+        Value::Null if !site.literals.contains(&Value::Boolean(false)) => Value::Null,
+        value => Value::Array(vec![Value::Struct(vec![Value::Int64(offset), value.clone()])]),
+    },
+    merge: |site, state, more| by_offset(state, more).truncate(wanted(site).unwrap_or(1)),
+    remove: None,
+    result: |site, state| {
+        let mut values = items(state).iter().filter_map(|pair| items(pair).last().cloned());
+        Ok(match wanted(site) {
+            Some(count) => Value::Array(values.take(count).collect()),
+            None => values.next().unwrap_or_default(),
+        })
+    },
+};
+
+static LATEST: Aggregator = Aggregator {
+    merge: |site, state, more| {
+        let pairs = by_offset(state, more);
+        pairs.drain(..pairs.len().saturating_sub(wanted(site).unwrap_or(1)));
+    },
+    ..EARLIEST
+};
+
+const TOP: Aggregator = Aggregator {
+    of_row: |_, values, _| if values[0] == Value::Null { Value::Null } else { Value::Array(values.to_vec()) },
+    merge: |site, state, more| descending(state, more).truncate(wanted(site).unwrap_or(0)),
+    remove: None,
+    result: |site, state| Ok(Value::Array(items(state).iter().take(wanted(site).unwrap_or(0)).cloned().collect())),
+};
+
+static TOP_DISTINCT: Aggregator =
+    Aggregator { merge: |site, state, more| distinct(state, more).truncate(wanted(site).unwrap_or(0)), ..TOP };
+
+static COUNT_DISTINCT: Aggregator = Aggregator {
+    merge: |_, state, more| _ = distinct(state, more),
+    result: |_, state| Ok(Value::Int64(items(state).len() as i64)),
+    ..TOP
+};
+
+/// A state that is too long keeps one item more than the limit, by which its result knows that.
+const LIST: Aggregator = Aggregator {
+    of_row: |_, values, _| Value::Array(values.to_vec()),
+    merge: |_, state, more| appended(state, more).truncate(COLLECTED_MAX + 1),
+    remove: Some(|_, state, less| {
+        let all = appended(state, Value::Null);
+        let last = all.iter().rposition(|item| is_same(item, &items(&less)[0]));
+        if let Some(last) = last.filter(|_| all.len() <= COLLECTED_MAX) {
+            all.remove(last);
+        }
+    }),
+    result: |_, state| within_limit(items(state)).map(|all| Value::Array(all.to_vec())),
+};
+
+static SET: Aggregator = Aggregator {
+    merge: |_, state, more| {
+        let all = appended(state, Value::Null);
+        for item in items(&more) {
+            if all.len() <= COLLECTED_MAX && !all.iter().any(|known| is_same(known, item)) {
+                all.push(item.clone());
+            }
+        }
+    },
+    remove: None,
+    ..LIST
+};
+
+/// The state is a map in the order of its keys.
+static HISTOGRAM: Aggregator = Aggregator {
+    of_row: |_, values, _| match &values[0] {
+        Value::Null => Value::Null,
+        text => Value::Map(vec![(text.clone(), Value::Int64(1))]),
+    },
+    merge: |_, state, more| count_each(state, more, 1),
+    remove: Some(|_, state, less| count_each(state, less, -1)),
+    result: |_, state| match state {
+        Value::Map(counts) => within_limit(counts).map(|all| Value::Map(all.to_vec())),
+        _ => Ok(Value::Map(Vec::new())),
+    },
+};
+
+fn widened(site: &CallSite, operator: Arithmetic, sum: &Value, other: &Value) -> Value {
+    let exact = |scale| calculate(operator, sum, other, &SqlType::decimal(0, scale)).unwrap_or_default();
+    match (&site.result, sum, other) {
+        (SqlType::Decimal { scale, .. }, ..) => exact(*scale),
+        (SqlType::Double, ..) => calculate(operator, sum, other, &SqlType::Double).unwrap_or_default(),
+        (_, Value::Decimal(_), _) | (_, _, Value::Decimal(_)) => exact(0),
+        _ => calculate(operator, sum, other, &SqlType::BigInt).unwrap_or_else(|_| exact(0)),
+    }
+}
+
+fn within_limit<T>(all: &[T]) -> Computed<&[T]> {
+    let too_many = || crate::types::bad(format!("the group has more than {COLLECTED_MAX} values"));
+    Some(all).filter(|all| all.len() <= COLLECTED_MAX).ok_or_else(too_many)
+}
+
+fn items(state: &Value) -> &[Value] {
+    if let Value::Array(items) | Value::Struct(items) = state { items } else { &[] }
+}
+
+fn doubles(state: &Value) -> Vec<f64> {
+    items(state).iter().filter_map(as_double).collect()
+}
+
+fn of_doubles(numbers: impl IntoIterator<Item = f64>) -> Value {
+    Value::Array(numbers.into_iter().map(Value::Float64).collect())
+}
+
+/// Returns numbers that are computed from the arguments, or null if an argument is null.
+fn moments<const N: usize>(values: &[Value], compute: fn([f64; N]) -> Vec<f64>) -> Value {
+    let present: Vec<f64> = values.iter().filter_map(as_double).collect();
+    present.try_into().map_or(Value::Null, |numbers| of_doubles(compute(numbers)))
+}
+
+fn add_each(sums: &mut Value, other: &Value, sign: f64) {
+    *sums = of_doubles(doubles(sums).into_iter().zip(doubles(other)).map(|(sum, other)| sum + sign * other));
+}
+
+/// Chan's formula, which does not lose the digits of a small variance beside a large mean.
+fn combine_variances(state: &mut Value, other: &Value, sign: f64) {
+    let [count, mean, squares, more, other_mean, other_squares] = [doubles(state), doubles(other)].concat()[..] else {
+        return;
+    };
+    let total = count + sign * more;
+    let difference = other_mean - mean;
+    let shift = difference * sign * more / total;
+    let squares = squares + sign * other_squares + difference * shift * count;
+    *state = if total == 0.0 { Value::Null } else { of_doubles([total, mean + shift, squares]) };
+}
+
+/// Returns the number of values that the call asks for.
+fn wanted(site: &CallSite) -> Option<usize> {
+    site.literals.first()?.as_i64().map(|count| usize::try_from(count).unwrap_or(0))
+}
+
+/// Appends the items of another state, and returns all items.
+fn appended(state: &mut Value, more: Value) -> &mut Vec<Value> {
+    if !matches!(state, Value::Array(_)) {
+        *state = Value::Array(Vec::new());
+    }
+    let Value::Array(all) = state else { unreachable!("the state has just become an array") };
+    if let Value::Array(more) = more {
+        all.extend(more);
+    }
+    all
+}
+
+fn by_offset(state: &mut Value, more: Value) -> &mut Vec<Value> {
+    let pairs = appended(state, more);
+    pairs.sort_by_key(|pair| items(pair).first().and_then(Value::as_i64));
+    pairs
+}
+
+fn descending(state: &mut Value, more: Value) -> &mut Vec<Value> {
+    let all = appended(state, more);
+    all.sort_by(|left, right| compare(right, left));
+    all
+}
+
+fn distinct(state: &mut Value, more: Value) -> &mut Vec<Value> {
+    let all = descending(state, more);
+    all.dedup_by(|left, right| is_same(left, right));
+    all
+}
+
+fn count_each(state: &mut Value, other: Value, sign: i64) {
+    let (Value::Map(counts), Value::Map(others)) = (state, other) else { return };
+    for (text, count) in others {
+        if counts.len() > COLLECTED_MAX {
+            return;
+        }
+        let change = sign * count.as_i64().unwrap_or(0);
+        match counts.binary_search_by(|(known, _)| compare(known, &text)) {
+            Err(at) => counts.insert(at, (text, Value::Int64(change))),
+            Ok(at) => match counts[at].1.as_i64().unwrap_or(0) + change {
+                0 => drop(counts.remove(at)),
+                total => counts[at].1 = Value::Int64(total),
+            },
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! A function at one place of a query, and the arguments of one call.
+
+use super::SqlFunction;
+use crate::types::{Computed, SqlType, as_double};
+use ottla_connector::Value;
+use parking_lot::Mutex;
+use std::any::Any;
+use std::borrow::Cow;
+use std::fmt;
+use std::sync::Arc;
+
+/// A text, and the pattern that was compiled from it.
+type CompiledText = (String, Arc<dyn Any + Send + Sync>);
+
+pub(crate) struct CallSite {
+    pub(crate) function: &'static SqlFunction,
+    /// The types of the arguments that are computed for each row.
+    pub(super) types: Vec<SqlType>,
+    pub(super) result: SqlType,
+    /// The arguments that have to be literals.
+    pub(super) literals: Vec<Value>,
+    /// The last pattern. Lock order: a leaf.
+    compiled: Mutex<Option<CompiledText>>,
+}
+
+/// The values of one call. An accessor returns an empty value for an argument that is null or left out.
+pub(crate) struct Arguments<'a> {
+    pub(crate) site: &'a CallSite,
+    pub(crate) values: &'a [Cow<'a, Value>],
+}
+
+impl CallSite {
+    pub(crate) fn new(
+        function: &'static SqlFunction,
+        types: Vec<SqlType>,
+        result: SqlType,
+        literals: Vec<Value>,
+    ) -> Self {
+        CallSite { function, types, result, literals, compiled: Mutex::default() }
+    }
+}
+
+impl PartialEq for CallSite {
+    fn eq(&self, other: &CallSite) -> bool {
+        self.function.name == other.function.name && self.types == other.types && self.literals == other.literals
+    }
+}
+
+impl fmt::Debug for CallSite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.function.name)
+    }
+}
+
+impl<'a> Arguments<'a> {
+    pub(super) fn value(&self, at: usize) -> &'a Value {
+        self.values.get(at).map_or(&Value::Null, AsRef::as_ref)
+    }
+
+    pub(super) fn is_null(&self, at: usize) -> bool {
+        *self.value(at) == Value::Null
+    }
+
+    /// Returns the arguments from one on that are not null.
+    pub(super) fn present(&self, from: usize) -> impl Iterator<Item = &'a Value> + use<'a> {
+        self.values.iter().skip(from).map(AsRef::as_ref).filter(|value| **value != Value::Null)
+    }
+
+    pub(super) fn text(&self, at: usize) -> &'a str {
+        self.value(at).as_str().unwrap_or_default()
+    }
+
+    pub(super) fn bytes(&self, at: usize) -> &'a [u8] {
+        if let Value::Bytes(bytes) = self.value(at) { bytes } else { self.text(at).as_bytes() }
+    }
+
+    /// Returns an integer, or the number inside a date or a time.
+    pub(super) fn integer(&self, at: usize) -> i64 {
+        self.integer_or(at, 0)
+    }
+
+    pub(super) fn integer_or(&self, at: usize, default: i64) -> i64 {
+        self.value(at).as_i64().unwrap_or(default)
+    }
+
+    pub(super) fn double(&self, at: usize) -> f64 {
+        as_double(self.value(at)).unwrap_or_default()
+    }
+
+    pub(super) fn items(&self, at: usize) -> &'a [Value] {
+        if let Value::Array(items) = self.value(at) { items } else { &[] }
+    }
+
+    pub(super) fn entries(&self, at: usize) -> &'a [(Value, Value)] {
+        if let Value::Map(entries) = self.value(at) { entries } else { &[] }
+    }
+
+    /// Returns the pattern in an argument. It is compiled again only if its text differs from that of the last call.
+    pub(super) fn compiled<T: Send + Sync + 'static>(
+        &self,
+        at: usize,
+        compile: fn(&str) -> Computed<T>,
+    ) -> Computed<Arc<T>> {
+        let text = self.text(at);
+        let mut last = self.site.compiled.lock();
+        let known = last.as_ref().filter(|(known, _)| known == text).and_then(|(_, it)| it.clone().downcast().ok());
+        if let Some(known) = known {
+            return Ok(known);
+        }
+        let new = Arc::new(compile(text)?);
+        *last = Some((text.to_owned(), new.clone()));
+        Ok(new)
+    }
+}
+
+/// The most bytes or items of a value that a function makes longer than its arguments.
+const LENGTH_MAX: usize = 1 << 20;
+
+/// Checks the length of a result before it is built.
+pub(super) fn limited(length: usize) -> Computed<usize> {
+    let too_long = || crate::types::bad(format!("the result is longer than {LENGTH_MAX}"));
+    Some(length).filter(|length| *length <= LENGTH_MAX).ok_or_else(too_long)
+}
+
+pub(super) fn string(text: impl Into<String>) -> Value {
+    Value::String(text.into())
+}
+
+pub(super) fn strings(texts: impl IntoIterator<Item = impl Into<String>>) -> Value {
+    Value::Array(texts.into_iter().map(string).collect())
+}
+
+pub(super) fn count(number: usize) -> Value {
+    Value::Int32(i32::try_from(number).unwrap_or(i32::MAX))
+}

@@ -1,0 +1,178 @@
+//! Functions of nulls, arrays and maps, and those that make several rows of one.
+
+use super::FunctionBody::{Lambdas, Lenient, Rows, Strict};
+use super::call::{count, limited, string};
+use super::{Arguments, LambdaUse};
+use crate::types::{Computed, SqlType, bad, compare, is_same};
+use ottla_connector::Value;
+
+/// `CUBE_EXPLODE` makes two rows to the power of this.
+const CUBE_ITEMS_MAX: usize = 16;
+
+functions! {
+    "COALESCE" "T... -> T" "Returns the first argument that is not null." "COALESCE(NULL, 2, 3)" => "2", Lenient(first_present);
+    "IFNULL" "T, T -> T" "Returns the first argument, or the second if the first is null." "IFNULL(NULL, 0)" => "0",
+        Lenient(first_present);
+    "NULLIF" "T, T -> T" "Returns null if the arguments are equal, and otherwise the first." "NULLIF(0, 0)" => "null",
+        Lenient(|it| Ok(if is_same(it.value(0), it.value(1)) { Value::Null } else { it.value(0).clone() }));
+    "AS_VALUE" "T -> T" "Returns its argument. It copies a key column into the value of a stored result." "AS_VALUE(1)" => "1",
+        Lenient(first_present);
+    "EXPLODE" "ARRAY<T> -> T"
+        "Makes a row for each item. Several such functions in one `SELECT` go through their items side by side."
+        "EXPLODE(ARRAY[1, 2])" => "1, 2", Rows(first_present);
+    "CUBE_EXPLODE" "ARRAY<T> -> ARRAY<T>" "Makes a row for each way to replace items by null."
+        "CUBE_EXPLODE(ARRAY[1, 2])" => "[null,null], [null,2], [1,null], [1,2]", Rows(cube);
+    "TRANSFORM" "ARRAY<T>, T => V -> ARRAY<V> | MAP<K, V>, (K, V) => K2, (K, V) => V2 -> MAP<K2, V2>"
+        "Replaces each item, or each key and value, by the result of a lambda." "TRANSFORM(ARRAY[1, 2], n => n * 10)" => "[10,20]",
+        Lambdas(LambdaUse::Transform);
+    "FILTER" "ARRAY<T>, T => BOOLEAN -> ARRAY<T> | MAP<K, V>, (K, V) => BOOLEAN -> MAP<K, V>"
+        "Keeps the items or entries for which a lambda is true." "FILTER(ARRAY[1, 2, 3], n => n > 1)" => "[2,3]",
+        Lambdas(LambdaUse::Filter);
+    "REDUCE" "ARRAY<T>, S, (S, T) => S -> S | MAP<K, V>, S, (S, K, V) => S -> S"
+        "Begins with the second argument, and lets a lambda combine it with each item or entry."
+        "REDUCE(ARRAY[1, 2], 10, (sum, n) => sum + n)" => "13", Lambdas(LambdaUse::Reduce);
+    "ARRAY_LENGTH" "ARRAY<T> -> INT" "Returns the number of items." "ARRAY_LENGTH(ARRAY[5, 6])" => "2",
+        Strict(|it| Ok(count(it.items(0).len())));
+    "ARRAY_CONTAINS" "ARRAY<T>, T -> BOOLEAN" "Returns whether an array has an item." "ARRAY_CONTAINS(ARRAY[5, 6], 6)" => "true",
+        Lenient(|it| Ok(Value::Boolean(has(it.items(0), it.value(1)))));
+    "ARRAY_MIN" "ARRAY<C> -> C" "Returns the smallest item that is not null." "ARRAY_MIN(ARRAY[5, NULL, 6])" => "5",
+        Strict(|it| Ok(present(it).min_by(|a, b| compare(a, b)).cloned().unwrap_or_default()));
+    "ARRAY_MAX" "ARRAY<C> -> C" "Returns the largest item that is not null." "ARRAY_MAX(ARRAY[5, NULL, 6])" => "6",
+        Strict(|it| Ok(present(it).max_by(|a, b| compare(a, b)).cloned().unwrap_or_default()));
+    "ARRAY_SORT" "ARRAY<C>, [STRING] -> ARRAY<C>" "Sorts in the order `'ASC'` (the default) or `'DESC'`. Nulls come last."
+        "ARRAY_SORT(ARRAY[5, NULL, 6], 'DESC')" => "[6,5,null]", Strict(sorted);
+    "ARRAY_DISTINCT" "ARRAY<T> -> ARRAY<T>" "Keeps the first of equal items." "ARRAY_DISTINCT(ARRAY[6, 5, 6])" => "[6,5]",
+        Strict(|it| Ok(distinct(it.items(0).iter())));
+    "ARRAY_CONCAT" "ARRAY<T>, ARRAY<T> -> ARRAY<T>" "Joins two arrays. One of them may be null."
+        "ARRAY_CONCAT(ARRAY[1], ARRAY[1, 2])" => "[1,1,2]",
+        Lenient(|it| Ok(it.present(0).next().map_or(Value::Null, |_| Value::Array([it.items(0), it.items(1)].concat()))));
+    "ARRAY_UNION" "ARRAY<T>, ARRAY<T> -> ARRAY<T>" "Returns the distinct items of both arrays."
+        "ARRAY_UNION(ARRAY[1, 2], ARRAY[2, 3])" => "[1,2,3]", Strict(|it| Ok(distinct(it.items(0).iter().chain(it.items(1)))));
+    "ARRAY_INTERSECT" "ARRAY<T>, ARRAY<T> -> ARRAY<T>" "Returns the distinct items that both arrays have."
+        "ARRAY_INTERSECT(ARRAY[1, 2], ARRAY[2, 3])" => "[2]",
+        Strict(|it| Ok(distinct(it.items(0).iter().filter(|item| has(it.items(1), item)))));
+    "ARRAY_EXCEPT" "ARRAY<T>, ARRAY<T> -> ARRAY<T>" "Returns the distinct items that only the first array has."
+        "ARRAY_EXCEPT(ARRAY[1, 2], ARRAY[2, 3])" => "[1]",
+        Strict(|it| Ok(distinct(it.items(0).iter().filter(|item| !has(it.items(1), item)))));
+    "ARRAY_REMOVE" "ARRAY<T>, T -> ARRAY<T>" "Removes the items that equal the second argument, which may be null."
+        "ARRAY_REMOVE(ARRAY[1, 2, 1], 1)" => "[2]", Lenient(without);
+    "ARRAY_JOIN" "ARRAY<C>, [STRING] -> STRING" "Joins the items as texts, with a comma or the second argument between them."
+        "ARRAY_JOIN(ARRAY[1, 2], '+')" => r#""1+2""#, Lenient(joined);
+    "SLICE" "ARRAY<T>, INT, INT -> ARRAY<T>" "Returns the items from one position to another, or null if the array lacks one of them."
+        "SLICE(ARRAY[5, 6, 7], 2, 3)" => "[6,7]", Lenient(slice);
+    "GENERATE_SERIES" "INT, INT, [INT] -> ARRAY<INT> | BIGINT, BIGINT, [INT] -> ARRAY<BIGINT>"
+        "Returns the numbers from the first to the second, in steps of 1 or of the third." "GENERATE_SERIES(1, 7, 3)" => "[1,4,7]",
+        Strict(series);
+    "MAP_KEYS" "MAP<K, V> -> ARRAY<K>" "Returns the keys." "MAP_KEYS(MAP('a' := 1))" => r#"["a"]"#,
+        Strict(|it| Ok(Value::Array(it.entries(0).iter().map(|(key, _)| key.clone()).collect())));
+    "MAP_VALUES" "MAP<K, V> -> ARRAY<V>" "Returns the values." "MAP_VALUES(MAP('a' := 1))" => "[1]",
+        Strict(|it| Ok(Value::Array(it.entries(0).iter().map(|(_, value)| value.clone()).collect())));
+    "MAP_UNION" "MAP<K, V>, MAP<K, V> -> MAP<K, V>" "Returns the entries of both maps. For a key of both, the second map wins."
+        "MAP_UNION(MAP('a' := 1), MAP('a' := 2))" => r#"{"a":2}"#,
+        Lenient(|it| Ok(it.present(0).next().map_or(Value::Null, |_| map_of([it.entries(0), it.entries(1)].concat()))));
+    "AS_MAP" "ARRAY<STRING>, ARRAY<V> -> MAP<STRING, V>" "Pairs keys with values." "AS_MAP(ARRAY['a'], ARRAY[1])" => r#"{"a":1}"#,
+        Strict(|it| Ok(map_of(it.items(0).iter().cloned().zip(it.items(1).iter().cloned()))));
+    "ENTRIES" "MAP<K, V>, BOOLEAN -> ARRAY<STRUCT<K K, V V>>" "Returns the entries, sorted by their keys if the second argument is true."
+        "ENTRIES(MAP('a' := 1), TRUE)" => r#"[{"K":"a","V":1}]"#, Strict(entries);
+}
+
+/// Returns the map of some entries. Of those with one key, the last value stays at the position of the first.
+pub(crate) fn map_of(entries: impl IntoIterator<Item = (Value, Value)>) -> Value {
+    let mut numbered: Vec<(usize, (Value, Value))> = entries.into_iter().enumerate().collect();
+    numbered.sort_by(|(_, left), (_, right)| compare(&left.0, &right.0));
+    numbered.dedup_by(|(_, later), (_, kept)| {
+        let is_repeated = is_same(&later.0, &kept.0);
+        if is_repeated {
+            kept.1 = std::mem::take(&mut later.1);
+        }
+        is_repeated
+    });
+    numbered.sort_by_key(|(at, _)| *at);
+    Value::Map(numbered.into_iter().map(|(_, entry)| entry).collect())
+}
+
+fn distinct<'a>(items: impl Iterator<Item = &'a Value>) -> Value {
+    let Value::Map(entries) = map_of(items.map(|item| (item.clone(), Value::Null))) else { return Value::Null };
+    Value::Array(entries.into_iter().map(|(item, _)| item).collect())
+}
+
+fn has(items: &[Value], wanted: &Value) -> bool {
+    items.iter().any(|item| is_same(item, wanted))
+}
+
+fn present<'a>(arguments: &Arguments<'a>) -> impl Iterator<Item = &'a Value> {
+    arguments.items(0).iter().filter(|item| **item != Value::Null)
+}
+
+fn first_present(arguments: &Arguments<'_>) -> Computed<Value> {
+    Ok(arguments.present(0).next().cloned().unwrap_or_default())
+}
+
+fn cube(arguments: &Arguments<'_>) -> Computed<Value> {
+    if present(arguments).count() > CUBE_ITEMS_MAX {
+        return Err(bad(format!("the array has more than {CUBE_ITEMS_MAX} items")));
+    }
+    let mut rows = vec![Vec::new()];
+    for item in arguments.items(0) {
+        let choices = [&Value::Null].into_iter().chain(Some(item).filter(|item| **item != Value::Null));
+        let longer =
+            |row: &Vec<Value>| Vec::from_iter(choices.clone().map(|it| [&row[..], std::slice::from_ref(it)].concat()));
+        rows = rows.iter().flat_map(longer).collect();
+    }
+    Ok(if arguments.is_null(0) { Value::Null } else { Value::Array(rows.into_iter().map(Value::Array).collect()) })
+}
+
+fn sorted(arguments: &Arguments<'_>) -> Computed<Value> {
+    let mut items: Vec<Value> = present(arguments).cloned().collect();
+    match arguments.text(1).to_uppercase().as_str() {
+        "" | "ASC" | "ASCENDING" => items.sort_by(compare),
+        "DESC" | "DESCENDING" => items.sort_by(|left, right| compare(right, left)),
+        _ => return Err(bad("the order is 'ASC' or 'DESC'")),
+    }
+    items.resize(arguments.items(0).len(), Value::Null);
+    Ok(Value::Array(items))
+}
+
+fn without(arguments: &Arguments<'_>) -> Computed<Value> {
+    let kept = arguments.items(0).iter().filter(|item| !is_same(item, arguments.value(1)));
+    Ok(if arguments.is_null(0) { Value::Null } else { Value::Array(kept.cloned().collect()) })
+}
+
+fn joined(arguments: &Arguments<'_>) -> Computed<Value> {
+    let (Value::Array(items), SqlType::Array(of)) = (arguments.value(0), &arguments.site.types[0]) else {
+        return Ok(Value::Null);
+    };
+    let separator = if arguments.values.len() > 1 { arguments.text(1) } else { "," };
+    limited(items.len().saturating_mul(separator.len().saturating_sub(1)))?;
+    Ok(string(items.iter().map(|item| of.text(item)).collect::<Vec<_>>().join(separator)))
+}
+
+fn slice(arguments: &Arguments<'_>) -> Computed<Value> {
+    let items = arguments.items(0);
+    let bounds = usize::try_from(arguments.integer_or(1, 1) - 1).ok();
+    let bounds = bounds.zip(usize::try_from(arguments.integer_or(2, items.len() as i64)).ok());
+    let part = bounds.and_then(|(start, end)| items.get(start..end)).filter(|_| !arguments.is_null(0));
+    Ok(part.map_or(Value::Null, |part| Value::Array(part.to_vec())))
+}
+
+fn series(arguments: &Arguments<'_>) -> Computed<Value> {
+    let [first, last] = [0, 1].map(|at| i128::from(arguments.integer(at)));
+    let step = i128::from(arguments.integer_or(2, if last < first { -1 } else { 1 }));
+    if step == 0 || (last - first) * step < 0 {
+        return Err(bad("the step does not lead from the first number to the second"));
+    }
+    let length = limited(usize::try_from((last - first) / step + 1).unwrap_or(usize::MAX))?;
+    let number = |at: usize| match arguments.value(0) {
+        Value::Int32(_) => Value::Int32((first + step * at as i128) as i32),
+        _ => Value::Int64((first + step * at as i128) as i64),
+    };
+    Ok(Value::Array((0..length).map(number).collect()))
+}
+
+fn entries(arguments: &Arguments<'_>) -> Computed<Value> {
+    let mut entries = arguments.entries(0).to_vec();
+    if *arguments.value(1) == Value::Boolean(true) {
+        entries.sort_by(|(left, _), (right, _)| compare(left, right));
+    }
+    Ok(Value::Array(entries.into_iter().map(|(key, value)| Value::Struct(vec![key, value])).collect()))
+}

@@ -1,0 +1,114 @@
+//! Functions of texts that hold JSON. Parts are cut out of the text, so numbers keep their digits.
+
+use super::Arguments;
+use super::FunctionBody::{Lenient, Strict};
+use super::call::{count, string, strings};
+use super::collections::map_of;
+use crate::types::{Computed, SqlType, bad, is_same};
+use ottla_connector::Value;
+use ottla_connector::data::Decimal;
+use ottla_connector::data::json::split::{items, members};
+use serde::de::IgnoredAny;
+
+functions! {
+    "EXTRACTJSONFIELD" "STRING, STRING -> STRING"
+        "Returns the part at a path such as `$.a.b[0]`: a string without its quotes, and anything else as JSON."
+        r#"EXTRACTJSONFIELD('{"a": {"b": [7]}}', '$.a.b[0]')"# => r#""7""#, Strict(extracted);
+    "IS_JSON_STRING" "STRING -> BOOLEAN" "Returns whether a text is JSON." "IS_JSON_STRING('[1')" => "false",
+        Lenient(|it| Ok(Value::Boolean(checked(it.text(0)).is_ok())));
+    "TO_JSON_STRING" "ANY -> STRING" "Returns any value as JSON." "TO_JSON_STRING(ARRAY[1, 2])" => r#""[1,2]""#,
+        Lenient(|it| Ok(string(it.site.types[0].json(it.value(0)))));
+    "JSON_ARRAY_LENGTH" "STRING -> INT" "Returns the number of items, or null for JSON that is no array."
+        "JSON_ARRAY_LENGTH('[1, [2, 3]]')" => "2", Strict(|it| Ok(items(checked(it.text(0))?).map_or(Value::Null, |all| count(all.len()))));
+    "JSON_ARRAY_CONTAINS" "STRING, C -> BOOLEAN" "Returns whether a text is an array with this item."
+        "JSON_ARRAY_CONTAINS('[1, 2]', 2)" => "true", Lenient(contains);
+    "JSON_ITEMS" "STRING -> ARRAY<STRING>" "Returns the items of an array, each as JSON." r#"JSON_ITEMS('[1, {"a": 2}]')"#
+        => r#"["1","{\"a\":2}"]"#, Strict(|it| Ok(items(checked(it.text(0))?).map_or(Value::Null, |all| strings(all.into_iter().map(compact)))));
+    "JSON_KEYS" "STRING -> ARRAY<STRING>" "Returns the names of an object." r#"JSON_KEYS('{"a": 1, "b": 2}')"# => r#"["a","b"]"#,
+        Strict(|it| Ok(members(checked(it.text(0))?).map_or(Value::Null, |all| strings(all.into_iter().map(|(name, _)| name)))));
+    "JSON_RECORDS" "STRING -> MAP<STRING, STRING>" "Returns the members of an object, with values as `EXTRACTJSONFIELD` returns them."
+        r#"JSON_RECORDS('{"a": 1}')"# => r#"{"a":"1"}"#, Strict(records);
+    "JSON_CONCAT" "STRING... -> STRING" "Merges objects, of which the later ones win. Other JSON is joined into one array."
+        "JSON_CONCAT('[1]', '2')" => r#""[1,2]""#, Strict(concatenated);
+}
+
+/// Returns JSON without the spaces outside of its strings.
+pub(crate) fn compact(json: &str) -> String {
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    let is_kept = |letter: &char| {
+        is_in_string ^= *letter == '"' && !is_escaped;
+        is_escaped = *letter == '\\' && !is_escaped;
+        is_in_string || !letter.is_ascii_whitespace()
+    };
+    json.chars().filter(is_kept).collect()
+}
+
+fn checked(text: &str) -> Computed<&str> {
+    serde_json::from_str::<IgnoredAny>(text).map(|_| text.trim()).map_err(|_| bad("the text is no JSON"))
+}
+
+fn as_text(json: &str) -> Value {
+    string(serde_json::from_str(json).unwrap_or_else(|_| compact(json)))
+}
+
+/// As in ksqlDB, text behind the first value is ignored.
+fn extracted(arguments: &Arguments<'_>) -> Computed<Value> {
+    let mut values = serde_json::Deserializer::from_str(arguments.text(0)).into_iter::<IgnoredAny>();
+    values.next().transpose().map_err(|_| bad("the text is no JSON"))?;
+    let mut part = arguments.text(0)[..values.byte_offset()].trim();
+    for step in arguments.compiled(1, path)?.iter() {
+        let member = || members(part)?.into_iter().rfind(|(name, _)| name == step).map(|(_, value)| value);
+        let Some(inner) = member().or_else(|| items(part)?.get(step.parse::<usize>().ok()?).copied()) else {
+            return Ok(Value::Null);
+        };
+        part = inner;
+    }
+    Ok(if part.is_empty() { Value::Null } else { as_text(part) })
+}
+
+/// Returns the names and indexes of a path.
+fn path(text: &str) -> Computed<Vec<String>> {
+    let wrong = || bad("the path is not of the form $.name[0][\"other name\"]");
+    let mut rest = text.strip_prefix('$').ok_or_else(wrong)?;
+    let mut steps = Vec::new();
+    while !rest.is_empty() {
+        let dotted =
+            |name: &'static str| rest.strip_prefix(name).map(|it| it.split_at(it.find(['.', '[']).unwrap_or(it.len())));
+        let between = |open: &str, close: &str| rest.strip_prefix(open)?.split_once(close);
+        let (step, behind) = between("[\"", "\"]").or(between("[", "]")).or(dotted(".")).ok_or_else(wrong)?;
+        steps.push(step.to_owned());
+        rest = behind;
+    }
+    Ok(steps)
+}
+
+fn contains(arguments: &Arguments<'_>) -> Computed<Value> {
+    let (wanted, of) = (arguments.value(1), &arguments.site.types[1]);
+    let is_wanted = |item: &&str| match of {
+        _ if *wanted == Value::Null => *item == "null",
+        SqlType::String => item.starts_with('"') && as_text(item) == *wanted,
+        _ if of.is_number() => item.parse::<Decimal>().is_ok_and(|number| is_same(&number.into(), wanted)),
+        _ => *item == of.json(wanted),
+    };
+    Ok(Value::Boolean(items(arguments.text(0).trim()).unwrap_or_default().iter().any(is_wanted)))
+}
+
+fn records(arguments: &Arguments<'_>) -> Computed<Value> {
+    let members = members(checked(arguments.text(0))?);
+    Ok(members.map_or(Value::Null, |all| map_of(all.into_iter().map(|(name, value)| (string(name), as_text(value))))))
+}
+
+fn concatenated(arguments: &Arguments<'_>) -> Computed<Value> {
+    let parts = (0..arguments.values.len()).map(|at| checked(arguments.text(at))).collect::<Computed<Vec<&str>>>()?;
+    let Some(objects) = parts.iter().map(|part| members(part)).collect::<Option<Vec<_>>>() else {
+        let all: Vec<&str> = parts.iter().flat_map(|part| items(part).unwrap_or_else(|| vec![part])).collect();
+        return Ok(string(compact(&format!("[{}]", all.join(",")))));
+    };
+    let merged = map_of(objects.into_iter().flatten().map(|(name, value)| (string(name), string(value))));
+    let member =
+        |(name, value): &(Value, Value)| format!("{}:{}", SqlType::String.json(name), SqlType::String.text(value));
+    let all: Vec<String> =
+        if let Value::Map(entries) = merged { entries.iter().map(member).collect() } else { Vec::new() };
+    Ok(string(compact(&format!("{{{}}}", all.join(",")))))
+}

@@ -1,0 +1,37 @@
+//! Continuous SQL in the dialect of ksqlDB.
+//!
+//! ```text
+//! syntax ─► expression ─► plan ─► topology ─┬─► bare: a SELECT in the caller's thread ─┬─► session: on a cluster
+//!   types, functions, formats, catalog      └─► stored: a connector ─► define ─────────┴─► testing: in memory
+//! ```
+//! The values are those of Connect, and the operators are those of the Streams library.
+
+#![forbid(unsafe_code)]
+
+mod bare;
+mod catalog;
+mod define;
+mod error;
+mod expression;
+mod formats;
+mod functions;
+mod plan;
+mod session;
+mod settings;
+mod stored;
+mod syntax;
+mod testing;
+mod topology;
+mod types;
+
+pub use bare::{ResultColumn, ResultSink};
+pub use error::SqlError;
+pub use functions::{SUBJECTS, SqlFunction};
+pub use ottla_connector::Value;
+pub use session::{CATALOG_TOPIC, ConnectApi, QueryStatus, SqlEndpoints, SqlSession, TopicProtection};
+pub use settings::SETTINGS;
+pub use stored::{CONNECTOR_CLASS, connector};
+pub use syntax::{Statement, is_complete, parse};
+pub use testing::{TestOutcome, TestRunner};
+pub use topology::ColumnMasks;
+pub use types::SqlType;

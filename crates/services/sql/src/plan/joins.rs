@@ -1,0 +1,229 @@
+//! Plans joins: their kind, their keys, and which sides have to be repartitioned so that equal keys meet.
+
+use super::sources::PlannedSource;
+use crate::catalog::{Partitioner, Relation};
+use crate::error::Checked;
+use crate::expression::{Binder, ColumnScope, Expression, Operator};
+use crate::formats::PartLayout;
+use crate::syntax::tree::{Comparison, JoinClause, JoinKind, JoinWindow, RelationKind, TermForm};
+use crate::types::SqlType;
+
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct PlannedJoin {
+    pub(crate) kind: JoinKind,
+    pub(crate) method: JoinMethod,
+    /// The result of the earlier joins, or the first source.
+    pub(crate) left: JoinSide,
+    /// Its key is computed from the row of that source alone.
+    pub(crate) right: JoinSide,
+    pub(crate) placement: KeyPlacement,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) enum JoinMethod {
+    Streams(JoinWindow),
+    StreamTable,
+    /// Both tables have the same key.
+    Tables,
+    /// Each row of the left table names the key of a row of the right table.
+    ForeignKey,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct JoinSide {
+    pub(crate) key: Expression,
+    /// Whether its records have that key already.
+    pub(crate) has_key: bool,
+    pub(crate) is_repartitioned: bool,
+}
+
+/// Which partition a key is in.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct KeyPlacement {
+    pub(crate) partitions: i32,
+    /// The partitioner of a source, with the layout of the bytes that it hashes. None stands for the bytes of a repartition topic.
+    pub(crate) of_source: Option<(Partitioner, PartLayout)>,
+}
+
+/// What is known of the records that come from a source or from the joins so far.
+pub(super) struct JoinedRecords {
+    pub(super) kind: RelationKind,
+    /// For each column of their key, the expressions that equal it.
+    pub(super) keys: Vec<Vec<Expression>>,
+    /// None if it is not known where their keys are.
+    placement: Option<KeyPlacement>,
+    partitions: i32,
+    /// The source from which they come without a repartition topic, unless a join has relied on its placement already.
+    unchecked: Option<usize>,
+}
+
+impl KeyPlacement {
+    /// Returns None unless the bytes of a key, and so its partition, follow from its value.
+    pub(crate) fn of(relation: &Relation) -> Option<KeyPlacement> {
+        let [(_, of)] = &relation.key.columns[..] else { return None };
+        if relation.partitions == 1 {
+            return Some(KeyPlacement { partitions: 1, of_source: None });
+        }
+        let partitioner = relation.partitioner.filter(|known| *known != Partitioner::Other)?;
+        let encoding = relation.key.encoding.clone();
+        let is_plain = !encoding.format.has_registry() && !encoding.is_wrapped;
+        let layout = PartLayout { encoding, columns: vec![(String::new(), of.clone())] };
+        is_plain.then_some(KeyPlacement { partitions: relation.partitions, of_source: Some((partitioner, layout)) })
+    }
+}
+
+impl JoinedRecords {
+    pub(super) fn of_source(sources: &[PlannedSource], at: usize, scope: &ColumnScope) -> JoinedRecords {
+        let relation = &sources[at].relation;
+        JoinedRecords {
+            kind: relation.kind,
+            keys: sources[at].key_columns(scope, at).into_iter().map(|column| vec![column]).collect(),
+            placement: KeyPlacement::of(relation),
+            partitions: relation.partitions,
+            unchecked: Some(at),
+        }
+    }
+
+    fn has_key(&self, key: &Expression) -> bool {
+        matches!(&self.keys[..], [equal] if equal.contains(key))
+    }
+
+    /// Returns where the values of an expression are, if it is the key.
+    fn placement_of(&self, key: &Expression) -> Option<&KeyPlacement> {
+        self.placement.as_ref().filter(|_| self.has_key(key))
+    }
+
+    /// Joins the last of `sources`, whose columns are the last ones in the binder's scope.
+    pub(super) fn join(
+        &mut self,
+        clause: &JoinClause,
+        sources: &mut [PlannedSource],
+        scope: &ColumnScope,
+        binder: &mut Binder<'_>,
+    ) -> Checked<PlannedJoin> {
+        let span = clause.source.name.span;
+        if sources.iter().any(|source| source.relation.window.is_some()) {
+            return Err(span.unsupported("a join with a windowed source"));
+        }
+        let right = JoinedRecords::of_source(sources, sources.len() - 1, scope);
+        let first_right = scope.columns.len() - sources[sources.len() - 1].fields.len();
+        let [left_key, right_key] = keys(clause, binder, first_right)?;
+        let method = self.method(clause, &right, [&left_key, &right_key])?;
+        let placement = self.meeting_place(&right, method, [&left_key, &right_key]);
+        let mut side = |records: &JoinedRecords, key: Expression| {
+            let stays = records.placement_of(&key) == Some(&placement);
+            if let Some(source) = records.unchecked.filter(|_| stays) {
+                sources[source].is_placement_checked = placement.of_source.is_some();
+            }
+            JoinSide { has_key: records.has_key(&key), is_repartitioned: !stays, key }
+        };
+        let join = PlannedJoin {
+            kind: clause.kind,
+            method,
+            left: side(self, left_key),
+            right: side(&right, right_key),
+            placement,
+        };
+        self.follow(&join);
+        Ok(join)
+    }
+
+    fn method(&self, clause: &JoinClause, right: &JoinedRecords, keys: [&Expression; 2]) -> Checked<JoinMethod> {
+        use RelationKind::{Stream, Table};
+        let span = clause.source.name.span;
+        if right.kind == Table && !right.has_key(keys[1]) {
+            return Err(keys[1].span.error("a table can be joined only by its PRIMARY KEY, which must be one column"));
+        }
+        let method = match (self.kind, right.kind, clause.within) {
+            (Stream, Stream, Some(window)) => return Ok(JoinMethod::Streams(window)),
+            (Stream, Stream, None) => {
+                return Err(span.error("a join of two streams needs a time, such as WITHIN 1 HOUR"));
+            }
+            (_, _, Some(_)) => return Err(span.error("only a join of two streams has WITHIN")),
+            (Table, Stream, None) => {
+                return Err(span.error("a table cannot be joined with a stream; put the stream first"));
+            }
+            (Table, Table, None) if self.has_key(keys[0]) => return Ok(JoinMethod::Tables),
+            (Table, Table, None) => JoinMethod::ForeignKey,
+            (Stream, Table, None) => JoinMethod::StreamTable,
+        };
+        match clause.kind {
+            JoinKind::Inner | JoinKind::Left => Ok(method),
+            JoinKind::Right | JoinKind::Outer => {
+                Err(span.unsupported("a RIGHT or FULL join of a stream with a table, or of tables by a foreign key,"))
+            }
+        }
+    }
+
+    /// A table stays where it is, so that its rows are there before the records that look for them. Of two streams, both or none
+    /// are repartitioned: one that is read directly would run ahead, and its records would expire before their partners arrive.
+    fn meeting_place(&self, right: &JoinedRecords, method: JoinMethod, keys: [&Expression; 2]) -> KeyPlacement {
+        let (own, other) = (self.placement_of(keys[0]), right.placement_of(keys[1]));
+        let kept = match method {
+            JoinMethod::Streams(_) => own.filter(|_| own == other),
+            JoinMethod::StreamTable => other,
+            JoinMethod::Tables => other.or(own),
+            // Its requests and responses are sent by the bytes of a repartition topic, so both tables are placed by those too.
+            JoinMethod::ForeignKey => None,
+        };
+        kept.cloned().unwrap_or(KeyPlacement { partitions: self.partitions.max(right.partitions), of_source: None })
+    }
+
+    /// Becomes the result of a join.
+    fn follow(&mut self, join: &PlannedJoin) {
+        if join.method == JoinMethod::ForeignKey {
+            self.placement = None;
+            return;
+        }
+        let mut equal = if join.left.has_key { self.keys.remove(0) } else { vec![join.left.key.clone()] };
+        equal.push(join.right.key.clone());
+        // After an outer join, either side may be null beside a key that is not.
+        equal.retain(|_| join.kind != JoinKind::Outer);
+        self.keys = vec![equal];
+        self.partitions = join.placement.partitions;
+        self.placement = Some(join.placement.clone());
+        self.unchecked = None;
+    }
+}
+
+/// Returns the left and the right expression of `ON`, with one type.
+fn keys(clause: &JoinClause, binder: &mut Binder<'_>, first_right: usize) -> Checked<[Expression; 2]> {
+    let on = &clause.on;
+    if on.form != TermForm::Comparison(Comparison::Equal) {
+        return Err(on.span.error("a join on anything but one equality is not supported; move the rest to WHERE"));
+    }
+    let mut keys = [binder.bind(&on.operands[0])?, binder.bind(&on.operands[1])?];
+    let is_only_of = |key: &Expression, is_right: bool| {
+        !key.columns().is_empty() && key.columns().iter().all(|at| (*at >= first_right) == is_right)
+    };
+    if is_only_of(&keys[0], true) {
+        keys.reverse();
+    }
+    let [left, right] = keys;
+    if !is_only_of(&left, false) || !is_only_of(&right, true) {
+        let name = &clause.source.name;
+        return Err(on
+            .span
+            .error(format!("one side of the equality must use only {name}, and the other only earlier sources")));
+    }
+    let misfit = || on.span.error(format!("{} cannot be joined with {}; CAST one side", left.of, right.of));
+    let common = left.of.common(&right.of).ok_or_else(misfit)?;
+    if common.contains(|of| matches!(of, SqlType::Map(..))) {
+        return Err(on.span.unsupported("a join on a map"));
+    }
+    Ok([left.cast_to(&common), right.cast_to(&common)])
+}
+
+impl PlannedJoin {
+    /// Returns the key of its results as an expression.
+    pub(super) fn either_key(&self) -> Expression {
+        let (left, right) = (self.left.key.clone(), self.right.key.clone());
+        let test = Expression {
+            operator: Operator::IsNull,
+            of: SqlType::Boolean,
+            span: left.span,
+            operands: vec![left.clone()],
+        };
+        Expression { operator: Operator::Case, of: left.of.clone(), span: left.span, operands: vec![test, right, left] }
+    }
+}

@@ -1,0 +1,109 @@
+//! The columns of a result, with the names that ksqlDB gives them.
+
+use crate::error::{Checked, Span};
+use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn};
+use crate::syntax::tree::{Identifier, SelectItem, Term, TermForm};
+use crate::types::SqlType;
+use std::collections::BTreeSet;
+
+const GENERATED: &str = "KSQL_COL_";
+
+const OUTPUTS_MAX: usize = 10_000;
+
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct OutputColumn {
+    pub(crate) name: String,
+    pub(crate) value: Expression,
+}
+
+/// Expands and names the items of a `SELECT`.
+pub(super) struct Projector<'a> {
+    scope: &'a ColumnScope,
+    /// The names that a generated one must differ from.
+    taken: BTreeSet<String>,
+    pub(super) outputs: Vec<OutputColumn>,
+    /// Whether an item was a star.
+    pub(super) has_star: bool,
+}
+
+impl<'a> Projector<'a> {
+    pub(super) fn new(scope: &'a ColumnScope) -> Projector<'a> {
+        let taken = scope.columns.iter().map(|column| column.name.clone()).collect();
+        Projector { scope, taken, outputs: Vec::new(), has_star: false }
+    }
+
+    pub(super) fn add(&mut self, item: &SelectItem, binder: &mut Binder<'_>) -> Checked<()> {
+        match item {
+            SelectItem::All(source, span) => self.add_all(source.as_ref(), *span, binder.is_transient)?,
+            SelectItem::Fields(term) => self.add_fields(&binder.bind(term)?)?,
+            SelectItem::One(term, alias) => {
+                let value = binder.bind(term)?;
+                // Nothing stores a bare result, so its names need not be those of ksqlDB.
+                let spelled = |alias: &Identifier| if binder.is_transient { alias.typed.clone() } else { alias.name() };
+                let name = alias.as_ref().map_or_else(|| self.name_of(term, &value), spelled);
+                self.outputs.push(OutputColumn { name, value });
+            }
+        }
+        match self.outputs.last().filter(|_| self.outputs.len() > OUTPUTS_MAX) {
+            Some(last) => Err(last.value.span.error(format!("a result has at most {OUTPUTS_MAX} columns"))),
+            None => Ok(()),
+        }
+    }
+
+    fn add_all(&mut self, source: Option<&Identifier>, span: Span, has_bounds: bool) -> Checked<()> {
+        let scope = self.scope;
+        let source = source.map(|name| scope.source(name).ok_or_else(|| scope.unknown_source(name))).transpose()?;
+        let is_bound = |column: &ScopeColumn| column.source.is_some() && column.name.starts_with("WINDOW");
+        let columns = scope.columns.iter().filter(|column| column.is_listed || has_bounds && is_bound(column));
+        for column in columns.filter(|column| source.is_none() || column.source == source) {
+            let name = if scope.sources.len() > 1 { self.qualified(column) } else { column.name.clone() };
+            self.outputs.push(OutputColumn { name, value: Expression { span, ..column.value.clone() } });
+        }
+        self.has_star = true;
+        Ok(())
+    }
+
+    fn add_fields(&mut self, whole: &Expression) -> Checked<()> {
+        let SqlType::Struct(fields) = &whole.of else {
+            return Err(whole.span.error(format!("only a struct has fields, but this is {}", whole.of)));
+        };
+        for (at, (name, of)) in fields.iter().enumerate() {
+            let value = Expression {
+                operator: Operator::Field(at),
+                of: of.clone(),
+                span: whole.span,
+                operands: vec![whole.clone()],
+            };
+            let name = self.unique(name);
+            self.outputs.push(OutputColumn { name, value });
+        }
+        Ok(())
+    }
+
+    /// Returns the name of an expression that has no alias.
+    pub(super) fn name_of(&mut self, term: &Term, value: &Expression) -> String {
+        let is_named = matches!(term.form, TermForm::Column(_) | TermForm::Dotted(_));
+        let column = self.scope.columns.iter().find(|column| is_named && column.value == *value);
+        match (column, &value.operator, value.operands.first().map(|whole| &whole.of)) {
+            (Some(column), ..) => {
+                let is_shared = self.scope.columns.iter().filter(|other| other.name == column.name).count() > 1;
+                if is_shared { self.qualified(column) } else { column.name.clone() }
+            }
+            (None, Operator::Field(at), Some(SqlType::Struct(fields))) => self.unique(&fields[*at].0),
+            _ => self.numbered(GENERATED, 0),
+        }
+    }
+
+    fn qualified(&self, column: &ScopeColumn) -> String {
+        column.source.map_or(column.name.clone(), |source| format!("{}_{}", self.scope.sources[source], column.name))
+    }
+
+    fn unique(&mut self, name: &str) -> String {
+        if self.taken.insert(name.to_owned()) { name.to_owned() } else { self.numbered(&format!("{name}_"), 1) }
+    }
+
+    fn numbered(&mut self, start: &str, first: usize) -> String {
+        let mut names = (first..).map(|number| format!("{start}{number}"));
+        names.find(|name| self.taken.insert(name.clone())).unwrap_or_default()
+    }
+}

@@ -1,0 +1,334 @@
+//! Puts the clauses of a `SELECT` together.
+
+use super::grouping::Grouping;
+use super::joins::{JoinMethod, JoinedRecords, PlannedJoin};
+use super::outputs::{OutputColumn, Projector};
+use super::sources::{PlannedSource, SourceField};
+use crate::catalog::{KeyWindow, Relation};
+use crate::error::{Checked, Span};
+use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn};
+use crate::syntax::tree::{Emit, RelationKind, Select, SelectItem, Term, TermForm, WindowShape};
+use crate::types::{NamedTypes, SqlType};
+use ottla_connector::Value;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Purpose {
+    /// The rows are shown to the person who runs the query.
+    Bare,
+    /// The rows are written to a topic, with some columns in the key.
+    Stored,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct QueryPlan {
+    pub(crate) sources: Vec<PlannedSource>,
+    /// One for each source behind the first.
+    pub(crate) joins: Vec<PlannedJoin>,
+    pub(crate) filter: Option<Expression>,
+    /// Calls that make several rows of one. Their items are appended to the row.
+    pub(crate) exploded: Vec<Expression>,
+    /// `PARTITION BY`. Without expressions, the records have no key.
+    pub(crate) new_key: Option<Vec<Expression>>,
+    pub(crate) grouping: Option<Grouping>,
+    pub(crate) having: Option<Expression>,
+    /// The key columns of a stored result.
+    pub(crate) keys: Vec<(String, SqlType)>,
+    /// The value columns of a stored result, or all columns of a bare one.
+    pub(crate) outputs: Vec<OutputColumn>,
+    /// Whether the rows before `GROUP BY` are those of a stream or of a table.
+    pub(crate) input_kind: RelationKind,
+}
+
+pub(crate) fn plan(
+    select: &Select,
+    relations: Vec<Relation>,
+    types: &NamedTypes,
+    purpose: Purpose,
+) -> Checked<QueryPlan> {
+    let mut scope = ColumnScope::default();
+    let (mut plan, mut records) = QueryPlan::of_sources(select, relations, types, &mut scope)?;
+    add_join_key(&mut scope, &plan, &mut records);
+    add_window_bounds(&mut scope, select);
+    let mut binder = Binder::new(&scope, types);
+    binder.is_transient = purpose == Purpose::Bare;
+    let mut projector = Projector::new(&scope);
+    select.items.iter().try_for_each(|item| projector.add(item, &mut binder))?;
+    plan.filter = select.filter.as_ref().map(|term| binder.condition(term)).transpose()?;
+    plan.having = select.having.as_ref().map(|term| binder.condition(term)).transpose()?;
+    let has_aggregates = projector.outputs.iter().any(|it| it.value.find(&Expression::is_aggregate).is_some());
+    if has_aggregates || !select.group_by.is_empty() {
+        plan.grouping = Some(grouping(select, &mut binder, &records, purpose)?);
+    }
+    plan.new_key = new_key(select, &mut binder, &mut projector, &records)?;
+    plan.outputs = projector.outputs;
+    if purpose == Purpose::Stored {
+        plan.take_keys(select, records)?;
+    }
+    plan.check(select, purpose)?;
+    plan.drop_unused_fields(purpose);
+    plan.extract_calls().map(|()| plan)
+}
+
+impl QueryPlan {
+    pub(crate) fn kind(&self) -> RelationKind {
+        if self.grouping.is_some() { RelationKind::Table } else { self.input_kind }
+    }
+
+    /// Returns whether the result has the keys that the records of the only source have.
+    pub(crate) fn keeps_source_key(&self) -> bool {
+        self.joins.is_empty() && self.grouping.is_none() && self.new_key.is_none()
+    }
+
+    pub(crate) fn window(&self) -> Option<KeyWindow> {
+        match self.grouping.as_ref().and_then(|grouping| grouping.window).map(|window| window.shape) {
+            Some(WindowShape::Fixed { size_ms, .. }) => Some(KeyWindow::Fixed { size_ms }),
+            Some(WindowShape::Session { .. }) => Some(KeyWindow::Session),
+            None => self.sources[0].relation.window.filter(|_| self.keeps_source_key()),
+        }
+    }
+
+    fn of_sources(
+        select: &Select,
+        relations: Vec<Relation>,
+        types: &NamedTypes,
+        scope: &mut ColumnScope,
+    ) -> Checked<(QueryPlan, JoinedRecords)> {
+        let mut relations = relations.into_iter();
+        let first =
+            relations.next().ok_or_else(|| select.span.error("the query lacks the definition of its source"))?;
+        let mut sources = vec![PlannedSource::add(scope, &select.from, first)?];
+        let mut records = JoinedRecords::of_source(&sources, 0, scope);
+        let mut joins = Vec::new();
+        for (clause, relation) in select.joins.iter().zip(relations) {
+            if sources.iter().any(|source| source.relation.topic == relation.topic) {
+                return Err(clause.source.name.span.unsupported("a join of a topic with itself"));
+            }
+            sources.push(PlannedSource::add(scope, &clause.source, relation)?);
+            joins.push(records.join(clause, &mut sources, scope, &mut Binder::new(scope, types))?);
+        }
+        let plan = QueryPlan {
+            sources,
+            joins,
+            filter: None,
+            exploded: Vec::new(),
+            new_key: None,
+            grouping: None,
+            having: None,
+            keys: Vec::new(),
+            outputs: Vec::new(),
+            input_kind: records.kind,
+        };
+        Ok((plan, records))
+    }
+
+    /// Moves the outputs that are the key of the result to [`QueryPlan::keys`].
+    fn take_keys(&mut self, select: &Select, records: JoinedRecords) -> Checked<()> {
+        let source = &self.sources[0].relation;
+        if self.keeps_source_key() && source.is_key_implicit {
+            self.keys = source.key.columns.clone();
+            return Ok(());
+        }
+        let chosen = self.grouping.as_ref().map(|grouping| &grouping.keys).or(self.new_key.as_ref());
+        let what = match chosen {
+            _ if self.grouping.is_some() => "each expression of GROUP BY".to_owned(),
+            Some(_) => "each expression of PARTITION BY".to_owned(),
+            None if self.joins.is_empty() => {
+                format!("the key {}", source.key.columns.iter().map(|it| &*it.0).collect::<Vec<_>>().join(", "))
+            }
+            None => {
+                "a column by which the last join is made, or ROWKEY after a FULL join or one on expressions".to_owned()
+            }
+        };
+        for equal in chosen.map_or(records.keys, |keys| keys.iter().map(|key| vec![key.clone()]).collect()) {
+            let at = equal.iter().find_map(|key| self.outputs.iter().position(|output| output.value == *key));
+            let missing = || {
+                select.span.error(format!("a stored query must select {what}, which becomes the key of its records"))
+            };
+            let OutputColumn { name, value } = self.outputs.remove(at.ok_or_else(missing)?);
+            self.keys.push((name, value.of));
+        }
+        Ok(())
+    }
+
+    /// Returns the expressions that are computed from single input rows.
+    fn of_input_rows(&mut self) -> impl Iterator<Item = &mut Expression> {
+        let joins = self.joins.iter_mut().flat_map(|join| [&mut join.left.key, &mut join.right.key]);
+        let groups = self.grouping.iter_mut().flat_map(|grouping| &mut grouping.keys);
+        joins.chain(&mut self.filter).chain(groups).chain(self.new_key.iter_mut().flatten())
+    }
+
+    fn check(&mut self, select: &Select, purpose: Purpose) -> Checked<()> {
+        let is_table = self.input_kind == RelationKind::Table;
+        let is_grouped = self.grouping.is_some();
+        let explodes = self.outputs.iter().any(|it| it.value.find(&Expression::makes_rows).is_some());
+        let faults = [
+            (select.window.is_some() && !is_grouped, "WINDOW needs GROUP BY"),
+            (
+                select.window.is_some() && is_table,
+                "a table has no WINDOW; only the records of a stream fall into windows",
+            ),
+            (self.having.is_some() && !is_grouped, "HAVING needs GROUP BY"),
+            (select.emit == Some(Emit::Final) && select.window.is_none(), "EMIT FINAL needs WINDOW and GROUP BY"),
+            (self.new_key.is_some() && (is_grouped || is_table), "only a stream without GROUP BY has PARTITION BY"),
+            (explodes && (is_grouped || is_table), "EXPLODE in a table or beside GROUP BY is not supported"),
+            (select.limit.is_some() && purpose == Purpose::Stored, "LIMIT in a stored query is not supported"),
+        ];
+        if let Some((_, fault)) = faults.into_iter().find(|(is_faulty, _)| *is_faulty) {
+            return Err(select.span.error(fault));
+        }
+        let mut names = std::collections::BTreeSet::new();
+        if let Some(output) = self.outputs.iter().find(|output| !names.insert(&output.name)) {
+            return Err(output.value.span.error(format!("there are two columns {}; rename one with AS", output.name)));
+        }
+        self.of_input_rows().try_for_each(|expression| check_single_row(expression))
+    }
+
+    /// Keeps only the fields that some expression uses, and numbers them anew. The others are not decoded, stored or sent.
+    fn drop_unused_fields(&mut self, purpose: Purpose) {
+        let mut used: Vec<usize> = self.of_input_rows().flat_map(|expression| expression.columns()).collect();
+        used.extend(self.outputs.iter().map(|it| &it.value).chain(&self.having).flat_map(Expression::columns));
+        used.sort_unstable();
+        used.dedup();
+        let position = |at: usize| used.partition_point(|other| *other < at);
+        self.of_input_rows().for_each(|expression| expression.move_columns(&position));
+        self.outputs
+            .iter_mut()
+            .map(|it| &mut it.value)
+            .chain(&mut self.having)
+            .for_each(|it| it.move_columns(&position));
+        let carries_key = self.keeps_source_key() && purpose == Purpose::Stored;
+        let mut all = 0..;
+        let mut first = 0;
+        for (at, source) in self.sources.iter_mut().enumerate() {
+            source.fields.retain(|_| all.next().is_some_and(|at| used.binary_search(&at).is_ok()));
+            let uses_key =
+                source.fields.iter().any(|it| matches!(it, SourceField::Key(_) | SourceField::WindowBound(_)));
+            source.needs_key = carries_key || uses_key || source.relation.kind == RelationKind::Table;
+            if let Some(join) = at.checked_sub(1).and_then(|at| self.joins.get_mut(at)) {
+                join.right.key.move_columns(&|at| at - first);
+            }
+            first += source.fields.len();
+        }
+    }
+
+    /// Replaces the calls of aggregates, and of functions that make rows, by the columns that have their results.
+    fn extract_calls(&mut self) -> Checked<()> {
+        let width: usize = self.sources.iter().map(|source| source.fields.len()).sum();
+        for expression in self.outputs.iter_mut().map(|output| &mut output.value).chain(&mut self.having) {
+            if let Some(grouping) = &mut self.grouping {
+                grouping.rewrite(expression)?;
+            }
+            expression.replace(&mut |part| {
+                self.exploded.extend(part.makes_rows().then(|| part.clone()));
+                part.makes_rows().then(|| part.as_column(width + self.exploded.len() - 1))
+            });
+        }
+        let calls = self.grouping.iter().flat_map(|grouping| &grouping.aggregates).chain(&self.exploded);
+        calls.flat_map(|call| &call.operands).try_for_each(check_single_row)?;
+        match (&self.grouping, self.input_kind, self.exploded.first()) {
+            (Some(_), _, Some(call)) => Err(call.span.unsupported("EXPLODE beside GROUP BY")),
+            (Some(grouping), RelationKind::Table, None) => grouping.check_removable(),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn check_single_row(expression: &Expression) -> Checked<()> {
+    let is_of_window = |part: &Expression| matches!(part.operator, Operator::WindowBound(_));
+    match expression.find(&|part| part.is_aggregate() || part.makes_rows() || is_of_window(part)) {
+        Some(part) if part.makes_rows() => Err(part.span.error("only the list of SELECT can make several rows of one")),
+        Some(part) => Err(part
+            .span
+            .error("this is known only for a whole group; use it in SELECT or HAVING, outside of aggregates")),
+        None => Ok(()),
+    }
+}
+
+/// Only plain columns can name the key of a join. If there is none, it gets a column of its own.
+fn add_join_key(scope: &mut ColumnScope, plan: &QueryPlan, records: &mut JoinedRecords) {
+    let last = plan.joins.iter().rfind(|join| join.method != JoinMethod::ForeignKey);
+    let (Some(last), [equal]) = (last, &mut records.keys[..]) else { return };
+    equal.retain(|key| scope.columns.iter().any(|column| column.value == *key));
+    if equal.is_empty() {
+        let is_free = |name: &String| scope.columns.iter().all(|column| !column.is_listed || column.name != *name);
+        let names = ["ROWKEY".to_owned()].into_iter().chain((1..).map(|number| format!("ROWKEY_{number}")));
+        let name = names.into_iter().find(is_free).unwrap_or_default();
+        equal.push(last.either_key());
+        scope.columns.insert(0, ScopeColumn { source: None, name, value: last.either_key(), is_listed: true });
+    }
+}
+
+fn add_window_bounds(scope: &mut ColumnScope, select: &Select) {
+    for (bound, name) in ["WINDOWSTART", "WINDOWEND"].into_iter().enumerate().filter(|_| select.window.is_some()) {
+        let value = Expression::leaf(Operator::WindowBound(bound), SqlType::BigInt, Span::default());
+        scope.columns.push(ScopeColumn { source: None, name: name.to_owned(), value, is_listed: false });
+    }
+}
+
+fn grouping(select: &Select, binder: &mut Binder<'_>, records: &JoinedRecords, purpose: Purpose) -> Checked<Grouping> {
+    let mut keys = Vec::new();
+    for term in &select.group_by {
+        let key = binder.bind(term).or_else(|error| aliased(select, term).map_or(Err(error), |it| binder.bind(it)))?;
+        if key.of.contains(|of| matches!(of, SqlType::Map(..))) {
+            return Err(term.span.unsupported("GROUP BY a map"));
+        }
+        keys.push(key);
+    }
+    if keys.is_empty() && purpose == Purpose::Stored {
+        return Err(select
+            .span
+            .error("a stored aggregate needs GROUP BY; for one row, write SELECT 1 AS id, … GROUP BY 1"));
+    } else if keys.is_empty() {
+        keys.push(Expression::leaf(Operator::Constant(Value::Boolean(true)), SqlType::Boolean, select.span));
+    }
+    // Equal keys of a topic are in one partition. So are the rows of a group whose key includes all of the topic's key.
+    let is_in_place =
+        select.joins.is_empty() && !records.keys.is_empty() && records.keys.iter().all(|it| keys.contains(&it[0]));
+    let grouping = Grouping {
+        keys,
+        aggregates: Vec::new(),
+        window: select.window,
+        is_final: select.emit == Some(Emit::Final),
+        is_repartitioned: !is_in_place,
+    };
+    if let (Some(window), Some(grace_ms)) = (select.window, grouping.grace_ms()) {
+        let (WindowShape::Fixed { size_ms: length_ms, .. } | WindowShape::Session { gap_ms: length_ms }) = window.shape;
+        if window.retention_ms.is_some_and(|retention_ms| retention_ms < length_ms + grace_ms) {
+            return Err(window.span.error("RETENTION must be at least the window and its GRACE PERIOD together"));
+        }
+    }
+    Ok(grouping)
+}
+
+/// Returns the item of `SELECT` whose alias a term is.
+fn aliased<'a>(select: &'a Select, term: &Term) -> Option<&'a Term> {
+    select.items.iter().find_map(|item| match (item, &term.form) {
+        (SelectItem::One(item, Some(alias)), TermForm::Column(name)) if alias.name() == name.name() => Some(item),
+        _ => None,
+    })
+}
+
+/// Binds `PARTITION BY`. A star then includes the new key, and has the columns of the old key last.
+fn new_key(
+    select: &Select,
+    binder: &mut Binder<'_>,
+    projector: &mut Projector<'_>,
+    records: &JoinedRecords,
+) -> Checked<Option<Vec<Expression>>> {
+    if select.partition_by.is_empty() {
+        return Ok(None);
+    }
+    let mut keys = Vec::new();
+    for term in select.partition_by.iter().filter(|term| term.form != TermForm::Literal(Value::Null)) {
+        let value = binder.bind(term)?;
+        if projector.has_star && projector.outputs.iter().all(|output| output.value != value) {
+            let name = projector.name_of(term, &value);
+            projector.outputs.insert(0, OutputColumn { name, value: value.clone() });
+        }
+        keys.push(value);
+    }
+    if select.items.len() == 1 && projector.has_star && select.joins.is_empty() {
+        projector.outputs.sort_by_key(|output| records.keys.iter().any(|equal| equal.contains(&output.value)));
+    }
+    Ok(Some(keys))
+}

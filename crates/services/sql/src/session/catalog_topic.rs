@@ -1,0 +1,74 @@
+//! The compacted topic that has the catalog of a cluster.
+
+use super::topics::ClusterTopics;
+use crate::define::SqlCatalog;
+use crate::error::{Checked, SqlError};
+use ottla_client::{NewRecord, Topic, Wait};
+use ottla_search::Cursor;
+use std::ops::ControlFlow;
+
+/// The topic with the definitions of all streams, tables, types and queries.
+pub const CATALOG_TOPIC: &str = "__ottla_sql";
+
+const REPLICAS: usize = 3;
+
+/// The catalog as of an offset.
+#[derive(Default)]
+pub(super) struct CatalogSnapshot {
+    pub(super) catalog: SqlCatalog,
+    end: i64,
+}
+
+impl ClusterTopics {
+    pub(super) fn read_catalog(&self) -> Checked<CatalogSnapshot> {
+        let mut snapshot = CatalogSnapshot::default();
+        let Some(topic) = self.describe(CATALOG_TOPIC)? else { return Ok(snapshot) };
+        let mut offsets = self.offsets(&topic)?.wanted;
+        offsets.0.truncate(1);
+        snapshot.end = offsets.0.first().map_or(0, |(_, offsets)| offsets.end);
+        self.scan(CATALOG_TOPIC, &offsets, &mut |record| {
+            snapshot.catalog.apply(&String::from_utf8_lossy(record.key.unwrap_or_default()), record.value);
+            ControlFlow::Continue(())
+        })?;
+        Ok(snapshot)
+    }
+
+    /// Writes or deletes an entry. If another session has changed that entry since the snapshot, its change wins: it is written
+    /// once more, and this one fails. So two sessions never both start a query under one name.
+    pub(super) fn write_catalog(&self, snapshot: &mut CatalogSnapshot, key: &str, value: Option<&str>) -> Checked<()> {
+        let own = self.append(key, value.map(str::as_bytes))?;
+        let mut rival = None;
+        self.scan(CATALOG_TOPIC, &Cursor(vec![(0, snapshot.end..own.unwrap_or(0))]), &mut |record| {
+            if record.key != Some(key.as_bytes()) {
+                return ControlFlow::Continue(());
+            }
+            rival = Some(record.value.map(<[u8]>::to_vec));
+            ControlFlow::Break(())
+        })?;
+        if let Some(rival) = rival {
+            self.append(key, rival.as_deref())?;
+            return Err(SqlError::new(format!("another session has just changed the {key}; run the statement again")));
+        }
+        snapshot.end = own.map_or(i64::MAX, |own| own + 1);
+        snapshot.catalog.apply(key, value.map(str::as_bytes));
+        Ok(())
+    }
+
+    fn append(&self, key: &str, value: Option<&[u8]>) -> Checked<Option<i64>> {
+        let failed = |why: &dyn std::fmt::Display| {
+            SqlError::new(format!("the catalog in {CATALOG_TOPIC} cannot be written: {why}"))
+        };
+        if self.describe(CATALOG_TOPIC).map_err(|why| failed(&why))?.is_none() {
+            let brokers = self.client.admin().list(ottla_client::admin::Brokers::all()).wait()?.len();
+            let topic = Topic::named(CATALOG_TOPIC).partitions(1).replicas(brokers.clamp(1, REPLICAS) as i16);
+            self.client
+                .admin()
+                .create_if_absent(topic.set("cleanup.policy", "compact"))
+                .wait()
+                .map_err(|why| failed(&why))?;
+        }
+        let producer = self.client.producer().set("acks", "all").start().wait().map_err(|why| failed(&why))?;
+        let receipt = producer.send(NewRecord::to(CATALOG_TOPIC).partition(0).key(key).value(value)).wait();
+        Ok(receipt.map_err(|why| failed(&why))?.offset)
+    }
+}

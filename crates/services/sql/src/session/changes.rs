@@ -1,0 +1,362 @@
+//! The statements that change a cluster.
+//!
+//! The catalog is written before a connector is created, and is changed after a connector is deleted. So every query that runs
+//! has an entry, also if the session was killed. The same statement then completes what is missing, and `DROP` finds all of it.
+
+use super::catalog_topic::CatalogSnapshot;
+use super::dispatch::SqlSession;
+use super::listings::queries_named;
+use crate::bare::ResultSink;
+use crate::catalog::Relation;
+use crate::define::{CatalogEntry, Definer, Definition, NewTopic, TopicCatalog, given_row};
+use crate::error::{Checked, SqlError};
+use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
+use crate::stored::{REGISTRY_URL, StoredQuery, group_of};
+use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind, RowSyntax};
+use crate::topology::RecordWriter;
+use ottla_client::admin::{Group, Members, Operation};
+use ottla_client::data::Part;
+use ottla_client::{At, NewRecord, Offsets, Topic, Wait};
+use ottla_net::http::Method;
+use ottla_wire::ErrorCode;
+use serde_json::json;
+use std::time::Duration;
+
+/// The wait for a query to start or to stop, and the time between two looks at it.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// What a statement has created so far.
+#[derive(Default)]
+struct CreatedParts {
+    topics: Vec<String>,
+    /// The parts of the target whose subjects are new.
+    subjects: Vec<Part>,
+    has_entry: bool,
+}
+
+impl SqlSession {
+    pub(super) fn define(
+        &self,
+        mut definition: Definition,
+        snapshot: &mut CatalogSnapshot,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
+        let title = title(&definition.entry);
+        let mut is_missing = false;
+        if let Some(query) = &definition.entry.query {
+            self.check_rights(query)?;
+            is_missing = self.connect.call(Method::GET, &query.name, "", None)?.is_none();
+        }
+        if definition.is_unchanged() && !is_missing {
+            out.done(&format!("The {title} exists already."));
+            return Ok(());
+        }
+        let mut created = CreatedParts::default();
+        if let Err(error) = self.create(&mut definition, snapshot, &mut created, out) {
+            return Err(match self.take_back(&definition, snapshot, &created, out) {
+                Ok(()) => error,
+                Err(second) => SqlError::new(format!(
+                    "{error}. The {title} is created in part, because {second}. Repeat the statement, or DROP it"
+                )),
+            });
+        }
+        let verb = if definition.replaced.is_some() && !is_missing { "Replaced" } else { "Created" };
+        let topic =
+            definition.entry.relation.map(|relation| format!(" on the topic {}", relation.topic)).unwrap_or_default();
+        out.done(&format!("{verb} the {title}{topic}."));
+        Ok(())
+    }
+
+    /// The query runs with the login of the worker, so its creator has to have the rights that it uses.
+    fn check_rights(&self, query: &StoredQuery) -> Checked<()> {
+        for source in &query.sources {
+            self.topics.check_right(&source.topic, Operation::Read)?;
+            if self.topics.masks.as_ref().is_some_and(|masks| !masks(&source.topic).is_empty()) {
+                return Err(SqlError::new(format!(
+                    "{} has masked fields, which a stored query would copy without their masks",
+                    source.topic
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_change(&self, topic: &str, operation: Operation) -> Checked<()> {
+        match self.protection.as_ref().and_then(|protection| protection(topic)) {
+            Some(why) => Err(SqlError::new(format!("{topic} is protected. {why}"))),
+            None => self.topics.check_right(topic, operation),
+        }
+    }
+
+    fn create(
+        &self,
+        definition: &mut Definition,
+        snapshot: &mut CatalogSnapshot,
+        created: &mut CreatedParts,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
+        definition.topic.iter().try_for_each(|topic| self.create_topic(topic, created))?;
+        if let Some(query) = &definition.entry.query {
+            self.prepare_outputs(query, created)?;
+        }
+        definition.entry.register_schemas(&*self.topics.schemas)?;
+        let entry = &definition.entry;
+        self.topics.write_catalog(snapshot, &entry.key(), Some(&entry.json()))?;
+        created.has_entry = true;
+        let Some(query) = &entry.query else { return Ok(()) };
+        if query.settings.is(&OFFSET_RESET, "latest") && definition.replaced.is_none() {
+            // With committed offsets, the query begins here however late its first task starts.
+            let streams = query.sources.iter().filter(|source| source.kind == RelationKind::Stream);
+            let ends = streams.fold(Offsets::of(group_of(&query.name)), |ends, it| ends.topic(&it.topic, At::Latest));
+            self.topics.client.admin().alter(ends).wait()?;
+        }
+        self.put_connector(query)?;
+        if definition.replaced.is_none() { self.await_start(query, out) } else { Ok(()) }
+    }
+
+    fn create_topic(&self, NewTopic { name, shape, settings }: &NewTopic, created: &mut CreatedParts) -> Checked<()> {
+        let topic = Topic::named(name).partitions(shape.partitions).replicas(shape.replicas.unwrap_or(-1));
+        let is_new = self.topics.client.admin().create_if_absent(topic.set_all(settings.iter().cloned())).wait();
+        if is_new.map_err(|why| SqlError::new(format!("the topic {name} cannot be created: {why}")))? {
+            created.topics.push(name.clone());
+        }
+        // Another broker may not know the topic yet.
+        self.wait_until(|| Ok(self.topics.describe(name)?.is_some())).map(drop)
+    }
+
+    /// Creates the topic for dead letters, checks the rights to write, and notes which subjects will be new.
+    fn prepare_outputs(&self, query: &StoredQuery, created: &mut CreatedParts) -> Checked<()> {
+        let target = &query.target;
+        self.check_change(&target.topic, Operation::Write)?;
+        let dead_letters = query.settings.text(&DEAD_LETTERS);
+        if !dead_letters.is_empty() {
+            if let (None, Some(shape)) = (self.topics.shape(dead_letters)?, self.topics.shape(&target.topic)?) {
+                self.create_topic(&NewTopic { name: dead_letters.to_owned(), shape, settings: Vec::new() }, created)?;
+            }
+            self.check_change(dead_letters, Operation::Write)?;
+        }
+        for part in parts_with_schemas(target) {
+            if self.topics.schemas.latest(&target.topic, part)?.is_none() {
+                created.subjects.push(part);
+            }
+        }
+        Ok(())
+    }
+
+    fn put_connector(&self, query: &StoredQuery) -> Checked<()> {
+        let mut config = query.config();
+        config.extend(self.registry_url.clone().map(|url| (REGISTRY_URL.name.to_owned(), url)));
+        self.connect.call(Method::PUT, &query.name, "/config", Some(&json!(config))).map(drop)
+    }
+
+    fn await_start(&self, query: &StoredQuery, out: &mut dyn ResultSink) -> Checked<()> {
+        let has_started = self.wait_until(|| match self.connect.state(&query.name)? {
+            failed if failed.state == "FAILED" => Err(SqlError::new(format!("the query cannot run: {}", failed.trace))),
+            other => Ok(other.state == "RUNNING"),
+        })?;
+        if !has_started {
+            out.warn(&format!("The query has not started within {WAIT_MAX:?}. SHOW QUERIES has its state."));
+        }
+        Ok(())
+    }
+
+    /// Returns false if the time is up first.
+    fn wait_until(&self, mut is_done: impl FnMut() -> Checked<bool>) -> Checked<bool> {
+        let host = self.topics.client.host();
+        let deadline = host.clock.monotonic() + WAIT_MAX;
+        while !is_done()? {
+            if host.clock.monotonic() >= deadline {
+                return Ok(false);
+            }
+            host.sleep(POLL_INTERVAL).wait();
+        }
+        Ok(true)
+    }
+
+    /// Removes what a failed statement has created. It deletes only topics and subjects that did not exist before it.
+    fn take_back(
+        &self,
+        definition: &Definition,
+        snapshot: &mut CatalogSnapshot,
+        created: &CreatedParts,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
+        let Definition { entry, replaced, .. } = definition;
+        if created.has_entry {
+            if let (Some(query), None) = (&entry.query, replaced) {
+                // A login that may not create the connector may not delete it either.
+                if self.connect.call(Method::GET, &query.name, "", None)?.is_some() {
+                    self.terminate(query, out)?;
+                }
+            }
+            self.topics.write_catalog(snapshot, &entry.key(), replaced.as_ref().map(CatalogEntry::json).as_deref())?;
+        } else if self.topics.read_catalog().is_ok_and(|now| now.catalog.entries().any(|it| it.key() == entry.key())) {
+            // Another session has created the same name, and may use the same topic.
+            return Ok(());
+        }
+        for (query, part) in
+            entry.query.iter().flat_map(|query| created.subjects.iter().map(move |part| (query, *part)))
+        {
+            self.topics.schemas.delete(&query.target.topic, part)?;
+        }
+        created.topics.iter().try_for_each(|topic| self.delete_topic(topic))
+    }
+
+    fn delete_topic(&self, topic: &str) -> Checked<()> {
+        match self.topics.client.admin().delete(Topic::named(topic)).wait() {
+            Err(error) if error.code() != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                Err(SqlError::new(format!("the topic {topic} cannot be deleted: {error}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Deletes the connector of a query, and then its group and its internal topics. Their names have the query's random one.
+    fn terminate(&self, query: &StoredQuery, out: &mut dyn ResultSink) -> Checked<()> {
+        self.connect.call(Method::DELETE, &query.name, "", None)?;
+        let group = group_of(&query.name);
+        let admin = self.topics.client.admin();
+        let members = || match admin.describe(Group::named(&group)).wait() {
+            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(Vec::new()),
+            described => described.map(|group| group.members),
+        };
+        let clean_up = || {
+            if !self.wait_until(|| Ok(members()?.is_empty()))? {
+                admin.delete(members()?.iter().fold(Members::of(&group), Members::with)).wait()?;
+            }
+            let is_internal = |topic: &&String| topic.strip_prefix(&group).is_some_and(|rest| rest.starts_with('-'));
+            self.topics.names()?.iter().filter(is_internal).try_for_each(|topic| self.delete_topic(topic))?;
+            match admin.delete(Group::named(&group)).wait() {
+                Err(error) if error.code() != Some(ErrorCode::GROUP_ID_NOT_FOUND) => Err(SqlError::from(error)),
+                _ => Ok(()),
+            }
+        };
+        if let Err(why) = clean_up() {
+            out.warn(&format!("The query has ended, but its group {group} and the topics that begin with that name may be left: {why}."));
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_relation(
+        &self,
+        entry: Option<CatalogEntry>,
+        drop: &DropRelation,
+        snapshot: &mut CatalogSnapshot,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
+        let Some((entry, relation)) = entry.as_ref().and_then(|entry| Some((entry, entry.relation.as_ref()?))) else {
+            out.done(&format!("There is no {} {}.", drop.kind, drop.name));
+            return Ok(());
+        };
+        let topic = &relation.topic;
+        self.topics.check_right(super::CATALOG_TOPIC, Operation::Write)?;
+        if drop.deletes_topic && self.topics.describe(topic)?.is_some() {
+            self.check_change(topic, Operation::Delete)?;
+        }
+        entry.query.iter().try_for_each(|query| self.terminate(query, out))?;
+        if drop.deletes_topic {
+            parts_with_schemas(relation).try_for_each(|part| self.topics.schemas.delete(topic, part))?;
+            self.delete_topic(topic)?;
+        }
+        self.topics.write_catalog(snapshot, &entry.key(), None)?;
+        let fate = if drop.deletes_topic { "is deleted" } else { "stays" };
+        out.done(&format!("Dropped the {}. Its topic {topic} {fate}.", title(entry)));
+        Ok(())
+    }
+
+    pub(super) fn drop_type(
+        &self,
+        name: &Identifier,
+        may_be_missing: bool,
+        snapshot: &mut CatalogSnapshot,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
+        match (snapshot.catalog.types().contains_key(&name.name()), may_be_missing) {
+            (true, _) => self.topics.write_catalog(snapshot, &format!("type {}", name.name()), None)?,
+            (false, true) => {}
+            (false, false) => return Err(name.span.error(format!("there is no type {name}"))),
+        }
+        out.done(&format!("Dropped the type {}.", name.name()));
+        Ok(())
+    }
+
+    pub(super) fn control(
+        &self,
+        action: QueryAction,
+        name: &Identifier,
+        snapshot: &mut CatalogSnapshot,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
+        let entries: Vec<CatalogEntry> = queries_named(&snapshot.catalog, name)?.into_iter().cloned().collect();
+        for (entry, query) in entries.iter().filter_map(|entry| Some((entry, entry.query.as_ref()?))) {
+            let missing =
+                || SqlError::new(format!("Connect does not have the query {}; repeat its statement", query.name));
+            let verb = match action {
+                QueryAction::Pause => self.connect.call(Method::PUT, &query.name, "/pause", None)?.map(|_| "Paused"),
+                QueryAction::Resume => {
+                    self.connect.call(Method::PUT, &query.name, "/resume", None)?.ok_or_else(missing)?;
+                    self.connect
+                        .call(Method::POST, &query.name, "/restart?includeTasks=true&onlyFailed=true", None)?
+                        .map(|_| "Resumed")
+                }
+                QueryAction::Terminate => {
+                    self.topics.check_right(super::CATALOG_TOPIC, Operation::Write)?;
+                    self.terminate(query, out)?;
+                    let rest = entry.relation.as_ref().map(|_| CatalogEntry { query: None, ..entry.clone() }.json());
+                    self.topics.write_catalog(snapshot, &entry.key(), rest.as_deref()).map(|()| Some("Terminated"))?
+                }
+            };
+            out.done(&format!("{} the query {}.", verb.ok_or_else(missing)?, query.name));
+        }
+        Ok(())
+    }
+
+    /// Checks all rows before it writes the first.
+    pub(super) fn insert(&self, definer: Definer<'_>, rows: &[RowSyntax], out: &mut dyn ResultSink) -> Checked<()> {
+        let Some(first) = rows.first() else { return Ok(()) };
+        let mut target = definer.with_latest_schemas(definer.writable(&first.target)?)?;
+        let types = definer.catalog.types();
+        let given = rows.iter().map(|row| given_row(row, &target, &types)).collect::<Checked<Vec<_>>>()?;
+        self.check_change(&target.topic, Operation::Write)?;
+        target.register_schemas(definer.schemas)?;
+        let writer = RecordWriter::new(&target, definer.schemas)?;
+        let mut records = Vec::new();
+        for row in given {
+            let time = row.time;
+            let (key, value) = row.record(&target).map_err(|why| first.target.span.error(why))?;
+            let written = writer.write(&key, value)?;
+            let record = NewRecord::to(&target.topic);
+            let record = time.or(written.timestamp).into_iter().fold(record, NewRecord::timestamp);
+            let key = written.key.bytes.as_deref();
+            let chosen = target
+                .partitioner
+                .zip(key)
+                .and_then(|(partitioner, key)| partitioner.partition(key, target.partitions));
+            records.push(chosen.into_iter().fold(record, NewRecord::partition).key(written.key).value(written.value));
+        }
+        let producer = self.topics.client.producer().start().wait().map_err(SqlError::new)?;
+        producer.send_all(&records).wait().map_err(SqlError::new)?;
+        out.done(&format!(
+            "Inserted {} {} into {}.",
+            rows.len(),
+            if rows.len() == 1 { "row" } else { "rows" },
+            target.name
+        ));
+        Ok(())
+    }
+}
+
+fn parts_with_schemas(relation: &Relation) -> impl Iterator<Item = Part> {
+    let has_schema =
+        |part: &Part| relation.part(*part).encoding.format.has_registry() && !relation.part(*part).columns.is_empty();
+    [Part::Key, Part::Value].into_iter().filter(has_schema)
+}
+
+fn title(entry: &CatalogEntry) -> String {
+    match (&entry.relation, &entry.query) {
+        (Some(relation), _) => format!("{} {}", relation.kind, relation.name),
+        (None, Some(query)) => format!("query {}", query.name),
+        (None, None) => entry.key(),
+    }
+}

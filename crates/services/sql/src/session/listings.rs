@@ -1,0 +1,205 @@
+//! `SHOW`, `DESCRIBE` and `EXPLAIN`.
+
+use super::dispatch::SqlSession;
+use super::workers::ConnectorState;
+use crate::bare::{ResultSink, list, text};
+use crate::catalog::Relation;
+use crate::define::{CatalogEntry, Definer, SqlCatalog};
+use crate::error::{Checked, SqlError, suggestion};
+use crate::functions::{SUBJECTS, SqlFunction};
+use crate::plan::{Purpose, plan};
+use crate::settings::SETTINGS;
+use crate::stored::{StoredQuery, group_of};
+use crate::syntax::tree::{Identifier, Listed, Select};
+use ottla_client::admin::Topics;
+use ottla_client::{Lag, Wait};
+use ottla_connector::Value;
+use ottla_net::http::Method;
+use std::sync::Arc;
+
+/// A stored query, with what it does now.
+#[derive(Clone, Debug)]
+pub struct QueryStatus {
+    /// Its name, which is that of its connector.
+    pub name: String,
+    /// The stream or table that it writes.
+    pub target: String,
+    /// The topic of that stream or table.
+    pub topic: String,
+    /// The statement that has created it.
+    pub statement: String,
+    /// The worst state of its connector and its tasks. It is `MISSING` if Connect lacks it, and `UNKNOWN` if Connect is down.
+    pub state: String,
+    /// Why it has failed, or which records it has left out.
+    pub note: String,
+    /// The offsets of its sources that it has not processed. None before its first commit, or if they cannot be read.
+    pub lag: Option<i64>,
+}
+
+/// Returns the entries of the queries that a name means: that of a query, that of its result, or `ALL`.
+pub(super) fn queries_named<'a>(catalog: &'a SqlCatalog, name: &Identifier) -> Checked<Vec<&'a CatalogEntry>> {
+    let all: Vec<(&CatalogEntry, &StoredQuery)> = catalog.queries().collect();
+    let mut found = name.matches(all.iter().map(|(_, query)| query.name.as_str()));
+    if found.is_empty() {
+        found = name.matches(all.iter().map(|(_, query)| query.target.name.as_str()));
+    }
+    if found.is_empty() && name.name() == "ALL" {
+        found.extend(0..all.len());
+    } else if found.is_empty() {
+        let hint = suggestion(&name.typed, all.iter().map(|(_, query)| query.target.name.as_str()));
+        return Err(name.span.error(format!("no query has the name {name}, or writes to it{hint}")));
+    }
+    Ok(found.into_iter().map(|at| all[at].0).collect())
+}
+
+impl SqlSession {
+    /// Returns all stored queries, or the one with this name.
+    pub fn queries(&self, name: Option<&str>) -> Result<Vec<QueryStatus>, SqlError> {
+        let catalog = self.topics.read_catalog()?.catalog;
+        Ok(self.statuses(catalog.queries().filter(|(_, query)| name.is_none_or(|name| query.name == name))))
+    }
+
+    /// Returns the operators of a stored query as an SVG file.
+    pub fn picture(&self, name: &str) -> Result<String, SqlError> {
+        let catalog = self.topics.read_catalog()?.catalog;
+        let (_, query) = catalog
+            .queries()
+            .find(|(_, query)| query.name == name)
+            .ok_or_else(|| SqlError::new(format!("there is no query {name}")))?;
+        Ok(query.topology(self.topics.schemas.clone())?.svg())
+    }
+
+    fn statuses<'a>(&self, queries: impl Iterator<Item = (&'a CatalogEntry, &'a StoredQuery)>) -> Vec<QueryStatus> {
+        let all =
+            std::cell::LazyCell::new(|| match self.connect.send(Method::GET, "/connectors?expand=status", None)? {
+                (status, json) if status.is_success() => Ok(json),
+                (status, _) => Err(format!("Connect refuses with status {status}")),
+            });
+        let status = |(entry, query): (&CatalogEntry, &StoredQuery)| {
+            let ConnectorState { state, trace } = match &*all {
+                Ok(all) => ConnectorState::of(all.get(&query.name).map(|connector| &connector["status"])),
+                Err(why) => ConnectorState { state: "UNKNOWN".to_owned(), trace: why.clone() },
+            };
+            let lags = self.topics.client.admin().describe(Lag::of(group_of(&query.name))).wait().unwrap_or_default();
+            QueryStatus {
+                name: query.name.clone(),
+                target: query.target.name.clone(),
+                topic: query.target.topic.clone(),
+                statement: entry.statement.clone(),
+                note: if state == "MISSING" { "Repeat its statement to start it.".to_owned() } else { trace },
+                state,
+                lag: lags.iter().map(|lag| lag.records).reduce(i64::saturating_add),
+            }
+        };
+        queries.map(status).collect()
+    }
+
+    pub(super) fn show(&self, listed: Listed, catalog: &SqlCatalog, out: &mut dyn ResultSink) -> Checked<()> {
+        match listed {
+            Listed::Relations(kind) => {
+                let row = |it: &Relation| {
+                    [&it.name, &it.topic, it.key.encoding.format.name(), it.value.encoding.format.name()]
+                        .map(text)
+                        .into()
+                };
+                let names = [&kind.to_string().to_uppercase(), "TOPIC", "KEY_FORMAT", "VALUE_FORMAT"];
+                list(out, &names, catalog.relations().filter(|relation| relation.kind == kind).map(row));
+            }
+            Listed::Queries => {
+                let row = |it: QueryStatus| {
+                    vec![
+                        text(it.name),
+                        text(it.target),
+                        text(it.state),
+                        it.lag.map_or(Value::Null, Value::Int64),
+                        text(it.note),
+                    ]
+                };
+                list(
+                    out,
+                    &["QUERY", "RESULT", "STATE", "LAG", "NOTE"],
+                    self.statuses(catalog.queries()).into_iter().map(row),
+                );
+            }
+            Listed::Topics => {
+                let mut topics = self.topics.client.admin().list(Topics::all().without_internal()).wait()?;
+                topics.sort_by(|one, other| one.name.cmp(&other.name));
+                let rows =
+                    topics.iter().map(|topic| vec![text(&topic.name), Value::Int64(topic.partitions.len() as i64)]);
+                list(out, &["TOPIC", "PARTITIONS"], rows);
+            }
+            Listed::Types => {
+                list(out, &["TYPE", "DEFINITION"], catalog.types().iter().map(|(name, of)| vec![text(name), text(of)]))
+            }
+            Listed::Functions => {
+                let rows = SUBJECTS
+                    .iter()
+                    .flat_map(|(subject, all)| all.iter().map(move |it| vec![text(it.name), text(subject)]));
+                list(out, &["FUNCTION", "SUBJECT"], rows);
+            }
+            Listed::Properties => {
+                list(
+                    out,
+                    &["PROPERTY", "VALUE"],
+                    SETTINGS.iter().map(|row| vec![text(row.name), text(self.settings.text(row))]),
+                );
+            }
+        }
+        catalog.unreadable().for_each(|error| out.warn(&format!("The list may lack an entry: {error}.")));
+        Ok(())
+    }
+
+    pub(super) fn explain_query(
+        &self,
+        catalog: &SqlCatalog,
+        name: &Identifier,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
+        for (entry, query) in queries_named(catalog, name)?.into_iter().filter_map(|it| Some((it, it.query.as_ref()?)))
+        {
+            let mut lines = vec![format!("{};", entry.statement), String::new()];
+            for QueryStatus { name, state, note, lag, .. } in self.statuses([(entry, query)].into_iter()) {
+                let lag = lag.map_or("unknown".to_owned(), |lag| lag.to_string());
+                lines.push(format!("The query {name} is {state}, and its lag is {lag}. {note}"));
+            }
+            lines.extend(query.settings.statements().chain(query.sources.iter().map(Relation::definition)));
+            lines.extend([String::new(), query.topology(self.topics.schemas.clone())?.describe()]);
+            out.done(lines.join("\n").trim_end());
+        }
+        Ok(())
+    }
+
+    pub(super) fn explain_select(
+        &self,
+        definer: Definer<'_>,
+        select: &Select,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
+        let plan =
+            Arc::new(plan(select, definer.sources(select, Purpose::Bare)?, &definer.catalog.types(), Purpose::Bare)?);
+        list(
+            out,
+            &["COLUMN", "TYPE"],
+            plan.outputs.iter().map(|output| vec![text(&output.name), text(&output.value.of)]),
+        );
+        out.done(self.bare_topology(&plan, select, |_, _| {})?.describe().trim_end());
+        Ok(())
+    }
+}
+
+pub(super) fn describe(definer: Definer<'_>, name: &Identifier, out: &mut dyn ResultSink) -> Checked<()> {
+    let declared = definer.catalog.find(name)?.and_then(|entry| entry.relation.clone());
+    let relation = declared.map_or_else(|| definer.source(name, Purpose::Bare), Ok)?;
+    let hidden = if relation.is_key_implicit { relation.key.columns.len() } else { 0 };
+    let row = |(name, of, place)| vec![text(name), text(of), text(place)];
+    list(out, &["COLUMN", "TYPE", "PLACE"], relation.described_columns().into_iter().skip(hidden).map(row));
+    Ok(())
+}
+
+pub(super) fn describe_function(name: &Identifier, out: &mut dyn ResultSink) -> Checked<()> {
+    let function = SqlFunction::named(name)?;
+    let lines: Vec<String> =
+        function.usages().chain([function.doc.to_owned(), format!("Example: {}", function.example)]).collect();
+    out.done(&lines.join("\n"));
+    Ok(())
+}

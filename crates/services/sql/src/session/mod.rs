@@ -1,0 +1,14 @@
+//! Carries statements out on a cluster, with the login of the person who has typed them. All calls block their thread.
+
+mod catalog_topic;
+mod changes;
+mod dispatch;
+mod listings;
+mod select;
+mod topics;
+mod workers;
+
+pub use catalog_topic::CATALOG_TOPIC;
+pub use dispatch::{SqlEndpoints, SqlSession, TopicProtection};
+pub use listings::QueryStatus;
+pub use workers::ConnectApi;

@@ -1,0 +1,63 @@
+//! The requests to Connect.
+
+use crate::error::{Checked, SqlError};
+use ottla_net::http::{Method, StatusCode, escape};
+use serde_json::Value as Json;
+
+/// The REST interface of Connect, called with the login of the session's user.
+pub trait ConnectApi: Send {
+    /// Returns the status and the JSON of any response, or why there is none.
+    fn send(&self, method: Method, target: &str, body: Option<&Json>) -> Result<(StatusCode, Json), String>;
+}
+
+/// What a connector and its tasks do.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct ConnectorState {
+    /// The worst state of its parts, or `MISSING` if Connect does not have it.
+    pub(super) state: String,
+    /// Why it has failed, or which records it has left out.
+    pub(super) trace: String,
+}
+
+impl dyn ConnectApi {
+    /// Returns the JSON of a success, or None if the connector does not exist.
+    pub(super) fn call(
+        &self,
+        method: Method,
+        connector: &str,
+        action: &str,
+        body: Option<&Json>,
+    ) -> Checked<Option<Json>> {
+        let target = format!("/connectors/{}{action}", escape(connector));
+        match self.send(method, &target, body).map_err(SqlError::new)? {
+            (status, json) if status.is_success() => Ok(Some(json)),
+            (StatusCode::NOT_FOUND, json) if json["message"].as_str().is_some_and(|it| it.contains(connector)) => {
+                Ok(None)
+            }
+            (status, json) => {
+                let why = json["message"].as_str().map_or(format!("status {status}"), str::to_owned);
+                let lacks_class = why.contains(crate::CONNECTOR_CLASS) && why.contains("Failed to find any class");
+                let why = if lacks_class { "it is no worker of an Ottla release that has SQL" } else { &why };
+                Err(SqlError::new(format!("Connect refuses: {why}")))
+            }
+        }
+    }
+
+    pub(super) fn state(&self, connector: &str) -> Checked<ConnectorState> {
+        Ok(ConnectorState::of(self.call(Method::GET, connector, "/status", None)?.as_ref()))
+    }
+}
+
+impl ConnectorState {
+    pub(super) fn of(status: Option<&Json>) -> ConnectorState {
+        let Some(status) = status else { return ConnectorState { state: "MISSING".to_owned(), trace: String::new() } };
+        let tasks = status["tasks"].as_array().map_or(&[][..], Vec::as_slice);
+        let parts = || tasks.iter().chain([&status["connector"]]);
+        let has =
+            |state: &&str| parts().any(|part| part["state"] == **state) || *state == "UNASSIGNED" && tasks.is_empty();
+        let state =
+            ["FAILED", "STOPPED", "PAUSED", "RESTARTING", "UNASSIGNED"].into_iter().find(has).unwrap_or("RUNNING");
+        let traces: Vec<&str> = parts().filter_map(|part| part["trace"].as_str()).collect();
+        ConnectorState { state: state.to_owned(), trace: traces.join(" ") }
+    }
+}

@@ -1,0 +1,97 @@
+//! What `SET` changes. A stored query keeps the settings of the session that has created it.
+
+use crate::error::{Checked, SqlError, suggestion};
+use crate::syntax::quoted_text;
+use ottla_host::setting::{Kind, Setting, Valid};
+use std::collections::BTreeMap;
+
+const FORMATS: Valid =
+    Valid::OneOfAnyCase(&["JSON", "AVRO", "PROTOBUF", "PROTOBUF_NOSR", "JSON_SR", "DELIMITED", "KAFKA", "NONE"]);
+
+pub(crate) const OFFSET_RESET: Setting = Setting::new("auto.offset.reset", Kind::String, "earliest")
+    .valid(Valid::OneOfAnyCase(&["earliest", "latest"]))
+    .doc("Where a stored query or `EMIT CHANGES` begins in a stream. A table is always read from its start.");
+pub(crate) const TOLERANCE: Setting = Setting::new("errors.tolerance", Kind::String, "none")
+    .valid(Valid::OneOfAnyCase(&["none", "all"]))
+    .doc("With `all`, a query skips a record that cannot be read or computed. With `none`, it stops.");
+pub(crate) const DEAD_LETTERS: Setting = Setting::new("errors.deadletterqueue.topic.name", Kind::String, "")
+    .doc("A stored query writes such records to this topic, and goes on.");
+pub(crate) const ERRORS_AS_NULL: Setting = Setting::new("errors.as.null", Kind::Boolean, "false")
+    .doc("Whether an expression that fails is `NULL`, as in ksqlDB, instead of making its record fail.");
+pub(crate) const TASKS: Setting = Setting::new("tasks.max", Kind::Int, "1")
+    .valid(Valid::AtLeast(1))
+    .doc("Connect tasks that share the partitions of a stored query.");
+pub(crate) const GUARANTEE: Setting = Setting::new("processing.guarantee", Kind::String, "exactly_once_v2")
+    .valid(Valid::OneOf(&["exactly_once_v2", "at_least_once"]))
+    .doc("How often a record counts in a stored query after a failure.");
+pub(crate) const COMMIT_INTERVAL: Setting = Setting::new("commit.interval.ms", Kind::Long, "100")
+    .valid(Valid::AtLeast(0))
+    .doc("Time between two commits of a stored query, at which its results become visible.");
+pub(crate) const CACHE: Setting = Setting::new("statestore.cache.max.bytes", Kind::Long, "10485760")
+    .valid(Valid::AtLeast(0))
+    .doc("Memory in which the changes of a row wait for the commit, so that only the last is written. With 0, each one is.");
+pub(crate) const MEMORY: Setting = Setting::new("select.memory.max.bytes", Kind::Long, "1073741824")
+    .valid(Valid::AtLeast(1))
+    .doc("Memory for the groups, joins and rows of a bare `SELECT`.");
+pub(crate) const KEY_FORMAT: Setting = Setting::new("ksql.persistence.default.format.key", Kind::String, "KAFKA")
+    .valid(FORMATS)
+    .doc("Key format of a declaration that names none.");
+pub(crate) const VALUE_FORMAT: Setting = Setting::new("ksql.persistence.default.format.value", Kind::String, "")
+    .valid(FORMATS)
+    .doc("Value format of a declaration that names none.");
+pub(crate) const WRAP_SINGLE: Setting =
+    Setting::new("ksql.persistence.wrap.single.values", Kind::Boolean, "true").doc("Default of `WRAP_SINGLE_VALUE`.");
+pub(crate) const TOPIC_PREFIX: Setting = Setting::new("ksql.output.topic.name.prefix", Kind::String, "")
+    .doc("Text before the name of a result's topic, unless `KAFKA_TOPIC` names it.");
+
+/// The settings of a session.
+pub const SETTINGS: [Setting; 13] = [
+    OFFSET_RESET,
+    TOLERANCE,
+    DEAD_LETTERS,
+    ERRORS_AS_NULL,
+    TASKS,
+    GUARANTEE,
+    COMMIT_INTERVAL,
+    CACHE,
+    MEMORY,
+    KEY_FORMAT,
+    VALUE_FORMAT,
+    WRAP_SINGLE,
+    TOPIC_PREFIX,
+];
+
+/// The checked values that were set.
+#[derive(Clone, Default, PartialEq, Debug)]
+pub(crate) struct QuerySettings(BTreeMap<&'static str, String>);
+
+impl QuerySettings {
+    /// Sets a value, or returns to the default. ksqlDB's prefix and its older name of the cache are understood.
+    pub(crate) fn set(&mut self, name: &str, value: Option<&str>) -> Checked<()> {
+        let own = name.strip_prefix("ksql.streams.").unwrap_or(name);
+        let own = if own == "cache.max.bytes.buffering" { CACHE.name } else { own };
+        let row = SETTINGS.iter().find(|row| row.name == own).ok_or_else(|| {
+            let hint = Some(suggestion(own, SETTINGS.map(|row| row.name))).filter(|hint| !hint.is_empty());
+            let hint = hint.unwrap_or_else(|| "; SHOW PROPERTIES lists all".to_owned());
+            SqlError::new(format!("the setting {name} is not supported{hint}"))
+        })?;
+        match value {
+            Some(value) => self.0.insert(row.name, row.check(value).map_err(SqlError::new)?.to_string()),
+            None => self.0.remove(row.name),
+        };
+        Ok(())
+    }
+
+    pub(crate) fn text(&self, row: &Setting) -> &str {
+        self.0.get(row.name).map(String::as_str).or(row.default.text()).unwrap_or_default()
+    }
+
+    pub(crate) fn is(&self, row: &Setting, value: &str) -> bool {
+        self.text(row).eq_ignore_ascii_case(value)
+    }
+
+    /// Returns the statements that set these values.
+    pub(crate) fn statements(&self) -> impl Iterator<Item = String> {
+        self.0.iter().map(|(name, value)| format!("SET {} = {}", quoted_text(name), quoted_text(value)))
+    }
+}

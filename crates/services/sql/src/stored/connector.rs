@@ -1,0 +1,48 @@
+//! The class of connectors that runs stored queries.
+
+use super::query::{CONNECTOR_CLASS, STATEMENTS, StoredQuery, VERSION};
+use super::task::QueryApplication;
+use ottla_connector::plugin::{Code, Instance, Opened, PluginType};
+use ottla_connector::{About, Connector, Done, Fault, Kind, Properties, Setting};
+use ottla_host::BoxFuture;
+use std::sync::Arc;
+
+pub(crate) const REGISTRY_URL: Setting = Setting::new("sql.registry.url", Kind::String, "")
+    .doc("The schema registry, if neither the worker's value converter nor its `ottla.schema.registry.url` names one.");
+
+const ROWS: &[Setting] = &[
+    Setting::new(STATEMENTS, Kind::String, "").required().high().doc(
+        "The query with the definitions of its sources and its target, as a JSON array of statements. `CREATE … AS` writes it.",
+    ),
+    Setting::new(VERSION.0, Kind::Int, "").required().doc("The version of the planner, which decides the layout of the state."),
+    REGISTRY_URL,
+];
+
+struct QueryCode;
+
+/// Returns the class for a Connect worker.
+pub fn connector() -> Connector {
+    Connector {
+        about: About { name: CONNECTOR_CLASS, java: &[], version: env!("CARGO_PKG_VERSION") },
+        kind: PluginType::Sink,
+        java_task: None,
+        rows: ROWS,
+        old_names: &[],
+        code: Arc::new(QueryCode),
+    }
+}
+
+impl Code for QueryCode {
+    fn open<'a>(&'a self, config: &'a Properties) -> BoxFuture<'a, Done<Opened>> {
+        Box::pin(async move {
+            if config.get("transforms").is_some_and(|aliases| !aliases.trim().is_empty()) {
+                return Err(Fault::stuck("transforms do not apply to a query; change its SELECT instead"));
+            }
+            let query = StoredQuery::of_config(config).map_err(Fault::stuck)?;
+            query.plan().map_err(|why| Fault::stuck(format!("{STATEMENTS} cannot be planned: {why}")))?;
+            let is_exactly_once = query.settings.is(&crate::settings::GUARANTEE, "exactly_once_v2");
+            let application = QueryApplication { query, registry_url: config.get(REGISTRY_URL.name).cloned() };
+            Ok(Opened { instance: Instance::Application(Box::new(application)), is_exactly_once })
+        })
+    }
+}

@@ -1,0 +1,11 @@
+//! Stored queries. Each is a connector whose config has all that is needed to plan it, and whose tasks run its topology.
+
+mod connector;
+mod query;
+mod state_dir;
+mod task;
+
+pub(crate) use connector::REGISTRY_URL;
+pub use connector::connector;
+pub use query::CONNECTOR_CLASS;
+pub(crate) use query::{StoredQuery, group_of};

@@ -1,0 +1,155 @@
+//! A stored query, and its form as the config of a connector.
+
+use crate::catalog::{Relation, declared};
+use crate::error::{Checked, SqlError};
+use crate::formats::SchemaStore;
+use crate::plan::{JoinMethod, Purpose, QueryPlan, plan};
+use crate::settings::{self, QuerySettings};
+use crate::syntax::tree::{Select, StatementTree};
+use crate::syntax::{parse, quoted_name};
+use crate::topology::{Surroundings, stored_topology};
+use crate::types::{NamedTypes, SqlType};
+use ottla_connector::Properties;
+use ottla_streams::Topology;
+use std::sync::Arc;
+
+/// The `connector.class` of a stored query.
+pub const CONNECTOR_CLASS: &str = "SqlQuery";
+
+/// Says how the statements are planned, and which stores, topics and bytes their state has.
+pub(super) const VERSION: (&str, &str) = ("sql.version", "1");
+pub(super) const STATEMENTS: &str = "sql.statements";
+
+/// The settings that the worker reads itself, so that an operator can also change them in Connect.
+const OF_WORKER: [&ottla_connector::Setting; 3] = [&settings::TOLERANCE, &settings::DEAD_LETTERS, &settings::TASKS];
+
+#[derive(Clone, Debug)]
+pub(crate) struct StoredQuery {
+    /// The name of its connector. No other query ever has it, so a new query never finds the offsets or the state of an old one.
+    pub(crate) name: String,
+    /// The text of its `SELECT`.
+    pub(crate) text: String,
+    pub(crate) select: Select,
+    /// The definitions as they were when the query was created.
+    pub(crate) sources: Vec<Relation>,
+    pub(crate) target: Relation,
+    pub(crate) types: NamedTypes,
+    pub(crate) settings: QuerySettings,
+}
+
+/// Returns the consumer group of a query. It is also the start of the names of its internal topics.
+pub(crate) fn group_of(query: &str) -> String {
+    format!("connect-{query}")
+}
+
+impl StoredQuery {
+    pub(crate) fn config(&self) -> Properties {
+        let is_used = |name: &str| self.text.to_uppercase().contains(&name.to_uppercase());
+        let types = self.types.iter().filter(|(name, _)| is_used(name));
+        let mut statements: Vec<String> = self.settings.statements().collect();
+        statements.extend(types.map(|(name, of)| format!("CREATE TYPE {} AS {of}", quoted_name(name))));
+        statements.extend(self.sources.iter().chain([&self.target]).map(Relation::definition));
+        statements.push(self.text.clone());
+        // Connect would replace `${…}` in a literal by the value of a config provider.
+        let statements = serde_json::Value::from(statements).to_string().replace('$', "\\u0024");
+        let topics: Vec<&str> = self.sources.iter().map(|source| source.topic.as_str()).collect();
+        let own = [("name", &*self.name), ("connector.class", CONNECTOR_CLASS), VERSION, (STATEMENTS, &statements)];
+        let of_worker = OF_WORKER.map(|row| (row.name, self.settings.text(row)));
+        let all = own.into_iter().chain(of_worker).map(|(name, value)| (name.to_owned(), value.to_owned()));
+        all.filter(|(_, value)| !value.is_empty()).chain([("topics".to_owned(), topics.join(","))]).collect()
+    }
+
+    pub(crate) fn of_config(config: &Properties) -> Checked<StoredQuery> {
+        let setting = |name: &str| config.get(name).map_or("", |value| value.trim());
+        if setting(VERSION.0) != VERSION.1 {
+            let version = setting(VERSION.0);
+            return Err(SqlError::new(format!("{}={version} is unknown to this release; upgrade it", VERSION.0)));
+        }
+        let damaged = |why: &dyn std::fmt::Display| SqlError::new(format!("{STATEMENTS} cannot be used: {why}"));
+        let statements: Vec<String> = serde_json::from_str(setting(STATEMENTS)).map_err(|why| damaged(&why))?;
+        let mut query =
+            StoredQuery::of_script(&statements.join(";\n"), setting("name")).map_err(|why| damaged(&why))?;
+        for row in OF_WORKER {
+            let value = Some(setting(row.name)).filter(|value| !value.is_empty() && Some(*value) != row.default.text());
+            query.settings.set(row.name, value)?;
+        }
+        Ok(query)
+    }
+
+    fn of_script(script: &str, name: &str) -> Checked<StoredQuery> {
+        let (mut settings, mut types) = <(QuerySettings, NamedTypes)>::default();
+        let mut sources = Vec::new();
+        for statement in parse(script)? {
+            match &statement.tree {
+                StatementTree::Set { name, value } => settings.set(name, value.as_deref())?,
+                StatementTree::CreateType { name, of, .. } => {
+                    drop(types.insert(name.name(), SqlType::resolve(of, &types)?))
+                }
+                StatementTree::Create(create) => {
+                    sources.push(declared(create, &types, &QuerySettings::default(), None)?)
+                }
+                StatementTree::Select(select) if sources.len() == select.sources().count() + 1 => {
+                    let target = sources.remove(sources.len() - 1);
+                    let (name, text) = (name.to_owned(), statement.text().to_owned());
+                    return Ok(StoredQuery { name, text, select: select.clone(), sources, target, types, settings });
+                }
+                _ => break,
+            }
+        }
+        Err(SqlError::new("it must have the definitions of the sources and of the target, and then a SELECT"))
+    }
+
+    /// Plans the query, with its outputs in the order and with the types of the target's columns.
+    pub(crate) fn plan(&self) -> Checked<QueryPlan> {
+        let mut plan = plan(&self.select, self.sources.clone(), &self.types, Purpose::Stored)?;
+        let Relation { name, key, value, .. } = &self.target;
+        let misfit = |why: String| self.select.span.error(format!("the result does not fit {name}: {why}"));
+        let types =
+            |columns: &[(String, SqlType)]| Vec::from_iter(columns.iter().map(|(_, of)| of.to_string())).join(", ");
+        if plan.kind() != self.target.kind || plan.window().is_some() != self.target.window.is_some() {
+            return Err(misfit(format!(
+                "it is a {}{}",
+                if plan.window().is_some() { "windowed " } else { "" },
+                plan.kind()
+            )));
+        }
+        let drops_key = key.columns.is_empty() && plan.keeps_source_key() && self.sources[0].is_key_implicit;
+        if types(&plan.keys) != types(&key.columns) && !drops_key {
+            return Err(misfit(format!("its key is ({}) instead of ({})", types(&plan.keys), types(&key.columns))));
+        }
+        let mut outputs = std::mem::take(&mut plan.outputs);
+        for (column, of) in &value.columns {
+            let position =
+                |is_it: fn(&str, &str) -> bool| outputs.iter().position(|output| is_it(&output.name, column));
+            let at = position(|own, other| own == other).or_else(|| position(str::eq_ignore_ascii_case));
+            let mut output = outputs.remove(at.ok_or_else(|| misfit(format!("it has no column {column}")))?);
+            let is_literal = output.value.columns().is_empty() && output.value.of.digits().and(of.digits()).is_some();
+            if !output.value.of.widens_to(of) && !is_literal {
+                return Err(misfit(format!("its column {column} is {} instead of {of}", output.value.of)));
+            }
+            output.value = output.value.cast_to(of);
+            plan.outputs.push(output);
+        }
+        outputs.first().map_or(Ok(plan), |extra| Err(misfit(format!("{name} has no column {}", extra.name))))
+    }
+
+    pub(crate) fn topology(&self, schemas: Arc<dyn SchemaStore>) -> Checked<Topology> {
+        let is_lenient = self.settings.is(&settings::ERRORS_AS_NULL, "true");
+        stored_topology(Arc::new(self.plan()?), &self.target, &Surroundings { schemas, masks: None, is_lenient })
+    }
+
+    /// Returns by how much the partitions of the input may get ahead of each other, if that would change the result. Records of all
+    /// partitions meet in a repartition topic, where those of a slower one would be late for their windows or their partners.
+    pub(super) fn skew_max_ms(&self) -> Checked<Option<i64>> {
+        const SKEW_MAX_MS: i64 = 1000;
+        let plan = self.plan()?;
+        let is_moved = |join: &&crate::plan::PlannedJoin| join.left.is_repartitioned || join.right.is_repartitioned;
+        let of_joins = plan.joins.iter().filter(is_moved).filter_map(|join| match join.method {
+            JoinMethod::Streams(window) => Some(window.grace_ms.unwrap_or(SKEW_MAX_MS)),
+            JoinMethod::StreamTable => join.right.is_repartitioned.then_some(0),
+            JoinMethod::Tables | JoinMethod::ForeignKey => None,
+        });
+        let of_groups = plan.grouping.as_ref().filter(|it| it.is_repartitioned).and_then(|it| it.grace_ms());
+        Ok(of_joins.chain(of_groups).min().map(|grace_ms| (grace_ms / 2).min(SKEW_MAX_MS)))
+    }
+}

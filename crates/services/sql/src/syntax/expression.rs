@@ -1,0 +1,281 @@
+//! The grammar of expressions, from the weakest operator to the strongest.
+
+use super::parser::SqlParser;
+use super::tokens::TokenKind;
+use super::tree::{Arithmetic, Comparison, Identifier, Term, TermForm, TypeSyntax};
+use crate::error::{Checked, Span};
+use ottla_connector::Value;
+use ottla_connector::data::Decimal;
+
+/// The most levels of an expression. Each operator of a chain such as `a + b + c` adds one.
+const HEIGHT_MAX: usize = 150;
+
+/// The most characters of a number.
+const DIGITS_MAX: usize = 100;
+
+const COMPARISONS: [(&str, Comparison); 7] = [
+    ("=", Comparison::Equal),
+    ("<>", Comparison::NotEqual),
+    ("!=", Comparison::NotEqual),
+    ("<", Comparison::Less),
+    ("<=", Comparison::LessOrEqual),
+    (">", Comparison::Greater),
+    (">=", Comparison::GreaterOrEqual),
+];
+const SUMS: [(&str, Arithmetic); 2] = [("+", Arithmetic::Add), ("-", Arithmetic::Subtract)];
+const PRODUCTS: [(&str, Arithmetic); 3] =
+    [("*", Arithmetic::Multiply), ("/", Arithmetic::Divide), ("%", Arithmetic::Remainder)];
+
+const UNITS: [(&str, i64); 5] =
+    [("MILLISECOND", 1), ("SECOND", 1000), ("MINUTE", 60_000), ("HOUR", 3_600_000), ("DAY", 86_400_000)];
+
+/// Returns the length of a unit of time, such as `HOUR` or `hours`.
+pub(crate) fn unit_ms(word: &str) -> Option<i64> {
+    let singular = word.strip_suffix(['s', 'S']).unwrap_or(word);
+    UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(singular)).map(|(_, ms)| *ms)
+}
+
+type TermParser<'a> = fn(&mut SqlParser<'a>) -> Checked<Term>;
+
+impl<'a> SqlParser<'a> {
+    pub(super) fn term(&mut self) -> Checked<Term> {
+        self.nested(|parser| parser.joined("OR", TermForm::Or, |it| it.joined("AND", TermForm::And, Self::negation)))
+    }
+
+    /// Returns a term that reaches from `start` to the last token.
+    fn made(&self, form: TermForm, operands: Vec<Term>, start: Span) -> Checked<Term> {
+        let height = 1 + operands.iter().map(|operand| operand.height).max().unwrap_or(0);
+        if height > HEIGHT_MAX {
+            return Err(self.span().error(format!("the expression has more than {HEIGHT_MAX} levels of operators")));
+        }
+        Ok(Term { form, operands, span: self.since(start), height })
+    }
+
+    /// Parses operands with one word between them. However many they are, they have one level.
+    fn joined(&mut self, word: &str, form: TermForm, operand: TermParser<'a>) -> Checked<Term> {
+        let start = self.span();
+        let mut operands = vec![operand(self)?];
+        while self.takes(word) {
+            operands.push(operand(self)?);
+        }
+        if operands.len() == 1 { Ok(operands.remove(0)) } else { self.made(form, operands, start) }
+    }
+
+    fn negation(&mut self) -> Checked<Term> {
+        let start = self.span();
+        if !self.takes("NOT") {
+            return self.predicate();
+        }
+        let operand = self.nested(Self::negation)?;
+        self.made(TermForm::Not, vec![operand], start)
+    }
+
+    fn predicate(&mut self) -> Checked<Term> {
+        let start = self.span();
+        let mut operands = vec![self.concatenation()?];
+        let is_test = self.takes("IS");
+        let is_negated =
+            (is_test || ["NOT BETWEEN", "NOT IN", "NOT LIKE"].iter().any(|it| self.sees(it))) && self.takes("NOT");
+        let form = if is_test && self.takes("NULL") {
+            TermForm::IsNull
+        } else if is_test {
+            self.expect("DISTINCT FROM").map_err(|_| self.expected("NULL or DISTINCT FROM"))?;
+            operands.push(self.concatenation()?);
+            TermForm::IsDistinct
+        } else if let Some(comparison) = self.choice(&COMPARISONS) {
+            operands.push(self.concatenation()?);
+            TermForm::Comparison(comparison)
+        } else if self.takes("BETWEEN") {
+            operands.push(self.concatenation()?);
+            self.expect("AND")?;
+            operands.push(self.concatenation()?);
+            TermForm::Between
+        } else if self.takes("IN") {
+            self.expect("(")?;
+            operands.extend(self.list(Self::term)?);
+            self.expect(")")?;
+            TermForm::In
+        } else if self.takes("LIKE") {
+            operands.push(self.concatenation()?);
+            operands.extend(self.takes("ESCAPE").then(|| self.primary()).transpose()?);
+            TermForm::Like
+        } else {
+            return Ok(operands.remove(0));
+        };
+        let test = self.made(form, operands, start)?;
+        if is_negated { self.made(TermForm::Not, vec![test], start) } else { Ok(test) }
+    }
+
+    fn concatenation(&mut self) -> Checked<Term> {
+        let function = Identifier { typed: "CONCAT".to_owned(), is_quoted: false, span: self.span() };
+        self.joined("||", TermForm::Call(function), |it| it.chain(&SUMS, |it| it.chain(&PRODUCTS, Self::signed)))
+    }
+
+    fn chain(&mut self, operators: &[(&str, Arithmetic)], operand: TermParser<'a>) -> Checked<Term> {
+        let start = self.span();
+        let mut left = operand(self)?;
+        while let Some(operator) = self.choice(operators) {
+            let right = operand(self)?;
+            left = self.made(TermForm::Arithmetic(operator), vec![left, right], start)?;
+        }
+        Ok(left)
+    }
+
+    fn signed(&mut self) -> Checked<Term> {
+        let start = self.span();
+        if self.takes("+") {
+            return self.nested(Self::signed);
+        }
+        if !self.takes("-") {
+            return self.accessed();
+        }
+        if let TokenKind::Number(digits) = *self.peek(0) {
+            return self.number(&format!("-{digits}"), start);
+        }
+        let operand = self.nested(Self::signed)?;
+        self.made(TermForm::Negate, vec![operand], start)
+    }
+
+    /// Parses a primary with the subscripts and fields behind it. A star behind it belongs to the list of `SELECT`.
+    fn accessed(&mut self) -> Checked<Term> {
+        let start = self.span();
+        let mut term = self.primary()?;
+        loop {
+            let mut operands = vec![term];
+            let form = if self.takes("[") {
+                operands.push(self.term()?);
+                self.expect("]").map(|()| TermForm::Subscript)?
+            } else if !self.sees("-> *") && self.takes("->") {
+                TermForm::Field(self.identifier()?)
+            } else if self.takes(".") {
+                TermForm::Dotted(self.identifier()?)
+            } else {
+                return Ok(operands.remove(0));
+            };
+            term = self.made(form, operands, start)?;
+        }
+    }
+
+    fn primary(&mut self) -> Checked<Term> {
+        let start = self.span();
+        if let TokenKind::Number(digits) = *self.peek(0) {
+            return self.number(digits, start);
+        }
+        if self.takes("(") {
+            let inner = self.term()?;
+            return self.expect(")").map(|()| inner);
+        }
+        let (form, operands) = self.literal()?.map_or_else(|| self.compound(), |it| Ok((it, Vec::new())))?;
+        self.made(form, operands, start)
+    }
+
+    fn literal(&mut self) -> Checked<Option<TermForm>> {
+        if matches!(self.peek(0), TokenKind::Text(_)) {
+            return Ok(Some(TermForm::Literal(Value::String(self.text()?))));
+        }
+        let truth = self.choice(&[("NULL", None), ("TRUE", Some(true)), ("FALSE", Some(false))]);
+        Ok(truth.map(|truth| TermForm::Literal(truth.map_or(Value::Null, Value::Boolean))))
+    }
+
+    fn number(&mut self, text: &str, start: Span) -> Checked<Term> {
+        let value = if text.contains(['e', 'E']) {
+            text.parse().ok().filter(|number: &f64| number.is_finite()).map(Value::Float64)
+        } else {
+            let whole = text.parse().map(Value::Int32).or_else(|_| text.parse().map(Value::Int64)).ok();
+            whole.or_else(|| text.parse::<Decimal>().ok().map(Value::from))
+        };
+        self.advance();
+        let too_large = || self.since(start).error("the number is too large");
+        self.made(TermForm::Literal(value.filter(|_| text.len() <= DIGITS_MAX).ok_or_else(too_large)?), vec![], start)
+    }
+
+    fn compound(&mut self) -> Checked<(TermForm, Vec<Term>)> {
+        let start = self.span();
+        if self.takes("CASE") {
+            return self.case();
+        }
+        if self.takes("CAST (") {
+            let operand = self.term()?;
+            self.expect("AS")?;
+            let of = self.type_syntax()?;
+            return self.expect(")").map(|()| (TermForm::Cast(of), vec![operand]));
+        }
+        if self.takes("ARRAY [") {
+            return Ok((TermForm::Array, self.list_until("]", Self::term)?));
+        }
+        if self.takes("MAP (") {
+            let entries = self.list_until(")", |it| Ok([it.term()?, it.assigned()?]))?;
+            return Ok((TermForm::Map, entries.into_iter().flatten().collect()));
+        }
+        if self.takes("STRUCT (") {
+            let fields = self.list_until(")", |it| Ok((it.identifier()?, it.assigned()?)))?;
+            let (names, values) = fields.into_iter().unzip();
+            return Ok((TermForm::Struct(names), values));
+        }
+        if self.sees("DISTINCT") {
+            return Err(start.error("DISTINCT is not supported; use GROUP BY or COUNT_DISTINCT"));
+        }
+        let is_call = *self.peek(1) == TokenKind::Symbol("(") && !self.sees("SELECT");
+        if self.sees_reserved() && !is_call {
+            return Err(self.expected("an expression"));
+        }
+        let name = self.identifier().map_err(|_| self.expected("an expression"))?;
+        self.behind_name(name)
+    }
+
+    fn behind_name(&mut self, name: Identifier) -> Checked<(TermForm, Vec<Term>)> {
+        let is_followed_by_text = matches!(self.peek(0), TokenKind::Text(_));
+        if is_followed_by_text && matches!(name.name().as_str(), "DATE" | "TIME" | "TIMESTAMP") {
+            return Ok((TermForm::Cast(TypeSyntax::Named(name, Vec::new())), vec![self.primary()?]));
+        }
+        if name.name() == "INTERVAL" && (is_followed_by_text || matches!(self.peek(0), TokenKind::Number(_))) {
+            return Err(name.span.error("INTERVAL is not supported; use TIMESTAMPADD or TIMESTAMPSUB"));
+        }
+        if self.takes("( * )") {
+            return Ok((TermForm::Call(name), Vec::new()));
+        }
+        if self.takes("(") {
+            return Ok((TermForm::Call(name), self.list_until(")", Self::argument)?));
+        }
+        Ok((TermForm::Column(name), Vec::new()))
+    }
+
+    fn assigned(&mut self) -> Checked<Term> {
+        self.expect(":=")?;
+        self.term()
+    }
+
+    fn case(&mut self) -> Checked<(TermForm, Vec<Term>)> {
+        let mut operands = Vec::from_iter((!self.sees("WHEN")).then(|| self.term()).transpose()?);
+        let form = if operands.is_empty() { TermForm::Case } else { TermForm::CaseOf };
+        self.expect("WHEN")?;
+        loop {
+            operands.push(self.term()?);
+            self.expect("THEN")?;
+            operands.push(self.term()?);
+            if !self.takes("WHEN") {
+                break;
+            }
+        }
+        let null = self.made(TermForm::Literal(Value::Null), Vec::new(), self.since(operands[0].span))?;
+        operands.push(if self.takes("ELSE") { self.term()? } else { null });
+        self.expect("END").map(|()| (form, operands))
+    }
+
+    /// Parses an expression, or a lambda such as `x => x + 1` or `(k, v) => v`.
+    fn argument(&mut self) -> Checked<Term> {
+        let start = self.span();
+        let is_symbol = |ahead: usize, symbol| *self.peek(ahead) == TokenKind::Symbol(symbol);
+        let parameters = if is_symbol(1, "=>") {
+            vec![self.identifier()?]
+        } else if is_symbol(0, "(") && (is_symbol(2, ",") || is_symbol(2, ")") && is_symbol(3, "=>")) {
+            self.advance();
+            self.list_until(")", Self::identifier)?
+        } else {
+            return self.term();
+        };
+        self.expect("=>")?;
+        let body = self.term()?;
+        self.made(TermForm::Lambda(parameters), vec![body], start)
+    }
+}

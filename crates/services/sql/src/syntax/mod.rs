@@ -1,0 +1,14 @@
+//! From the text of a script to the trees of its statements. Nothing here knows which streams, columns or functions exist.
+
+mod expression;
+mod parser;
+mod query;
+mod statement;
+mod tokens;
+pub(crate) mod tree;
+
+pub use statement::{Statement, parse};
+pub use tokens::is_complete;
+pub(crate) use tokens::{quoted_name, quoted_text};
+
+pub(crate) use expression::unit_ms;

@@ -1,0 +1,269 @@
+//! The grammar of statements and scripts.
+
+use super::parser::SqlParser;
+use super::tokens::{SqlToken, TokenKind, Tokenizer};
+use super::tree::{
+    ColumnRole, ColumnSyntax, CreateRelation, DropRelation, Identifier, IfExists, Listed, Property, QueryAction,
+    RelationKind, RowSyntax, StatementTree, Term,
+};
+use crate::error::{Checked, Span, SqlError};
+
+const STATEMENT_BYTES_MAX: usize = 256 << 10;
+
+const KINDS: [(&str, RelationKind); 2] = [("STREAM", RelationKind::Stream), ("TABLE", RelationKind::Table)];
+
+const LISTS: [(&str, Listed); 8] = [
+    ("STREAMS", Listed::Relations(RelationKind::Stream)),
+    ("TABLES", Listed::Relations(RelationKind::Table)),
+    ("QUERIES", Listed::Queries),
+    ("TOPICS", Listed::Topics),
+    ("ALL TOPICS", Listed::Topics),
+    ("TYPES", Listed::Types),
+    ("FUNCTIONS", Listed::Functions),
+    ("PROPERTIES", Listed::Properties),
+];
+
+const ACTIONS: [(&str, QueryAction); 3] =
+    [("PAUSE", QueryAction::Pause), ("RESUME", QueryAction::Resume), ("TERMINATE", QueryAction::Terminate)];
+
+const USE_CONNECTORS: &str = "use ottla connectors";
+
+/// Statements of ksqlDB and of other databases, each with what to do instead.
+const UNSUPPORTED: [(&str, &str); 18] = [
+    ("CREATE SOURCE CONNECTOR", USE_CONNECTORS),
+    ("CREATE SINK CONNECTOR", USE_CONNECTORS),
+    ("DROP CONNECTOR", USE_CONNECTORS),
+    ("DESCRIBE CONNECTOR", USE_CONNECTORS),
+    ("SHOW CONNECTORS", USE_CONNECTORS),
+    ("LIST CONNECTORS", USE_CONNECTORS),
+    ("PRINT", "use SELECT * FROM the topic, or ottla consume"),
+    ("RUN SCRIPT", "use ottla sql --file"),
+    ("DEFINE", "put the values into the statements"),
+    ("UNDEFINE", "put the values into the statements"),
+    ("ALTER", "use CREATE OR REPLACE"),
+    ("UPDATE", "INSERT INTO a table replaces the row of its key"),
+    ("DELETE", "write a record with the key and without a value"),
+    ("WITH", "store the inner query with CREATE STREAM … AS"),
+    ("ASSERT STREAM", "use DESCRIBE"),
+    ("ASSERT TABLE", "use DESCRIBE"),
+    ("ASSERT TOPIC", "use SHOW TOPICS"),
+    ("ASSERT SCHEMA", "use ottla schemas"),
+];
+
+/// One statement of a script.
+#[derive(Clone, Debug)]
+pub struct Statement<'a> {
+    pub(crate) tree: StatementTree,
+    pub(crate) span: Span,
+    script: &'a str,
+}
+
+impl<'a> Statement<'a> {
+    /// Returns the statement as it was typed, without its semicolon.
+    pub fn text(&self) -> &'a str {
+        self.part(self.span)
+    }
+
+    /// Returns whether it can change anything outside of its session.
+    pub fn changes_cluster(&self) -> bool {
+        use StatementTree::{Control, Create, CreateType, Drop, DropType, InsertSelect, InsertValues};
+        matches!(
+            self.tree,
+            Create(_)
+                | CreateType { .. }
+                | Drop(_)
+                | DropType { .. }
+                | InsertSelect { .. }
+                | InsertValues(_)
+                | Control(..)
+        )
+    }
+
+    pub(crate) fn part(&self, span: Span) -> &'a str {
+        &self.script[span.start..span.end]
+    }
+}
+
+/// Parses all statements of a script. The last one needs no semicolon.
+pub fn parse(script: &str) -> Result<Vec<Statement<'_>>, SqlError> {
+    let mut tokenizer = Tokenizer::new(script);
+    let mut statements = Vec::new();
+    let mut tokens: Vec<SqlToken<'_>> = Vec::new();
+    loop {
+        let token = tokenizer.next_token()?;
+        if token.kind == TokenKind::Symbol("$") {
+            return Err(token.span.unsupported("a variable"));
+        }
+        if !matches!(token.kind, TokenKind::End | TokenKind::Symbol(";")) {
+            if token.span.end - tokens.first().unwrap_or(&token).span.start > STATEMENT_BYTES_MAX {
+                return Err(token.span.error(format!("the statement has more than {STATEMENT_BYTES_MAX} bytes")));
+            }
+            tokens.push(token);
+            continue;
+        }
+        if let (Some(first), Some(last)) = (tokens.first(), tokens.last()) {
+            let span = first.span.to(last.span);
+            tokens.push(SqlToken { kind: TokenKind::End, span: Span { start: span.end, end: span.end } });
+            let tree = SqlParser::new(script, std::mem::take(&mut tokens)).whole_statement()?;
+            statements.push(Statement { tree, span, script });
+        }
+        if token.kind == TokenKind::End {
+            return Ok(statements);
+        }
+    }
+}
+
+impl SqlParser<'_> {
+    fn whole_statement(&mut self) -> Checked<StatementTree> {
+        if let Some((words, remedy)) = UNSUPPORTED.iter().find(|(words, _)| self.sees(words)) {
+            return Err(self.span().error(format!("{words} is not supported; {remedy}")));
+        }
+        let tree = self.statement()?;
+        if *self.peek(0) == TokenKind::End { Ok(tree) } else { Err(self.expected("the end of the statement")) }
+    }
+
+    fn statement(&mut self) -> Checked<StatementTree> {
+        Ok(if self.sees("SELECT") {
+            StatementTree::Select(self.select()?)
+        } else if self.takes("CREATE TYPE") {
+            let if_exists = if self.takes("IF NOT EXISTS") { IfExists::Keep } else { IfExists::Fail };
+            let name = self.identifier()?;
+            self.expect("AS")?;
+            StatementTree::CreateType { name, of: self.type_syntax()?, if_exists }
+        } else if self.takes("CREATE") {
+            StatementTree::Create(self.create()?)
+        } else if self.takes("DROP TYPE") {
+            StatementTree::DropType { may_be_missing: self.takes("IF EXISTS"), name: self.identifier()? }
+        } else if self.takes("DROP") {
+            StatementTree::Drop(DropRelation {
+                kind: self.relation_kind()?,
+                may_be_missing: self.takes("IF EXISTS"),
+                name: self.topic_like()?,
+                deletes_topic: self.takes("DELETE TOPIC"),
+            })
+        } else if self.takes("INSERT INTO") {
+            self.insert()?
+        } else if self.takes("SET") {
+            let name = self.text()?;
+            self.expect("=")?;
+            StatementTree::Set { name, value: Some(self.text()?) }
+        } else if self.takes("UNSET") {
+            StatementTree::Set { name: self.text()?, value: None }
+        } else if let Some(action) = self.choice(&ACTIONS) {
+            StatementTree::Control(action, self.topic_like()?)
+        } else if self.takes("ASSERT") {
+            self.assertion()?
+        } else {
+            self.inspection()?
+        })
+    }
+
+    fn inspection(&mut self) -> Checked<StatementTree> {
+        let tree = if self.takes("SHOW") || self.takes("LIST") {
+            let expected = "STREAMS, TABLES, QUERIES, TOPICS, TYPES, FUNCTIONS or PROPERTIES";
+            StatementTree::Show(self.choice(&LISTS).ok_or_else(|| self.expected(expected))?)
+        } else if self.takes("DESCRIBE FUNCTION") {
+            StatementTree::DescribeFunction(self.identifier()?)
+        } else if self.takes("DESCRIBE EXTENDED") || self.takes("DESCRIBE") {
+            StatementTree::Describe(self.topic_like()?)
+        } else if !self.takes("EXPLAIN") {
+            return Err(self.expected("a statement, such as SELECT, CREATE, INSERT INTO, DROP, SHOW or DESCRIBE"));
+        } else if self.sees("SELECT") {
+            StatementTree::ExplainSelect(self.select()?)
+        } else {
+            StatementTree::ExplainQuery(self.topic_like()?)
+        };
+        self.takes("EXTENDED");
+        Ok(tree)
+    }
+
+    fn relation_kind(&mut self) -> Checked<RelationKind> {
+        self.choice(&KINDS).ok_or_else(|| self.expected("STREAM, TABLE or TYPE"))
+    }
+
+    fn create(&mut self) -> Checked<CreateRelation> {
+        let usual = if self.takes("OR REPLACE") { IfExists::Replace } else { IfExists::Fail };
+        let is_read_only = self.takes("SOURCE");
+        let kind = self.relation_kind()?;
+        let if_exists = if self.takes("IF NOT EXISTS") { IfExists::Keep } else { usual };
+        let name = self.identifier()?;
+        if self.sees(".") || self.sees("-") {
+            return Err(self.span().error("a new name needs backticks around it if it has a dot or a hyphen"));
+        }
+        let columns = if self.takes("(") { self.list_until(")", Self::column)? } else { Vec::new() };
+        let properties = if self.takes("WITH (") { self.list_until(")", Self::property)? } else { Vec::new() };
+        let has_query = columns.is_empty() && !is_read_only && self.takes("AS");
+        let select = has_query.then(|| self.select()).transpose()?;
+        Ok(CreateRelation { kind, name, if_exists, is_read_only, columns, properties, select })
+    }
+
+    fn column(&mut self) -> Checked<ColumnSyntax> {
+        let name = self.identifier()?;
+        let of = self.type_syntax()?;
+        let role = if self.takes("KEY") || self.takes("PRIMARY KEY") {
+            ColumnRole::Key
+        } else if self.takes("HEADERS") {
+            ColumnRole::Header(None)
+        } else if self.takes("HEADER (") {
+            let header = self.text()?;
+            self.expect(")").map(|()| ColumnRole::Header(Some(header)))?
+        } else {
+            ColumnRole::Value
+        };
+        Ok(ColumnSyntax { name, of, role })
+    }
+
+    fn property(&mut self) -> Checked<Property> {
+        let span = self.span();
+        let name = match self.peek(0) {
+            TokenKind::Text(_) => Identifier { typed: self.text()?, is_quoted: false, span },
+            _ => self.identifier()?,
+        };
+        self.expect("=")?;
+        let sign = if self.takes("-") { "-" } else { "" };
+        let value = match self.peek(0) {
+            TokenKind::Text(text) => text.clone(),
+            TokenKind::Number(digits) => format!("{sign}{digits}"),
+            TokenKind::Word(word) if self.sees("TRUE") || self.sees("FALSE") => word.to_lowercase(),
+            _ => return Err(self.expected("a number, TRUE, FALSE or a text in single quotes")),
+        };
+        self.advance();
+        Ok(Property { name, value })
+    }
+
+    fn insert(&mut self) -> Checked<StatementTree> {
+        let target = self.topic_like()?;
+        if self.sees("WITH") {
+            return Err(self.span().unsupported("INSERT INTO … WITH"));
+        }
+        if self.sees("SELECT") {
+            return Ok(StatementTree::InsertSelect { target, select: self.select()? });
+        }
+        let columns = self.column_names()?;
+        self.expect("VALUES")?;
+        let row = |values| RowSyntax { target: target.clone(), columns: columns.clone(), values };
+        Ok(StatementTree::InsertValues(self.list(Self::values)?.into_iter().map(row).collect()))
+    }
+
+    fn assertion(&mut self) -> Checked<StatementTree> {
+        if self.takes("NO MORE VALUES") {
+            return Ok(StatementTree::AssertNoMore(self.topic_like()?));
+        }
+        let is_deletion = self.takes("NULL");
+        self.expect("VALUES")?;
+        let target = self.topic_like()?;
+        let columns = self.column_names()?;
+        self.expect(if is_deletion { "KEY" } else { "VALUES" })?;
+        let row = RowSyntax { target, columns, values: self.values()? };
+        Ok(if is_deletion { StatementTree::AssertDeletion(row) } else { StatementTree::AssertRow(row) })
+    }
+
+    fn column_names(&mut self) -> Checked<Vec<Identifier>> {
+        if self.takes("(") { self.list_until(")", Self::identifier) } else { Ok(Vec::new()) }
+    }
+
+    fn values(&mut self) -> Checked<Vec<Term>> {
+        self.expect("(")?;
+        self.list_until(")", Self::term)
+    }
+}

@@ -1,0 +1,8 @@
+//! `ottla sql test`: runs statements on sample rows without a broker, and compares what the queries write.
+
+mod bench;
+#[cfg(test)]
+mod ksqldb;
+mod script;
+
+pub use script::{TestOutcome, TestRunner};

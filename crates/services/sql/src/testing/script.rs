@@ -1,0 +1,66 @@
+//! The files of tests, in the form of ksqlDB's test runner: `--@test: name` begins a test, and `--@expected.message: text` in it
+//! says that one of its statements has to fail with that text. Statements before the first test of a file run before each later test.
+
+use super::bench::TestBench;
+use crate::syntax::parse;
+
+const TEST: &str = "--@test:";
+const EXPECTED_MESSAGE: &str = "--@expected.message:";
+
+/// Runs the tests of several files.
+#[derive(Default)]
+pub struct TestRunner {
+    /// The names of the files so far, each with its statements before its first test.
+    setups: Vec<(String, String)>,
+}
+
+/// The result of one test.
+pub struct TestOutcome {
+    /// Its name.
+    pub name: String,
+    /// Why it has failed, with the file and the line.
+    pub failure: Option<String>,
+}
+
+impl TestRunner {
+    /// Runs the tests of a file. One that has assertions but no `--@test:` is a single test.
+    pub fn run(&mut self, file: &str, script: &str) -> Vec<TestOutcome> {
+        let mut parts = vec![String::new()];
+        for (number, line) in script.trim_start_matches('\u{feff}').lines().enumerate() {
+            if line.trim_start().starts_with(TEST) {
+                // The empty lines keep the numbers in errors right.
+                parts.push("\n".repeat(number));
+            }
+            parts.last_mut().into_iter().for_each(|part| *part += &format!("{line}\n"));
+        }
+        let is_assertion = |statement: &crate::Statement<'_>| statement.text().to_uppercase().starts_with("ASSERT");
+        if parts.len() > 1 || parse(&parts[0]).is_ok_and(|all| !all.iter().any(is_assertion)) {
+            self.setups.push((file.to_owned(), parts.remove(0)));
+        }
+        let outcome = |test: &String| TestOutcome {
+            name: directive(test, TEST).unwrap_or(file).to_owned(),
+            failure: self.failure(file, test),
+        };
+        parts.iter().map(outcome).collect()
+    }
+
+    fn failure(&self, file: &str, test: &str) -> Option<String> {
+        let mut bench = TestBench::default();
+        let mut run = |file: &str, script: &str| {
+            let ran = parse(script).and_then(|all| all.iter().try_for_each(|statement| bench.execute(statement)));
+            ran.err().map(|error| (error.to_string(), format!("{file}, {}", error.in_script(script))))
+        };
+        if let Some((_, shown)) = self.setups.iter().find_map(|(file, setup)| run(file, setup)) {
+            return Some(shown);
+        }
+        match (run(file, test), directive(test, EXPECTED_MESSAGE)) {
+            (Some((message, _)), Some(expected)) if message.contains(expected) => None,
+            (Some((_, shown)), _) => Some(shown),
+            (None, expected) => expected.map(|expected| format!("{file}: no statement has failed with \"{expected}\"")),
+        }
+    }
+}
+
+fn directive<'a>(test: &'a str, start: &str) -> Option<&'a str> {
+    test.lines().find_map(|line| line.trim_start().strip_prefix(start)).map(str::trim)
+}

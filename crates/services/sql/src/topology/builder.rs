@@ -1,0 +1,223 @@
+//! Builds the topology of a plan, from its sources to its result.
+
+use super::joins::KeyPartitioner;
+use super::row::SqlRow;
+use super::sink::{RecordWriter, WrittenKey};
+use super::source::{ColumnMasks, RawPart, RecordReader, SourceRow};
+use super::steps::{Evaluator, RowFlow, RowSink, RowStream, failure, recomputed, step};
+use crate::catalog::Relation;
+use crate::error::{Checked, SqlError};
+use crate::expression::Expression;
+use crate::formats::{CodecError, SchemaStore, id_header};
+use crate::plan::{KeyPlacement, PlannedSource, QueryPlan, SourceField};
+use crate::syntax::tree::RelationKind;
+use crate::types::{Computed, bad};
+use ottla_client::data::Part;
+use ottla_connector::Value;
+use ottla_streams::{Forward, Headers, Record, StreamsBuilder, Topology};
+use parking_lot::Mutex;
+use std::sync::Arc;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Execution {
+    /// Tasks share the partitions.
+    Stored,
+    /// One task gets all partitions, and goes on without end.
+    Following,
+    /// One task gets all partitions up to their ends, and only its last results count.
+    Finite,
+}
+
+/// What a topology needs beside its plan.
+#[derive(Clone)]
+pub(crate) struct Surroundings {
+    pub(crate) schemas: Arc<dyn SchemaStore>,
+    pub(crate) masks: Option<ColumnMasks>,
+    /// `errors.as.null`.
+    pub(crate) is_lenient: bool,
+}
+
+pub(super) struct QueryBuilder<'a> {
+    streams: StreamsBuilder,
+    surroundings: &'a Surroundings,
+    pub(super) evaluator: Evaluator,
+    pub(super) execution: Execution,
+}
+
+/// Returns the topology that writes the results of a plan to the topic of `target`.
+pub(crate) fn stored_topology(
+    plan: Arc<QueryPlan>,
+    target: &Relation,
+    surroundings: &Surroundings,
+) -> Checked<Topology> {
+    let builder = QueryBuilder::new(plan, Execution::Stored, surroundings);
+    // Lock order: a leaf. The schemas are fetched for the first result, so that a plan can be shown without a registry.
+    let writer: Mutex<Option<RecordWriter>> = Mutex::default();
+    let (own, schemas) = (target.clone(), surroundings.schemas.clone());
+    let write = move |record: Record<'_, SqlRow, SqlRow>, (), out: &mut Forward<WrittenKey, RawPart>| {
+        let mut writer = writer.lock();
+        let ready = writer.take().map_or_else(|| RecordWriter::new(&own, &*schemas), Ok);
+        match ready.and_then(|ready| writer.insert(ready).write(record.key, record.value.clone())) {
+            Ok(written) => {
+                let timestamp = written.timestamp.unwrap_or(record.timestamp);
+                out.forward_with(written.key, written.value, timestamp, without_schema_ids(record.headers));
+            }
+            Err(error) => out.fail(failure(error, &own.topic)),
+        }
+    };
+    builder.results().process(&(), write).named("write").to(&target.topic).named("result");
+    builder.streams.build().map_err(SqlError::new)
+}
+
+/// Returns the topology that passes the key and the row of each result to `take`. A null row deletes that of its key.
+pub(crate) fn bare_topology(
+    plan: Arc<QueryPlan>,
+    execution: Execution,
+    surroundings: &Surroundings,
+    take: impl Fn(&SqlRow, &SqlRow) + Send + Sync + 'static,
+) -> Checked<Topology> {
+    let builder = QueryBuilder::new(plan, execution, surroundings);
+    let show = move |record: Record<'_, SqlRow, SqlRow>, _: &mut RowSink| match record.value {
+        SqlRow::Failed(why) => Err(bad(why)),
+        SqlRow::Null | SqlRow::Values(_) => {
+            take(record.key, record.value);
+            Ok(())
+        }
+    };
+    step(&builder.results(), "show", Box::new(show));
+    builder.streams.build().map_err(SqlError::new)
+}
+
+/// A result keeps the headers of its input, except those that name the schemas of that input.
+fn without_schema_ids(headers: &Headers) -> Headers {
+    let ids = [Part::Key, Part::Value].map(id_header);
+    headers.iter().filter(|header| !ids.contains(&header.name.as_str())).cloned().collect()
+}
+
+impl<'a> QueryBuilder<'a> {
+    fn new(plan: Arc<QueryPlan>, execution: Execution, surroundings: &'a Surroundings) -> QueryBuilder<'a> {
+        let evaluator = Evaluator { plan, is_lenient: surroundings.is_lenient };
+        QueryBuilder { streams: StreamsBuilder::new(), surroundings, evaluator, execution }
+    }
+
+    fn results(&self) -> RowStream {
+        let plan = &self.evaluator.plan;
+        let source = |at: usize| RowFlow::Records(self.source(&plan.sources[at], at));
+        let rows = (1..plan.sources.len()).fold(source(0), |rows, at| self.join(at, rows, source(at)));
+        if plan.grouping.is_some() {
+            return self.group(rows);
+        }
+        let evaluator = self.evaluator.clone();
+        if plan.input_kind == RelationKind::Table && plan.filter.is_some() && self.execution == Execution::Stored {
+            // Only a store knows whether a row that fails WHERE was in the result, and so has to be deleted from it.
+            let compute = move |_: &SqlRow, row: &[Value]| {
+                evaluator.holds(evaluator.plan.filter.as_ref(), row)?.then(|| evaluator.outputs(row)).transpose()
+            };
+            return RowFlow::Table(recomputed(&rows.table("rows"), compute, true)).records();
+        }
+        step(&rows.records(), "select", Box::new(move |record, out| evaluator.select(record, out)))
+    }
+
+    fn source(&self, source: &PlannedSource, at: usize) -> RowStream {
+        let relation = &source.relation;
+        let mask = self.surroundings.masks.as_ref().map(|masks| masks(&relation.topic)).unwrap_or_default();
+        // Lock order: a leaf. Only the one thread of the query takes it.
+        let reader = Arc::new(Mutex::new(RecordReader::new(source, &self.surroundings.schemas, mask)));
+        let records = match relation.time {
+            None => self.streams.stream::<RawPart, RawPart>(&relation.topic),
+            Some(_) => self.streams.stream_with_time(&relation.topic, time_of_row(reader.clone())),
+        };
+        let is_checked = source.is_placement_checked && self.execution == Execution::Stored;
+        let placement = KeyPlacement::of(relation).filter(|_| is_checked).and_then(|it| KeyPartitioner::of(&it));
+        let (name, topic) = (relation.name.clone(), relation.topic.clone());
+        let read = move |record: Record<'_, RawPart, RawPart>, (), out: &mut RowSink| {
+            let checked = |read: SourceRow| {
+                check_placement(placement.as_ref(), &read.key, record.partition, &name).map(|()| read)
+            };
+            match reader.lock().read(record).and_then(checked) {
+                Ok(SourceRow { key, row, timestamp }) => out.forward_at(key, row, timestamp),
+                Err(error) => out.fail(failure(error, &topic)),
+            }
+        };
+        records.named(&format!("source-{at}")).process(&(), read).named(&format!("read-{at}")).mark_as_partitioned()
+    }
+}
+
+/// Returns the library's closure for the time of a record, which cannot fail. An unreadable record gets the time 0, which moves no
+/// stream time, and fails when it is processed.
+fn time_of_row(reader: Arc<Mutex<RecordReader>>) -> impl Fn(&RawPart, &RawPart, i64) -> i64 + Send + Sync {
+    move |key, value, timestamp| {
+        let record = Record { key, value, timestamp, headers: &Headers::default(), topic: "", partition: 0, offset: 0 };
+        reader.lock().read(record).map_or(0, |read| read.timestamp.max(0))
+    }
+}
+
+/// A key in another partition than expected would silently miss its partners.
+fn check_placement(
+    expected: Option<&KeyPartitioner>,
+    key: &SqlRow,
+    partition: i32,
+    name: &str,
+) -> Result<(), CodecError> {
+    match expected.filter(|expected| expected.partition(key).is_some_and(|own| own != partition)) {
+        None => Ok(()),
+        Some(expected) => Err(bad(format!(
+            "the partitioner {} puts its key into another partition, so the join would miss it; declare {name} WITH (PARTITIONER='OTHER'), and create the query again",
+            expected.partitioner.name()
+        ))
+        .into()),
+    }
+}
+
+impl Evaluator {
+    /// Applies `WHERE`, `EXPLODE`, `PARTITION BY` and the list of `SELECT` to one record.
+    fn select(&self, record: Record<'_, SqlRow, SqlRow>, out: &mut RowSink) -> Computed<()> {
+        let plan = &*self.plan;
+        let is_table = plan.input_kind == RelationKind::Table;
+        if is_table && *record.key == SqlRow::Null {
+            out.count_as_dropped();
+            return Ok(());
+        }
+        let SqlRow::Values(row) = record.value else {
+            if is_table || plan.filter.is_none() && plan.exploded.is_empty() {
+                out.forward(self.key_without_value(record.key)?, SqlRow::Null);
+            }
+            return Ok(());
+        };
+        if !self.holds(plan.filter.as_ref(), row)? {
+            if is_table {
+                out.forward(record.key.clone(), SqlRow::Null);
+            }
+            return Ok(());
+        }
+        if plan.exploded.is_empty() {
+            out.forward(self.key(record.key, row)?, self.outputs(row)?);
+            return Ok(());
+        }
+        let items = |array| if let Value::Array(items) = array { items } else { Vec::new() };
+        let arrays: Vec<Vec<Value>> = self.values(&plan.exploded, row)?.into_iter().map(items).collect();
+        let mut longer = row.clone();
+        for at in 0..arrays.iter().map(Vec::len).max().unwrap_or(0) {
+            longer.truncate(row.len());
+            longer.extend(arrays.iter().map(|items| items.get(at).cloned().unwrap_or_default()));
+            out.forward(self.key(record.key, row)?, self.outputs(&longer)?);
+        }
+        Ok(())
+    }
+
+    /// Returns the key for a record that has no value. A new key that needs the value is null.
+    fn key_without_value(&self, old: &SqlRow) -> Computed<SqlRow> {
+        let source = &self.plan.sources[0];
+        let of_key: Vec<Value> = source.fields.iter().map(|field| source.field_of_key(field, old)).collect();
+        let mut used = self.plan.new_key.iter().flatten().flat_map(Expression::columns);
+        if used.all(|at| matches!(source.fields.get(at), Some(SourceField::Key(_)))) {
+            self.key(old, &of_key)
+        } else {
+            Ok(SqlRow::Null)
+        }
+    }
+
+    fn key(&self, old: &SqlRow, row: &[Value]) -> Computed<SqlRow> {
+        self.plan.new_key.as_ref().map_or_else(|| Ok(old.clone()), |new| self.values(new, row).map(SqlRow::key))
+    }
+}

@@ -1,0 +1,201 @@
+//! The operators of `GROUP BY`.
+//!
+//! An input row becomes the arguments of all aggregates, one behind the other. The stored row of a group has their states.
+
+use super::builder::{Execution, QueryBuilder};
+use super::joins::{ENDLESS_MS, duration};
+use super::row::SqlRow;
+use super::steps::{Evaluator, RowFlow, RowStream, RowTable, changes, recomputed, step, without_failed};
+use crate::functions::{Aggregator, CallSite};
+use crate::plan::{Grouping, QueryPlan};
+use crate::syntax::tree::{RelationKind, WindowClause, WindowShape};
+use crate::types::{Computed, bad};
+use ottla_connector::Value;
+use ottla_streams::{Closes, Data, KTable, SessionWindows, TimeWindows};
+use std::sync::Arc;
+
+const STORE: &str = "groups";
+
+impl QueryBuilder<'_> {
+    /// Returns the changes of the result.
+    pub(super) fn group(&self, rows: RowFlow) -> RowStream {
+        if self.evaluator.plan.input_kind == RelationKind::Table {
+            return self.projected(&self.group_table(&rows.table("rows")), SqlRow::clone);
+        }
+        let [own, adding, merging] = [(); 3].map(|()| self.evaluator.clone());
+        let add = move |_: &SqlRow, arguments: &SqlRow, states: &mut SqlRow| adding.add(states, arguments);
+        let groups = self.arguments(&rows.records()).group_by_key();
+        let Some(window) = own.grouping().window else {
+            return self.projected(&groups.aggregate(SqlRow::default, add).named(STORE), SqlRow::clone);
+        };
+        let is_endless = self.execution == Execution::Finite && window.grace_ms.is_none();
+        let grace = duration(own.grouping().grace_ms().filter(|_| !is_endless).unwrap_or(ENDLESS_MS));
+        match window.shape {
+            WindowShape::Fixed { size_ms, advance_ms } => {
+                let windows = TimeWindows::hopping(duration(size_ms), duration(advance_ms)).grace(grace);
+                let table = groups.windowed_by(windows).aggregate(SqlRow::default, add);
+                self.projected(&self.closing(table, window), |it| with_bounds(&it.key, [it.start, it.end]))
+            }
+            WindowShape::Session { gap_ms } => {
+                let merge = move |_: &SqlRow, states, later: SqlRow| merging.merged(states, later.values());
+                let sessions = groups.windowed_by(SessionWindows::gap(duration(gap_ms)).grace(grace));
+                let table = sessions.aggregate(SqlRow::default, add, merge);
+                self.projected(&self.closing(table, window), |it| with_bounds(&it.key, [it.start, it.end]))
+            }
+        }
+    }
+
+    /// Returns the arguments of each row of a stream under the key of its group, in the partition of that key.
+    fn arguments(&self, rows: &RowStream) -> RowStream {
+        let evaluator = self.evaluator.clone();
+        let mut keyed = step(
+            rows,
+            "group-key",
+            Box::new(move |record, out| {
+                if let SqlRow::Values(row) = record.value
+                    && let Some((key, arguments)) = evaluator.grouped(row)?
+                {
+                    out.forward(key, SqlRow::Values(arguments));
+                }
+                Ok(())
+            }),
+        );
+        let grouping = self.evaluator.grouping();
+        if grouping.is_repartitioned && self.execution == Execution::Stored {
+            keyed = keyed.repartition().named(STORE);
+        }
+        if !matches!(grouping.window, Some(WindowClause { shape: WindowShape::Session { .. }, .. })) {
+            return keyed;
+        }
+        step(
+            &keyed,
+            "group-offset",
+            Box::new(|record, out| {
+                let arguments = record.value.values().iter().cloned().chain([Value::Int64(record.offset)]);
+                out.forward(record.key.clone(), SqlRow::Values(arguments.collect()));
+                Ok(())
+            }),
+        )
+    }
+
+    /// A changed row leaves its old group before it enters the new one. Its key stands behind its arguments until then.
+    fn group_table(&self, rows: &RowTable) -> RowTable {
+        let [preparing, adding, removing] = [(); 3].map(|()| self.evaluator.clone());
+        let prepare = move |_: &SqlRow, row: &[Value]| {
+            let with_key = |(key, mut arguments): (SqlRow, Vec<Value>)| {
+                arguments.push(Value::Struct(key.values().to_vec()));
+                SqlRow::Values(arguments)
+            };
+            Ok(preparing.grouped(row)?.map(with_key))
+        };
+        let prepared = without_failed(&recomputed(rows, prepare, true), "group-key");
+        let groups = prepared.group_by(|_, row| match row.values().split_last() {
+            Some((Value::Struct(key), arguments)) => (SqlRow::key(key.clone()), SqlRow::Values(arguments.to_vec())),
+            _ => (SqlRow::Null, SqlRow::Null),
+        });
+        let add = move |_: &SqlRow, arguments: &SqlRow, states: &mut SqlRow| adding.add(states, arguments);
+        let remove = move |_: &SqlRow, arguments: &SqlRow, states: &mut SqlRow| removing.remove(states, arguments);
+        groups.named(STORE).aggregate(SqlRow::default, add, remove).named(STORE)
+    }
+
+    fn closing<K: Data + Closes>(&self, table: KTable<K, SqlRow>, window: WindowClause) -> KTable<K, SqlRow> {
+        let mut table = table.named(STORE);
+        if let Some(retention_ms) = window.retention_ms.filter(|_| self.execution == Execution::Stored) {
+            table = table.retention(duration(retention_ms));
+        }
+        if self.evaluator.grouping().is_final { table.emit_final() } else { table }
+    }
+
+    /// Applies `HAVING` and the list of `SELECT` to the groups.
+    fn projected<K: Data>(&self, groups: &KTable<K, SqlRow>, key: fn(&K) -> SqlRow) -> RowStream {
+        let evaluator = self.evaluator.clone();
+        let result = move |own: &K, states: &[Value]| evaluator.result(key(own).values(), states);
+        let is_final = self.evaluator.grouping().is_final;
+        let changes = changes(&recomputed(groups, result, self.evaluator.plan.having.is_some()), key);
+        // A final result that fails HAVING was never written, so there is nothing to delete.
+        if is_final { changes.filter(|_, row| *row != SqlRow::Null) } else { changes }
+    }
+}
+
+fn with_bounds(key: &SqlRow, bounds: [i64; 2]) -> SqlRow {
+    SqlRow::Values(key.values().iter().cloned().chain(bounds.map(Value::Int64)).collect())
+}
+
+/// Returns the row of a query without `GROUP BY` whose input is empty.
+pub(crate) fn result_of_no_rows(plan: &Arc<QueryPlan>) -> Computed<Option<SqlRow>> {
+    Evaluator { plan: plan.clone(), is_lenient: false }.result(&[Value::Boolean(true)], &[])
+}
+
+impl Evaluator {
+    fn grouping(&self) -> &Grouping {
+        self.plan.grouping.as_ref().expect("only a plan with groups has these operators")
+    }
+
+    /// Returns the key and the arguments of a row that passes `WHERE`. If a part of the key is null, the row gets no key, and the
+    /// library drops and counts it.
+    fn grouped(&self, row: &[Value]) -> Computed<Option<(SqlRow, Vec<Value>)>> {
+        if !self.holds(self.plan.filter.as_ref(), row)? {
+            return Ok(None);
+        }
+        let Grouping { keys, aggregates, .. } = self.grouping();
+        let key = self.values(keys, row)?;
+        let key = if key.contains(&Value::Null) { SqlRow::Null } else { SqlRow::key(key) };
+        Ok(Some((key, self.values(aggregates.iter().flat_map(|call| &call.operands), row)?)))
+    }
+
+    /// Returns the state of one row for each aggregate. In a session, the offset of the row follows its arguments.
+    fn states_of_row<'a>(&'a self, arguments: &'a SqlRow) -> impl Iterator<Item = Value> {
+        let grouping = self.grouping();
+        let mut rest = arguments.values();
+        let count: usize = grouping.aggregates.iter().map(|call| call.operands.len()).sum();
+        let offset = rest.get(count).and_then(Value::as_i64).unwrap_or(0);
+        grouping.aggregators().zip(&grouping.aggregates).map(move |((site, aggregator), call)| {
+            rest.split_off(..call.operands.len()).map_or(Value::Null, |own| (aggregator.of_row)(site, own, offset))
+        })
+    }
+
+    fn add(&self, states: &mut SqlRow, arguments: &SqlRow) {
+        self.combine(states, self.states_of_row(arguments), merge);
+    }
+
+    fn merged(&self, mut states: SqlRow, later: &[Value]) -> SqlRow {
+        self.combine(&mut states, later.iter().cloned(), merge);
+        states
+    }
+
+    fn remove(&self, states: &mut SqlRow, arguments: &SqlRow) {
+        self.combine(states, self.states_of_row(arguments), |site, aggregator, state, less| {
+            aggregator.remove.into_iter().for_each(|remove| remove(site, state, less.clone()));
+        });
+    }
+
+    fn combine(
+        &self,
+        states: &mut SqlRow,
+        others: impl Iterator<Item = Value>,
+        change: fn(&CallSite, &Aggregator, &mut Value, Value),
+    ) {
+        let mut all = if let SqlRow::Values(all) = std::mem::take(states) { all } else { Vec::new() };
+        all.resize(self.grouping().aggregates.len(), Value::Null);
+        for (((site, aggregator), state), other) in self.grouping().aggregators().zip(&mut all).zip(others) {
+            if other != Value::Null {
+                change(site, aggregator, state, other);
+            }
+        }
+        *states = SqlRow::Values(all);
+    }
+
+    /// Returns the outputs of a group that passes `HAVING`.
+    fn result(&self, key: &[Value], states: &[Value]) -> Computed<Option<SqlRow>> {
+        let mut row = key.to_vec();
+        for (at, (site, aggregator)) in self.grouping().aggregators().enumerate() {
+            let result = (aggregator.result)(site, states.get(at).unwrap_or(&Value::Null));
+            row.push(self.tolerated(result).map_err(|why| bad(format!("{}: {why}", site.function.name)))?);
+        }
+        self.holds(self.plan.having.as_ref(), &row)?.then(|| self.outputs(&row)).transpose()
+    }
+}
+
+fn merge(site: &CallSite, aggregator: &Aggregator, state: &mut Value, more: Value) {
+    if *state == Value::Null { *state = more } else { (aggregator.merge)(site, state, more) }
+}

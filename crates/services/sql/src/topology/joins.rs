@@ -1,0 +1,184 @@
+//! The operators of joins.
+
+use super::builder::{Execution, QueryBuilder};
+use super::row::SqlRow;
+use super::steps::{RowFlow, RowStream, RowTable, recomputed, step, without_failed};
+use crate::catalog::Partitioner;
+use crate::formats::{MemorySchemas, PartWriter};
+use crate::plan::{JoinMethod, JoinSide, KeyPlacement, PlannedJoin};
+use crate::syntax::tree::{JoinKind, JoinWindow};
+use crate::types::time::DAY_MS;
+use ottla_connector::Value;
+use ottla_streams::JoinWindows;
+use parking_lot::Mutex;
+use std::time::Duration;
+
+/// A grace that no time reaches, and that can be added to any time.
+pub(super) const ENDLESS_MS: i64 = i64::MAX / 4;
+
+/// The numbers of fields in the left and the right row.
+#[derive(Clone, Copy)]
+struct JoinWidths([usize; 2]);
+
+/// Computes the partitions of keys as the producers of a source do.
+pub(super) struct KeyPartitioner {
+    pub(super) partitioner: Partitioner,
+    partitions: i32,
+    /// Lock order: a leaf.
+    writer: Mutex<PartWriter>,
+}
+
+impl JoinWidths {
+    fn row(self, left: Option<&SqlRow>, right: Option<&SqlRow>) -> SqlRow {
+        let mut values = Vec::with_capacity(self.0[0] + self.0[1]);
+        for (row, width) in [left, right].into_iter().zip(self.0) {
+            let own = row.map_or(&[][..], SqlRow::values).iter().cloned();
+            values.extend(own.chain(std::iter::repeat(Value::Null)).take(width));
+        }
+        SqlRow::Values(values)
+    }
+}
+
+impl KeyPartitioner {
+    pub(super) fn of(placement: &KeyPlacement) -> Option<KeyPartitioner> {
+        let (partitioner, layout) = placement.of_source.as_ref()?;
+        let writer = PartWriter::new(layout, &MemorySchemas::default()).expect("such a key needs no schema");
+        Some(KeyPartitioner { partitioner: *partitioner, partitions: placement.partitions, writer: writer.into() })
+    }
+
+    /// Returns None for a key that no record of the source can have.
+    pub(super) fn partition(&self, key: &SqlRow) -> Option<i32> {
+        let bytes = self.writer.lock().write(key.values().to_vec()).ok()??;
+        self.partitioner.partition(&bytes, self.partitions)
+    }
+}
+
+pub(super) fn duration(ms: i64) -> Duration {
+    Duration::from_millis(ms.unsigned_abs())
+}
+
+impl QueryBuilder<'_> {
+    /// Joins the rows so far with those of the source at a position.
+    pub(super) fn join(&self, at: usize, left: RowFlow, right: RowFlow) -> RowFlow {
+        let plan = &self.evaluator.plan;
+        let join = &plan.joins[at - 1];
+        let widths =
+            JoinWidths([plan.sources[..at].iter().map(|it| it.fields.len()).sum(), plan.sources[at].fields.len()]);
+        let name = format!("join-{at}");
+        let [left_name, right_name] = ["left", "right"].map(|side| format!("{name}-{side}"));
+        let left = match join.method {
+            JoinMethod::ForeignKey => self.repartitioned(left, join.left.is_repartitioned, &join.placement, &left_name),
+            _ => self.by_key(left, &join.left, &join.placement, &left_name),
+        };
+        let right = self.by_key(right, &join.right, &join.placement, &right_name);
+        match join.method {
+            JoinMethod::Streams(window) => {
+                let joined = join_streams(join.kind, [left.records(), right.records()], self.windows(window), widths);
+                RowFlow::Records(joined.named(&name).store_named(&name))
+            }
+            JoinMethod::StreamTable => {
+                let (records, table) = (left.records(), right.table(&right_name));
+                RowFlow::Records(match join.kind {
+                    JoinKind::Inner => records.join_table(&table, move |_, own, row| widths.row(Some(own), Some(row))),
+                    _ => records.left_join_table(&table, move |_, own, row| widths.row(Some(own), row)),
+                })
+            }
+            JoinMethod::Tables => {
+                RowFlow::Table(join_tables(join.kind, &left.table(&left_name), &right.table(&right_name), widths))
+            }
+            JoinMethod::ForeignKey => {
+                let joined = self.join_foreign(join, [left.table(&left_name), right.table(&right_name)], widths, &name);
+                RowFlow::Table(joined.named(&name).operator_named(&name))
+            }
+        }
+    }
+
+    /// Gives the records of one side the key of the join, and brings them to its partition.
+    fn by_key(&self, mut rows: RowFlow, side: &JoinSide, placement: &KeyPlacement, name: &str) -> RowFlow {
+        if !side.has_key {
+            let (evaluator, key) = (self.evaluator.clone(), side.key.clone());
+            rows = RowFlow::Records(step(
+                &rows.records(),
+                &format!("{name}-key"),
+                Box::new(move |record, out| {
+                    if let SqlRow::Values(row) = record.value {
+                        out.forward(SqlRow::key(vec![evaluator.value(&key, row)?]), record.value.clone());
+                    }
+                    Ok(())
+                }),
+            ));
+        }
+        self.repartitioned(rows, side.is_repartitioned, placement, name)
+    }
+
+    fn repartitioned(&self, rows: RowFlow, is_needed: bool, placement: &KeyPlacement, name: &str) -> RowFlow {
+        if !is_needed || self.execution != Execution::Stored {
+            return rows;
+        }
+        let moved =
+            rows.records().repartition().named(name).partitions(placement.partitions.try_into().unwrap_or(u16::MAX));
+        RowFlow::Records(match KeyPartitioner::of(placement) {
+            Some(source) => moved.partitioned_by(move |key, _, count| source.partition(key).unwrap_or(0) % count),
+            None => moved,
+        })
+    }
+
+    /// Without `GRACE PERIOD`, ksqlDB keeps records for a day, and emits one without a partner at once. A finite query has no
+    /// late records, and knows at its end which records have no partner.
+    fn windows(&self, JoinWindow { before_ms, after_ms, grace_ms }: JoinWindow) -> impl Fn(bool) -> JoinWindows {
+        let grace_ms = grace_ms.or((self.execution == Execution::Finite).then_some(ENDLESS_MS));
+        move |is_turned| {
+            let [before, after] = if is_turned { [after_ms, before_ms] } else { [before_ms, after_ms] }.map(duration);
+            let windows = JoinWindows::within(before).after(after);
+            match grace_ms {
+                Some(grace_ms) => windows.grace(duration(grace_ms)),
+                None => windows.grace(duration((DAY_MS - before_ms - after_ms).max(0))).eager(),
+            }
+        }
+    }
+
+    /// The foreign key is appended to each left row, because the library's closure for it cannot fail.
+    fn join_foreign(
+        &self,
+        join: &PlannedJoin,
+        [left, right]: [RowTable; 2],
+        widths: JoinWidths,
+        name: &str,
+    ) -> RowTable {
+        let (evaluator, key) = (self.evaluator.clone(), join.left.key.clone());
+        let append = move |_: &SqlRow, row: &[Value]| {
+            Ok(Some(SqlRow::Values(row.iter().cloned().chain([evaluator.value(&key, row)?]).collect())))
+        };
+        let left = without_failed(&recomputed(&left, append, false), &format!("{name}-key"));
+        let foreign = |_: &SqlRow, row: &SqlRow| SqlRow::key(row.values().last().cloned().into_iter().collect());
+        match join.kind {
+            JoinKind::Inner => {
+                left.join_foreign(&right, foreign, move |_, own, other| widths.row(Some(own), Some(other)))
+            }
+            _ => left.left_join_foreign(&right, foreign, move |_, own, other| widths.row(Some(own), other)),
+        }
+    }
+}
+
+fn join_streams(
+    kind: JoinKind,
+    [left, right]: [RowStream; 2],
+    windows: impl Fn(bool) -> JoinWindows,
+    widths: JoinWidths,
+) -> RowStream {
+    match kind {
+        JoinKind::Inner => left.join(&right, windows(false), move |_, own, other| widths.row(Some(own), Some(other))),
+        JoinKind::Left => left.left_join(&right, windows(false), move |_, own, other| widths.row(Some(own), other)),
+        JoinKind::Right => right.left_join(&left, windows(true), move |_, own, other| widths.row(other, Some(own))),
+        JoinKind::Outer => left.outer_join(&right, windows(false), move |_, own, other| widths.row(own, other)),
+    }
+}
+
+fn join_tables(kind: JoinKind, left: &RowTable, right: &RowTable, widths: JoinWidths) -> RowTable {
+    match kind {
+        JoinKind::Inner => left.join(right, move |_, own, other| widths.row(Some(own), Some(other))),
+        JoinKind::Left => left.left_join(right, move |_, own, other| widths.row(Some(own), other)),
+        JoinKind::Right => right.left_join(left, move |_, own, other| widths.row(other, Some(own))),
+        JoinKind::Outer => left.outer_join(right, move |_, own, other| widths.row(own, other)),
+    }
+}

@@ -1,0 +1,17 @@
+//! Turns a plan into a topology of the Streams library. Stored queries, bare ones and tests all run what is built here.
+
+mod builder;
+mod groups;
+mod joins;
+mod row;
+mod sink;
+mod source;
+mod steps;
+
+pub(crate) use builder::{Execution, Surroundings, bare_topology, stored_topology};
+pub(crate) use groups::result_of_no_rows;
+pub(crate) use row::SqlRow;
+pub(crate) use sink::RecordWriter;
+pub use source::ColumnMasks;
+pub(crate) use source::{RecordReader, SourceRow};
+pub(crate) use steps::record_failure;

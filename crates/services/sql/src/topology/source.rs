@@ -1,0 +1,203 @@
+//! Turns the records of a source into keys and rows.
+
+use super::row::SqlRow;
+use crate::catalog::{KeyWindow, Relation};
+use crate::formats::{CodecError, PartReader, SchemaStore, id_header};
+use crate::functions::TimePattern;
+use crate::plan::{PlannedSource, SourceField};
+use crate::types::{Computed, SqlType, bad};
+use jiff::tz::TimeZone;
+use ottla_client::data::Part;
+use ottla_connector::Value;
+use ottla_search::display::{MASKED, Mask};
+use ottla_streams::{Headers, Record};
+use std::sync::Arc;
+
+/// The bytes of a key or a value as a topic has them.
+pub(super) type RawPart = Option<Vec<u8>>;
+
+/// Returns what is hidden in a topic.
+pub type ColumnMasks = Arc<dyn Fn(&str) -> Mask + Send + Sync>;
+
+/// A record as a query sees it.
+pub(crate) struct SourceRow {
+    /// The key columns, and then the bounds of the window if there is one.
+    pub(crate) key: SqlRow,
+    pub(crate) row: SqlRow,
+    pub(crate) timestamp: i64,
+}
+
+pub(crate) struct RecordReader {
+    source: PlannedSource,
+    keys: PartReader,
+    values: PartReader,
+    /// The value columns that are decoded. Those of the row come first.
+    wanted: Vec<usize>,
+    time: Option<(SourceField, Option<TimePattern>)>,
+    mask: Mask,
+}
+
+impl RecordReader {
+    pub(crate) fn new(source: &PlannedSource, schemas: &Arc<dyn SchemaStore>, mask: Mask) -> RecordReader {
+        let relation = &source.relation;
+        let time = relation.time.as_ref().and_then(|time| {
+            let at = relation.columns().position(|(name, _)| *name == time.name)?;
+            let field = at.checked_sub(relation.key.columns.len()).map_or(SourceField::Key(at), SourceField::Value);
+            Some((field, time.pattern.as_deref().and_then(|pattern| TimePattern::new(pattern).ok())))
+        });
+        let mut wanted = Vec::new();
+        for field in source.fields.iter().chain(time.iter().map(|(field, _)| field)) {
+            if let SourceField::Value(at) = field
+                && !wanted.contains(at)
+            {
+                wanted.push(*at);
+            }
+        }
+        let mut source = source.clone();
+        source.needs_key |= matches!(time, Some((SourceField::Key(_), _)));
+        let values = PartReader::new(&relation.value, wanted.clone(), schemas);
+        RecordReader { keys: PartReader::of_all(&relation.key, schemas), source, values, wanted, time, mask }
+    }
+
+    /// Returns a reader of all key and value columns, and of the bounds of the window.
+    pub(crate) fn of_all(relation: &Relation, schemas: &Arc<dyn SchemaStore>) -> RecordReader {
+        let keys = (0..relation.key.columns.len()).map(SourceField::Key);
+        let fields = keys.chain((0..relation.value.columns.len()).map(SourceField::Value)).collect();
+        let relation = Relation { time: None, ..relation.clone() };
+        let source = PlannedSource { relation, fields, needs_key: true, is_placement_checked: false };
+        RecordReader::new(&source, schemas, Mask::default())
+    }
+
+    pub(crate) fn read(&mut self, record: Record<'_, RawPart, RawPart>) -> Result<SourceRow, CodecError> {
+        let prefix = |part| record.headers.last(id_header(part)).and_then(|header| header.value.as_deref());
+        let raw_key = record.key.as_deref();
+        let key = match raw_key.filter(|_| self.source.needs_key) {
+            Some(bytes) => self.read_key(bytes, prefix(Part::Key)).map_err(|error| unreadable(Part::Key, error))?,
+            None => SqlRow::Null,
+        };
+        let values = record.value.as_deref().map(|bytes| self.values.read(bytes, prefix(Part::Value))).transpose();
+        let Some(mut values) = values.map_err(|error| unreadable(Part::Value, error))?.flatten() else {
+            return Ok(SourceRow { key, row: SqlRow::Null, timestamp: record.timestamp });
+        };
+        self.hide(Part::Value, self.wanted.iter().copied().zip(&mut values));
+        let timestamp = self.time_of(&key, &values)?.unwrap_or(record.timestamp);
+        let mut values = values.into_iter();
+        let field = |field: &SourceField| match field {
+            SourceField::Value(_) => values.next().unwrap_or_default(),
+            SourceField::KeyText if self.mask.touches(Part::Key) => Value::String(MASKED.to_owned()),
+            SourceField::KeyText => raw_key.map_or(Value::Null, |it| Value::String(String::from_utf8_lossy(it).into())),
+            SourceField::Header(name) => self.header(record.headers, name.as_deref()),
+            SourceField::Time => Value::Int64(timestamp),
+            SourceField::Partition => Value::Int32(record.partition),
+            SourceField::Offset => Value::Int64(record.offset),
+            SourceField::Key(_) | SourceField::WindowBound(_) => self.source.field_of_key(field, &key),
+        };
+        Ok(SourceRow { row: SqlRow::Values(self.source.fields.iter().map(field).collect()), key, timestamp })
+    }
+
+    fn read_key(&mut self, mut bytes: &[u8], prefix: Option<&[u8]>) -> Result<SqlRow, CodecError> {
+        let mut last_time = || {
+            let (rest, time) = bytes.split_last_chunk().ok_or_else(|| bad("it is too short for its window"))?;
+            bytes = rest;
+            Ok::<i64, CodecError>(i64::from_be_bytes(*time))
+        };
+        let bounds = match self.source.relation.window {
+            None => None,
+            Some(KeyWindow::Fixed { size_ms }) => {
+                Some(last_time().map(|start| [start, start.saturating_add(size_ms)])?)
+            }
+            Some(KeyWindow::Session) => Some([last_time()?, last_time()?]),
+        };
+        let has_columns = !self.source.relation.key.columns.is_empty();
+        let mut values = has_columns.then(|| self.keys.read(bytes, prefix)).transpose()?.flatten().unwrap_or_default();
+        self.hide(Part::Key, values.iter_mut().enumerate());
+        if let Some(bounds) = bounds {
+            values.resize(self.source.relation.key.columns.len(), Value::Null);
+            values.extend(bounds.map(Value::Int64));
+        }
+        Ok(SqlRow::key(values))
+    }
+
+    fn time_of(&self, key: &SqlRow, values: &[Value]) -> Computed<Option<i64>> {
+        let Some((field, pattern)) = &self.time else { return Ok(None) };
+        let value = match field {
+            SourceField::Value(at) => self.wanted.iter().position(|own| own == at).map(|at| values[at].clone()),
+            _ => Some(self.source.field_of_key(field, key)),
+        };
+        row_time(&value.unwrap_or_default(), pattern.as_ref()).map(Some)
+    }
+
+    fn header(&self, headers: &Headers, name: Option<&str>) -> Value {
+        let value = |header: &ottla_streams::Header| match &header.value {
+            Some(bytes) if !self.mask.hides_header(header.name.as_bytes()) => Value::Bytes(bytes.to_vec()),
+            Some(_) | None => Value::Null,
+        };
+        match name {
+            Some(name) => headers.last(name).map_or(Value::Null, value),
+            None => Value::Array(
+                headers.iter().map(|it| Value::Struct(vec![Value::String(it.name.clone()), value(it)])).collect(),
+            ),
+        }
+    }
+
+    /// Hides masked fields before any expression sees them. A column of a format without names could be any field.
+    fn hide<'v>(&self, part: Part, values: impl Iterator<Item = (usize, &'v mut Value)>) {
+        let layout = self.source.relation.part(part);
+        let has_names = layout.encoding.format.has_names();
+        for (at, value) in values.filter(|_| !self.mask.is_empty()) {
+            let (name, of) = &layout.columns[at];
+            for path in self.mask.paths(part) {
+                match (has_names, layout.encoding.is_wrapped) {
+                    (true, true) => hide_field(name, value, of, path),
+                    (true, false) => hide(value, of, path),
+                    (false, _) => hide(value, of, &[]),
+                }
+            }
+        }
+    }
+}
+
+impl PlannedSource {
+    /// Returns a field that the key has, or else null.
+    pub(super) fn field_of_key(&self, field: &SourceField, key: &SqlRow) -> Value {
+        let at = match field {
+            SourceField::Key(at) => *at,
+            SourceField::WindowBound(bound) => self.relation.key.columns.len() + bound,
+            _ => return Value::Null,
+        };
+        key.values().get(at).cloned().unwrap_or_default()
+    }
+}
+
+/// Returns the ms since 1970 in the column that `TIMESTAMP` names.
+pub(super) fn row_time(value: &Value, pattern: Option<&TimePattern>) -> Computed<i64> {
+    let parsed = value.as_str().zip(pattern).map(|(text, pattern)| pattern.parse(text, &TimeZone::UTC)).transpose();
+    let time = parsed.map_err(|why| bad(format!("the column of TIMESTAMP: {why}")))?.or(value.as_i64());
+    time.filter(|ms| *ms >= 0).ok_or_else(|| bad("the column of TIMESTAMP is null, or before 1970"))
+}
+
+fn unreadable(part: Part, error: CodecError) -> CodecError {
+    match error {
+        CodecError::Bad(why) => bad(format!("its {part} cannot be read: {why}")).into(),
+        outage @ CodecError::Unavailable(_) => outage,
+    }
+}
+
+/// A flattened record has the name `card.number` for two steps of a path.
+fn hide_field(name: &str, value: &mut Value, of: &SqlType, path: &[String]) {
+    let is_step = |(own, step): (&str, &String)| step == "*" || step.to_uppercase() == own.to_uppercase();
+    if name.split('.').zip(path).all(is_step) || name.contains('.') && path.first().is_some_and(|step| step == "*") {
+        hide(value, of, if name.contains('.') { &[] } else { path.get(1..).unwrap_or_default() });
+    }
+}
+
+/// Only a struct is entered. Any other value on the path is hidden as a whole, because a text or a map may hold the field.
+fn hide(value: &mut Value, of: &SqlType, path: &[String]) {
+    match (value, of) {
+        (Value::Struct(values), SqlType::Struct(fields)) if !path.is_empty() => {
+            fields.iter().zip(values).for_each(|((name, of), value)| hide_field(name, value, of, path));
+        }
+        (value, SqlType::String) => *value = Value::String(MASKED.to_owned()),
+        (value, _) => *value = Value::Null,
+    }
+}

@@ -1,0 +1,109 @@
+//! The five operators of numbers. An integer that overflows is an error, and never wraps around.
+
+use super::decimal::{self, Rounding, aligned, divide, power_of_ten};
+use super::{Computed, SqlType, bad};
+use crate::syntax::tree::Arithmetic;
+use num_bigint::Sign;
+use ottla_connector::Value;
+use ottla_connector::data::Decimal;
+
+/// The fewest digits behind the point of a quotient of decimals.
+const QUOTIENT_SCALE_MIN: u32 = 6;
+
+/// Returns the type of the result, or None if the operator does not take these types.
+pub(crate) fn arithmetic_type(operator: Arithmetic, left: &SqlType, right: &SqlType) -> Option<SqlType> {
+    let common = left.common(right)?;
+    if !matches!(common, SqlType::Decimal { .. }) {
+        let is_concatenation = common == SqlType::String && operator == Arithmetic::Add;
+        return (common.is_number() || common == SqlType::Null || is_concatenation).then_some(common);
+    }
+    let (whole, scale) = left.digits().or(common.digits())?;
+    let (right_whole, right_scale) = right.digits().or(common.digits())?;
+    Some(match operator {
+        Arithmetic::Add | Arithmetic::Subtract => SqlType::decimal(whole.max(right_whole) + 1, scale.max(right_scale)),
+        Arithmetic::Multiply => SqlType::decimal(whole + right_whole + 1, scale + right_scale),
+        Arithmetic::Divide => {
+            SqlType::decimal(whole + right_scale, QUOTIENT_SCALE_MIN.max(scale + right_whole + right_scale + 1))
+        }
+        Arithmetic::Remainder => SqlType::decimal(whole.min(right_whole), scale.max(right_scale)),
+    })
+}
+
+/// Applies an operator whose result has the type `of`.
+pub(crate) fn calculate(operator: Arithmetic, left: &Value, right: &Value, of: &SqlType) -> Computed<Value> {
+    match (of, left, right) {
+        (_, Value::String(left), Value::String(right)) => Ok(Value::String([left.as_str(), right].concat())),
+        (SqlType::Double, ..) => Ok(match as_double(left).zip(as_double(right)) {
+            Some((left, right)) => Value::Float64(of_doubles(operator, left, right)),
+            None => Value::Null,
+        }),
+        (SqlType::Decimal { scale, .. }, ..) => match decimal::of_value(left).zip(decimal::of_value(right)) {
+            Some((left, right)) => of_decimals(operator, &left, &right, scale.cast_signed()).map(Value::from),
+            None => Ok(Value::Null),
+        },
+        _ => match left.as_i64().zip(right.as_i64()) {
+            Some((left, right)) => of_integers(operator, left, right, of),
+            None => Ok(Value::Null),
+        },
+    }
+}
+
+pub(crate) fn negate(value: &Value, of: &SqlType) -> Computed<Value> {
+    match value {
+        Value::Float64(number) => Ok(Value::Float64(-number)),
+        number => calculate(Arithmetic::Subtract, &Value::Int32(0), number, of),
+    }
+}
+
+/// Returns the nearest double of any number.
+pub(crate) fn as_double(value: &Value) -> Option<f64> {
+    match value {
+        Value::Float64(number) => Some(*number),
+        Value::Decimal(number) => number.to_string().parse().ok(),
+        other => other.as_i64().map(|number| number as f64),
+    }
+}
+
+fn of_doubles(operator: Arithmetic, left: f64, right: f64) -> f64 {
+    match operator {
+        Arithmetic::Add => left + right,
+        Arithmetic::Subtract => left - right,
+        Arithmetic::Multiply => left * right,
+        Arithmetic::Divide => left / right,
+        Arithmetic::Remainder => left % right,
+    }
+}
+
+fn of_integers(operator: Arithmetic, left: i64, right: i64, of: &SqlType) -> Computed<Value> {
+    let result = match operator {
+        Arithmetic::Divide | Arithmetic::Remainder if right == 0 => return Err(bad("division by zero")),
+        Arithmetic::Add => left.checked_add(right),
+        Arithmetic::Subtract => left.checked_sub(right),
+        Arithmetic::Multiply => left.checked_mul(right),
+        Arithmetic::Divide => left.checked_div(right),
+        Arithmetic::Remainder => Some(left.wrapping_rem(right)),
+    };
+    let narrowed = |number| match of {
+        SqlType::Integer => i32::try_from(number).ok().map(Value::Int32),
+        _ => Some(Value::Int64(number)),
+    };
+    result.and_then(narrowed).ok_or_else(|| bad(format!("the result is too large for {of}; CAST to a wider type")))
+}
+
+fn of_decimals(operator: Arithmetic, left: &Decimal, right: &Decimal, scale: i32) -> Computed<Decimal> {
+    let ([left, right], common) = aligned(left, right)?;
+    let exact = match operator {
+        Arithmetic::Divide | Arithmetic::Remainder if right.sign() == Sign::NoSign => {
+            return Err(bad("division by zero"));
+        }
+        Arithmetic::Add => Decimal::from_unscaled(left + right, common),
+        Arithmetic::Subtract => Decimal::from_unscaled(left - right, common),
+        Arithmetic::Multiply => Decimal::from_unscaled(left * right, 2 * common),
+        Arithmetic::Remainder => Decimal::from_unscaled(left % right, common),
+        Arithmetic::Divide => {
+            let shifted = left * power_of_ten(scale.unsigned_abs())?;
+            Decimal::from_unscaled(divide(&shifted, &right, Rounding::HalfUp), scale)
+        }
+    };
+    decimal::rescale(&exact, scale, Rounding::HalfUp)
+}

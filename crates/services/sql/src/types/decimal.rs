@@ -1,0 +1,96 @@
+//! Exact numbers: their scale, their rounding and their digits.
+
+use super::{Computed, bad};
+use num_bigint::{BigInt, Sign};
+use ottla_connector::Value;
+use ottla_connector::data::Decimal;
+
+/// The most places by which a point moves. A record could otherwise ask for a number with billions of digits.
+const SHIFT_MAX: u32 = 5000;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Rounding {
+    /// To the nearest number, and a half away from zero.
+    HalfUp,
+    /// To the nearest number, and a half toward the larger one, as Java's `Math.round` does.
+    HalfCeiling,
+    TowardZero,
+    Floor,
+    Ceiling,
+}
+
+/// Returns an integer, a decimal, or the shortest digits of a finite double.
+pub(crate) fn of_value(value: &Value) -> Option<Decimal> {
+    match value {
+        Value::Decimal(number) => Some((**number).clone()),
+        Value::Float64(number) => number.to_string().parse().ok(),
+        other => other.as_i64().map(|number| Decimal::new(number.into(), 0)),
+    }
+}
+
+pub(crate) fn power_of_ten(exponent: u32) -> Computed<BigInt> {
+    if exponent > SHIFT_MAX {
+        return Err(bad(format!("the number has more than {SHIFT_MAX} digits")));
+    }
+    Ok(BigInt::from(10).pow(exponent))
+}
+
+/// Divides by a number that is not zero.
+pub(crate) fn divide(dividend: &BigInt, divisor: &BigInt, rounding: Rounding) -> BigInt {
+    let rest = dividend % divisor;
+    let is_negative = dividend.sign() * divisor.sign() == Sign::Minus;
+    let to_half = (rest.magnitude() * 2u32).cmp(divisor.magnitude());
+    let goes_outward = match rounding {
+        Rounding::HalfUp => to_half.is_ge(),
+        Rounding::HalfCeiling => to_half.is_gt() || to_half.is_eq() && !is_negative,
+        Rounding::TowardZero => false,
+        Rounding::Floor => is_negative,
+        Rounding::Ceiling => !is_negative,
+    };
+    let step = i32::from(goes_outward && rest.sign() != Sign::NoSign);
+    dividend / divisor + if is_negative { -step } else { step }
+}
+
+/// Returns the number with so many digits behind its point. A negative scale rounds to tens, hundreds and so on.
+pub(crate) fn rescale(number: &Decimal, scale: i32, rounding: Rounding) -> Computed<Decimal> {
+    if scale == number.scale() {
+        return Ok(number.clone());
+    }
+    let factor = power_of_ten(scale.abs_diff(number.scale()))?;
+    let unscaled =
+        if scale > number.scale() { number.unscaled() * factor } else { divide(number.unscaled(), &factor, rounding) };
+    Ok(Decimal::from_unscaled(unscaled, scale))
+}
+
+/// Returns the digits of both numbers at the finer of their scales, and that scale.
+pub(crate) fn aligned(left: &Decimal, right: &Decimal) -> Computed<([BigInt; 2], i32)> {
+    let scale = left.scale().max(right.scale());
+    let digits = |number| Ok::<_, super::BadRecord>(rescale(number, scale, Rounding::HalfUp)?.unscaled().clone());
+    Ok(([digits(left)?, digits(right)?], scale))
+}
+
+/// Rounds a number to a scale, and checks its digits before the point.
+pub(crate) fn fit(number: &Decimal, precision: u32, scale: u32) -> Computed<Value> {
+    let rounded = rescale(number, scale.cast_signed(), Rounding::HalfUp)?;
+    if rounded.precision() > precision {
+        return Err(bad(format!("the number is too large for DECIMAL({precision}, {scale})")));
+    }
+    Ok(rounded.into())
+}
+
+/// Like [`fit`] for a number from a record, which must not lose a digit.
+pub(crate) fn fit_exactly(number: &Decimal, precision: u32, scale: u32) -> Computed<Value> {
+    let cut = rescale(number, number.scale().min(scale.cast_signed()), Rounding::TowardZero)?;
+    if rescale(&cut, number.scale(), Rounding::TowardZero)? != *number {
+        return Err(bad(format!("the number has more digits behind its point than DECIMAL({precision}, {scale})")));
+    }
+    fit(&cut, precision, scale)
+}
+
+/// Returns the digits of a number without an exponent.
+pub(crate) fn plain_text(number: &Decimal) -> String {
+    let Ok(scale @ 1..) = usize::try_from(number.scale()) else { return number.to_string() };
+    let digits = format!("{:0>width$}", number.unscaled().magnitude().to_string(), width = scale + 1);
+    let (whole, fraction) = digits.split_at(digits.len() - scale);
+    format!("{}{whole}.{fraction}", if number.unscaled().sign() == Sign::Minus { "-" } else { "" })
+}

@@ -1,0 +1,24 @@
+//! The types of SQL, and what can be done with their values. The values are those of Connect.
+
+mod arithmetic;
+mod cast;
+mod compare;
+pub(crate) mod decimal;
+mod sql_type;
+mod text;
+pub(crate) mod time;
+
+pub(crate) use arithmetic::{arithmetic_type, as_double, calculate, negate};
+pub(crate) use cast::{can_cast, cast, parse_as};
+pub(crate) use compare::{compare, compare_rows, is_same};
+pub use sql_type::SqlType;
+pub(crate) use sql_type::{NamedTypes, first_repeated};
+
+use ottla_connector::data::BadRecord;
+
+/// The result of a computation that a record can make fail.
+pub(crate) type Computed<T> = Result<T, BadRecord>;
+
+pub(crate) fn bad(why: impl std::fmt::Display) -> BadRecord {
+    BadRecord(why.to_string())
+}

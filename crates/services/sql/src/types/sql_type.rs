@@ -1,0 +1,226 @@
+//! The types, their names, and which of them hold the values of others.
+
+use crate::error::{Checked, suggestion};
+use crate::syntax::quoted_name;
+use crate::syntax::tree::{Identifier, TypeSyntax};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// The most digits of a declared decimal.
+const PRECISION_MAX: u32 = 1000;
+
+/// The most parts and levels of a declared type. Types of `CREATE TYPE` can double the parts with each statement.
+const PARTS_MAX: usize = 10_000;
+const DEPTH_MAX: usize = 48;
+
+const PRIMITIVES: [(&str, SqlType); 11] = [
+    ("BOOLEAN", SqlType::Boolean),
+    ("INTEGER", SqlType::Integer),
+    ("INT", SqlType::Integer),
+    ("BIGINT", SqlType::BigInt),
+    ("DOUBLE", SqlType::Double),
+    ("STRING", SqlType::String),
+    ("VARCHAR", SqlType::String),
+    ("BYTES", SqlType::Bytes),
+    ("DATE", SqlType::Date),
+    ("TIME", SqlType::Time),
+    ("TIMESTAMP", SqlType::Timestamp),
+];
+
+/// The types of `CREATE TYPE` by their names.
+pub(crate) type NamedTypes = BTreeMap<String, SqlType>;
+
+/// The type of a column or an expression. Each type also has the value `NULL`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[expect(missing_docs, reason = "the variants are named as in SQL")]
+pub enum SqlType {
+    /// The type of the literal `NULL`, which every other type holds.
+    Null,
+    Boolean,
+    Integer,
+    BigInt,
+    Double,
+    Decimal {
+        precision: u32,
+        scale: u32,
+    },
+    String,
+    Bytes,
+    Date,
+    Time,
+    Timestamp,
+    Array(Box<SqlType>),
+    Map(Box<SqlType>, Box<SqlType>),
+    Struct(Vec<(String, SqlType)>),
+}
+
+impl SqlType {
+    pub(crate) fn primitive(name: &str) -> Option<SqlType> {
+        PRIMITIVES.into_iter().find(|(known, _)| *known == name).map(|(_, of)| of)
+    }
+
+    pub(crate) fn resolve(syntax: &TypeSyntax, named: &NamedTypes) -> Checked<SqlType> {
+        let mut parts_left = PARTS_MAX;
+        resolve(syntax, named, 0, &mut parts_left)
+    }
+
+    pub(crate) fn array(items: SqlType) -> SqlType {
+        SqlType::Array(items.into())
+    }
+
+    pub(crate) fn map(keys: SqlType, values: SqlType) -> SqlType {
+        SqlType::Map(keys.into(), values.into())
+    }
+
+    /// Returns whether the type is one of the four types of numbers.
+    pub fn is_number(&self) -> bool {
+        *self == SqlType::Double || self.digits().is_some()
+    }
+
+    pub(crate) fn is_nested(&self) -> bool {
+        matches!(self, SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_))
+    }
+
+    pub(crate) fn is_temporal(&self) -> bool {
+        matches!(self, SqlType::Date | SqlType::Time | SqlType::Timestamp)
+    }
+
+    /// Returns the digits before and behind the point of an exact number.
+    pub(crate) fn digits(&self) -> Option<(u32, u32)> {
+        match *self {
+            SqlType::Integer => Some((10, 0)),
+            SqlType::BigInt => Some((19, 0)),
+            SqlType::Decimal { precision, scale } => Some((precision.saturating_sub(scale), scale)),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn decimal(whole_digits: u32, scale: u32) -> SqlType {
+        let scale = scale.min(PRECISION_MAX);
+        SqlType::Decimal { precision: (whole_digits.min(PRECISION_MAX) + scale).max(1), scale }
+    }
+
+    /// Returns the types directly within this one.
+    fn parts(&self) -> Vec<&SqlType> {
+        match self {
+            SqlType::Array(items) => vec![items],
+            SqlType::Map(keys, values) => vec![keys, values],
+            SqlType::Struct(fields) => fields.iter().map(|(_, of)| of).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Returns whether this type or one within it is wanted.
+    pub(crate) fn contains(&self, is_wanted: fn(&SqlType) -> bool) -> bool {
+        is_wanted(self) || self.parts().into_iter().any(|part| part.contains(is_wanted))
+    }
+
+    /// Returns whether the type has so many parts that a copy of it could exhaust the memory.
+    pub(crate) fn is_too_large(&self) -> bool {
+        let mut parts_left = PARTS_MAX;
+        !self.fits(0, &mut parts_left)
+    }
+
+    fn fits(&self, depth: usize, parts_left: &mut usize) -> bool {
+        *parts_left = parts_left.saturating_sub(1);
+        *parts_left > 0 && depth < DEPTH_MAX && self.parts().into_iter().all(|part| part.fits(depth + 1, parts_left))
+    }
+
+    /// Returns the narrowest type that holds the values of both types.
+    pub(crate) fn common(&self, other: &SqlType) -> Option<SqlType> {
+        use SqlType::{Array, BigInt, Date, Double, Integer, Map, Null, Struct, Timestamp};
+        Some(match (self, other) {
+            _ if self == other => self.clone(),
+            (Null, known) | (known, Null) => known.clone(),
+            (Integer, BigInt) | (BigInt, Integer) => BigInt,
+            (Double, number) | (number, Double) if number.is_number() => Double,
+            (Date, Timestamp) | (Timestamp, Date) => Timestamp,
+            (Array(own), Array(other)) => SqlType::array(own.common(other)?),
+            (Map(keys, values), Map(other_keys, others)) => {
+                SqlType::map(keys.common(other_keys)?, values.common(others)?)
+            }
+            (Struct(own), Struct(others)) => {
+                let mut fields = own.clone();
+                for (name, of) in others {
+                    match fields.iter_mut().find(|(known, _)| known == name) {
+                        Some((_, known)) => *known = known.common(of)?,
+                        None => fields.push((name.clone(), of.clone())),
+                    }
+                }
+                Struct(fields)
+            }
+            _ => {
+                let ((whole, scale), (other_whole, other_scale)) = self.digits().zip(other.digits())?;
+                SqlType::decimal(whole.max(other_whole), scale.max(other_scale))
+            }
+        })
+    }
+
+    /// Returns whether `wider` holds every value of this type.
+    pub(crate) fn widens_to(&self, wider: &SqlType) -> bool {
+        wider.common(self).as_ref() == Some(wider)
+    }
+}
+
+/// Returns the first name that comes a second time.
+pub(crate) fn first_repeated<'a>(names: impl IntoIterator<Item = &'a Identifier>) -> Option<&'a Identifier> {
+    let mut seen = BTreeSet::new();
+    names.into_iter().find(|name| !seen.insert(name.name()))
+}
+
+fn resolve(syntax: &TypeSyntax, named: &NamedTypes, depth: usize, parts_left: &mut usize) -> Checked<SqlType> {
+    let mut inner = |syntax| resolve(syntax, named, depth + 1, parts_left);
+    Ok(match syntax {
+        TypeSyntax::Array(items) => SqlType::array(inner(items)?),
+        TypeSyntax::Map(keys, values) => SqlType::map(inner(keys)?, inner(values)?),
+        TypeSyntax::Struct(fields) => {
+            if let Some(name) = first_repeated(fields.iter().map(|(name, _)| name)) {
+                return Err(name.span.error(format!("the struct has two fields {name}")));
+            }
+            SqlType::Struct(fields.iter().map(|(name, of)| Ok((name.name(), inner(of)?))).collect::<Checked<_>>()?)
+        }
+        TypeSyntax::Named(name, numbers) => {
+            let of = by_name(name, numbers, named)?;
+            if !of.fits(depth, parts_left) {
+                return Err(name.span.error(format!("the type has more than {DEPTH_MAX} levels or {PARTS_MAX} parts")));
+            }
+            of
+        }
+    })
+}
+
+fn by_name(name: &Identifier, numbers: &[u32], named: &NamedTypes) -> Checked<SqlType> {
+    let known = SqlType::primitive(&name.typed.to_uppercase()).or_else(|| named.get(&name.name()).cloned());
+    match (known, name.name().as_str(), numbers) {
+        (Some(known), _, []) => Ok(known),
+        (Some(_), _, _) => Err(name.span.error(format!("{name} has no length; remove the parentheses"))),
+        (None, "DECIMAL", &[precision @ 1..=PRECISION_MAX, scale]) if scale <= precision => {
+            Ok(SqlType::Decimal { precision, scale })
+        }
+        (None, "DECIMAL", _) => Err(name.span.error(format!(
+            "DECIMAL needs its digits (1 to {PRECISION_MAX}) and how many of them follow the point, such as DECIMAL(10, 2)"
+        ))),
+        (None, _, _) => {
+            let built_in = PRIMITIVES.map(|(name, _)| name).into_iter().chain(["DECIMAL"]);
+            let hint = suggestion(&name.typed, built_in.chain(named.keys().map(String::as_str)));
+            Err(name.span.error(format!("there is no type {name}{hint}")))
+        }
+    }
+}
+
+/// Writes the type as a statement declares it.
+impl fmt::Display for SqlType {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SqlType::Decimal { precision, scale } => write!(f, "DECIMAL({precision}, {scale})"),
+            SqlType::Array(items) => write!(f, "ARRAY<{items}>"),
+            SqlType::Map(keys, values) => write!(f, "MAP<{keys}, {values}>"),
+            SqlType::Struct(fields) => {
+                let fields: Vec<String> =
+                    fields.iter().map(|(name, of)| format!("{} {of}", quoted_name(name))).collect();
+                write!(f, "STRUCT<{}>", fields.join(", "))
+            }
+            _ => f.write_str(PRIMITIVES.iter().find(|(_, of)| of == self).map_or("NULL", |(name, _)| name)),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Values as text and as JSON for people. The formats of records are in `formats`.
+
+use super::{SqlType, decimal, time};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use ottla_connector::Value;
+use ottla_java::float;
+
+impl SqlType {
+    /// Returns a value of this type as `CAST(… AS STRING)` does. Bytes are Base64.
+    pub fn text(&self, value: &Value) -> String {
+        match (value, self) {
+            (Value::String(text), _) => text.clone(),
+            (Value::Boolean(flag), _) => flag.to_string(),
+            (Value::Float64(number), _) => float::text(*number),
+            (Value::Decimal(number), _) => decimal::plain_text(number),
+            (Value::Bytes(bytes), _) => BASE64_STANDARD.encode(bytes),
+            (Value::Date(days), _) => time::date_text(*days),
+            (Value::Time(ms), _) => time::time_text(*ms),
+            (Value::Timestamp(ms), _) => time::timestamp_text(*ms),
+            (Value::Array(all), SqlType::Array(of)) => format!("[{}]", joined(all.iter().map(|it| of.text(it)), ", ")),
+            (Value::Map(entries), SqlType::Map(keys, values)) => {
+                let entries = entries.iter().map(|(key, value)| format!("{}={}", keys.text(key), values.text(value)));
+                format!("{{{}}}", joined(entries, ", "))
+            }
+            (Value::Struct(values), SqlType::Struct(fields)) => {
+                let set = fields.iter().zip(values).filter(|(_, value)| **value != Value::Null);
+                format!(
+                    "Struct{{{}}}",
+                    joined(set.map(|((name, of), value)| format!("{name}={}", of.text(value))), ",")
+                )
+            }
+            _ => value.as_i64().map_or_else(|| "null".to_owned(), |number| number.to_string()),
+        }
+    }
+
+    /// Returns a value of this type as `TO_JSON_STRING` does: times are texts, and decimals keep all digits.
+    pub fn json(&self, value: &Value) -> String {
+        let member = |name: &str, of: &SqlType, value| format!("{}:{}", serde_json::Value::from(name), of.json(value));
+        match (value, self) {
+            (Value::Array(all), SqlType::Array(of)) => format!("[{}]", joined(all.iter().map(|it| of.json(it)), ",")),
+            (Value::Map(entries), SqlType::Map(keys, of)) => {
+                format!("{{{}}}", joined(entries.iter().map(|(key, value)| member(&keys.text(key), of, value)), ","))
+            }
+            (Value::Struct(values), SqlType::Struct(fields)) => {
+                format!("{{{}}}", joined(fields.iter().zip(values).map(|((name, of), it)| member(name, of, it)), ","))
+            }
+            (Value::Float64(number), _) if number.is_finite() => self.text(value),
+            (Value::Null | Value::Boolean(_) | Value::Int32(_) | Value::Int64(_) | Value::Decimal(_), _) => {
+                self.text(value)
+            }
+            _ => serde_json::Value::from(self.text(value)).to_string(),
+        }
+    }
+
+    /// Returns the cell of a table: JSON for a nested value, the text of any other, and None for `NULL`.
+    pub fn cell(&self, value: &Value) -> Option<String> {
+        (*value != Value::Null).then(|| if self.is_nested() { self.json(value) } else { self.text(value) })
+    }
+}
+
+fn joined(parts: impl Iterator<Item = String>, separator: &str) -> String {
+    parts.collect::<Vec<_>>().join(separator)
+}

@@ -1,0 +1,76 @@
+//! Dates, times and timestamps in the texts of ISO 8601. A text without a zone is in UTC.
+
+use jiff::Timestamp;
+use jiff::civil::{Date, DateTime, Time};
+use jiff::tz::{Offset, TimeZone};
+
+pub(crate) const DAY_MS: i64 = 86_400_000;
+
+/// Reads `UTC`, a name such as `Europe/Berlin`, or an offset such as `+02:00`, `-0800` or `GMT+2`.
+pub(crate) fn zone(name: &str) -> Option<TimeZone> {
+    let offset = ["UTC", "GMT", "Z", "z"].iter().find_map(|start| name.strip_prefix(start)).unwrap_or(name);
+    if offset.is_empty() && !name.is_empty() {
+        return Some(TimeZone::UTC);
+    }
+    let Some(digits) = offset.strip_prefix(['+', '-']) else { return TimeZone::get(name).ok() };
+    let (hours, minutes) = digits
+        .split_once(':')
+        .or_else(|| digits.split_at_checked(2).filter(|_| digits.len() == 4))
+        .unwrap_or((digits, "0"));
+    let minutes = minutes.parse::<u8>().ok().filter(|minutes| *minutes < 60)?;
+    let seconds = i32::from(hours.parse::<u8>().ok()?) * 3600 + i32::from(minutes) * 60;
+    Offset::from_seconds(if offset.starts_with('-') { -seconds } else { seconds }).ok().map(TimeZone::fixed)
+}
+
+/// Returns the ms since 1970 of a time on the clocks of a zone.
+pub(crate) fn instant_in(time: DateTime, zone: &TimeZone) -> Option<i64> {
+    let nanoseconds = zone.to_timestamp(time).ok()?.as_nanosecond();
+    i64::try_from(nanoseconds.div_euclid(1_000_000)).ok()
+}
+
+/// Reads `2026-12-23T03:57:00.000+01:00`. Parts may be left out from the right, and a space may stand for the `T`.
+pub(crate) fn parse_timestamp(text: &str) -> Option<i64> {
+    let (date, rest) = text.split_once(['T', ' ']).unwrap_or((text, ""));
+    let (time, offset) = rest.split_at(rest.find(['+', '-', 'Z']).unwrap_or(rest.len()));
+    let zone = if offset.is_empty() { TimeZone::UTC } else { zone(offset)? };
+    let time = if time.is_empty() { Time::midnight() } else { clock_time(time.trim_end())? };
+    instant_in(calendar_date(date)?.to_datetime(time), &zone)
+}
+
+/// Returns the days since 1970.
+pub(crate) fn parse_date(text: &str) -> Option<i32> {
+    i32::try_from(instant_in(calendar_date(text)?.into(), &TimeZone::UTC)? / DAY_MS).ok()
+}
+
+/// Returns the ms since midnight.
+pub(crate) fn parse_time(text: &str) -> Option<i32> {
+    i32::try_from(clock_time(text)?.duration_since(Time::midnight()).as_millis()).ok()
+}
+
+fn calendar_date(text: &str) -> Option<Date> {
+    let mut parts = text.splitn(3, '-');
+    let year = parts.next().filter(|year| year.len() == 4)?.parse().ok()?;
+    let mut next = || parts.next().map_or(Some(1), |part| part.parse().ok());
+    Date::new(year, next()?, next()?).ok()
+}
+
+fn clock_time(text: &str) -> Option<Time> {
+    Some(text).filter(|text| text.bytes().all(|byte| byte.is_ascii_digit() || b":.".contains(&byte)))?.parse().ok()
+}
+
+/// A time beyond the year 9999 is shown as its number.
+fn formatted(ms: i64, pattern: &str) -> String {
+    Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), |time| time.strftime(pattern).to_string())
+}
+
+pub(crate) fn timestamp_text(ms: i64) -> String {
+    formatted(ms, "%Y-%m-%dT%H:%M:%S%.3f")
+}
+
+pub(crate) fn date_text(days: i32) -> String {
+    formatted(i64::from(days) * DAY_MS, "%Y-%m-%d")
+}
+
+pub(crate) fn time_text(ms: i32) -> String {
+    formatted(ms.into(), if ms % 1000 == 0 { "%H:%M:%S" } else { "%H:%M:%S%.3f" })
+}
