@@ -131,10 +131,11 @@ impl Relation {
             vec![format!("KAFKA_TOPIC={}", quoted_text(&self.topic)), format!("PARTITIONS={}", self.partitions)];
         options.extend(encoding_options("KEY", &self.key.encoding));
         options.extend(encoding_options("VALUE", &self.value.encoding));
+        // Without the spaces, Connect would take `KEY=…` for a secret.
         let wrapped_key = self.key.encoding.is_wrapped && self.key.columns.len() == 1;
-        options.extend(wrapped_key.then(|| "WRAP_SINGLE_KEY=true".to_owned()));
+        options.extend(wrapped_key.then(|| "WRAP_SINGLE_KEY = true".to_owned()));
         options.extend((!self.value.encoding.is_wrapped).then(|| "WRAP_SINGLE_VALUE=false".to_owned()));
-        options.extend(self.is_key_implicit.then(|| "IMPLICIT_KEY=true".to_owned()));
+        options.extend(self.is_key_implicit.then(|| "IMPLICIT_KEY = true".to_owned()));
         options.extend(self.window.map(|window| match window {
             KeyWindow::Fixed { size_ms } => format!("WINDOW_TYPE='HOPPING', WINDOW_SIZE='{size_ms} MILLISECONDS'"),
             KeyWindow::Session => "WINDOW_TYPE='SESSION'".to_owned(),

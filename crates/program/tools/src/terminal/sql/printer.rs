@@ -37,8 +37,8 @@ pub(super) struct ResultPrinter {
     pub(super) interrupt: Interrupt,
     result: PrintedResult,
     failure: Option<io::Error>,
-    /// What a CSV file begins with, until that is printed.
-    start: &'static str,
+    /// Whether an earlier statement has printed a result.
+    has_results: bool,
 }
 
 /// The result of the present statement.
@@ -57,7 +57,7 @@ struct PrintedResult {
 
 impl ResultPrinter {
     pub(super) fn new(style: ResultStyle, interrupt: Interrupt) -> ResultPrinter {
-        ResultPrinter { style, interrupt, result: PrintedResult::default(), failure: None, start: csv::START }
+        ResultPrinter { style, interrupt, result: PrintedResult::default(), failure: None, has_results: false }
     }
 
     /// Ends a statement. Returns false if Ctrl-C has ended a result that would have ended by itself.
@@ -156,9 +156,15 @@ impl ResultSink for ResultPrinter {
     fn columns(&mut self, mut columns: Vec<ResultColumn>, may_delete: bool) {
         columns.extend(may_delete.then(|| ResultColumn { name: DELETED.to_owned(), of: SqlType::Boolean }));
         let names = columns.iter().map(|column| column.name.as_str());
+        let is_first = !std::mem::replace(&mut self.has_results, true);
         match self.style {
-            ResultStyle::Table => self.result.cells.push(names.map(with_codes).collect()),
-            ResultStyle::Csv => self.result.text = std::mem::take(&mut self.start).to_owned() + &csv::line(names),
+            ResultStyle::Table => {
+                self.result.text = if is_first { "" } else { "\n" }.to_owned();
+                self.result.cells.push(names.map(with_codes).collect());
+            }
+            ResultStyle::Csv => {
+                self.result.text = if is_first { csv::START } else { "" }.to_owned() + &csv::line(names)
+            }
             ResultStyle::Json | ResultStyle::Silent => {}
         }
         self.result.columns = columns;

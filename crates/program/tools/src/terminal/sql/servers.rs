@@ -5,7 +5,7 @@ use super::printer::{ResultPrinter, ResultStyle};
 use crate::clients::registry::URL;
 use crate::connection::{Properties, admin_client, named_brokers};
 use crate::failure::{Failure, While};
-use crate::terminal::endpoints::{connect_nodes, registry_settings};
+use crate::terminal::endpoints::{CONNECT_URL, connect_nodes, registry_settings};
 use crate::terminal::rest::RestServer;
 use ottla_host::real::Runtime;
 use ottla_net::http::{Method, Nodes, StatusCode};
@@ -31,8 +31,10 @@ impl ConnectApi for NamedWorkers {
 pub(super) fn session(settings: &Properties) -> Result<SqlSession, Failure> {
     let registry = registry_settings(settings);
     let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
+    let mut of_brokers = settings.clone();
+    of_brokers.retain(|name, _| name != URL && name != CONNECT_URL);
     Ok(SqlSession::new(SqlEndpoints {
-        client: admin_client(named_brokers(settings).unwrap_or_default(), settings)?,
+        client: admin_client(named_brokers(settings).unwrap_or_default(), &of_brokers)?,
         registry: registry.as_ref().map(RegistryClient::new).transpose().map_err(Failure::of)?.map(Arc::new),
         // Everybody who may see connectors sees this URL.
         registry_url: registry.and_then(|mut registry| registry.remove(URL)).filter(|url| !url.contains('@')),
