@@ -69,6 +69,7 @@ pub const TARGETS: &[Target] = &[
     ("iceberg_manifest", iceberg_manifest),
     ("json_scanners", json_scanners),
     ("backup_object", backup_object),
+    ("sql_script", sql_script),
 ];
 
 thread_local! {
@@ -84,6 +85,18 @@ pub fn iceberg_manifest(data: &[u8]) {
 /// An envelope, a state, an index or a chunk of a backup.
 pub fn backup_object(data: &[u8]) {
     IS_ACCEPTED.set(ottla_backup::readers::is_backup_object(data));
+}
+
+/// Statements of SQL, which are parsed, planned and run on their own sample rows.
+pub fn sql_script(data: &[u8]) {
+    let script = String::from_utf8_lossy(data);
+    let is_parsed = ottla_sql::parse(&script).is_ok();
+    assert!(
+        !is_parsed || ottla_sql::is_complete(&format!("{script}\n;")),
+        "a shell would wait for more of a whole script"
+    );
+    IS_ACCEPTED.set(is_parsed);
+    ottla_sql::TestRunner::default().run("input", &format!("--@test: input\n{script}"));
 }
 
 /// Puts the CRC of a batch right, so that an input reaches what lies behind the check of it.

@@ -5,3 +5,4 @@ mod commands;
 mod metrics;
 mod page;
 mod settings;
+mod sql;

@@ -11,8 +11,12 @@ use std::fmt::Write as _;
 /// Names of settings by the text that they share.
 type Reasons<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
-/// Keeps a part with the settings that have an effect, followed by those that are refused or ignored.
 fn keep_settings<'a>(page: &str, part: &str, settings: impl IntoIterator<Item = &'a Setting>) {
+    keep_part(&format!("settings/{page}.md"), part, &table_of(settings));
+}
+
+/// Returns the settings that have an effect, followed by those that are refused or ignored.
+pub(crate) fn table_of<'a>(settings: impl IntoIterator<Item = &'a Setting>) -> String {
     let mut honoured = BTreeMap::new();
     let mut refused = Reasons::new();
     let mut ignored = Reasons::new();
@@ -29,8 +33,7 @@ fn keep_settings<'a>(page: &str, part: &str, settings: impl IntoIterator<Item = 
         let _ = writeln!(text, "| `{name}` | {} | {} |", default(setting), cell(setting.doc));
     }
     text += &by_reason("These settings are refused with any value but their default:", &refused);
-    text += &by_reason("These settings are accepted and have no effect:", &ignored);
-    keep_part(&format!("settings/{page}.md"), part, &text);
+    text + &by_reason("These settings are accepted and have no effect:", &ignored)
 }
 
 fn default(setting: &Setting) -> String {

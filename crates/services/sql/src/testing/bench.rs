@@ -58,7 +58,7 @@ impl TopicCatalog for TestTopics {
 }
 
 impl TestBench {
-    fn definer(&self) -> Definer<'_> {
+    pub(super) fn definer(&self) -> Definer<'_> {
         Definer { catalog: &self.catalog, settings: &self.settings, topics: &self.topics, schemas: &*self.schemas }
     }
 

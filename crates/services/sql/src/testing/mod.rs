@@ -2,7 +2,11 @@
 
 mod bench;
 #[cfg(test)]
+mod examples;
+#[cfg(test)]
 mod ksqldb;
+#[cfg(test)]
+mod model;
 mod script;
 
 pub use script::{TestOutcome, TestRunner};

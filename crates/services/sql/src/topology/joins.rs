@@ -84,7 +84,11 @@ impl QueryBuilder<'_> {
                 })
             }
             JoinMethod::Tables => {
-                RowFlow::Table(join_tables(join.kind, &left.table(&left_name), &right.table(&right_name), widths))
+                let joined = join_tables(join.kind, &left.table(&left_name), &right.table(&right_name), widths);
+                // If both sides of a key change between two commits, each reports the change, with an old row that never existed.
+                // A store has the real one, which a later step needs to take it out of its result.
+                let needs_old_rows = plan.filter.is_some() || plan.grouping.is_some() || at < plan.joins.len();
+                RowFlow::Table(if needs_old_rows { joined.named(&name) } else { joined })
             }
             JoinMethod::ForeignKey => {
                 let joined = self.join_foreign(join, [left.table(&left_name), right.table(&right_name)], widths, &name);

@@ -3,6 +3,7 @@
 mod connectors;
 mod groups;
 mod schemas;
+mod sql;
 mod streams;
 mod topics;
 mod transactions;

@@ -1,0 +1,35 @@
+//! The files in `scripts` pass as tests of `ottla sql test`.
+
+use ottla_sql::TestRunner;
+use std::path::Path;
+
+fn failures(file: &str, script: &str) -> Vec<String> {
+    let outcomes = TestRunner::default().run(file, script);
+    assert!(!outcomes.is_empty(), "{file} has no test");
+    outcomes.into_iter().filter_map(|outcome| Some(format!("{}: {}", outcome.name, outcome.failure?))).collect()
+}
+
+#[test]
+fn scripts_pass() {
+    let mut all = Vec::new();
+    for entry in std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts")).unwrap() {
+        let file = entry.unwrap().path();
+        all.extend(failures(&file.display().to_string(), &std::fs::read_to_string(&file).unwrap()));
+    }
+
+    assert!(all.is_empty(), "{}", all.join("\n"));
+}
+
+#[test]
+fn each_kind_of_wrong_assertion_fails() {
+    let setup = "CREATE STREAM s (x INT) WITH (VALUE_FORMAT='JSON'); INSERT INTO s VALUES (1);\n--@test: t\n";
+    for (wrong, why) in [
+        ("ASSERT VALUES s (x) VALUES (2)", "X is 1 instead of 2"),
+        ("ASSERT VALUES s (x) VALUES (1); ASSERT VALUES s (x) VALUES (1)", "has no further record"),
+        ("ASSERT NO MORE VALUES s", "has a further record"),
+        ("ASSERT NULL VALUES s () KEY ()", "the next record has a value"),
+        ("--@expected.message: anything", "no statement has failed"),
+    ] {
+        assert!(failures("file", &format!("{setup}{wrong}")).concat().contains(why), "{wrong}");
+    }
+}
