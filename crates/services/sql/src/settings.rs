@@ -82,6 +82,11 @@ impl QuerySettings {
         Ok(())
     }
 
+    /// Returns these values, and those of `earlier` that are not among them.
+    pub(crate) fn over(&self, earlier: &QuerySettings) -> QuerySettings {
+        QuerySettings(earlier.0.clone().into_iter().chain(self.0.clone()).collect())
+    }
+
     pub(crate) fn text(&self, row: &Setting) -> &str {
         self.0.get(row.name).map(String::as_str).or(row.default.text()).unwrap_or_default()
     }

@@ -27,7 +27,7 @@ fn each_kind_of_wrong_assertion_fails() {
         ("ASSERT VALUES s (x) VALUES (2)", "X is 1 instead of 2"),
         ("ASSERT VALUES s (x) VALUES (1); ASSERT VALUES s (x) VALUES (1)", "has no further record"),
         ("ASSERT NO MORE VALUES s", "has a further record"),
-        ("ASSERT NULL VALUES s () KEY ()", "the next record has a value"),
+        ("ASSERT NULL VALUES s (ROWTIME) KEY (0)", "the next record has a value"),
         ("--@expected.message: anything", "no statement has failed"),
     ] {
         assert!(failures("file", &format!("{setup}{wrong}")).concat().contains(why), "{wrong}");

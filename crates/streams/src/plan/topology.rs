@@ -118,6 +118,12 @@ impl Topology {
         describe(&self.0)
     }
 
+    /// Returns the topics in which an application with this id keeps the changes of its stores.
+    pub fn changelogs(&self, application: &str) -> Vec<String> {
+        let logged = self.0.stores.iter().filter(|store| store.has_changelog());
+        logged.map(|store| crate::stores::changelog_of(application, &store.name)).collect()
+    }
+
     /// Draws the topology. The text is an SVG file, which browsers show on light and dark pages. The full name of a shape appears
     /// when the mouse is on it.
     pub fn svg(&self) -> String {

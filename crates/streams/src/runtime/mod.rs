@@ -168,6 +168,7 @@ impl Streams {
             cache_bytes_max: options.cache_bytes_max,
             idling: options.idling,
             skew_max_ms: options.skew_max_ms,
+            emit_interval_ms: options.emit_interval_ms,
             extractor: options.extractor,
             handler,
             dead_letters: options.dead_letters.as_deref().map(Arc::from),

@@ -34,8 +34,8 @@ pub(crate) trait TopicCatalog {
     /// Returns a stream for a topic that no statement has declared, or None if no topic has this name.
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>>;
 
-    /// Returns the partitioner that fits the records which the topic has.
-    fn partitioner(&self, topic: &str) -> Checked<Partitioner>;
+    /// Returns the partitioner that fits the records which the topic has, or None if none of them has a key.
+    fn partitioner(&self, topic: &str) -> Checked<Option<Partitioner>>;
 }
 
 /// A topic that has to be created.
@@ -84,9 +84,12 @@ impl Definer<'_> {
         let mut sources = Vec::new();
         for name in select.sources().map(|source| &source.name) {
             let mut relation = self.source(name, purpose).map_err(|error| error.or_at(name.span))?;
-            let is_joined = purpose == Purpose::Stored && !select.joins.is_empty();
-            if is_joined && relation.partitioner.is_none() && relation.partitions > 1 {
-                relation.partitioner = Some(self.topics.partitioner(&relation.topic)?);
+            let is_joined = !select.joins.is_empty();
+            let needs_placement = purpose == Purpose::Stored && (is_joined || !select.group_by.is_empty());
+            if needs_placement && relation.partitioner.is_none() && relation.partitions > 1 {
+                // A repartition topic costs a group only time. It would let the records of a join overtake the rows of its table.
+                relation.partitioner =
+                    self.topics.partitioner(&relation.topic)?.or(is_joined.then_some(Partitioner::Murmur2));
             }
             sources.push(relation);
         }
@@ -120,10 +123,10 @@ impl Definer<'_> {
         Ok(Definition { entry, replaced: old.cloned(), topic })
     }
 
-    /// Returns a query as it is, with the settings of this session.
+    /// Returns a query as it is, with the settings that this session has set.
     fn with_settings(&self, old: &CatalogEntry) -> Definition {
         let mut same = Definition::unchanged(old);
-        same.entry.query.iter_mut().for_each(|query| query.settings = self.settings.clone());
+        same.entry.query.iter_mut().for_each(|query| query.settings = self.settings.over(&query.settings));
         same
     }
 

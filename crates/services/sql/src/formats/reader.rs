@@ -45,10 +45,6 @@ impl PartReader {
         PartReader { layout: layout.clone(), wanted, read_as, schemas: schemas.clone(), known: BTreeMap::new() }
     }
 
-    pub(crate) fn of_all(layout: &PartLayout, schemas: &Arc<dyn SchemaStore>) -> PartReader {
-        PartReader::new(layout, (0..layout.columns.len()).collect(), schemas)
-    }
-
     /// Returns the wanted columns, or None if the bytes stand for null. `prefix` is the value of [`id_header`].
     pub(crate) fn read(&mut self, bytes: &[u8], prefix: Option<&[u8]>) -> Result<Option<Vec<Value>>, CodecError> {
         let whole = match self.layout.encoding.format {

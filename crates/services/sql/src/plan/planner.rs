@@ -1,7 +1,7 @@
 //! Puts the clauses of a `SELECT` together.
 
 use super::grouping::Grouping;
-use super::joins::{JoinMethod, JoinedRecords, PlannedJoin};
+use super::joins::{JoinMethod, JoinedRecords, KeyPlacement, PlannedJoin};
 use super::outputs::{OutputColumn, Projector};
 use super::sources::{PlannedSource, SourceField};
 use crate::catalog::{KeyWindow, Relation};
@@ -57,7 +57,15 @@ pub(crate) fn plan(
     plan.having = select.having.as_ref().map(|term| binder.condition(term)).transpose()?;
     let has_aggregates = projector.outputs.iter().any(|it| it.value.find(&Expression::is_aggregate).is_some());
     if has_aggregates || !select.group_by.is_empty() {
-        plan.grouping = Some(grouping(select, &mut binder, &records, purpose)?);
+        let mut grouping = grouping(select, &mut binder, purpose)?;
+        // The rows of a group are in one partition if its key includes the topic's, and if each record is where its key belongs.
+        let source = &mut plan.sources[0];
+        let is_keyed = matches!(&records.keys[..], [equal] if equal.iter().any(|key| grouping.keys.contains(key)));
+        let is_plain =
+            plan.joins.is_empty() && records.kind == RelationKind::Stream && source.relation.window.is_none();
+        grouping.is_repartitioned = !(is_plain && is_keyed && KeyPlacement::of(&source.relation).is_some());
+        source.is_placement_checked |= !grouping.is_repartitioned;
+        plan.grouping = Some(grouping);
     }
     plan.new_key = new_key(select, &mut binder, &mut projector, &records)?;
     plan.outputs = projector.outputs;
@@ -265,7 +273,7 @@ fn add_window_bounds(scope: &mut ColumnScope, select: &Select) {
     }
 }
 
-fn grouping(select: &Select, binder: &mut Binder<'_>, records: &JoinedRecords, purpose: Purpose) -> Checked<Grouping> {
+fn grouping(select: &Select, binder: &mut Binder<'_>, purpose: Purpose) -> Checked<Grouping> {
     let mut keys = Vec::new();
     for term in &select.group_by {
         let key = binder.bind(term).or_else(|error| aliased(select, term).map_or(Err(error), |it| binder.bind(it)))?;
@@ -281,15 +289,12 @@ fn grouping(select: &Select, binder: &mut Binder<'_>, records: &JoinedRecords, p
     } else if keys.is_empty() {
         keys.push(Expression::leaf(Operator::Constant(Value::Boolean(true)), SqlType::Boolean, select.span));
     }
-    // Equal keys of a topic are in one partition. So are the rows of a group whose key includes all of the topic's key.
-    let is_in_place =
-        select.joins.is_empty() && !records.keys.is_empty() && records.keys.iter().all(|it| keys.contains(&it[0]));
     let grouping = Grouping {
         keys,
         aggregates: Vec::new(),
         window: select.window,
         is_final: select.emit == Some(Emit::Final),
-        is_repartitioned: !is_in_place,
+        is_repartitioned: true,
     };
     if let (Some(window), Some(grace_ms)) = (select.window, grouping.grace_ms()) {
         let (WindowShape::Fixed { size_ms: length_ms, .. } | WindowShape::Session { gap_ms: length_ms }) = window.shape;

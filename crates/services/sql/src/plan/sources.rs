@@ -31,7 +31,7 @@ pub(crate) struct PlannedSource {
     pub(crate) fields: Vec<SourceField>,
     /// Whether a later step needs the key of its records.
     pub(crate) needs_key: bool,
-    /// Whether a join relies on each record being in the partition of its key.
+    /// Whether a join or a group relies on each record being in the partition of its key.
     pub(crate) is_placement_checked: bool,
 }
 

@@ -1,9 +1,9 @@
 //! The compacted topic that has the catalog of a cluster.
 
 use super::topics::ClusterTopics;
-use crate::define::SqlCatalog;
+use crate::define::{SqlCatalog, TopicShape};
 use crate::error::{Checked, SqlError};
-use ottla_client::{NewRecord, Topic, Wait};
+use ottla_client::{NewRecord, Wait};
 use ottla_search::Cursor;
 use std::ops::ControlFlow;
 
@@ -60,12 +60,8 @@ impl ClusterTopics {
         };
         if self.describe(CATALOG_TOPIC).map_err(|why| failed(&why))?.is_none() {
             let brokers = self.client.admin().list(ottla_client::admin::Brokers::all()).wait()?.len();
-            let topic = Topic::named(CATALOG_TOPIC).partitions(1).replicas(brokers.clamp(1, REPLICAS) as i16);
-            self.client
-                .admin()
-                .create_if_absent(topic.set("cleanup.policy", "compact"))
-                .wait()
-                .map_err(|why| failed(&why))?;
+            let shape = TopicShape { partitions: 1, replicas: Some(brokers.clamp(1, REPLICAS) as i16) };
+            self.create(CATALOG_TOPIC, shape, &[("cleanup.policy", "compact".to_owned())])?;
         }
         let producer = self.client.producer().set("acks", "all").start().wait().map_err(|why| failed(&why))?;
         let receipt = producer.send(NewRecord::to(CATALOG_TOPIC).partition(0).key(key).value(value)).wait();

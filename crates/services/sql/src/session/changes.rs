@@ -6,6 +6,7 @@
 use super::catalog_topic::CatalogSnapshot;
 use super::dispatch::SqlSession;
 use super::listings::queries_named;
+use super::topics::WAIT_MAX;
 use crate::bare::ResultSink;
 use crate::catalog::Relation;
 use crate::define::{CatalogEntry, Definer, Definition, NewTopic, TopicCatalog, given_row};
@@ -16,15 +17,10 @@ use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind, R
 use crate::topology::RecordWriter;
 use ottla_client::admin::{Group, Members, Operation};
 use ottla_client::data::Part;
-use ottla_client::{At, NewRecord, Offsets, Topic, Wait};
+use ottla_client::{At, NewRecord, Offsets, Wait};
 use ottla_net::http::Method;
 use ottla_wire::ErrorCode;
 use serde_json::json;
-use std::time::Duration;
-
-/// The wait for a query to start or to stop, and the time between two looks at it.
-const WAIT_MAX: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What a statement has created so far.
 #[derive(Default)]
@@ -116,13 +112,8 @@ impl SqlSession {
     }
 
     fn create_topic(&self, NewTopic { name, shape, settings }: &NewTopic, created: &mut CreatedParts) -> Checked<()> {
-        let topic = Topic::named(name).partitions(shape.partitions).replicas(shape.replicas.unwrap_or(-1));
-        let is_new = self.topics.client.admin().create_if_absent(topic.set_all(settings.iter().cloned())).wait();
-        if is_new.map_err(|why| SqlError::new(format!("the topic {name} cannot be created: {why}")))? {
-            created.topics.push(name.clone());
-        }
-        // Another broker may not know the topic yet.
-        self.wait_until(|| Ok(self.topics.describe(name)?.is_some())).map(drop)
+        created.topics.extend(self.topics.create(name, *shape, settings)?.then(|| name.clone()));
+        Ok(())
     }
 
     /// Creates the topic for dead letters, checks the rights to write, and notes which subjects will be new.
@@ -151,7 +142,7 @@ impl SqlSession {
     }
 
     fn await_start(&self, query: &StoredQuery, out: &mut dyn ResultSink) -> Checked<()> {
-        let has_started = self.wait_until(|| match self.connect.state(&query.name)? {
+        let has_started = self.topics.wait_until(|| match self.connect.state(&query.name)? {
             failed if failed.state == "FAILED" => Err(SqlError::new(format!("the query cannot run: {}", failed.trace))),
             other => Ok(other.state == "RUNNING"),
         })?;
@@ -159,19 +150,6 @@ impl SqlSession {
             out.warn(&format!("The query has not started within {WAIT_MAX:?}. SHOW QUERIES has its state."));
         }
         Ok(())
-    }
-
-    /// Returns false if the time is up first.
-    fn wait_until(&self, mut is_done: impl FnMut() -> Checked<bool>) -> Checked<bool> {
-        let host = self.topics.client.host();
-        let deadline = host.clock.monotonic() + WAIT_MAX;
-        while !is_done()? {
-            if host.clock.monotonic() >= deadline {
-                return Ok(false);
-            }
-            host.sleep(POLL_INTERVAL).wait();
-        }
-        Ok(true)
     }
 
     /// Removes what a failed statement has created. It deletes only topics and subjects that did not exist before it.
@@ -200,33 +178,30 @@ impl SqlSession {
         {
             self.topics.schemas.delete(&query.target.topic, part)?;
         }
-        created.topics.iter().try_for_each(|topic| self.delete_topic(topic))
-    }
-
-    fn delete_topic(&self, topic: &str) -> Checked<()> {
-        match self.topics.client.admin().delete(Topic::named(topic)).wait() {
-            Err(error) if error.code() != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
-                Err(SqlError::new(format!("the topic {topic} cannot be deleted: {error}")))
-            }
-            _ => Ok(()),
-        }
+        created.topics.iter().try_for_each(|topic| self.topics.delete(topic))
     }
 
     /// Deletes the connector of a query, and then its group and its internal topics. Their names have the query's random one.
     fn terminate(&self, query: &StoredQuery, out: &mut dyn ResultSink) -> Checked<()> {
-        self.connect.call(Method::DELETE, &query.name, "", None)?;
         let group = group_of(&query.name);
         let admin = self.topics.client.admin();
+        // A login that may not describe these topics would not find them, and nobody would ever delete them.
+        for topic in query.topology(self.topics.schemas.clone())?.changelogs(&group) {
+            if self.topics.describe(&topic)?.is_some() {
+                self.topics.check_right(&topic, Operation::Delete)?;
+            }
+        }
+        self.connect.call(Method::DELETE, &query.name, "", None)?;
         let members = || match admin.describe(Group::named(&group)).wait() {
             Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(Vec::new()),
             described => described.map(|group| group.members),
         };
         let clean_up = || {
-            if !self.wait_until(|| Ok(members()?.is_empty()))? {
+            if !self.topics.wait_until(|| Ok(members()?.is_empty()))? {
                 admin.delete(members()?.iter().fold(Members::of(&group), Members::with)).wait()?;
             }
             let is_internal = |topic: &&String| topic.strip_prefix(&group).is_some_and(|rest| rest.starts_with('-'));
-            self.topics.names()?.iter().filter(is_internal).try_for_each(|topic| self.delete_topic(topic))?;
+            self.topics.names()?.iter().filter(is_internal).try_for_each(|topic| self.topics.delete(topic))?;
             match admin.delete(Group::named(&group)).wait() {
                 Err(error) if error.code() != Some(ErrorCode::GROUP_ID_NOT_FOUND) => Err(SqlError::from(error)),
                 _ => Ok(()),
@@ -257,7 +232,7 @@ impl SqlSession {
         entry.query.iter().try_for_each(|query| self.terminate(query, out))?;
         if drop.deletes_topic {
             parts_with_schemas(relation).try_for_each(|part| self.topics.schemas.delete(topic, part))?;
-            self.delete_topic(topic)?;
+            self.topics.delete(topic)?;
         }
         self.topics.write_catalog(snapshot, &entry.key(), None)?;
         let fate = if drop.deletes_topic { "is deleted" } else { "stays" };

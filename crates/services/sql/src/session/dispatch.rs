@@ -16,6 +16,7 @@ use ottla_client::Client;
 use ottla_client::admin::Operation;
 use ottla_schema::client::RegistryClient;
 use ottla_wire::ErrorCode;
+use std::cell::RefCell;
 use std::sync::Arc;
 
 /// Returns why a topic must not be changed.
@@ -54,7 +55,7 @@ impl SqlSession {
     pub fn new(endpoints: SqlEndpoints) -> SqlSession {
         let SqlEndpoints { client, registry, registry_url, connect, masks, protection, memory_max_bytes } = endpoints;
         let schemas = Arc::new(RemoteSchemas { host: client.host().clone(), client: registry });
-        let topics = ClusterTopics { client, schemas, masks };
+        let topics = ClusterTopics { created: RefCell::default(), client, schemas, masks };
         SqlSession { topics, connect, registry_url, settings: QuerySettings::default(), protection, memory_max_bytes }
     }
 

@@ -4,6 +4,7 @@ mod catalog_topic;
 mod changes;
 mod dispatch;
 mod listings;
+mod samples;
 mod select;
 mod topics;
 mod workers;

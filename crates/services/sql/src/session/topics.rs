@@ -1,39 +1,31 @@
-//! What a session learns from the topics of a cluster: their offsets, their rights, and their columns.
+//! The topics of a cluster as a session uses them: their offsets, their rights, their creation and their deletion.
 
-use crate::catalog::{Partitioner, Relation, check_relation};
-use crate::define::{TopicCatalog, TopicShape};
-use crate::error::{Checked, SqlError, suggestion};
-use crate::formats::{CodecError, Encoding, PartLayout, RecordFormat, SchemaStore, id_header, infer_json};
-use crate::plan::Purpose;
-use crate::syntax::tree::{Identifier, RelationKind};
-use crate::types::SqlType;
+use crate::define::TopicShape;
+use crate::error::{Checked, SqlError};
+use crate::formats::SchemaStore;
 use ottla_client::admin::{Authorized, Operation, TopicDescription, Topics};
-use ottla_client::data::Part;
 use ottla_client::{Client, Record, RequestError, Topic, Wait};
-use ottla_schema::client::SchemaId;
+use ottla_host::Monotonic;
 use ottla_search::ordered::{Merge, Step};
 use ottla_search::{Cursor, Query, Spans, Start, spans};
 use ottla_wire::ErrorCode;
-use serde_json::Value as Json;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::Duration;
 
-/// The records from each end of a topic by which its columns are inferred, and the most bytes of all of them.
-const SAMPLES_PER_END: i64 = 500;
-const SAMPLE_BYTES_MAX: usize = 8 << 20;
+/// The wait for a query to start or to stop, or for brokers to learn of a topic, and the time between two looks.
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) struct ClusterTopics {
+    /// The topics that this session has created lately, each with the time until which a broker may still lack it.
+    pub(super) created: RefCell<BTreeMap<String, Monotonic>>,
     pub(super) client: Client,
     pub(super) schemas: Arc<dyn SchemaStore>,
     /// Returns whether the console hides a part of a topic's records.
     pub(super) masks: Option<crate::topology::ColumnMasks>,
-}
-
-/// A record whose key and value begin with their schema ids, also if headers had those.
-struct SampledRecord {
-    partition: i32,
-    key: Option<Vec<u8>>,
-    value: Option<Vec<u8>>,
 }
 
 impl From<RequestError> for SqlError {
@@ -44,7 +36,7 @@ impl From<RequestError> for SqlError {
 
 impl ClusterTopics {
     pub(super) fn describe(&self, topic: &str) -> Result<Option<TopicDescription>, RequestError> {
-        match self.client.admin().describe(Topic::named(topic)).wait() {
+        match self.ask_about(topic, || self.client.admin().describe(Topic::named(topic)).wait()) {
             Err(error)
                 if matches!(
                     error.code(),
@@ -55,6 +47,53 @@ impl ClusterTopics {
             }
             described => described.map(Some),
         }
+    }
+
+    /// Repeats a request that has reached a broker which does not know a new topic yet.
+    fn ask_about<T>(&self, topic: &str, ask: impl Fn() -> Result<T, RequestError>) -> Result<T, RequestError> {
+        let host = self.client.host();
+        loop {
+            let is_new = self.created.borrow().get(topic).is_some_and(|until| host.clock.monotonic() < *until);
+            match ask() {
+                Err(error) if is_new && error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                    host.sleep(POLL_INTERVAL).wait()
+                }
+                response => return response,
+            }
+        }
+    }
+
+    /// Returns whether the topic is new.
+    pub(super) fn create(&self, name: &str, shape: TopicShape, settings: &[(&str, String)]) -> Checked<bool> {
+        let topic = Topic::named(name).partitions(shape.partitions).replicas(shape.replicas.unwrap_or(-1));
+        let is_new = self.client.admin().create_if_absent(topic.set_all(settings.iter().cloned())).wait();
+        let is_new = is_new.map_err(|why| SqlError::new(format!("the topic {name} cannot be created: {why}")))?;
+        self.created.borrow_mut().insert(name.to_owned(), self.client.host().clock.monotonic() + WAIT_MAX);
+        Ok(is_new)
+    }
+
+    /// Deletes a topic, and waits until a broker has forgotten it.
+    pub(super) fn delete(&self, topic: &str) -> Checked<()> {
+        self.created.borrow_mut().remove(topic);
+        match self.client.admin().delete(Topic::named(topic)).wait() {
+            Err(error) if error.code() != Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {
+                Err(SqlError::new(format!("the topic {topic} cannot be deleted: {error}")))
+            }
+            _ => self.wait_until(|| Ok(self.describe(topic)?.is_none())).map(drop),
+        }
+    }
+
+    /// Returns false if the time is up first.
+    pub(super) fn wait_until(&self, mut is_done: impl FnMut() -> Checked<bool>) -> Checked<bool> {
+        let host = self.client.host();
+        let deadline = host.clock.monotonic() + WAIT_MAX;
+        while !is_done()? {
+            if host.clock.monotonic() >= deadline {
+                return Ok(false);
+            }
+            host.sleep(POLL_INTERVAL).wait();
+        }
+        Ok(true)
     }
 
     pub(super) fn existing(&self, topic: &str) -> Checked<TopicDescription> {
@@ -96,58 +135,10 @@ impl ClusterTopics {
 
     /// Checks a right before a stored query uses it with the login of the worker.
     pub(super) fn check_right(&self, topic: &str, operation: Operation) -> Checked<()> {
-        if self.client.admin().describe(Authorized::topic(topic)).wait()?.allows(operation) {
+        if self.ask_about(topic, || self.client.admin().describe(Authorized::topic(topic)).wait())?.allows(operation) {
             return Ok(());
         }
         Err(SqlError::new(format!("this login lacks the right {operation:?} on the topic {topic}")))
-    }
-
-    fn samples(&self, topic: &TopicDescription) -> Checked<Vec<SampledRecord>> {
-        let all = self.offsets(topic)?.wanted.0;
-        let count = (SAMPLES_PER_END / all.len().max(1) as i64).max(10);
-        let newest = all.iter().map(|(partition, it)| (*partition, it.start.max(it.end - count)..it.end)).collect();
-        let oldest = all.iter().map(|(partition, it)| (*partition, it.start..(it.end - count).max(it.start))).collect();
-        let mut samples = Vec::new();
-        for offsets in [newest, oldest] {
-            let mut bytes = 0;
-            let limit = samples.len() + count as usize * all.len();
-            self.scan(&topic.name, &Cursor(offsets), &mut |record| {
-                let framed = |part, bytes: Option<&[u8]>| {
-                    let header = record.headers.iter().filter(|header| header.key == id_header(part).as_bytes()).last();
-                    Some([header.and_then(|header| header.value).unwrap_or_default(), bytes?].concat())
-                };
-                bytes += record.value.map_or(0, <[u8]>::len);
-                let (key, value) = (framed(Part::Key, record.key), framed(Part::Value, record.value));
-                samples.push(SampledRecord { partition: record.partition, key, value });
-                if bytes < SAMPLE_BYTES_MAX / 2 && samples.len() < limit {
-                    ControlFlow::Continue(())
-                } else {
-                    ControlFlow::Break(())
-                }
-            })?;
-        }
-        Ok(samples)
-    }
-
-    /// Returns the layout of a part that has a schema: the latest of its subject, or else the one that a sample names.
-    fn registered(&self, topic: &str, part: Part, samples: &[&[u8]]) -> Checked<Option<PartLayout>> {
-        let named = samples.iter().find_map(|bytes| SchemaId::read(&mut &**bytes).ok());
-        if named.is_none() && !samples.is_empty() {
-            return Ok(None);
-        }
-        let of_record = named.and_then(|id| if let SchemaId::Number(id @ 1..) = id { Some(id) } else { None });
-        let Some(id) = self.schemas.latest(topic, part)?.or(of_record.filter(|_| part == Part::Value)) else {
-            return Ok(None);
-        };
-        let language = match self.schemas.by_id(SchemaId::Number(id)) {
-            Err(CodecError::Bad(_)) => return Ok(None),
-            schema => schema?.format(),
-        };
-        let format = RecordFormat::of_language(language);
-        let encoding = Encoding { schema_id: Some(id), is_wrapped: part == Part::Value, ..Encoding::of(format) };
-        let mut layout = PartLayout { encoding, columns: Vec::new() };
-        layout.infer(topic, part, &*self.schemas)?;
-        Ok(Some(layout).filter(|layout| layout.misfit(part).is_none()))
     }
 }
 
@@ -159,111 +150,5 @@ pub(super) fn unreadable(step: &Step<'_>) -> Option<SqlError> {
         Step::Shortened { partition, .. } => {
             Some(SqlError::new(format!("partition {partition} was truncated while it was read")))
         }
-    }
-}
-
-fn single(format: RecordFormat, name: &str, of: SqlType) -> PartLayout {
-    PartLayout {
-        encoding: Encoding { is_wrapped: false, ..Encoding::of(format) },
-        columns: vec![(name.to_owned(), of)],
-    }
-}
-
-/// Most samples decide: if they are JSON objects, their fields are the columns. Any other value is the one column `ROWVAL`.
-fn of_samples(samples: &[&[u8]]) -> PartLayout {
-    let parse = |bytes: &&[u8]| serde_json::from_slice(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)).ok();
-    let objects: Vec<Json> = samples.iter().filter_map(parse).filter(Json::is_object).collect();
-    match infer_json(&Vec::from_iter(&objects)) {
-        SqlType::Struct(columns) if !columns.is_empty() && 2 * objects.len() >= samples.len() => {
-            PartLayout { encoding: Encoding::of(RecordFormat::Json), columns }
-        }
-        _ if samples.iter().all(|bytes| str::from_utf8(bytes).is_ok()) => {
-            single(RecordFormat::Kafka, "ROWVAL", SqlType::String)
-        }
-        _ => single(RecordFormat::Kafka, "ROWVAL", SqlType::Bytes),
-    }
-}
-
-impl TopicCatalog for ClusterTopics {
-    fn shape(&self, topic: &str) -> Checked<Option<TopicShape>> {
-        Ok(self.describe(topic)?.map(|topic| TopicShape {
-            partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
-            // A partition that moves has more replicas for a while.
-            replicas: topic.partitions.iter().filter_map(|partition| partition.replicas.len().try_into().ok()).min(),
-        }))
-    }
-
-    fn has_records(&self, topic: &str) -> Checked<bool> {
-        self.describe(topic)?.map_or(Ok(false), |topic| Ok(!self.offsets(&topic)?.wanted.is_empty()))
-    }
-
-    fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {
-        let Some(topic) = self.describe(&name.typed)? else {
-            let hint = suggestion(&name.typed, self.names()?.iter().map(String::as_str));
-            let unknown = name.span.error(format!("there is no stream, table or topic {name}{hint}"));
-            return if hint.ends_with('?') { Err(unknown) } else { Ok(None) };
-        };
-        let samples = self.samples(&topic)?;
-        let keys: Vec<&[u8]> = samples.iter().filter_map(|sample| sample.key.as_deref()).collect();
-        let values: Vec<&[u8]> = samples.iter().filter_map(|sample| sample.value.as_deref()).collect();
-        let declare = format!("CREATE STREAM name (column type, …) WITH (KAFKA_TOPIC='{name}', VALUE_FORMAT='JSON')");
-        let value = match self.registered(&topic.name, Part::Value, &values)? {
-            Some(layout) => layout,
-            None if purpose == Purpose::Bare && !values.is_empty() => {
-                self.without_hidden_names(&topic.name, of_samples(&values))
-            }
-            None => {
-                return Err(name.span.error(format!(
-                    "the topic {name} has no schema, so its columns are unknown; declare them with {declare}"
-                )));
-            }
-        };
-        let key =
-            if keys.is_empty() && !samples.is_empty() { None } else { self.registered(&topic.name, Part::Key, &keys)? };
-        let relation = Relation {
-            name: topic.name.clone(),
-            kind: RelationKind::Stream,
-            is_read_only: true,
-            partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
-            topic: topic.name,
-            key: key.unwrap_or_else(|| single(RecordFormat::Kafka, "ROWKEY", SqlType::Bytes)),
-            value,
-            headers: Vec::new(),
-            is_key_implicit: true,
-            window: None,
-            time: None,
-            partitioner: None,
-        };
-        check_relation(&relation, name.span).map(|()| Some(relation))
-    }
-
-    fn partitioner(&self, topic: &str) -> Checked<Partitioner> {
-        let topic = self.existing(topic)?;
-        let samples = self.samples(&topic)?;
-        let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        let fits = |partitioner: &Partitioner| {
-            samples
-                .iter()
-                .all(|it| it.key.as_ref().is_none_or(|key| partitioner.partition(key, count) == Some(it.partition)))
-        };
-        Ok([Partitioner::Murmur2, Partitioner::Crc32].into_iter().find(fits).unwrap_or(Partitioner::Other))
-    }
-}
-
-impl ClusterTopics {
-    /// The names within a masked field may be data, so no nested type is inferred in a topic with a mask.
-    fn without_hidden_names(&self, topic: &str, mut layout: PartLayout) -> PartLayout {
-        let mask = self.masks.as_ref().map(|masks| masks(topic)).unwrap_or_default();
-        if mask.paths(Part::Value).any(<[String]>::is_empty) {
-            return single(RecordFormat::Kafka, "ROWVAL", SqlType::Bytes);
-        }
-        let is_hidden =
-            |name: &str| mask.paths(Part::Value).any(|path| path[0] == "*" || path[0].eq_ignore_ascii_case(name));
-        layout
-            .columns
-            .iter_mut()
-            .filter(|(name, of)| of.is_nested() && is_hidden(name))
-            .for_each(|(_, of)| *of = SqlType::String);
-        layout
     }
 }

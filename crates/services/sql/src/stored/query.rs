@@ -133,6 +133,11 @@ impl StoredQuery {
         outputs.first().map_or(Ok(plan), |extra| Err(misfit(format!("{name} has no column {}", extra.name))))
     }
 
+    /// Returns the topics of its sources and of its result.
+    pub(super) fn topics(&self) -> Vec<String> {
+        self.sources.iter().chain([&self.target]).map(|relation| relation.topic.clone()).collect()
+    }
+
     pub(crate) fn topology(&self, schemas: Arc<dyn SchemaStore>) -> Checked<Topology> {
         let is_lenient = self.settings.is(&settings::ERRORS_AS_NULL, "true");
         stored_topology(Arc::new(self.plan()?), &self.target, &Surroundings { schemas, masks: None, is_lenient })

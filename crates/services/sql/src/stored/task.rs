@@ -3,6 +3,7 @@
 //! The instance commits its offsets, its state and its results in one transaction, so a record counts once whenever it is killed.
 //! Its start and its stop block, so a thread of its own does both.
 
+use super::inputs::TopicChecks;
 use super::query::StoredQuery;
 use super::state_dir::TaskDirectory;
 use crate::formats::RemoteSchemas;
@@ -10,9 +11,9 @@ use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, TOLERANCE
 use crate::topology::record_failure;
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
 use ottla_connector::{Done, Fault, begin_wait, host};
-use ottla_host::{BoxFuture, Host};
+use ottla_host::BoxFuture;
 use ottla_schema::client::RegistryClient;
-use ottla_streams::{Closing, Decision, State, Streams, StreamsError};
+use ottla_streams::{Closing, Decision, State, Streams, StreamsError, Topology};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -23,6 +24,8 @@ const REGISTRY_URL: &str = "schema.registry.url";
 /// The wait for brokers at the start. The worker then reports the fault, and starts the task again.
 const START_TIMEOUT_MS: u32 = 15_000;
 
+/// How soon a query notices new partitions of its sources.
+const METADATA_MAX_AGE_MS: u32 = 30_000;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The status of a task is a record in a topic, so growing counts are published only this often.
@@ -47,7 +50,17 @@ impl Application for QueryApplication {
     fn run<'a>(&'a self, task: ApplicationTask, observer: &'a dyn TaskObserver) -> BoxFuture<'a, Done> {
         Box::pin(async move {
             let skipped = Arc::new(AtomicU64::new(0));
-            let streams = self.streams(&task, &host(), skipped.clone())?;
+            let topology = self.topology(&task)?;
+            let checks = async {
+                let checks = TopicChecks::connect(&self.query, &task).await?;
+                checks.before_start(topology.changelogs(&task.group)).await.map(|()| checks)
+            };
+            let checks = tokio::select! {
+                biased;
+                () = observer.stopping() => return Ok(()),
+                checks = Box::pin(checks) => checks?,
+            };
+            let streams = self.streams(&task, topology, skipped.clone())?;
             let (progress, reports) = watch::channel(InstanceProgress::default());
             let (wake, wakes) = mpsc::channel();
             let (end, mut ended) = oneshot::channel();
@@ -63,6 +76,11 @@ impl Application for QueryApplication {
                 result = &mut ended => return result?,
                 () = observer.stopping() => drop(stop),
                 () = self.report(reports, observer) => {}
+                fault = Box::pin(checks.until_deleted()) => {
+                    drop(stop);
+                    drop(ended.await);
+                    return Err(fault);
+                }
             }
             ended.await?
         })
@@ -83,26 +101,33 @@ impl Drop for StopOnDrop {
 }
 
 impl QueryApplication {
-    fn streams(&self, task: &ApplicationTask, host: &Host, skipped: Arc<AtomicU64>) -> Done<Streams> {
+    fn topology(&self, task: &ApplicationTask) -> Done<Topology> {
         let mut registry = task.registry.clone();
         registry.retain(|name, _| name.starts_with("schema.registry.") || name.contains("auth."));
         if let Some(url) = &self.registry_url {
             registry.entry(REGISTRY_URL.to_owned()).or_insert_with(|| url.clone());
         }
         let client = registry.contains_key(REGISTRY_URL).then(|| RegistryClient::new(&registry)).transpose();
-        let schemas = RemoteSchemas { host: host.clone(), client: client.map_err(Fault::stuck)?.map(Arc::new) };
+        let schemas = RemoteSchemas { host: host(), client: client.map_err(Fault::stuck)?.map(Arc::new) };
+        self.query.topology(Arc::new(schemas)).map_err(Fault::stuck)
+    }
+
+    fn streams(&self, task: &ApplicationTask, topology: Topology, skipped: Arc<AtomicU64>) -> Done<Streams> {
         let settings = &self.query.settings;
         let decision = match settings.text(&DEAD_LETTERS) {
             "" if settings.is(&TOLERANCE, "all") => Decision::Skip,
             "" => Decision::Fail,
             _ => Decision::DeadLetter,
         };
-        let mut streams = Streams::new(&task.group, self.query.topology(Arc::new(schemas)).map_err(Fault::stuck)?)
+        let mut streams = Streams::new(&task.group, topology)
             .dead_letters(settings.text(&DEAD_LETTERS))
             .set("client.id", format!("connector-{}-{}", self.query.name, task.id))
             // After a kill, the same name takes the partitions over at once. Another one would wait for the end of the session.
             .set("group.instance.id", format!("task-{}", task.id))
             .set("allow.auto.create.topics", false)
+            // A result must not wait for a further record, which may never come.
+            .set("ottla.emit.interval.ms", 0)
+            .set("metadata.max.age.ms", METADATA_MAX_AGE_MS)
             .set("isolation.level", "read_committed")
             .set("ottla.start.timeout.ms", START_TIMEOUT_MS)
             .set("ottla.task.skew.max.ms", self.query.skew_max_ms().map_err(Fault::stuck)?.unwrap_or(-1))
@@ -119,8 +144,6 @@ impl QueryApplication {
 
     /// Passes the progress on to the worker, until the thread has ended.
     async fn report(&self, mut reports: watch::Receiver<InstanceProgress>, observer: &dyn TaskObserver) {
-        let topics: Vec<String> =
-            self.query.sources.iter().chain([&self.query.target]).map(|it| it.topic.clone()).collect();
         let clock = host().clock;
         let mut last = InstanceProgress::default();
         let mut noted = (0, 0);
@@ -128,7 +151,7 @@ impl QueryApplication {
         while reports.changed().await.is_ok() {
             let now = *reports.borrow_and_update();
             if now.has_run && !last.has_run {
-                observer.running(&topics);
+                observer.running(&self.query.topics());
             }
             let RecordCounts { read, skipped, dropped } = now.counts;
             observer.count(RecordCounts {

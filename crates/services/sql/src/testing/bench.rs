@@ -52,8 +52,8 @@ impl TopicCatalog for TestTopics {
         Ok(None)
     }
 
-    fn partitioner(&self, _: &str) -> Checked<Partitioner> {
-        Ok(Partitioner::Murmur2)
+    fn partitioner(&self, _: &str) -> Checked<Option<Partitioner>> {
+        Ok(Some(Partitioner::Murmur2))
     }
 }
 

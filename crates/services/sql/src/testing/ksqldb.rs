@@ -158,7 +158,8 @@ fn add_topic(bench: &mut TestBench, topic: RawJson<'_>) {
         let member = |end: &str| topic.get(&format!("{part}{end}"));
         let format = match member("Format").text().as_str() {
             _ if member("Schema").is_null() => continue,
-            "AVRO" | "null" => Format::Avro,
+            "AVRO" => Format::Avro,
+            "null" if member("Schema").0.starts_with('{') => Format::Avro,
             "PROTOBUF" => Format::Protobuf,
             "JSON_SR" | "JSON" => Format::Json,
             _ => continue,

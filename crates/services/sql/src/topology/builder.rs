@@ -162,7 +162,7 @@ fn check_placement(
     match expected.filter(|expected| expected.partition(key).is_some_and(|own| own != partition)) {
         None => Ok(()),
         Some(expected) => Err(bad(format!(
-            "the partitioner {} puts its key into another partition, so the join would miss it; declare {name} WITH (PARTITIONER='OTHER'), and create the query again",
+            "the partitioner {} puts its key into another partition, so it would miss the other rows of that key. Either the topic has got more partitions, or a producer has another partitioner; declare {name} WITH (PARTITIONER='OTHER'), and create the query anew",
             expected.partitioner.name()
         ))
         .into()),
@@ -205,16 +205,16 @@ impl Evaluator {
         Ok(())
     }
 
-    /// Returns the key for a record that has no value. A new key that needs the value is null.
+    /// Returns the key for a record that has no value. A part of a new key that needs the value is null.
     fn key_without_value(&self, old: &SqlRow) -> Computed<SqlRow> {
+        let Some(new) = &self.plan.new_key else { return Ok(old.clone()) };
         let source = &self.plan.sources[0];
         let of_key: Vec<Value> = source.fields.iter().map(|field| source.field_of_key(field, old)).collect();
-        let mut used = self.plan.new_key.iter().flatten().flat_map(Expression::columns);
-        if used.all(|at| matches!(source.fields.get(at), Some(SourceField::Key(_)))) {
-            self.key(old, &of_key)
-        } else {
-            Ok(SqlRow::Null)
-        }
+        let is_of_key = |at: &usize| matches!(source.fields.get(*at), Some(SourceField::Key(_)));
+        let part = |it: &Expression| {
+            if it.columns().iter().all(is_of_key) { self.value(it, &of_key) } else { Ok(Value::Null) }
+        };
+        new.iter().map(part).collect::<Computed<_>>().map(SqlRow::key)
     }
 
     fn key(&self, old: &SqlRow, row: &[Value]) -> Computed<SqlRow> {

@@ -28,7 +28,8 @@ impl QueryBuilder<'_> {
         let Some(window) = own.grouping().window else {
             return self.projected(&groups.aggregate(SqlRow::default, add).named(STORE), SqlRow::clone);
         };
-        let is_endless = self.execution == Execution::Finite && window.grace_ms.is_none();
+        // A finite query reads all partitions in one task, whose order would decide which rows are late. So none is.
+        let is_endless = self.execution == Execution::Finite;
         let grace = duration(own.grouping().grace_ms().filter(|_| !is_endless).unwrap_or(ENDLESS_MS));
         match window.shape {
             WindowShape::Fixed { size_ms, advance_ms } => {
@@ -62,7 +63,12 @@ impl QueryBuilder<'_> {
         );
         let grouping = self.evaluator.grouping();
         if grouping.is_repartitioned && self.execution == Execution::Stored {
-            keyed = keyed.repartition().named(STORE);
+            // With a number of its own, the topic and the state stay as they are when a source gets more partitions.
+            let partitions = self.evaluator.plan.sources.iter().map(|source| source.relation.partitions).max();
+            keyed = keyed
+                .repartition()
+                .named(STORE)
+                .partitions(partitions.and_then(|it| it.try_into().ok()).unwrap_or(u16::MAX));
         }
         if !matches!(grouping.window, Some(WindowClause { shape: WindowShape::Session { .. }, .. })) {
             return keyed;

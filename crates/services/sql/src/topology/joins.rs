@@ -130,7 +130,7 @@ impl QueryBuilder<'_> {
     /// Without `GRACE PERIOD`, ksqlDB keeps records for a day, and emits one without a partner at once. A finite query has no
     /// late records, and knows at its end which records have no partner.
     fn windows(&self, JoinWindow { before_ms, after_ms, grace_ms }: JoinWindow) -> impl Fn(bool) -> JoinWindows {
-        let grace_ms = grace_ms.or((self.execution == Execution::Finite).then_some(ENDLESS_MS));
+        let grace_ms = (self.execution == Execution::Finite).then_some(ENDLESS_MS).or(grace_ms);
         move |is_turned| {
             let [before, after] = if is_turned { [after_ms, before_ms] } else { [before_ms, after_ms] }.map(duration);
             let windows = JoinWindows::within(before).after(after);

@@ -3,6 +3,7 @@
 mod builder;
 mod groups;
 mod joins;
+mod masks;
 mod row;
 mod sink;
 mod source;

@@ -1,11 +1,12 @@
 //! Turns the records of a source into keys and rows.
 
+use super::masks::MaskedReader;
 use super::row::SqlRow;
 use crate::catalog::{KeyWindow, Relation};
-use crate::formats::{CodecError, PartReader, SchemaStore, id_header};
+use crate::formats::{CodecError, SchemaStore, id_header};
 use crate::functions::TimePattern;
 use crate::plan::{PlannedSource, SourceField};
-use crate::types::{Computed, SqlType, bad};
+use crate::types::{Computed, bad};
 use jiff::tz::TimeZone;
 use ottla_client::data::Part;
 use ottla_connector::Value;
@@ -29,8 +30,8 @@ pub(crate) struct SourceRow {
 
 pub(crate) struct RecordReader {
     source: PlannedSource,
-    keys: PartReader,
-    values: PartReader,
+    keys: MaskedReader,
+    values: MaskedReader,
     /// The value columns that are decoded. Those of the row come first.
     wanted: Vec<usize>,
     time: Option<(SourceField, Option<TimePattern>)>,
@@ -55,8 +56,10 @@ impl RecordReader {
         }
         let mut source = source.clone();
         source.needs_key |= matches!(time, Some((SourceField::Key(_), _)));
-        let values = PartReader::new(&relation.value, wanted.clone(), schemas);
-        RecordReader { keys: PartReader::of_all(&relation.key, schemas), source, values, wanted, time, mask }
+        let all_keys = (0..relation.key.columns.len()).collect();
+        let keys = MaskedReader::new(&relation.key, all_keys, schemas, (&mask, Part::Key), relation.window.is_some());
+        let values = MaskedReader::new(&relation.value, wanted.clone(), schemas, (&mask, Part::Value), false);
+        RecordReader { keys, source, values, wanted, time, mask }
     }
 
     /// Returns a reader of all key and value columns, and of the bounds of the window.
@@ -76,10 +79,9 @@ impl RecordReader {
             None => SqlRow::Null,
         };
         let values = record.value.as_deref().map(|bytes| self.values.read(bytes, prefix(Part::Value))).transpose();
-        let Some(mut values) = values.map_err(|error| unreadable(Part::Value, error))?.flatten() else {
+        let Some(values) = values.map_err(|error| unreadable(Part::Value, error))?.flatten() else {
             return Ok(SourceRow { key, row: SqlRow::Null, timestamp: record.timestamp });
         };
-        self.hide(Part::Value, self.wanted.iter().copied().zip(&mut values));
         let timestamp = self.time_of(&key, &values)?.unwrap_or(record.timestamp);
         let mut values = values.into_iter();
         let field = |field: &SourceField| match field {
@@ -101,7 +103,7 @@ impl RecordReader {
             bytes = rest;
             Ok::<i64, CodecError>(i64::from_be_bytes(*time))
         };
-        let bounds = match self.source.relation.window {
+        let bounds = match self.source.relation.window.filter(|_| !self.keys.is_hidden()) {
             None => None,
             Some(KeyWindow::Fixed { size_ms }) => {
                 Some(last_time().map(|start| [start, start.saturating_add(size_ms)])?)
@@ -110,7 +112,6 @@ impl RecordReader {
         };
         let has_columns = !self.source.relation.key.columns.is_empty();
         let mut values = has_columns.then(|| self.keys.read(bytes, prefix)).transpose()?.flatten().unwrap_or_default();
-        self.hide(Part::Key, values.iter_mut().enumerate());
         if let Some(bounds) = bounds {
             values.resize(self.source.relation.key.columns.len(), Value::Null);
             values.extend(bounds.map(Value::Int64));
@@ -139,22 +140,6 @@ impl RecordReader {
             ),
         }
     }
-
-    /// Hides masked fields before any expression sees them. A column of a format without names could be any field.
-    fn hide<'v>(&self, part: Part, values: impl Iterator<Item = (usize, &'v mut Value)>) {
-        let layout = self.source.relation.part(part);
-        let has_names = layout.encoding.format.has_names();
-        for (at, value) in values.filter(|_| !self.mask.is_empty()) {
-            let (name, of) = &layout.columns[at];
-            for path in self.mask.paths(part) {
-                match (has_names, layout.encoding.is_wrapped) {
-                    (true, true) => hide_field(name, value, of, path),
-                    (true, false) => hide(value, of, path),
-                    (false, _) => hide(value, of, &[]),
-                }
-            }
-        }
-    }
 }
 
 impl PlannedSource {
@@ -180,24 +165,5 @@ fn unreadable(part: Part, error: CodecError) -> CodecError {
     match error {
         CodecError::Bad(why) => bad(format!("its {part} cannot be read: {why}")).into(),
         outage @ CodecError::Unavailable(_) => outage,
-    }
-}
-
-/// A flattened record has the name `card.number` for two steps of a path.
-fn hide_field(name: &str, value: &mut Value, of: &SqlType, path: &[String]) {
-    let is_step = |(own, step): (&str, &String)| step == "*" || step.to_uppercase() == own.to_uppercase();
-    if name.split('.').zip(path).all(is_step) || name.contains('.') && path.first().is_some_and(|step| step == "*") {
-        hide(value, of, if name.contains('.') { &[] } else { path.get(1..).unwrap_or_default() });
-    }
-}
-
-/// Only a struct is entered. Any other value on the path is hidden as a whole, because a text or a map may hold the field.
-fn hide(value: &mut Value, of: &SqlType, path: &[String]) {
-    match (value, of) {
-        (Value::Struct(values), SqlType::Struct(fields)) if !path.is_empty() => {
-            fields.iter().zip(values).for_each(|((name, of), value)| hide_field(name, value, of, path));
-        }
-        (value, SqlType::String) => *value = Value::String(MASKED.to_owned()),
-        (value, _) => *value = Value::Null,
     }
 }

@@ -120,6 +120,7 @@ pub(super) struct Common {
     pub(super) cache_bytes_max: usize,
     pub(super) idling: Idling,
     pub(super) skew_max_ms: Option<i64>,
+    pub(super) emit_interval_ms: i64,
     pub(super) extractor: Extractor,
     pub(super) handler: Handler,
     pub(super) dead_letters: Option<Arc<str>>,
@@ -179,6 +180,7 @@ impl Engine {
         let group = &plan.groups[id.group];
         let sender = Sender { outbox: self.outbox.clone(), common: self.common.clone() };
         let mut cx = Cx::new(id.partition, Box::new(sender), self.common.handler.clone());
+        cx.emit_interval_ms.set(self.common.emit_interval_ms);
         cx.group = id.group;
         cx.dead_letters = self.common.dead_letters.clone();
         cx.wall_clock.set(self.wall_clock);

@@ -29,6 +29,7 @@ fn aligned_engine(topology: Topology, idling: Idling, skew_max_ms: Option<i64>) 
             cache_bytes_max: CACHE_BYTES,
             idling,
             skew_max_ms,
+            emit_interval_ms: 1000,
             extractor: Extractor::SkipInvalid,
             handler,
             dead_letters: None,

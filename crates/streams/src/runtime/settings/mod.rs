@@ -95,6 +95,9 @@ const MAX_TASK_IDLE_MS: Setting = Setting::new("max.task.idle.ms", Kind::Long, "
 const TASK_SKEW_MAX_MS: Setting = Setting::new("ottla.task.skew.max.ms", Kind::Long, "-1").valid(Valid::AtLeast(-1)).doc(
     "Time by which the records of one task may be ahead of those that wait for another task of its thread. With -1, tasks run independently.",
 );
+const EMIT_INTERVAL_MS: Setting = Setting::new("ottla.emit.interval.ms", Kind::Long, "1000").valid(Valid::AtLeast(0)).doc(
+    "Least time between two searches of a task for closed windows and for records without a partner. Only a new record starts a search.",
+);
 const TASK_TIMEOUT_MS: Setting = Setting::new("task.timeout.ms", Kind::Long, "300000").valid(Valid::AtLeast(0)).doc(
     "Time that tasks keep trying after a request has timed out. With exactly_once_v2, they try without end if it is not set.",
 );
@@ -133,6 +136,7 @@ const OWN: &[Setting] = &[
     PROBING_INTERVAL_MS,
     MAX_TASK_IDLE_MS,
     TASK_SKEW_MAX_MS,
+    EMIT_INTERVAL_MS,
     NUM_STANDBY_REPLICAS,
     PURGE_INTERVAL_MS,
     CLEANUP_DELAY_MS,
@@ -185,6 +189,7 @@ pub(super) struct Options {
     pub(super) idling: Idling,
     /// None if tasks run independently of each other.
     pub(super) skew_max_ms: Option<i64>,
+    pub(super) emit_interval_ms: i64,
     pub(super) replication: i16,
     /// Whether a new store may begin empty beside the state of an unknown one.
     pub(super) accepts_change: bool,
@@ -265,6 +270,7 @@ impl Given {
             queries_committed: self.text(&QUERY_ISOLATION)?.eq_ignore_ascii_case("read_committed"),
             cache_bytes_max: usize::try_from(self.number(cache)? / threads).unwrap_or(usize::MAX),
             skew_max_ms: Some(self.number(&TASK_SKEW_MAX_MS)?).filter(|ms| *ms >= 0),
+            emit_interval_ms: self.number(&EMIT_INTERVAL_MS)?,
             idling: Idling::of_setting(self.number(&MAX_TASK_IDLE_MS)?),
             replication: i16::try_from(self.number(&REPLICATION_FACTOR)?).unwrap_or(-1),
             accepts_change: self.text(&TOPOLOGY_CHANGED)? == ACCEPT,

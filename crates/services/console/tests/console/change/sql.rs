@@ -13,7 +13,10 @@ async fn start(settings: &[(&str, &str)]) -> Site {
     site.client.admin().create(Topic::named("payments")).await.expect("the topic is new");
     let producer = site.client.producer().start().await.expect("the broker is up");
     for value in [r#"{"who": "<img>", "card": {"number": "4111"}}"#, r#"{"who": "Ada", "card": {"number": "5500"}}"#] {
-        producer.send(NewRecord::to("payments").value(value)).await.expect("the topic takes it");
+        producer
+            .send(NewRecord::to("payments").key("a key of more than 16 bytes").value(value))
+            .await
+            .expect("the topic takes it");
     }
     site
 }
@@ -37,7 +40,7 @@ async fn select_shows_rows_as_text_and_an_error_at_its_place() {
 
 #[tokio::test]
 async fn masks_hold_in_every_expression_and_under_every_declaration() {
-    let site = start(&[("ottla.console.mask", "payments:value.card.number")]).await;
+    let site = start(&[("ottla.console.mask", "payments:value.card.number,payments:key")]).await;
     let whole = "CREATE STREAM whole (line STRING) WITH (KAFKA_TOPIC='payments', VALUE_FORMAT='KAFKA')";
     let flat = "CREATE STREAM flat (card STRING) WITH (KAFKA_TOPIC='payments', VALUE_FORMAT='JSON')";
     shows(
@@ -51,6 +54,11 @@ async fn masks_hold_in_every_expression_and_under_every_declaration() {
         shows(&rows, 200, "2 rows");
         assert!(!rows.text.contains("4111"), "{source}");
     }
+    let narrow = "CREATE STREAM narrow (card STRUCT<number DECIMAL(1, 0)>) WITH (KAFKA_TOPIC='payments', VALUE_FORMAT='JSON');
+        CREATE STREAM split (line STRING) WITH (KAFKA_TOPIC='payments', VALUE_FORMAT='DELIMITED', VALUE_DELIMITER='4');
+        CREATE STREAM cut (k STRING KEY, who STRING) WITH (KAFKA_TOPIC='payments', VALUE_FORMAT='JSON', WINDOW_TYPE='SESSION');
+        SELECT * FROM narrow; SELECT * FROM split; SELECT who FROM cut WHERE WINDOWSTART IS NOT NULL";
+    shows(&site.post("/~sql/change", &[("text", narrow)]).await, 200, "2 rows WHO 0 rows");
     shows(&read(&site, "SELECT who FROM pay WHERE card->number LIKE '4%'").await, 200, "0 rows");
     shows(
         &site.post("/~sql/change", &[("text", "CREATE STREAM copy AS SELECT * FROM pay")]).await,

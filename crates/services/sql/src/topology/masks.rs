@@ -1,0 +1,86 @@
+//! Hides the fields that the console masks. They are not even decoded, because whether a value fits a declared type, or where a
+//! delimiter splits it, would tell about it.
+
+use crate::formats::{CodecError, PartLayout, PartReader, SchemaStore};
+use crate::types::SqlType;
+use ottla_client::data::Part;
+use ottla_connector::Value;
+use ottla_search::display::{MASKED, Mask};
+use std::sync::Arc;
+
+/// The name under which a hidden field is looked for. No record has it, so the reader returns null.
+const NO_FIELD: &str = "\0hidden\0";
+
+/// Reads some columns of a key or a value, with a placeholder for each masked field.
+pub(super) struct MaskedReader {
+    /// None if the whole part is hidden.
+    reader: Option<PartReader>,
+    /// The wanted columns, in which hidden fields have [`NO_FIELD`] as their name. None if nothing is hidden.
+    concealed: Option<Vec<(String, SqlType)>>,
+}
+
+impl MaskedReader {
+    /// `is_cut` says that the last bytes of the part are read as something else, which could be a piece of any field.
+    pub(super) fn new(
+        layout: &PartLayout,
+        wanted: Vec<usize>,
+        schemas: &Arc<dyn SchemaStore>,
+        (mask, part): (&Mask, Part),
+        is_cut: bool,
+    ) -> MaskedReader {
+        let mut layout = layout.clone();
+        // A column of a format without names could be any field.
+        let mut is_hidden = mask.touches(part) && (is_cut || !layout.encoding.format.has_names());
+        for path in mask.paths(part) {
+            match &mut layout.columns[..] {
+                columns if layout.encoding.is_wrapped && !path.is_empty() => conceal(columns, path),
+                [(_, SqlType::Struct(fields))] if !path.is_empty() => conceal(fields, path),
+                _ => is_hidden = true,
+            }
+        }
+        if is_hidden {
+            layout.columns.iter_mut().for_each(|(name, _)| NO_FIELD.clone_into(name));
+        }
+        let concealed = mask.touches(part).then(|| wanted.iter().map(|at| layout.columns[*at].clone()).collect());
+        MaskedReader { reader: (!is_hidden).then(|| PartReader::new(&layout, wanted, schemas)), concealed }
+    }
+
+    pub(super) fn is_hidden(&self) -> bool {
+        self.reader.is_none()
+    }
+
+    /// Like [`PartReader::read`].
+    pub(super) fn read(&mut self, bytes: &[u8], prefix: Option<&[u8]>) -> Result<Option<Vec<Value>>, CodecError> {
+        let mut values = self.reader.as_mut().map_or(Ok(Some(Vec::new())), |reader| reader.read(bytes, prefix))?;
+        if let (Some(values), Some(columns)) = (&mut values, &self.concealed) {
+            values.resize(columns.len(), Value::Null);
+            put_placeholders(columns, values);
+        }
+        Ok(values)
+    }
+}
+
+/// Renames the fields at a path. Only a struct is entered. Any other field on the path is hidden as a whole, because a text or a map
+/// may hold the masked one. A flattened record has the name `card.number` for two steps.
+fn conceal(fields: &mut [(String, SqlType)], path: &[String]) {
+    let is_step = |(own, step): (&str, &String)| step == "*" || step.to_uppercase() == own.to_uppercase();
+    for (name, of) in fields {
+        let is_flat = name.contains('.');
+        match of {
+            _ if !name.split('.').zip(path).all(is_step) && !(is_flat && path[0] == "*") => {}
+            SqlType::Struct(inner) if !is_flat && path.len() > 1 => conceal(inner, &path[1..]),
+            _ => NO_FIELD.clone_into(name),
+        }
+    }
+}
+
+fn put_placeholders(fields: &[(String, SqlType)], values: &mut [Value]) {
+    for ((name, of), value) in fields.iter().zip(values) {
+        match (of, value) {
+            (SqlType::String, value) if name == NO_FIELD => *value = Value::String(MASKED.to_owned()),
+            (_, value) if name == NO_FIELD => *value = Value::Null,
+            (SqlType::Struct(fields), Value::Struct(values)) => put_placeholders(fields, values),
+            _ => {}
+        }
+    }
+}
