@@ -61,6 +61,9 @@ pub const SETTINGS: [Setting; 13] = [
     TOPIC_PREFIX,
 ];
 
+/// Settings of ksqlDB that allow what is always allowed here.
+const ALWAYS_ON: [&str; 2] = ["ksql.query.pull.table.scan.enabled", "ksql.suppress.enabled"];
+
 /// The checked values that were set.
 #[derive(Clone, Default, PartialEq, Debug)]
 pub(crate) struct QuerySettings(BTreeMap<&'static str, String>);
@@ -68,6 +71,9 @@ pub(crate) struct QuerySettings(BTreeMap<&'static str, String>);
 impl QuerySettings {
     /// Sets a value, or returns to the default. ksqlDB's prefix and its older name of the cache are understood.
     pub(crate) fn set(&mut self, name: &str, value: Option<&str>) -> Checked<()> {
+        if ALWAYS_ON.contains(&name) {
+            return Ok(());
+        }
         let own = name.strip_prefix("ksql.streams.").unwrap_or(name);
         let own = if own == "cache.max.bytes.buffering" { CACHE.name } else { own };
         let row = SETTINGS.iter().find(|row| row.name == own).ok_or_else(|| {

@@ -217,6 +217,9 @@ impl Definer<'_> {
         {
             return Err(select.span.error(format!("the query would write to {}, which it reads", source.topic)));
         }
+        if dead_letters == target.topic {
+            return Err(select.span.error(format!("{dead_letters} cannot have both the results and the dead letters")));
+        }
         let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
         let stem: String = target.name.chars().map(plain).take(NAME_CHARS_MAX).collect();
         let query = StoredQuery {

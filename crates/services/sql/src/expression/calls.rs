@@ -29,6 +29,11 @@ impl Binder<'_> {
             let given: Vec<String> = types.iter().map(SqlType::to_string).collect();
             misfit(function, term, &format!("({})", given.join(", ")))
         })?;
+        for (at, argument) in arguments.iter().enumerate() {
+            if let Operator::Constant(Value::String(text)) = &argument.operator {
+                function.check_literal(at, text).map_err(|why| argument.span.error(why))?;
+            }
+        }
         let mut operands = Vec::new();
         let mut literals = Vec::new();
         for (argument, parameter) in arguments.into_iter().zip(parameters) {

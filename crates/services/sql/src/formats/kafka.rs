@@ -14,7 +14,12 @@ pub(super) fn read(bytes: &[u8], to: &SqlType) -> Computed<Value> {
         }
         _ => bytes.try_into().ok().and_then(|bytes| of_integer(i32::from_be_bytes(bytes).into(), to)),
     };
-    value.ok_or_else(|| bad(format!("its {} bytes are no {to} of the format KAFKA", bytes.len())))
+    value.ok_or_else(|| {
+        bad(format!(
+            "its {} bytes are no {to} of the format KAFKA, which has binary numbers; digits need the format JSON",
+            bytes.len()
+        ))
+    })
 }
 
 pub(super) fn write(value: Value) -> Computed<Vec<u8>> {

@@ -118,6 +118,17 @@ impl SqlFunction {
         })
     }
 
+    /// Checks an argument that is a literal text, if it is a pattern. A wrong one would fail every record.
+    pub(crate) fn check_literal(&self, at: usize, text: &str) -> Computed<()> {
+        let is_of = |subject: &[SqlFunction]| subject.iter().any(|function| function.name == self.name);
+        if is_of(times::FUNCTIONS) && at == 1 && self.name != "CONVERT_TZ" {
+            TimePattern::new(text)?;
+        } else if is_of(patterns::FUNCTIONS) && at == usize::from(!self.name.contains("EXTRACT")) {
+            patterns::compile(text)?;
+        }
+        Ok(())
+    }
+
     /// Returns each way to call it, such as `LEN(STRING) -> INT`.
     pub fn usages(&self) -> impl Iterator<Item = String> {
         let halves = self.signatures.split(" | ").filter_map(|signature| signature.rsplit_once("-> "));

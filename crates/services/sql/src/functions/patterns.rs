@@ -22,7 +22,11 @@ functions! {
 }
 
 fn pattern(arguments: &Arguments<'_>, at: usize) -> Computed<Arc<Search>> {
-    arguments.compiled(at, |text| Search::new(text).map_err(|why| bad(format!("the pattern is wrong: {why}"))))
+    arguments.compiled(at, compile)
+}
+
+pub(super) fn compile(text: &str) -> Computed<Search> {
+    Search::new(text).map_err(|why| bad(format!("the pattern is wrong: {why}")))
 }
 
 fn groups(arguments: &Arguments<'_>, matches_max: usize) -> Computed<Vec<Value>> {

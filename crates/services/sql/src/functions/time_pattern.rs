@@ -6,7 +6,7 @@ use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 
-const LETTERS: &str = "yuMLdDEaHkKhmsSzZXxV";
+const LETTERS: &str = "yuYMLdDEaHkKhmsSzZXxV";
 
 const PATTERN_BYTES_MAX: usize = 200;
 
@@ -129,6 +129,8 @@ fn field_text(time: &ZonedDateTime, letter: char, count: usize) -> String {
     let number = match letter {
         'y' | 'u' if count == 2 => time.year().rem_euclid(100),
         'y' | 'u' => time.year(),
+        'Y' if count == 2 => week_year(time).rem_euclid(100),
+        'Y' => week_year(time),
         'M' | 'L' if count < 3 => time.month().into(),
         'd' => time.day().into(),
         'D' => time.day_of_year(),
@@ -146,6 +148,11 @@ fn field_text(time: &ZonedDateTime, letter: char, count: usize) -> String {
         _ => return time.strftime(word_format(letter, count)).to_string(),
     };
     format!("{number:0count$}")
+}
+
+/// Returns the year of the Saturday that ends the week, as Java does in the USA.
+fn week_year(time: &ZonedDateTime) -> i16 {
+    time.year() + i16::from(time.month() == 12 && time.day() + 6 - time.weekday().to_sunday_zero_offset() > 31)
 }
 
 /// Returns the `strftime` format of a field that is no number.

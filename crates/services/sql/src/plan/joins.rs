@@ -17,6 +17,8 @@ pub(crate) struct PlannedJoin {
     /// Its key is computed from the row of that source alone.
     pub(crate) right: JoinSide,
     pub(crate) placement: KeyPlacement,
+    /// Whether a stream and a table pass one repartition topic together, which keeps them in the order of their times.
+    pub(crate) shares_topic: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -55,6 +57,8 @@ pub(super) struct JoinedRecords {
     partitions: i32,
     /// The source from which they come without a repartition topic, unless a join has relied on its placement already.
     unchecked: Option<usize>,
+    /// Whether they have passed a repartition topic, and so come later than the records of sources.
+    is_delayed: bool,
 }
 
 impl KeyPlacement {
@@ -81,6 +85,7 @@ impl JoinedRecords {
             placement: KeyPlacement::of(relation),
             partitions: relation.partitions,
             unchecked: Some(at),
+            is_delayed: false,
         }
     }
 
@@ -110,18 +115,23 @@ impl JoinedRecords {
         let [left_key, right_key] = keys(clause, binder, first_right)?;
         let method = self.method(clause, &right, [&left_key, &right_key])?;
         let placement = self.meeting_place(&right, method, [&left_key, &right_key]);
+        let is_shared = method == JoinMethod::StreamTable
+            && !self.is_delayed
+            && self.placement_of(&left_key) != right.placement_of(&right_key);
         let mut side = |records: &JoinedRecords, key: Expression| {
-            let stays = records.placement_of(&key) == Some(&placement);
+            let stays = !is_shared && records.placement_of(&key) == Some(&placement);
             if let Some(source) = records.unchecked.filter(|_| stays) {
                 sources[source].is_placement_checked = placement.of_source.is_some();
             }
             JoinSide { has_key: records.has_key(&key), is_repartitioned: !stays, key }
         };
+        let (left, right) = (side(self, left_key), side(&right, right_key));
         let join = PlannedJoin {
+            shares_topic: method == JoinMethod::StreamTable && left.is_repartitioned && !self.is_delayed,
             kind: clause.kind,
             method,
-            left: side(self, left_key),
-            right: side(&right, right_key),
+            left,
+            right,
             placement,
         };
         self.follow(&join);
@@ -155,13 +165,13 @@ impl JoinedRecords {
         }
     }
 
-    /// A table stays where it is, so that its rows are there before the records that look for them. Of two streams, both or none
-    /// are repartitioned: one that is read directly would run ahead, and its records would expire before their partners arrive.
+    /// Both sides or none are repartitioned: one that is read directly would run ahead of the other. Only for a stream that is
+    /// delayed already, a table stays where it is, so that its rows are at least there before the records that look for them.
     fn meeting_place(&self, right: &JoinedRecords, method: JoinMethod, keys: [&Expression; 2]) -> KeyPlacement {
         let (own, other) = (self.placement_of(keys[0]), right.placement_of(keys[1]));
         let kept = match method {
-            JoinMethod::Streams(_) => own.filter(|_| own == other),
-            JoinMethod::StreamTable => other,
+            JoinMethod::StreamTable if self.is_delayed => other,
+            JoinMethod::Streams(_) | JoinMethod::StreamTable => own.filter(|_| own == other),
             JoinMethod::Tables => other.or(own),
             // Its requests and responses are sent by the bytes of a repartition topic, so both tables are placed by those too.
             JoinMethod::ForeignKey => None,
@@ -171,6 +181,7 @@ impl JoinedRecords {
 
     /// Becomes the result of a join.
     fn follow(&mut self, join: &PlannedJoin) {
+        self.is_delayed |= join.left.is_repartitioned;
         if join.method == JoinMethod::ForeignKey {
             self.placement = None;
             return;

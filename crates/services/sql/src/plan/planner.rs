@@ -95,6 +95,20 @@ impl QueryPlan {
         }
     }
 
+    /// Returns by how much the partitions of the input may get ahead of each other, if that would change the result. Records of all
+    /// partitions meet in a repartition topic, where those of a slower one would be late for their windows or their partners.
+    pub(crate) fn skew_max_ms(&self) -> Option<i64> {
+        const SKEW_MAX_MS: i64 = 1000;
+        let is_moved = |join: &&PlannedJoin| join.left.is_repartitioned || join.right.is_repartitioned;
+        let of_joins = self.joins.iter().filter(is_moved).filter_map(|join| match join.method {
+            JoinMethod::Streams(window) => Some(window.grace_ms.unwrap_or(SKEW_MAX_MS)),
+            JoinMethod::StreamTable => join.right.is_repartitioned.then_some(0),
+            JoinMethod::Tables | JoinMethod::ForeignKey => None,
+        });
+        let of_groups = self.grouping.as_ref().filter(|it| it.is_repartitioned).and_then(Grouping::grace_ms);
+        of_joins.chain(of_groups).min().map(|grace_ms| (grace_ms / 2).min(SKEW_MAX_MS))
+    }
+
     fn of_sources(
         select: &Select,
         relations: Vec<Relation>,

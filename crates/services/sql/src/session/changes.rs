@@ -12,7 +12,7 @@ use crate::catalog::Relation;
 use crate::define::{CatalogEntry, Definer, Definition, NewTopic, TopicCatalog, given_row};
 use crate::error::{Checked, SqlError};
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
-use crate::stored::{REGISTRY_URL, StoredQuery, group_of};
+use crate::stored::{REGISTRY_URL, STATEMENTS, StoredQuery, group_of};
 use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind, RowSyntax};
 use crate::topology::RecordWriter;
 use ottla_client::admin::{Group, Members, Operation};
@@ -21,6 +21,10 @@ use ottla_client::{At, NewRecord, Offsets, Wait};
 use ottla_net::http::Method;
 use ottla_wire::ErrorCode;
 use serde_json::json;
+use std::time::Duration;
+
+/// The wait for the other tasks of a query that has failed to leave their group.
+const FAILED_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// What a statement has created so far.
 #[derive(Default)]
@@ -39,12 +43,20 @@ impl SqlSession {
         out: &mut dyn ResultSink,
     ) -> Checked<()> {
         let title = title(&definition.entry);
-        let mut is_missing = false;
+        let (mut is_missing, mut is_outdated) = (false, false);
         if let Some(query) = &definition.entry.query {
             self.check_rights(query)?;
-            is_missing = self.connect.call(Method::GET, &query.name, "", None)?.is_none();
+            let running = self.connect.call(Method::GET, &query.name, "/config", None)?;
+            is_missing = running.is_none();
+            // A session may have been killed between its change of the catalog and that of the connector.
+            is_outdated = running.is_none_or(|config| config[STATEMENTS] != query.config()[STATEMENTS]);
         }
-        if definition.is_unchanged() && !is_missing {
+        if let Some(old) =
+            definition.replaced.as_ref().and_then(|old| old.relation.as_ref()).filter(|_| !definition.is_unchanged())
+        {
+            self.check_owner(old)?;
+        }
+        if definition.is_unchanged() && !is_outdated {
             out.done(&format!("The {title} exists already."));
             return Ok(());
         }
@@ -57,6 +69,7 @@ impl SqlSession {
                 )),
             });
         }
+        warn_of_retention(&definition, out);
         let verb = if definition.replaced.is_some() && !is_missing { "Replaced" } else { "Created" };
         let topic =
             definition.entry.relation.map(|relation| format!(" on the topic {}", relation.topic)).unwrap_or_default();
@@ -76,6 +89,13 @@ impl SqlSession {
             }
         }
         Ok(())
+    }
+
+    /// Other people rely on what a name means, so only somebody who may read its topic changes that.
+    fn check_owner(&self, relation: &Relation) -> Checked<()> {
+        self.topics
+            .describe(&relation.topic)?
+            .map_or(Ok(()), |_| self.topics.check_right(&relation.topic, Operation::Read))
     }
 
     fn check_change(&self, topic: &str, operation: Operation) -> Checked<()> {
@@ -191,13 +211,18 @@ impl SqlSession {
                 self.topics.check_right(&topic, Operation::Delete)?;
             }
         }
+        // A task that has failed does not leave its group.
+        let has_failed = self.connect.state(&query.name)?.state == "FAILED";
         self.connect.call(Method::DELETE, &query.name, "", None)?;
         let members = || match admin.describe(Group::named(&group)).wait() {
             Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(Vec::new()),
             described => described.map(|group| group.members),
         };
         let clean_up = || {
-            if !self.topics.wait_until(|| Ok(members()?.is_empty()))? {
+            let deadline = self.topics.client.host().clock.monotonic() + FAILED_WAIT_MAX;
+            let is_over = || has_failed && self.topics.client.host().clock.monotonic() >= deadline;
+            self.topics.wait_until(|| Ok(is_over() || members()?.is_empty()))?;
+            if !members()?.is_empty() {
                 admin.delete(members()?.iter().fold(Members::of(&group), Members::with)).wait()?;
             }
             let is_internal = |topic: &&String| topic.strip_prefix(&group).is_some_and(|rest| rest.starts_with('-'));
@@ -226,6 +251,7 @@ impl SqlSession {
         };
         let topic = &relation.topic;
         self.topics.check_right(super::CATALOG_TOPIC, Operation::Write)?;
+        self.check_owner(relation)?;
         if drop.deletes_topic && self.topics.describe(topic)?.is_some() {
             self.check_change(topic, Operation::Delete)?;
         }
@@ -319,6 +345,21 @@ impl SqlSession {
             target.name
         ));
         Ok(())
+    }
+}
+
+/// Retention counts from the time of a record, which a column may put far into the past.
+fn warn_of_retention(Definition { entry, topic, .. }: &Definition, out: &mut dyn ResultSink) {
+    let mut relations = entry.query.iter().flat_map(|query| [&query.target].into_iter().chain(&query.sources));
+    let expires =
+        |topic: &&NewTopic| topic.settings.iter().all(|(name, value)| *name != "retention.ms" && value != "compact");
+    if let (Some(time), Some(topic)) =
+        (relations.find_map(|relation| relation.time.as_ref()), topic.as_ref().filter(expires))
+    {
+        out.warn(&format!(
+            "The records of {} get the time of the column {}, so retention soon deletes those with old times. WITH (RETENTION_MS=-1) keeps them.",
+            topic.name, time.name
+        ));
     }
 }
 

@@ -9,4 +9,4 @@ mod task;
 pub(crate) use connector::REGISTRY_URL;
 pub use connector::connector;
 pub use query::CONNECTOR_CLASS;
-pub(crate) use query::{StoredQuery, group_of};
+pub(crate) use query::{STATEMENTS, StoredQuery, group_of};

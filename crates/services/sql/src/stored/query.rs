@@ -3,7 +3,7 @@
 use crate::catalog::{Relation, declared};
 use crate::error::{Checked, SqlError};
 use crate::formats::SchemaStore;
-use crate::plan::{JoinMethod, Purpose, QueryPlan, plan};
+use crate::plan::{Purpose, QueryPlan, plan};
 use crate::settings::{self, QuerySettings};
 use crate::syntax::tree::{Select, StatementTree};
 use crate::syntax::{parse, quoted_name};
@@ -18,7 +18,7 @@ pub const CONNECTOR_CLASS: &str = "SqlQuery";
 
 /// Says how the statements are planned, and which stores, topics and bytes their state has.
 pub(super) const VERSION: (&str, &str) = ("sql.version", "1");
-pub(super) const STATEMENTS: &str = "sql.statements";
+pub(crate) const STATEMENTS: &str = "sql.statements";
 
 /// The settings that the worker reads itself, so that an operator can also change them in Connect.
 const OF_WORKER: [&ottla_connector::Setting; 3] = [&settings::TOLERANCE, &settings::DEAD_LETTERS, &settings::TASKS];
@@ -102,6 +102,11 @@ impl StoredQuery {
     /// Plans the query, with its outputs in the order and with the types of the target's columns.
     pub(crate) fn plan(&self) -> Checked<QueryPlan> {
         let mut plan = plan(&self.select, self.sources.clone(), &self.types, Purpose::Stored)?;
+        if plan.skew_max_ms().is_some() && !self.settings.is(&settings::TASKS, "1") {
+            return Err(self.select.span.error(
+                "this query repartitions its input before a window or a join, and only one task can keep that input in the order of time; SET 'tasks.max'='1'",
+            ));
+        }
         let Relation { name, key, value, .. } = &self.target;
         let misfit = |why: String| self.select.span.error(format!("the result does not fit {name}: {why}"));
         let types =
@@ -141,20 +146,5 @@ impl StoredQuery {
     pub(crate) fn topology(&self, schemas: Arc<dyn SchemaStore>) -> Checked<Topology> {
         let is_lenient = self.settings.is(&settings::ERRORS_AS_NULL, "true");
         stored_topology(Arc::new(self.plan()?), &self.target, &Surroundings { schemas, masks: None, is_lenient })
-    }
-
-    /// Returns by how much the partitions of the input may get ahead of each other, if that would change the result. Records of all
-    /// partitions meet in a repartition topic, where those of a slower one would be late for their windows or their partners.
-    pub(super) fn skew_max_ms(&self) -> Checked<Option<i64>> {
-        const SKEW_MAX_MS: i64 = 1000;
-        let plan = self.plan()?;
-        let is_moved = |join: &&crate::plan::PlannedJoin| join.left.is_repartitioned || join.right.is_repartitioned;
-        let of_joins = plan.joins.iter().filter(is_moved).filter_map(|join| match join.method {
-            JoinMethod::Streams(window) => Some(window.grace_ms.unwrap_or(SKEW_MAX_MS)),
-            JoinMethod::StreamTable => join.right.is_repartitioned.then_some(0),
-            JoinMethod::Tables | JoinMethod::ForeignKey => None,
-        });
-        let of_groups = plan.grouping.as_ref().filter(|it| it.is_repartitioned).and_then(|it| it.grace_ms());
-        Ok(of_joins.chain(of_groups).min().map(|grace_ms| (grace_ms / 2).min(SKEW_MAX_MS)))
     }
 }

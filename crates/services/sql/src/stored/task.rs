@@ -26,6 +26,8 @@ const START_TIMEOUT_MS: u32 = 15_000;
 
 /// How soon a query notices new partitions of its sources.
 const METADATA_MAX_AGE_MS: u32 = 30_000;
+/// How long open windows outlast a pause, because each start reads them from their changelog. It is Kafka's default retention.
+const PAUSE_MAX_MS: u32 = 7 * 24 * 60 * 60 * 1000;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The status of a task is a record in a topic, so growing counts are published only this often.
@@ -127,10 +129,11 @@ impl QueryApplication {
             .set("allow.auto.create.topics", false)
             // A result must not wait for a further record, which may never come.
             .set("ottla.emit.interval.ms", 0)
+            .set("windowstore.changelog.additional.retention.ms", PAUSE_MAX_MS)
             .set("metadata.max.age.ms", METADATA_MAX_AGE_MS)
             .set("isolation.level", "read_committed")
             .set("ottla.start.timeout.ms", START_TIMEOUT_MS)
-            .set("ottla.task.skew.max.ms", self.query.skew_max_ms().map_err(Fault::stuck)?.unwrap_or(-1))
+            .set("ottla.task.skew.max.ms", self.query.plan().map_err(Fault::stuck)?.skew_max_ms().unwrap_or(-1))
             .on_error(move |_| {
                 skipped.fetch_add(u64::from(decision != Decision::Fail), Ordering::Relaxed);
                 decision

@@ -2,14 +2,14 @@
 
 use super::builder::{Execution, QueryBuilder};
 use super::row::SqlRow;
-use super::steps::{RowFlow, RowStream, RowTable, recomputed, step, without_failed};
+use super::steps::{RowFlow, RowSink, RowStream, RowTable, recomputed, step, without_failed};
 use crate::catalog::Partitioner;
 use crate::formats::{MemorySchemas, PartWriter};
 use crate::plan::{JoinMethod, JoinSide, KeyPlacement, PlannedJoin};
 use crate::syntax::tree::{JoinKind, JoinWindow};
 use crate::types::time::DAY_MS;
 use ottla_connector::Value;
-use ottla_streams::JoinWindows;
+use ottla_streams::{JoinWindows, Record};
 use parking_lot::Mutex;
 use std::time::Duration;
 
@@ -66,11 +66,15 @@ impl QueryBuilder<'_> {
             JoinWidths([plan.sources[..at].iter().map(|it| it.fields.len()).sum(), plan.sources[at].fields.len()]);
         let name = format!("join-{at}");
         let [left_name, right_name] = ["left", "right"].map(|side| format!("{name}-{side}"));
-        let left = match join.method {
-            JoinMethod::ForeignKey => self.repartitioned(left, join.left.is_repartitioned, &join.placement, &left_name),
-            _ => self.by_key(left, &join.left, &join.placement, &left_name),
+        let is_foreign = join.method == JoinMethod::ForeignKey;
+        let left = if is_foreign { left } else { self.by_key(left, &join.left, &left_name) };
+        let right = self.by_key(right, &join.right, &right_name);
+        let [left, right] = if join.shares_topic && self.execution == Execution::Stored {
+            self.repartitioned_together([left, right], &join.placement, &name)
+        } else {
+            let left = self.repartitioned(left, join.left.is_repartitioned, &join.placement, &left_name);
+            [left, self.repartitioned(right, join.right.is_repartitioned, &join.placement, &right_name)]
         };
-        let right = self.by_key(right, &join.right, &join.placement, &right_name);
         match join.method {
             JoinMethod::Streams(window) => {
                 let joined = join_streams(join.kind, [left.records(), right.records()], self.windows(window), widths);
@@ -97,22 +101,43 @@ impl QueryBuilder<'_> {
         }
     }
 
-    /// Gives the records of one side the key of the join, and brings them to its partition.
-    fn by_key(&self, mut rows: RowFlow, side: &JoinSide, placement: &KeyPlacement, name: &str) -> RowFlow {
-        if !side.has_key {
-            let (evaluator, key) = (self.evaluator.clone(), side.key.clone());
-            rows = RowFlow::Records(step(
-                &rows.records(),
-                &format!("{name}-key"),
-                Box::new(move |record, out| {
-                    if let SqlRow::Values(row) = record.value {
-                        out.forward(SqlRow::key(vec![evaluator.value(&key, row)?]), record.value.clone());
-                    }
-                    Ok(())
-                }),
-            ));
+    /// Gives the records of one side the key of the join.
+    fn by_key(&self, rows: RowFlow, side: &JoinSide, name: &str) -> RowFlow {
+        if side.has_key {
+            return rows;
         }
-        self.repartitioned(rows, side.is_repartitioned, placement, name)
+        let (evaluator, key) = (self.evaluator.clone(), side.key.clone());
+        let rekey = move |record: Record<'_, SqlRow, SqlRow>, out: &mut RowSink| {
+            if let SqlRow::Values(row) = record.value {
+                out.forward(SqlRow::key(vec![evaluator.value(&key, row)?]), record.value.clone());
+            }
+            Ok(())
+        };
+        RowFlow::Records(step(&rows.records(), &format!("{name}-key"), Box::new(rekey)))
+    }
+
+    /// Sends both sides through one topic, in which a row has two values: whether it is of the right side, and its own values or null.
+    fn repartitioned_together(
+        &self,
+        [left, right]: [RowFlow; 2],
+        placement: &KeyPlacement,
+        name: &str,
+    ) -> [RowFlow; 2] {
+        let tagged = |rows: RowFlow, is_right: bool| {
+            rows.records().map_values(move |_, row| {
+                let own = if let SqlRow::Values(values) = row { Value::Struct(values.clone()) } else { Value::Null };
+                SqlRow::Values(vec![Value::Boolean(is_right), own])
+            })
+        };
+        let both = RowFlow::Records(tagged(left, false).merge(&tagged(right, true)));
+        let both = self.repartitioned(both, true, placement, name).records();
+        [false, true].map(|is_right| {
+            let own = both.filter(move |_, row| row.values().first() == Some(&Value::Boolean(is_right)));
+            RowFlow::Records(own.map_values(|_, row| match row.values() {
+                [_, Value::Struct(values)] => SqlRow::Values(values.clone()),
+                _ => SqlRow::Null,
+            }))
+        })
     }
 
     fn repartitioned(&self, rows: RowFlow, is_needed: bool, placement: &KeyPlacement, name: &str) -> RowFlow {

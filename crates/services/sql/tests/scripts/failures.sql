@@ -62,3 +62,20 @@ ASSERT NO MORE VALUES r;
 --@expected.message: OR REPLACE cannot change the source, the groups or the aggregates
 CREATE TABLE r AS SELECT k, MIN(n) AS m FROM s GROUP BY k;
 CREATE OR REPLACE TABLE r AS SELECT k, MAX(n) AS m FROM s GROUP BY k;
+
+--@test: a wrong pattern is refused before the first record
+--@expected.message: the pattern letter Q is not supported
+CREATE STREAM r AS SELECT k, TIMESTAMPTOSTRING(ROWTIME, 'QQ') FROM s;
+
+--@test: several tasks could not keep the input of a window in the order of time
+--@expected.message: only one task can keep that input in the order of time
+SET 'tasks.max' = '2';
+CREATE TABLE r AS SELECT text, COUNT(*) FROM s WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY text;
+
+--@test: a replaced query keeps the settings that the session has not set
+SET 'errors.tolerance' = 'all';
+CREATE STREAM r AS SELECT k, 6 / n AS part FROM s;
+UNSET 'errors.tolerance';
+CREATE OR REPLACE STREAM r AS SELECT k, 6 / n AS part FROM s WHERE n < 5;
+INSERT INTO s (n) VALUES (0), (2);
+ASSERT VALUES r (part) VALUES (3);

@@ -49,3 +49,8 @@ CREATE STREAM dated (k STRING KEY, day STRING) WITH (VALUE_FORMAT='JSON', TIMEST
 CREATE STREAM r AS SELECT k, ROWTIME AS ms FROM dated;
 INSERT INTO dated (ROWTIME, k, day) VALUES (5, 'a', '1970-01-02');
 ASSERT VALUES r (ROWTIME, ms) VALUES (86400000, 86400000);
+
+--@test: the last days of a year can be in a week of the next one
+CREATE STREAM r AS SELECT k, FORMAT_DATE(DATE '2026-12-26', 'YYYY') AS saturday, FORMAT_DATE(DATE '2026-12-27', 'YYYY') AS sunday FROM clicks;
+INSERT INTO clicks VALUES ('a', 1);
+ASSERT VALUES r (saturday, sunday) VALUES ('2026', '2027');

@@ -152,11 +152,11 @@ impl<'v> Parties<'v> {
 
 impl<'v> Party<'v> {
     /// Connect names a producer `connector-producer-NAME-TASK`, and Streams `APPLICATION-UUID-StreamThread-1-producer`.
-    /// That of a stored query is `connector-NAME-TASK-StreamThread-1-producer`.
+    /// That of a stored query begins with `connector-NAME-TASK`.
     fn of_writer(view: &View, id: &'v str) -> Party<'v> {
         const UUID_PARTS: usize = 5;
         let process = id.split_once("-StreamThread-").map(|(process, _)| process);
-        let of_query = process.and_then(|process| process.strip_prefix("connector-"));
+        let of_query = process.unwrap_or(id).strip_prefix("connector-");
         let connector = id.strip_prefix("connector-producer-").or(of_query).and_then(|task| task.rsplit_once('-'));
         if let Some((name, _)) = connector.filter(|(name, _)| has_connector(view, name)) {
             return Party::Connector(name);

@@ -32,7 +32,11 @@ pub(super) async fn read(cx: &PageContext) -> Outcome {
     let mut data = typed(cx, cx.query(TEXT));
     let statements = parse(&data.text).unwrap_or_default();
     data.changes = statements.iter().filter(|it| it.changes_cluster()).map(|it| it.text().to_owned()).collect();
-    if data.changes.is_empty() { run(cx, data).await } else { Ok(render(&cx.place, &data).into()) }
+    if data.changes.is_empty() {
+        return run(cx, data).await;
+    }
+    cx.audit("not carried out before a confirmation");
+    Ok(render(&cx.place, &data).into())
 }
 
 pub(super) async fn change(cx: &PageContext) -> Outcome {
