@@ -13,7 +13,7 @@ import traceback
 
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
-               quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, stored_guarded,
+               quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, sql, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
@@ -33,6 +33,7 @@ from .peer import use as use_peer
 from .packages import temporary
 from .programs import BUILDS, bench, prebuilt
 from .servers import Node
+from .sql import stored as sql_stored
 from .tally import Tally
 from .team import run as run_team
 from .tier import apache as tier_apache
@@ -173,6 +174,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "connect-short": connect.run_short,
     "connect-java": connect.run_java,
     "connect-figures": connect.run_figures,
+    "sql": sql.run,
+    "sql-short": sql.run_short,
     "java-plugins": java_plugins.run,
     "java-plugins-short": java_plugins.run_short,
     "java-figures": java_plugins.run_figures,
@@ -223,7 +226,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "registry": registry.run,
     "registry-short": _part(registry.run, "clients"),
     "stored": lambda _options, folder, tally: all([stored.run(folder, tally), tier_stored.run(folder / "tiered", tally),
-                                                   stored_copies.run(folder / "copies", tally), stored_guarded.run(folder / "guarded", tally)]),
+                                                   stored_copies.run(folder / "copies", tally), stored_guarded.run(folder / "guarded", tally),
+                                                   sql_stored.run(folder / "sql", tally)]),
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "quick": quick.run,
     "quick-short": quick.run_short,
@@ -279,7 +283,7 @@ SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["answers", "backups-short", "temporary-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "terminal", "java-plugins-short", "tier-short", "mirrors-short",
-        "lake-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
+        "lake-short", "sql-short", "connect-short", "java", "rest-short", "kerberos-short", "registry-short", "mongodb-short", "quick-short", "librdkafka",
         "promises", "audit", "kill9", "stored", "rules-short", "monitoring-short", "book"]
 
 
@@ -290,8 +294,8 @@ def _parse(arguments):
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
-    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-random, and seeds of drill (default 5)")
-    parser.add_argument("--seed", type=int, default=1, help="of the lane drill, the first seed (default 1)")
+    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-random, seeds of drill, and kills and seeds of sql (default 5)")
+    parser.add_argument("--seed", type=int, default=1, help="of the lanes drill and sql, the first seed (default 1)")
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
@@ -302,7 +306,7 @@ def _parse(arguments):
                         help="in the lane cluster, also cut links and slow them down; needs root")
     parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt, mongodb and truncations, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
-                                       "`elections` of mixed; of drill, events such as kill+store-down,switch")
+                                       "`elections` of mixed; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",
@@ -313,7 +317,7 @@ def _parse(arguments):
                         help="in the lanes that measure, the limit for the warm-up of a JVM with one workload (default 600)")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
-    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, Kafka's verdicts")
+    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, Kafka's verdicts; of sql, write interop/stored/sql.tar.xz")
     parser.add_argument("--reuse", action="store_true", help="of the lane outages, take Apache Kafka's results from its last run")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)

@@ -1,0 +1,35 @@
+"""Continuous SQL: `ottla sql`, and stored queries in Ottla's Connect workers."""
+import argparse
+import pathlib
+from collections.abc import Callable
+
+from .. import processes
+from ..tally import Tally
+from . import errors, judge, kills, stored
+
+Checks = dict[str, Callable[[], None]]
+
+PARTS: dict[str, Callable[[pathlib.Path, argparse.Namespace], Checks]] = {
+    "errors": lambda folder, _options: errors.checks(folder),
+    "duckdb": lambda folder, options: judge.checks(folder, range(options.seed, options.seed + options.rounds)),
+    "stored": lambda folder, _options: stored.checks(folder),
+    "kafka": lambda folder, options: judge.checks_with_kafka(folder, options.seed),
+    "kills": lambda folder, options: kills.checks(folder, options.rounds),
+}
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `sql`. `--only` takes some parts, with commas between them."""
+    if options.renew and not tally.check(f"{stored.ARCHIVE.name} is written anew", lambda: stored.record(folder / "recorded")):
+        return False
+    return all(_tell(part, options, folder, tally) for part in (options.only.split(",") if options.only else PARTS))
+
+
+def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """The lane `sql-short`, which always has the same seeds."""
+    return all(_tell(part, argparse.Namespace(seed=1, rounds=2), folder, tally) for part in ("errors", "duckdb"))
+
+
+@processes.scope()
+def _tell(part: str, options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    return all(tally.check(f"{part}: {name}", check) for name, check in PARTS[part](folder / part, options).items())

@@ -1,0 +1,146 @@
+"""A statement that fails names its reason and leaves nothing behind, and a query that has stopped can go on."""
+import json
+import pathlib
+from collections.abc import Callable
+
+from ..expect import contains, equal
+from ..mirrors.sites import AUTHORIZER
+from ..servers import free_ports, write_properties
+from ..waiting import until
+from .site import SqlSite, single_node, start_services
+
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+SHOP = """
+CREATE STREAM orders (id STRING KEY, customer STRING, amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=1);
+CREATE STREAM salaries (name STRING KEY, amount BIGINT) WITH (KAFKA_TOPIC='salaries', VALUE_FORMAT='JSON', PARTITIONS=1);
+CREATE TABLE sales WITH (VALUE_FORMAT='AVRO') AS SELECT customer, SUM(amount) AS total FROM orders GROUP BY customer;
+"""
+SALES = "SELECT customer, total FROM sales"
+# Statements, and parts of their errors.
+WRONG = {
+    "CREATE STREAM large AS\nSELECT id, amount FORM orders WHERE amount > 1": ("line 2", "SELECT id, amount FORM orders", "^"),
+    "CREATE STREAM large AS SELECT id, amuont FROM orders": ("amuont", "^", "AMOUNT?"),
+    "CREATE STREAM large AS SELECT id, amount FROM orders WHERE customer > 1": ("STRING", "INTEGER", "^"),
+    "CREATE STREAM large AS SELECT id, amount FROM (SELECT * FROM orders)": ("subquer", "^"),
+    "CREATE STREAM large AS SELECT * FROM nowhere": ("no stream or table nowhere",),
+    "CREATE STREAM large (n INT) WITH (KAFKA_TOPIC='nowhere', VALUE_FORMAT='AVRO')": ("nowhere does not exist", "PARTITIONS"),
+    "CREATE STREAM large WITH (VALUE_FORMAT='AVRO', REPLICAS=3) AS SELECT * FROM orders": ("the topic LARGE cannot be created",),
+}
+
+
+class ErrorStory:
+    """One node and one worker. The lane is a super user, and alice logs in at a listener of her own."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        self.node, self.site = single_node(folder, AUTHORIZER)
+        self.users = f"127.0.0.1:{free_ports(1)[0]}"
+        self.login = folder / "alice.properties"
+        self.file = folder / "shop.sql"
+        clients = f"PLAINTEXT://{self.node.address},USERS://{self.users}"
+        self.node.add_settings({
+            "listeners": f"{clients},CONTROLLER://127.0.0.1:{self.node.controller_port}", "advertised.listeners": clients,
+            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN",
+            "listener.name.users.plain.sasl.jaas.config": f'{PLAIN} user_alice="alice-secret";'})
+        write_properties(self.login, {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+                                      "sasl.jaas.config": f'{PLAIN} username="alice" password="alice-secret";'})
+
+    def file_twice(self) -> None:
+        site = self.site
+        self.node.start_new("ottla")
+        start_services(site)
+        self.file.write_text(SHOP)
+        site.sql("--file", str(self.file))
+        site.sql("INSERT INTO orders VALUES ('1', 'Ada', 10)")
+        site.until_rows(SALES, [("Ada", 10)])
+        before = self._belongings()
+        site.sql("--file", str(self.file))
+        equal(self._belongings(), before)
+        site.sql("INSERT INTO orders VALUES ('2', 'Ada', 5)")
+        site.until_rows(SALES, [("Ada", 15)])
+
+    def wrong_statements(self) -> None:
+        before = self._belongings()
+        for statement, parts in WRONG.items():
+            error = self.site.refused(statement)
+            for part in parts:
+                contains(error, part)
+        equal(self._belongings(), before)
+
+    def missing_rights(self) -> None:
+        site = self.site
+        site.tool("acls", "--add", "--allow-principal", "User:alice", "--operation", "All", "--topic", "*", "--group", "*", "--transactional-id", "*")
+        site.tool("acls", "--add", "--deny-principal", "User:alice", "--operation", "Read", "--topic", "salaries")
+        site.tool("acls", "--add", "--deny-principal", "User:alice", "--operation", "Write", "--topic", "SEALED")
+        until("the broker has the last ACL", lambda: "SEALED" in site.tool("acls", "--list"))
+        site.sql("INSERT INTO salaries VALUES ('Ada', 1000)")
+        alice = SqlSite(self.users, site.workers, site.registry_port)
+        login = ("--command-config", str(self.login))
+        before = self._belongings()
+        contains(alice.refused(*login, "SELECT * FROM salaries"), "salaries")
+        contains(alice.refused(*login, "CREATE STREAM leak WITH (VALUE_FORMAT='AVRO') AS SELECT * FROM salaries"), "Read on the topic salaries")
+        contains(alice.refused(*login, "CREATE STREAM sealed WITH (VALUE_FORMAT='AVRO') AS SELECT * FROM orders"), "Write on the topic SEALED")
+        self._until_left(before)
+        alice.sql(*login, "CREATE STREAM allowed WITH (VALUE_FORMAT='AVRO') AS SELECT * FROM orders")
+        site.until_rows("SELECT id FROM allowed", [("1",), ("2",)])
+        alice.sql(*login, "DROP STREAM allowed DELETE TOPIC")
+        self._until_left(before)
+
+    def bad_record(self) -> None:
+        site = self.site
+        name = site.queries()["SALES"]["QUERY"]
+        contains(site.tool("health"), "Nothing needs you")
+        site.produce("orders", [{"key": "3", "value": "no JSON"}, {"key": "4", "value": json.dumps({"customer": "Ada", "amount": 100})}])
+        site.until_state("FAILED", "SALES")
+        for part in ("orders", "offset 2", "errors.deadletterqueue.topic.name"):
+            contains(site.queries()["SALES"]["NOTE"], part)
+        contains(site.tool("health", code=1), f"{name} has failed")
+        equal(site.rows(SALES), [("Ada", 15)])
+        site.sql("SET 'errors.deadletterqueue.topic.name'='dead';" + SHOP.splitlines()[-1].replace("CREATE", "CREATE OR REPLACE"))
+        site.until_rows(SALES, [("Ada", 115)])
+        equal(site.rows("SELECT ROWVAL FROM dead"), [("no JSON",)])
+        site.until_state("RUNNING", "SALES")
+        contains(site.tool("health"), "Nothing needs you")
+
+    def drop(self) -> None:
+        site = self.site
+        group = f"connect-{site.queries()['SALES']['QUERY']}"
+        before = self._belongings()
+        internal = [topic for topic in before["topics"] if topic.startswith(group)]
+        equal(sorted(topic.rpartition("-")[2] for topic in internal), ["changelog", "repartition"])
+        assert group in before["groups"] and "SALES-value" in before["subjects"], before
+        site.sql("DROP TABLE sales DELETE TOPIC")
+        gone = {group, "SALES", *internal}
+        self._until_left({kind: [name for name in before[kind] if name not in gone] for kind in ("topics", "groups")}
+                         | {"subjects": [], "connectors": [], "catalog": ["ORDERS", "SALARIES"]})
+
+    def worker_down(self) -> None:
+        worker = self.site.workers[0]
+        before = self._belongings()
+        worker.stop()
+        error = self.site.refused("--file", str(self.file))
+        contains(error, "Connect")
+        contains(error, worker.id)
+        worker.start()
+        self._until_left(before)
+
+    def _belongings(self) -> dict[str, list[str]]:
+        """Returns the names of all that a statement can create."""
+        site = self.site
+        entries = site.sql("SHOW STREAMS; SHOW TABLES; SHOW QUERIES")
+        return {"topics": site.topics(), "groups": site.groups(), "subjects": site.subjects(),
+                "connectors": sorted(site.workers[0].call("GET", "/connectors").body),
+                "catalog": sorted(next(iter(row.values())) for row in entries)}
+
+    def _until_left(self, wanted: dict[str, list[str]]) -> None:
+        """A broker learns of a deleted topic after the controller has responded."""
+        until(f"only {wanted} is left, and not", lambda: self._belongings() == wanted, self._belongings, within_s=30)
+
+
+def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
+    story = ErrorStory(folder)
+    return {"the second run of a file changes nothing": story.file_twice,
+            "a wrong statement and a missing topic are named, and leave nothing": story.wrong_statements,
+            "a missing right to read or to write is named, and leaves nothing": story.missing_rights,
+            "a bad record stops a query, health reports it, and a topic for dead letters lets it go on": story.bad_record,
+            "DROP removes the connector, the group, the topics and the subject": story.drop,
+            "a worker that is down is named, and nothing is left": story.worker_down}

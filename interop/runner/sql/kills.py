@@ -1,0 +1,200 @@
+"""Stored queries count each acknowledged record once through kills, a rolling restart and a restore."""
+import collections
+import contextlib
+import json
+import pathlib
+import random
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from ..background import repeated
+from ..connect.worker import Worker
+from ..expect import contains, equal
+from ..mirrors import records
+from ..mirrors.sites import MirrorSite
+from ..waiting import PATIENCE_S, until
+from .site import MURMUR2, WORKERS, SqlSite, start_services
+
+CUSTOMERS = {f"customer {number}": f"city {number % 4}" for number in range(20)}
+PRODUCTS = 7
+LARGE = 50
+RESULTS = ("SALES", "LARGE", "LOCATED")
+STATEMENTS = f"""
+    CREATE STREAM orders (customer STRING KEY, id BIGINT, product STRING, amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');
+    CREATE TABLE customers (customer STRING PRIMARY KEY, city STRING) WITH (KAFKA_TOPIC='customers', VALUE_FORMAT='JSON');
+    SET 'tasks.max'='2';
+    CREATE TABLE sales AS SELECT product, SUM(amount) AS total, COUNT(*) AS orders FROM orders GROUP BY product;
+    CREATE STREAM large AS SELECT customer, id FROM orders WHERE amount > {LARGE};
+    CREATE STREAM located AS SELECT o.customer, o.id AS id, c.city AS city FROM orders o JOIN customers c ON o.customer = c.customer;
+"""
+# Connect's defaults, for the settings that `Worker` changes.
+DEFAULTS = {"offset.flush.interval.ms": "60000", "heartbeat.interval.ms": "3000", "offset.storage.partitions": "25"} | {
+    f"{store}.storage.replication.factor": "3" for store in ("config", "offset", "status")}
+
+
+class Deployment:
+    """Three nodes that keep a backup, and two workers."""
+
+    def __init__(self, folder: pathlib.Path, backups: pathlib.Path) -> None:
+        self.brokers = MirrorSite(folder, ["ottla"] * 3, {"ottla.backup.location": str(backups), "ottla.backup.interval.ms": "2000"})
+        settings = DEFAULTS | {"bootstrap.servers": self.brokers.address, "ottla.state.dir": str(folder)}
+        self.workers = [Worker(node, WORKERS, settings) for node in self.brokers.nodes[:2]]
+        self.site = SqlSite(self.brokers.address, self.workers)
+
+    def values(self, topic: str) -> list[tuple[str, Any]]:
+        """Returns the committed keys and values, as librdkafka reads them."""
+        return [(message.key().decode(), json.loads(message.value())) for messages in records.read(self.brokers, topic) for message in messages]
+
+
+class OrderLoad:
+    """An idempotent producer, and the orders that were acknowledged to it."""
+
+    def __init__(self) -> None:
+        self.random = random.Random(1)
+        self.sent = 0
+        self.acknowledged: list[dict[str, Any]] = []
+        self.errors: list[object] = []
+
+    @contextlib.contextmanager
+    def running(self, site: SqlSite) -> Iterator[None]:
+        """Writes 100 orders each second during a block. All are acknowledged when it ends."""
+        producer = site.producer({"enable.idempotence": True, "partitioner": MURMUR2, "message.timeout.ms": 0})
+        with repeated(lambda: self._write(producer), pause_s=0.05):
+            yield
+        equal((producer.flush(PATIENCE_S), self.errors, len(self.acknowledged)), (0, [], self.sent))
+
+    def _write(self, producer: Any) -> None:
+        for _ in range(5):
+            order = {"id": self.sent, "customer": self.random.choice(list(CUSTOMERS)), "product": f"product {self.random.randrange(PRODUCTS)}",
+                     "amount": self.random.randint(1, 100)}
+            producer.produce("orders", json.dumps(order), key=order["customer"],
+                             on_delivery=lambda error, _, order=order: self.errors.append(error) if error else self.acknowledged.append(order))
+            self.sent += 1
+        producer.poll(0)
+
+
+class KillStory:
+    """The old deployment suffers the faults, and the new one is restored from its backup."""
+
+    def __init__(self, folder: pathlib.Path, rounds: int) -> None:
+        self.backups = folder / "backups"
+        self.old = Deployment(folder / "old", self.backups)
+        self.new = Deployment(folder / "new", self.backups)
+        self.rounds = rounds
+        self.load = OrderLoad()
+
+    def begin(self) -> None:
+        old = self.old
+        old.brokers.start()
+        start_services(old.site)
+        old.brokers.create("orders", records.PARTITIONS)
+        old.brokers.create("customers", records.PARTITIONS, "cleanup.policy=compact")
+        earlier_ms = int(time.time() * 1000) - 60_000
+        rows = ({"key": name, "value": json.dumps({"city": city}), "timestamp": earlier_ms} for name, city in CUSTOMERS.items())
+        old.site.produce("customers", rows, {"partitioner": MURMUR2, "enable.idempotence": True})
+        old.site.sql(STATEMENTS)
+        for query in old.site.queries().values():
+            old.workers[0].wait_for(query["QUERY"], "RUNNING", "RUNNING", "RUNNING")
+        assert any(topic.startswith("connect-sql-sales") and topic.endswith("repartition") for topic in old.site.topics()), old.site.topics()
+        with self.load.running(old.site):
+            self._go_on(old)
+        self._count(old)
+
+    def kill(self) -> None:
+        """Kills a worker and a node in each round. Every third round kills them together."""
+        old = self.old
+        with self.load.running(old.site):
+            for number in range(self.rounds):
+                self._go_on(old)
+                worker = old.workers[number % 2]
+                node = old.brokers.nodes[(number + number // 3) % 3]
+                worker.kill()
+                if number % 3 != 1:
+                    worker.start()
+                    self._go_on(old)
+                node.kill()
+                if number % 3 == 1:
+                    worker.start()
+                self._go_on(old)
+                old.brokers.cluster.start_again([node])
+                old.brokers.cluster.wait_until_whole()
+        self._count(old)
+
+    def restart_each(self) -> None:
+        old = self.old
+        with self.load.running(old.site):
+            for node in old.brokers.nodes:
+                node.stop()
+                old.brokers.cluster.start_again([node])
+                old.brokers.cluster.wait_until_whole()
+                self._go_on(old)
+            for worker in old.workers:
+                worker.stop()
+                worker.start()
+                self._go_on(old)
+        self._count(old)
+
+    def restore(self) -> None:
+        self._lose_old()
+        new = self.new
+        new.brokers.start()
+        contains(new.brokers.tool("restore", "--from", str(self.backups)), "is stopped")
+        new.brokers.cluster.wait_until_whole()
+        start_services(new.site)
+        new.site.until_state("STOPPED", *RESULTS)
+        self._count(new)
+        new.site.sql("RESUME ALL")
+        with self.load.running(new.site):
+            self._go_on(new)
+        self._count(new)
+
+    def _lose_old(self) -> None:
+        """Ends the old deployment when its backup has all results. The second point that ends from now on has begun after now."""
+        brokers = self.old.brokers
+        brokers.create("last", 1)
+
+        def listing() -> list[list[str]]:
+            return [line.split() for line in brokers.attempt("backup", "--from", str(self.backups), "--list").stdout.splitlines()]
+
+        for count in ("1", "2"):
+            records.write(brokers, "last", ["x"], 1)
+            until(f"a point has {count} records of last", lambda count=count: ["last", "1", count] in listing(), listing, pause_s=0.5)
+        for worker in self.old.workers:
+            worker.kill()
+        brokers.cluster.kill()
+
+    def _go_on(self, deployment: Deployment) -> None:
+        """Waits until the join and the sum have committed as many orders as were sent until now."""
+        sent = self.load.sent + 1
+
+        def progress() -> list[int]:
+            return [len(deployment.values("LOCATED")), sum(row["ORDERS"] for row in dict(deployment.values("SALES")).values())]
+
+        until(f"the queries reach order {sent}", lambda: min(progress()) >= sent, lambda: f"{progress()} {deployment.site.queries()}", pause_s=0.3)
+
+    def _count(self, deployment: Deployment) -> None:
+        """Waits until each result has as many orders as it should, and compares all of it."""
+        orders = self.load.acknowledged
+        large = sorted((order["id"], order["customer"]) for order in orders if order["amount"] > LARGE)
+        sales: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
+        for order in orders:
+            sales[order["product"]].update(TOTAL=order["amount"], ORDERS=1)
+
+        def missing() -> list[int]:
+            return [len(orders) - sum(row["ORDERS"] for row in dict(deployment.values("SALES")).values()),
+                    len(large) - len(deployment.values("LARGE")), len(orders) - len(deployment.values("LOCATED"))]
+
+        until("the results are complete", lambda: max(missing()) <= 0, lambda: f"{missing()} {deployment.site.queries()}", pause_s=0.3)
+        equal(dict(deployment.values("SALES")), {product: dict(row) for product, row in sales.items()})
+        equal(sorted((row["ID"], key) for key, row in deployment.values("LARGE")), large)
+        equal(sorted((row["ID"], key, row["CITY"]) for key, row in deployment.values("LOCATED")),
+              sorted((order["id"], order["customer"], CUSTOMERS[order["customer"]]) for order in orders))
+
+
+def checks(folder: pathlib.Path, rounds: int) -> dict[str, Callable[[], None]]:
+    story = KillStory(folder, rounds)
+    return {"a sum that repartitions, a filter and a join run in two tasks each": story.begin,
+            f"each order counts once after {rounds} kills of workers and of nodes": story.kill,
+            "each order counts once after all nodes and workers were restarted one by one": story.restart_each,
+            "the queries go on in an empty cluster that was restored from the backup": story.restore}
