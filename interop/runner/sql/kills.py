@@ -13,6 +13,7 @@ from ..connect.worker import Worker
 from ..expect import contains, equal
 from ..mirrors import records
 from ..mirrors.sites import MirrorSite
+from ..site import kafka
 from ..waiting import PATIENCE_S, until
 from .site import MURMUR2, WORKERS, SqlSite, start_services
 
@@ -41,9 +42,36 @@ class Deployment:
         settings = DEFAULTS | {"bootstrap.servers": self.brokers.address, "ottla.state.dir": str(folder)}
         self.workers = [Worker(node, WORKERS, settings) for node in self.brokers.nodes[:2]]
         self.site = SqlSite(self.brokers.address, self.workers)
+        self.follower: Any = None
+        # The orders that the follower has seen in each result, by product in the table and by id in the streams.
+        self.counts: dict[str, dict[object, int]] = {result: {} for result in RESULTS}
+
+    def until_counted(self, wanted: dict[str, int]) -> None:
+        """Follows the committed results until each has at least this many orders."""
+        if self.follower is None:
+            self.follower = kafka().Consumer(self.site.client | {"group.id": "none", "enable.auto.commit": False})
+            self.follower.assign([kafka().TopicPartition(topic, partition, kafka().OFFSET_BEGINNING)
+                                  for topic in RESULTS for partition in range(records.PARTITIONS)])
+
+        def counted() -> dict[str, int]:
+            for message in self.follower.consume(10_000, 0.2):
+                if message.error() is None:
+                    row = json.loads(message.value())
+                    self.counts[message.topic()][row.get("ID", message.key())] = row.get("ORDERS", 1)
+            return {result: sum(counts.values()) for result, counts in self.counts.items()}
+
+        until(f"the results have {wanted} orders, and not", lambda: all(count >= wanted.get(result, 0) for result, count in counted().items()),
+              lambda: f"{counted()} {self.site.queries()}", pause_s=0)
+
+    def end(self) -> None:
+        """Kills all workers and nodes."""
+        self.follower.close()
+        for worker in self.workers:
+            worker.kill()
+        self.brokers.cluster.kill()
 
     def values(self, topic: str) -> list[tuple[str, Any]]:
-        """Returns the committed keys and values, as librdkafka reads them."""
+        """Returns the committed keys and values, as librdkafka reads them. It finds the end only of a topic that rests."""
         return [(message.key().decode(), json.loads(message.value())) for messages in records.read(self.brokers, topic) for message in messages]
 
 
@@ -102,7 +130,7 @@ class KillStory:
         self._count(old)
 
     def kill(self) -> None:
-        """Kills a worker and a node in each round. Every third round kills them together."""
+        """Kills a worker and a node in each round. In every third round, it kills both at once."""
         old = self.old
         with self.load.running(old.site):
             for number in range(self.rounds):
@@ -148,6 +176,7 @@ class KillStory:
         with self.load.running(new.site):
             self._go_on(new)
         self._count(new)
+        new.end()
 
     def _lose_old(self) -> None:
         """Ends the old deployment when its backup has all results. The second point that ends from now on has begun after now."""
@@ -160,32 +189,20 @@ class KillStory:
         for count in ("1", "2"):
             records.write(brokers, "last", ["x"], 1)
             until(f"a point has {count} records of last", lambda count=count: ["last", "1", count] in listing(), listing, pause_s=0.5)
-        for worker in self.old.workers:
-            worker.kill()
-        brokers.cluster.kill()
+        self.old.end()
 
     def _go_on(self, deployment: Deployment) -> None:
-        """Waits until the join and the sum have committed as many orders as were sent until now."""
-        sent = self.load.sent + 1
-
-        def progress() -> list[int]:
-            return [len(deployment.values("LOCATED")), sum(row["ORDERS"] for row in dict(deployment.values("SALES")).values())]
-
-        until(f"the queries reach order {sent}", lambda: min(progress()) >= sent, lambda: f"{progress()} {deployment.site.queries()}", pause_s=0.3)
+        """Waits until the join and the sum have committed more orders than were sent until now."""
+        deployment.until_counted(dict.fromkeys(("SALES", "LOCATED"), self.load.sent + 1))
 
     def _count(self, deployment: Deployment) -> None:
-        """Waits until each result has as many orders as it should, and compares all of it."""
+        """Waits until each result has as many orders as it should. It then reads all results anew, and compares them."""
         orders = self.load.acknowledged
         large = sorted((order["id"], order["customer"]) for order in orders if order["amount"] > LARGE)
         sales: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
         for order in orders:
             sales[order["product"]].update(TOTAL=order["amount"], ORDERS=1)
-
-        def missing() -> list[int]:
-            return [len(orders) - sum(row["ORDERS"] for row in dict(deployment.values("SALES")).values()),
-                    len(large) - len(deployment.values("LARGE")), len(orders) - len(deployment.values("LOCATED"))]
-
-        until("the results are complete", lambda: max(missing()) <= 0, lambda: f"{missing()} {deployment.site.queries()}", pause_s=0.3)
+        deployment.until_counted({"SALES": len(orders), "LARGE": len(large), "LOCATED": len(orders)})
         equal(dict(deployment.values("SALES")), {product: dict(row) for product, row in sales.items()})
         equal(sorted((row["ID"], key) for key, row in deployment.values("LARGE")), large)
         equal(sorted((row["ID"], key, row["CITY"]) for key, row in deployment.values("LOCATED")),
