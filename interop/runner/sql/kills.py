@@ -198,15 +198,21 @@ class KillStory:
     def _count(self, deployment: Deployment) -> None:
         """Waits until each result has as many orders as it should. It then reads all results anew, and compares them."""
         orders = self.load.acknowledged
-        large = sorted((order["id"], order["customer"]) for order in orders if order["amount"] > LARGE)
+        large = [(order["id"], order["customer"]) for order in orders if order["amount"] > LARGE]
         sales: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
         for order in orders:
             sales[order["product"]].update(TOTAL=order["amount"], ORDERS=1)
         deployment.until_counted({"SALES": len(orders), "LARGE": len(large), "LOCATED": len(orders)})
         equal(dict(deployment.values("SALES")), {product: dict(row) for product, row in sales.items()})
-        equal(sorted((row["ID"], key) for key, row in deployment.values("LARGE")), large)
-        equal(sorted((row["ID"], key, row["CITY"]) for key, row in deployment.values("LOCATED")),
-              sorted((order["id"], order["customer"], CUSTOMERS[order["customer"]]) for order in orders))
+        _each_once("LARGE", [(row["ID"], key) for key, row in deployment.values("LARGE")], large)
+        _each_once("LOCATED", [(row["ID"], key, row["CITY"]) for key, row in deployment.values("LOCATED")],
+                   [(order["id"], order["customer"], CUSTOMERS[order["customer"]]) for order in orders])
+
+
+def _each_once(result: str, found: list[tuple[Any, ...]], wanted: list[tuple[Any, ...]]) -> None:
+    lost = list(collections.Counter(wanted) - collections.Counter(found))
+    extra = list(collections.Counter(found) - collections.Counter(wanted))
+    assert not lost and not extra, f"{result} lacks {len(lost)} rows {lost[:5]}, and has {len(extra)} doubled or wrong rows {extra[:5]}"
 
 
 def checks(folder: pathlib.Path, rounds: int) -> dict[str, Callable[[], None]]:
