@@ -63,6 +63,8 @@ const SUITES: &[(&str, &str)] = &[
     ("The drill: 20 seeds", "interop/run drill --rounds 20"),
     ("Adding, draining and replacing nodes of Apache Kafka", "interop/run growing --server kafka"),
     ("Connect and the schema registry: 100 kills each", "interop/run connect registry --only kills --rounds 100"),
+    ("SQL: 30 kills, and 30 seeds beside DuckDB", "interop/run sql --only kills,duckdb --rounds 30"),
+    ("SQL against its model: 100,000 queries", "PROPTEST_CASES=100000 cargo test --release -p ottla-sql --lib model"),
     ("Connect: what needs further starts of Java's worker", "interop/run connect-java"),
     ("Java plug-ins: failures, originals, and 20 kills", "interop/run java-plugins --rounds 20"),
     ("Figures of Java plug-ins", "interop/run java-figures"),

@@ -1,0 +1,77 @@
+"""A stored query takes a backlog in the order of time, and stops if something that its result needs is gone."""
+import pathlib
+import time
+from collections.abc import Callable
+
+from ..expect import contains, equal
+from ..waiting import until
+from .site import single_node, start_services
+
+ORDERS = 60
+STREAM = "CREATE STREAM {0} (id STRING KEY, item STRING, n BIGINT) WITH (KAFKA_TOPIC='{0}', VALUE_FORMAT='JSON', PARTITIONS=3);"
+JOIN = "SELECT o.item AS item, n, price FROM orders o LEFT JOIN prices p ON o.item = p.item"
+WINDOWS = "SELECT item, SUM(n) AS total FROM orders WINDOW TUMBLING (SIZE 10 SECONDS, GRACE PERIOD 1 SECOND) GROUP BY item"
+
+
+class OrderStory:
+    """One node and one worker. Order n has the time of second n, and the price changes to n just before each tenth order."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        self.node, self.site = single_node(folder)
+
+    def join(self) -> None:
+        self.node.start_new("ottla")
+        start_services(self.site)
+        start_ms = (int(time.time()) // 10 - ORDERS) * 10_000
+        orders = ", ".join(f"({start_ms + n * 1000}, '{n}', 'tea', {n})" for n in range(ORDERS))
+        prices = ", ".join(f"({start_ms + n * 1000 - 1}, 'tea', {n})" for n in range(0, ORDERS, 10))
+        self.site.sql(f"""{STREAM.format("orders")}
+            CREATE TABLE prices (item STRING PRIMARY KEY, price BIGINT) WITH (KAFKA_TOPIC='prices', VALUE_FORMAT='JSON', PARTITIONS=2);
+            INSERT INTO orders (ROWTIME, id, item, n) VALUES {orders}; INSERT INTO prices (ROWTIME, item, price) VALUES {prices};
+            CREATE STREAM priced AS {JOIN}""")
+        wanted = [("tea", n, n // 10 * 10) for n in range(ORDERS)]
+        equal(self.site.rows(JOIN), wanted)
+        self.site.until_rows("SELECT * FROM priced", wanted)
+
+    def final_windows(self) -> None:
+        self.site.sql(f"CREATE TABLE closed AS {WINDOWS} EMIT FINAL")
+        every = [("tea", sum(range(first, first + 10))) for first in range(0, ORDERS, 10)]
+        equal(self.site.rows(WINDOWS), every)
+        self.site.until_rows("SELECT item, total FROM closed", every[:-1])
+
+    def deleted_state(self) -> None:
+        name = self._paused_sum("kept")
+        self.site.tool("topics", "--delete", "--topic", f"connect-{name}-groups-changelog")
+        contains(self._failure("kept"), "its state was deleted")
+
+    def deleted_records(self) -> None:
+        self._paused_sum("expired")
+        self.site.sql("INSERT INTO expired VALUES ('a', 'tea', 10)")
+        self.site.delete_records("expired")
+        contains(self._failure("expired"), "were deleted before the query has read them")
+
+    def _paused_sum(self, source: str) -> str:
+        """Returns the name of a query that has summed one record, and whose task has stopped."""
+        result = f"{source}_sum".upper()
+        self.site.sql(f"""{STREAM.format(source)} INSERT INTO {source} VALUES ('a', 'tea', 1);
+            CREATE TABLE {result} AS SELECT id, SUM(n) AS total FROM {source} GROUP BY id""")
+        self.site.until_rows(f"SELECT total FROM {result}", [(1,)])
+        self.site.sql(f"PAUSE {result}")
+        name: str = self.site.queries()[result]["QUERY"]
+        until(f"the task of {name} has paused", lambda: self.site.workers[0].call("GET", f"/connectors/{name}/tasks/0/status").body["state"] == "PAUSED")
+        return name
+
+    def _failure(self, source: str) -> str:
+        result = f"{source}_sum".upper()
+        self.site.sql(f"RESUME {result}")
+        self.site.until_state("FAILED", result)
+        note: str = self.site.queries()[result]["NOTE"]
+        return note
+
+
+def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
+    story = OrderStory(folder)
+    return {"each record of a backlog in three partitions meets the row of its own time": story.join,
+            "the closed windows of a backlog are whole, and need no further record": story.final_windows,
+            "a query whose changelog was deleted stops": story.deleted_state,
+            "a query whose unread records were deleted stops": story.deleted_records}
