@@ -138,6 +138,9 @@ def _shop(machine: Machine, *flags: str) -> None:
             until("the letter and the revenue", lambda: machine.records("dlq.shop.emails") and machine.records("shop.revenue"), output)
             assert machine.call(REGISTRY, "/subjects") == (200, '["shop.orders-value"]')
             until("the connector's task", lambda: machine.call(CONNECT, "/connectors/shop-shipping/status")[1].count("RUNNING") == 2, output)
+            until("the stored query", lambda: "RUNNING" in machine.tool("sql", "SHOW QUERIES"), output)
+            table = machine.tool("sql", "SELECT country, SUM(cents) AS cents FROM shop.orders GROUP BY country")
+            assert re.match(r"country +cents\nBR +\d+\n", table), table
             assert machine.records("shop.orders") < 2 * PAST_ORDERS, "the past is written once"
         _check_quiet(output())
 

@@ -33,6 +33,27 @@ class OrderStory:
         equal(self.site.rows(JOIN), wanted)
         self.site.until_rows("SELECT * FROM priced", wanted)
 
+    def join_of_streams(self) -> None:
+        self.site.sql("""CREATE STREAM changes (item STRING KEY, price BIGINT) WITH (KAFKA_TOPIC='prices', VALUE_FORMAT='JSON');
+            CREATE STREAM met AS SELECT o.item AS item, n, price FROM orders o JOIN changes c WITHIN 1 SECOND GRACE PERIOD 0 SECONDS ON o.item = c.item""")
+        self.site.until_rows("SELECT * FROM met", [("tea", n, (n + 1) // 10 * 10) for n in range(ORDERS - 1) if n % 10 in (0, 9)])
+
+    def more_partitions(self) -> None:
+        self.site.sql(f"""{STREAM.format("grown")} CREATE TABLE grown_sum AS SELECT id, SUM(n) AS total FROM grown GROUP BY id""")
+        keys = "abcdefgh"
+        insert = "INSERT INTO grown VALUES " + ", ".join(f"('{key}', 'tea', 1)" for key in keys)
+        self.site.sql(insert)
+        self.site.until_rows("SELECT * FROM grown_sum", [(key, 1) for key in keys])
+        self.site.tool("topics", "--alter", "--topic", "grown", "--partitions", "7")
+        self.site.sql(insert)
+        self.site.until_rows("SELECT * FROM grown_sum", [(key, 2) for key in keys])
+
+    def deleted_result(self) -> None:
+        self._paused_sum("lost")
+        self.site.tool("topics", "--delete", "--topic", "LOST_SUM")
+        self.site.create_topic("LOST_SUM")
+        contains(self._failure("lost"), "was deleted with its results")
+
     def final_windows(self) -> None:
         self.site.sql(f"CREATE TABLE closed AS {WINDOWS} EMIT FINAL")
         every = [("tea", sum(range(first, first + 10))) for first in range(0, ORDERS, 10)]
@@ -72,6 +93,9 @@ class OrderStory:
 def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     story = OrderStory(folder)
     return {"each record of a backlog in three partitions meets the row of its own time": story.join,
+            "two streams of a backlog meet without a grace": story.join_of_streams,
+            "a sum stays right when its source gets more partitions": story.more_partitions,
+            "a query whose result was deleted stops": story.deleted_result,
             "the closed windows of a backlog are whole, and need no further record": story.final_windows,
             "a query whose changelog was deleted stops": story.deleted_state,
             "a query whose unread records were deleted stops": story.deleted_records}

@@ -45,6 +45,6 @@ pub(crate) fn list(out: &mut dyn ResultSink, names: &[&str], rows: impl IntoIter
     _ = rows.iter().try_for_each(|row| out.row(row));
 }
 
-pub(crate) fn text(cell: impl ToString) -> Value {
-    Value::String(cell.to_string())
+pub(crate) fn text(cell: impl std::fmt::Display) -> Value {
+    Value::String(format!("{cell}"))
 }

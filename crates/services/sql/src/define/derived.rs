@@ -29,7 +29,7 @@ pub(super) fn derived(
     }
     let source = &plan.sources[0].relation;
     let name = create.name.name();
-    let values = plan.outputs.iter().map(|output| (output.name.clone(), output.value.of.clone())).collect();
+    let values: Vec<_> = plan.outputs.iter().map(|output| (output.name.clone(), output.value.of.clone())).collect();
     let mut relation = Relation {
         topic: options
             .text("KAFKA_TOPIC")
@@ -37,8 +37,8 @@ pub(super) fn derived(
         kind: create.kind,
         is_read_only: false,
         partitions: 0,
-        key: layout(Part::Key, plan.keys.clone(), source, options, settings)?,
-        value: layout(Part::Value, values, source, options, settings)?,
+        key: layout(Part::Key, &plan.keys, source, options, settings)?,
+        value: layout(Part::Value, &values, source, options, settings)?,
         headers: Vec::new(),
         is_key_implicit: source.is_key_implicit && plan.keeps_source_key(),
         window: plan.window(),
@@ -60,7 +60,7 @@ pub(super) fn derived(
 /// A part has the format of the first source, unless an option names another. JSON stands in for a key format that cannot hold the key.
 fn layout(
     part: Part,
-    columns: Vec<(String, SqlType)>,
+    columns: &[(String, SqlType)],
     source: &Relation,
     options: RelationOptions<'_>,
     settings: &QuerySettings,
@@ -70,7 +70,7 @@ fn layout(
         let (delimiter, nulls) =
             if format == inherited.format { (inherited.delimiter, inherited.nulls) } else { (',', None) };
         let encoding = options.encoding(part, Encoding { delimiter, nulls, ..Encoding::of(format) })?;
-        let mut layout = PartLayout { encoding, columns: columns.clone() };
+        let mut layout = PartLayout { encoding, columns: columns.to_vec() };
         layout.encoding.is_wrapped = options.is_wrapped(part, &layout, settings)? || columns.is_empty();
         Ok(layout)
     };

@@ -65,8 +65,12 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
 
 /// Returns the position of the field that a column reads: the one with its name, or else one whose capitals are its name.
 pub(super) fn field_of<'a>(column: &str, mut names: impl Iterator<Item = &'a str> + Clone) -> Option<usize> {
-    let is_capitalized = |name: &str| match name.is_ascii() {
-        true => name.len() == column.len() && name.bytes().map(|it| it.to_ascii_uppercase()).eq(column.bytes()),
+    let is_ascii = column.is_ascii();
+    let is_capitalized = |name: &str| match is_ascii {
+        true => {
+            name.len() == column.len()
+                && name.bytes().zip(column.bytes()).all(|(own, wanted)| own.to_ascii_uppercase() == wanted)
+        }
         false => name.to_uppercase() == column,
     };
     names.clone().position(|name| name == column).or_else(|| names.position(is_capitalized))

@@ -17,7 +17,8 @@ pub(crate) struct PlannedJoin {
     /// Its key is computed from the row of that source alone.
     pub(crate) right: JoinSide,
     pub(crate) placement: KeyPlacement,
-    /// Whether a stream and a table pass one repartition topic together, which keeps them in the order of their times.
+    /// Whether both sides pass one repartition topic, which keeps them in the order of their times. Of two topics, a commit would
+    /// become visible in one before the other.
     pub(crate) shares_topic: bool,
 }
 
@@ -115,25 +116,18 @@ impl JoinedRecords {
         let [left_key, right_key] = keys(clause, binder, first_right)?;
         let method = self.method(clause, &right, [&left_key, &right_key])?;
         let placement = self.meeting_place(&right, method, [&left_key, &right_key]);
-        let is_shared = method == JoinMethod::StreamTable
-            && !self.is_delayed
-            && self.placement_of(&left_key) != right.placement_of(&right_key);
+        let placements = [self.placement_of(&left_key), right.placement_of(&right_key)];
+        let is_apart = placements[0].is_none() || placements[0] != placements[1];
+        let shares_topic = is_apart && self.kind == RelationKind::Stream && !self.is_delayed;
         let mut side = |records: &JoinedRecords, key: Expression| {
-            let stays = !is_shared && records.placement_of(&key) == Some(&placement);
+            let stays = !shares_topic && records.placement_of(&key) == Some(&placement);
             if let Some(source) = records.unchecked.filter(|_| stays) {
                 sources[source].is_placement_checked = placement.of_source.is_some();
             }
             JoinSide { has_key: records.has_key(&key), is_repartitioned: !stays, key }
         };
         let (left, right) = (side(self, left_key), side(&right, right_key));
-        let join = PlannedJoin {
-            shares_topic: method == JoinMethod::StreamTable && left.is_repartitioned && !self.is_delayed,
-            kind: clause.kind,
-            method,
-            left,
-            right,
-            placement,
-        };
+        let join = PlannedJoin { kind: clause.kind, method, left, right, placement, shares_topic };
         self.follow(&join);
         Ok(join)
     }

@@ -240,12 +240,12 @@ impl SqlSession {
 
     pub(super) fn drop_relation(
         &self,
-        entry: Option<CatalogEntry>,
+        entry: Option<&CatalogEntry>,
         drop: &DropRelation,
         snapshot: &mut CatalogSnapshot,
         out: &mut dyn ResultSink,
     ) -> Checked<()> {
-        let Some((entry, relation)) = entry.as_ref().and_then(|entry| Some((entry, entry.relation.as_ref()?))) else {
+        let Some((entry, relation)) = entry.and_then(|entry| Some((entry, entry.relation.as_ref()?))) else {
             out.done(&format!("There is no {} {}.", drop.kind, drop.name));
             return Ok(());
         };

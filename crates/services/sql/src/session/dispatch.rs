@@ -77,7 +77,9 @@ impl SqlSession {
                 self.define(definer.create_type(statement, name, of, *if_exists)?, &mut snapshot, out)
             }
             StatementTree::InsertValues(rows) => self.insert(definer, rows, out),
-            StatementTree::Drop(drop) => self.drop_relation(definer.dropped(drop)?.cloned(), drop, &mut snapshot, out),
+            StatementTree::Drop(drop) => {
+                self.drop_relation(definer.dropped(drop)?.cloned().as_ref(), drop, &mut snapshot, out)
+            }
             StatementTree::DropType { name, may_be_missing } => {
                 self.drop_type(name, *may_be_missing, &mut snapshot, out)
             }

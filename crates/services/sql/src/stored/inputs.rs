@@ -7,13 +7,16 @@ use ottla_client::admin::LogOffsets;
 use ottla_client::{At, Client, Offsets, RequestError, Topic};
 use ottla_connector::plugin::ApplicationTask;
 use ottla_connector::{Done, Fault, host};
-use ottla_wire::ErrorCode;
+use ottla_wire::{ErrorCode, Uuid};
 use std::time::Duration;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A broker may lack a topic that has just been created.
 const LOOKS_MAX: usize = 3;
 const LOOK_PAUSE: Duration = Duration::from_secs(1);
+
+/// The id of a topic, and its number of partitions.
+type TopicIdentity = (Uuid, usize);
 
 pub(super) struct TopicChecks<'a> {
     query: &'a StoredQuery,
@@ -29,8 +32,8 @@ impl<'a> TopicChecks<'a> {
     }
 
     /// Checks the topics, the state in `changelogs`, and that retention has deleted no record which the query has not read.
-    pub(super) async fn before_start(&self, changelogs: Vec<String>) -> Done {
-        self.check_own_topics().await?;
+    pub(super) async fn before_start(&self, changelogs: Vec<String>) -> Done<Vec<TopicIdentity>> {
+        let topics = self.own_topics().await?;
         let mut offsets = self.client.admin().describe(Offsets::of(&self.group)).await?;
         // Only a task that has run commits metadata, and it has created the changelogs before.
         offsets.retain(|_, committed| !committed.metadata.is_empty());
@@ -55,24 +58,53 @@ impl<'a> TopicChecks<'a> {
                 )));
             }
         }
-        Ok(())
+        Ok(topics)
     }
 
-    /// Returns when a source or the result has been deleted. The library reports an outage itself.
-    pub(super) async fn until_deleted(&self) -> Fault {
+    /// Returns when a source or the result is no longer as it was at the start. The library reports an outage itself.
+    pub(super) async fn until_changed(&self, at_start: &[TopicIdentity]) -> Fault {
         loop {
             host().sleep(CHECK_INTERVAL).await;
-            if let Err(fault @ Fault::Stuck(_)) = self.check_own_topics().await {
-                return fault;
+            let now = match self.own_topics().await {
+                Err(fault @ Fault::Stuck(_)) => return fault,
+                now => now.unwrap_or_default(),
+            };
+            for ((topic, (id, partitions)), (old_id, old_partitions)) in
+                self.query.topics().iter().zip(now).zip(at_start)
+            {
+                if id != *old_id {
+                    return Fault::stuck(format!("the topic {topic} was deleted and created again"));
+                } else if partitions > *old_partitions {
+                    // The library finds the partitions of its tasks only at its start.
+                    return Fault::Retry(format!("the topic {topic} has got more partitions"));
+                }
             }
         }
     }
 
-    async fn check_own_topics(&self) -> Done {
-        let missing = self.first_missing(self.query.topics()).await?;
-        missing.map_or(Ok(()), |topic| {
-            Err(Fault::stuck(format!("the topic {topic} does not exist; create it, or DROP the query")))
-        })
+    /// Returns the sources, and then the result.
+    async fn own_topics(&self) -> Done<Vec<TopicIdentity>> {
+        let names = self.query.topics();
+        if let Some(topic) = self.first_missing(names.clone()).await? {
+            return Err(Fault::stuck(format!("the topic {topic} does not exist; create it, or DROP the query")));
+        }
+        let found = self.client.admin().describe(Vec::from_iter(names.iter().map(Topic::named))).await?;
+        let found = found
+            .into_iter()
+            .map(|topic| topic.map(|it| (it.id, it.partitions.len())))
+            .collect::<Result<Vec<_>, _>>()?;
+        // Brokers create a deleted result again as soon as the query writes to it, with their own number of partitions.
+        let target = &self.query.target;
+        if found
+            .last()
+            .is_some_and(|(_, partitions)| i32::try_from(*partitions).is_ok_and(|has| has < target.partitions))
+        {
+            return Err(Fault::stuck(format!(
+                "the topic {} was deleted with its results; DROP the query, and create it anew",
+                target.topic
+            )));
+        }
+        Ok(found)
     }
 
     async fn first_missing(&self, mut names: Vec<String>) -> Result<Option<String>, RequestError> {

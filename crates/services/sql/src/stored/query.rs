@@ -104,7 +104,7 @@ impl StoredQuery {
         let mut plan = plan(&self.select, self.sources.clone(), &self.types, Purpose::Stored)?;
         if plan.skew_max_ms().is_some() && !self.settings.is(&settings::TASKS, "1") {
             return Err(self.select.span.error(
-                "this query repartitions its input before a window or a join, and only one task can keep that input in the order of time; SET 'tasks.max'='1'",
+                "this query repartitions its input before a window or a join, and only one task can keep that input in the order of time; SET 'tasks.max'='1'. If it uses the key of an empty topic, it is enough to declare that topic's PARTITIONER",
             ));
         }
         let Relation { name, key, value, .. } = &self.target;

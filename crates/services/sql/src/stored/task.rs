@@ -24,8 +24,6 @@ const REGISTRY_URL: &str = "schema.registry.url";
 /// The wait for brokers at the start. The worker then reports the fault, and starts the task again.
 const START_TIMEOUT_MS: u32 = 15_000;
 
-/// How soon a query notices new partitions of its sources.
-const METADATA_MAX_AGE_MS: u32 = 30_000;
 /// How long open windows outlast a pause, because each start reads them from their changelog. It is Kafka's default retention.
 const PAUSE_MAX_MS: u32 = 7 * 24 * 60 * 60 * 1000;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -55,9 +53,9 @@ impl Application for QueryApplication {
             let topology = self.topology(&task)?;
             let checks = async {
                 let checks = TopicChecks::connect(&self.query, &task).await?;
-                checks.before_start(topology.changelogs(&task.group)).await.map(|()| checks)
+                checks.before_start(topology.changelogs(&task.group)).await.map(|topics| (checks, topics))
             };
-            let checks = tokio::select! {
+            let (checks, topics) = tokio::select! {
                 biased;
                 () = observer.stopping() => return Ok(()),
                 checks = Box::pin(checks) => checks?,
@@ -78,7 +76,7 @@ impl Application for QueryApplication {
                 result = &mut ended => return result?,
                 () = observer.stopping() => drop(stop),
                 () = self.report(reports, observer) => {}
-                fault = Box::pin(checks.until_deleted()) => {
+                fault = Box::pin(checks.until_changed(&topics)) => {
                     drop(stop);
                     drop(ended.await);
                     return Err(fault);
@@ -130,7 +128,6 @@ impl QueryApplication {
             // A result must not wait for a further record, which may never come.
             .set("ottla.emit.interval.ms", 0)
             .set("windowstore.changelog.additional.retention.ms", PAUSE_MAX_MS)
-            .set("metadata.max.age.ms", METADATA_MAX_AGE_MS)
             .set("isolation.level", "read_committed")
             .set("ottla.start.timeout.ms", START_TIMEOUT_MS)
             .set("ottla.task.skew.max.ms", self.query.plan().map_err(Fault::stuck)?.skew_max_ms().unwrap_or(-1))
@@ -205,10 +202,10 @@ fn run_instance(
 fn fault(error: StreamsError) -> Fault {
     match error {
         StreamsError::Process(error) => Fault::Stuck(format!("{}. {REMEDY}", record_failure(&error))),
-        StreamsError::Shape(_)
-        | StreamsError::Partitions { .. }
-        | StreamsError::Setting(_)
-        | StreamsError::Create { .. } => Fault::stuck(error),
+        StreamsError::Partitions { topic, .. } => Fault::stuck(format!(
+            "a source has got more partitions, which the state in {topic} does not fit; DROP the query, and create it anew"
+        )),
+        StreamsError::Shape(_) | StreamsError::Setting(_) | StreamsError::Create { .. } => Fault::stuck(error),
         other => other.into(),
     }
 }

@@ -66,8 +66,9 @@ fn conceal(fields: &mut [(String, SqlType)], path: &[String]) {
     let is_step = |(own, step): (&str, &String)| step == "*" || step.to_uppercase() == own.to_uppercase();
     for (name, of) in fields {
         let is_flat = name.contains('.');
+        let is_on_path = name.split('.').zip(path).all(is_step) || is_flat && path[0] == "*";
         match of {
-            _ if !name.split('.').zip(path).all(is_step) && !(is_flat && path[0] == "*") => {}
+            _ if !is_on_path => {}
             SqlType::Struct(inner) if !is_flat && path.len() > 1 => conceal(inner, &path[1..]),
             _ => NO_FIELD.clone_into(name),
         }
