@@ -17,6 +17,10 @@
     <dependency>
       <groupId>org.apache.kafka</groupId><artifactId>kafka-streams-test-utils</artifactId><version>${kafka.version}</version>
     </dependency>
+    <!-- For the lane `sql-figures`. -->
+    <dependency>
+      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.0</version>
+    </dependency>
     <dependency>
       <groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>${log4j.version}</version>
     </dependency>

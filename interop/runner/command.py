@@ -13,7 +13,7 @@ import traceback
 
 from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
                groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
-               quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, stored, stored_copies, stored_guarded,
+               quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, sql_figures, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
@@ -230,6 +230,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "rest": rest.run,
     "rest-short": _part(rest.run, "scripts"),
     "share": share.run,
+    "sql-figures": sql_figures.run,
     "share-figures": share.run_figures,
     "tier": tier.run,
     "tier-short": tier.run_short,
