@@ -15,7 +15,7 @@ from subprocess import PIPE
 from . import cache, peer, processes
 from .connect.worker import Worker
 from .processes import Process, cpu_s, memory_mib
-from .programs import REPOSITORY, built, ottla_binary
+from .programs import REPOSITORY, built, ottla_binary, prebuilt
 from .registry import BROKER, call
 from .servers import Node, free_ports
 from .tally import Tally
@@ -141,7 +141,7 @@ class Bench:
 
     @contextlib.contextmanager
     def _rust(self, query: str, form: str, topic: str) -> Iterator[tuple[Process, float, str]]:
-        program = pathlib.Path(built("ottla-bench")).with_name("ottla-nexmark")
+        program = prebuilt("ottla-nexmark") or pathlib.Path(built("ottla-bench")).with_name("ottla-nexmark")
         command: processes.Command = [program, query, form, self.node.address, topic, str(self.node.directory / "rust"), self.registry]
         with Process(command, self.node.directory / "rust.log") as process:
             yield process, 0, topic
