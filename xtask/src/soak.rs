@@ -74,6 +74,7 @@ const SUITES: &[(&str, &str)] = &[
     ("S3 sink against MinIO: 100 kills", "interop/run s3-sink --rounds 100"),
     ("Memory of the S3 sink with 200 partitions", "interop/run s3-sink-figures"),
     ("MQTT source against Mosquitto: 100 kills", "interop/run mqtt --rounds 100"),
+    ("Figures of SQL", "interop/run sql-figures"),
     ("Figures of the MQTT source", "interop/run mqtt-figures"),
     ("MongoDB's sink and source beside the original: 100 kills", "interop/run mongodb --rounds 100"),
     ("Figures of MongoDB's sink and source", "interop/run mongodb-figures"),
