@@ -3,7 +3,7 @@
 use super::options::RelationOptions;
 use super::relation::{HeaderColumn, PSEUDO_COLUMNS, Relation};
 use crate::error::{Checked, Span};
-use crate::formats::{Encoding, PartLayout, RecordFormat, SchemaStore, sql_type, subject};
+use crate::formats::{PartEncoding, PartLayout, RecordFormat, SchemaStore, sql_type, subject};
 use crate::settings::{KEY_FORMAT, QuerySettings, VALUE_FORMAT, WRAP_SINGLE};
 use crate::syntax::tree::{ColumnRole, CreateRelation, RelationKind};
 use crate::types::{NamedTypes, SqlType};
@@ -25,7 +25,8 @@ pub(crate) fn declared(
         let usual = settings.text(if part == Part::Key { &KEY_FORMAT } else { &VALUE_FORMAT });
         let usual = RecordFormat::NAMES.iter().find(|(name, _)| name.eq_ignore_ascii_case(usual)).map(|(_, it)| *it);
         let missing = || span.error("the declaration needs a format, as in WITH (VALUE_FORMAT='JSON')");
-        let encoding = options.encoding(part, Encoding::of(options.format(part)?.or(usual).ok_or_else(missing)?))?;
+        let encoding =
+            options.encoding(part, PartEncoding::of(options.format(part)?.or(usual).ok_or_else(missing)?))?;
         Ok::<_, crate::error::SqlError>(PartLayout { encoding, columns: Vec::new() })
     };
     let mut relation = Relation {

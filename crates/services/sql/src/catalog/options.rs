@@ -2,7 +2,7 @@
 
 use super::relation::{KeyWindow, Partitioner, TimeColumn};
 use crate::error::{Checked, Span, suggestion};
-use crate::formats::{Encoding, ProtobufNulls, RecordFormat};
+use crate::formats::{PartEncoding, ProtobufNulls, RecordFormat};
 use crate::syntax::tree::{Identifier, Property};
 use crate::syntax::unit_ms;
 use crate::types::{SqlType, first_repeated};
@@ -98,7 +98,7 @@ impl<'a> RelationOptions<'a> {
     }
 
     /// Returns an encoding with the options for one part in place of its own.
-    pub(crate) fn encoding(self, part: Part, usual: Encoding) -> Checked<Encoding> {
+    pub(crate) fn encoding(self, part: Part, usual: PartEncoding) -> Checked<PartEncoding> {
         let name = |end: &str| format!("{}_{end}", part.to_string().to_uppercase());
         let letter = |text: &str| match text {
             "TAB" => Some('\t'),
@@ -112,7 +112,7 @@ impl<'a> RelationOptions<'a> {
         if let Some(given) = needs.iter().filter(|(_, is_met)| !is_met).find_map(|(end, _)| self.find(&name(end))) {
             return Err(given.name.span.error(format!("the format {} has no {}", usual.format.name(), given.name)));
         }
-        Ok(Encoding {
+        Ok(PartEncoding {
             delimiter: self
                 .read(&name("DELIMITER"), "one character, 'TAB' or 'SPACE'", letter)?
                 .unwrap_or(usual.delimiter),

@@ -1,6 +1,6 @@
 //! A stream or a table, and the statement that declares it.
 
-use crate::formats::{Encoding, PartLayout, ProtobufNulls};
+use crate::formats::{PartEncoding, PartLayout, ProtobufNulls};
 use crate::syntax::tree::RelationKind;
 use crate::syntax::{quoted_name, quoted_text};
 use crate::types::SqlType;
@@ -150,7 +150,7 @@ impl Relation {
     }
 }
 
-fn encoding_options(part: &str, encoding: &Encoding) -> impl Iterator<Item = String> {
+fn encoding_options(part: &str, encoding: &PartEncoding) -> impl Iterator<Item = String> {
     let nulls = encoding.nulls.map(|nulls| match nulls {
         ProtobufNulls::Optional => "OPTIONAL",
         ProtobufNulls::Wrapper => "WRAPPER",

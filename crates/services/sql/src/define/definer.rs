@@ -39,7 +39,7 @@ pub(crate) trait TopicCatalog {
 }
 
 /// A topic that has to be created.
-pub(crate) struct NewTopic {
+pub(crate) struct MissingTopic {
     pub(crate) name: String,
     pub(crate) shape: TopicShape,
     pub(crate) settings: Vec<(&'static str, String)>,
@@ -49,7 +49,7 @@ pub(crate) struct Definition {
     pub(crate) entry: CatalogEntry,
     /// The entry that it replaces. If that is the same, the statement was run before.
     pub(crate) replaced: Option<CatalogEntry>,
-    pub(crate) topic: Option<NewTopic>,
+    pub(crate) topic: Option<MissingTopic>,
 }
 
 #[derive(Clone, Copy)]
@@ -130,7 +130,7 @@ impl Definer<'_> {
         same
     }
 
-    fn declare(&self, create: &CreateRelation, entry: &mut CatalogEntry) -> Checked<Option<NewTopic>> {
+    fn declare(&self, create: &CreateRelation, entry: &mut CatalogEntry) -> Checked<Option<MissingTopic>> {
         let mut relation = declared(create, &self.catalog.types(), self.settings, Some(self.schemas))?;
         let options = RelationOptions::new(&create.properties)?;
         let topic = self.missing_topic(&mut relation, options, None).map_err(|error| error.or_at(create.name.span))?;
@@ -144,7 +144,7 @@ impl Definer<'_> {
         create: &CreateRelation,
         select: &Select,
         entry: &mut CatalogEntry,
-    ) -> Checked<Option<NewTopic>> {
+    ) -> Checked<Option<MissingTopic>> {
         let sources = self.sources(select, Purpose::Stored)?;
         let plan = plan(select, sources.clone(), &self.catalog.types(), Purpose::Stored)?;
         let options = RelationOptions::new(&create.properties)?;
@@ -175,7 +175,7 @@ impl Definer<'_> {
         relation: &mut Relation,
         options: RelationOptions<'_>,
         usual: Option<TopicShape>,
-    ) -> Checked<Option<NewTopic>> {
+    ) -> Checked<Option<MissingTopic>> {
         let name = relation.topic.clone();
         let partitions = options.positive("PARTITIONS")?;
         let error = |text: String| Err(crate::error::SqlError::new(text));
@@ -201,7 +201,7 @@ impl Definer<'_> {
         let mut settings = vec![("cleanup.policy", options.text("CLEANUP_POLICY").unwrap_or(policy).to_lowercase())];
         settings.extend(options.text("RETENTION_MS").map(|ms| ("retention.ms", ms.to_owned())));
         let replicas = options.positive("REPLICAS")?.or(usual.and_then(|usual| usual.replicas));
-        Ok(Some(NewTopic { name, shape: TopicShape { partitions, replicas }, settings }))
+        Ok(Some(MissingTopic { name, shape: TopicShape { partitions, replicas }, settings }))
     }
 
     fn query(

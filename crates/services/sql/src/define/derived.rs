@@ -3,7 +3,7 @@
 use super::entries::CatalogEntry;
 use crate::catalog::{Relation, RelationOptions, check_relation};
 use crate::error::{Checked, SqlError};
-use crate::formats::{Encoding, PartLayout, RecordFormat};
+use crate::formats::{PartEncoding, PartLayout, RecordFormat};
 use crate::plan::QueryPlan;
 use crate::settings::{QuerySettings, TOPIC_PREFIX};
 use crate::stored::StoredQuery;
@@ -69,7 +69,7 @@ fn layout(
     let with_format = |format| {
         let (delimiter, nulls) =
             if format == inherited.format { (inherited.delimiter, inherited.nulls) } else { (',', None) };
-        let encoding = options.encoding(part, Encoding { delimiter, nulls, ..Encoding::of(format) })?;
+        let encoding = options.encoding(part, PartEncoding { delimiter, nulls, ..PartEncoding::of(format) })?;
         let mut layout = PartLayout { encoding, columns: columns.to_vec() };
         layout.encoding.is_wrapped = options.is_wrapped(part, &layout, settings)? || columns.is_empty();
         Ok(layout)

@@ -5,6 +5,6 @@ mod derived;
 mod entries;
 mod rows;
 
-pub(crate) use definer::{Definer, Definition, NewTopic, TopicCatalog, TopicShape};
+pub(crate) use definer::{Definer, Definition, MissingTopic, TopicCatalog, TopicShape};
 pub(crate) use entries::{CatalogEntry, SqlCatalog};
 pub(crate) use rows::{GivenRow, given_row};

@@ -36,7 +36,7 @@ pub(crate) enum ProtobufNulls {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Encoding {
+pub(crate) struct PartEncoding {
     pub(crate) format: RecordFormat,
     /// Whether the columns are the fields of a record. Otherwise the only column is the whole key or value.
     pub(crate) is_wrapped: bool,
@@ -51,7 +51,7 @@ pub(crate) struct Encoding {
 /// The columns of a key or a value, with their encoding.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct PartLayout {
-    pub(crate) encoding: Encoding,
+    pub(crate) encoding: PartEncoding,
     pub(crate) columns: Vec<(String, SqlType)>,
 }
 
@@ -102,9 +102,9 @@ impl RecordFormat {
     }
 }
 
-impl Encoding {
-    pub(crate) fn of(format: RecordFormat) -> Encoding {
-        Encoding { format, is_wrapped: true, delimiter: ',', schema_id: None, full_name: None, nulls: None }
+impl PartEncoding {
+    pub(crate) fn of(format: RecordFormat) -> PartEncoding {
+        PartEncoding { format, is_wrapped: true, delimiter: ',', schema_id: None, full_name: None, nulls: None }
     }
 
     /// Returns the code for a format that has schemas.
@@ -139,7 +139,7 @@ impl PartLayout {
 
     /// Returns the schema that holds exactly these columns.
     pub(crate) fn definition(&self) -> Result<Definition, CodecError> {
-        let Encoding { format, full_name, .. } = &self.encoding;
+        let PartEncoding { format, full_name, .. } = &self.encoding;
         let is_avro = *format == RecordFormat::Avro;
         let mut schema = connect_schema(&self.whole_type(), is_avro.then(|| full_name.as_deref().unwrap_or(AVRO_NAME)));
         schema.is_optional = false;
@@ -149,7 +149,7 @@ impl PartLayout {
 
     /// Returns why the format cannot hold these columns.
     pub(crate) fn misfit(&self, part: Part) -> Option<String> {
-        let Encoding { format, is_wrapped, .. } = self.encoding;
+        let PartEncoding { format, is_wrapped, .. } = self.encoding;
         let has = |is_wanted| self.columns.iter().find(|(_, of)| of.contains(is_wanted)).map(|(name, _)| name);
         let unheld = match format {
             RecordFormat::Kafka => has(|of| of.is_nested() || matches!(of, SqlType::Boolean | SqlType::Decimal { .. })),

@@ -10,7 +10,7 @@ mod registry;
 mod writer;
 
 pub(crate) use connect::sql_type;
-pub(crate) use encoding::{Encoding, PartLayout, ProtobufNulls, RecordFormat};
+pub(crate) use encoding::{PartEncoding, PartLayout, ProtobufNulls, RecordFormat};
 pub(crate) use json::infer_json;
 #[cfg(test)]
 pub(crate) use json::read_json;

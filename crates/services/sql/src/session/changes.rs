@@ -9,7 +9,7 @@ use super::listings::queries_named;
 use super::topics::WAIT_MAX;
 use crate::bare::ResultSink;
 use crate::catalog::Relation;
-use crate::define::{CatalogEntry, Definer, Definition, NewTopic, TopicCatalog, given_row};
+use crate::define::{CatalogEntry, Definer, Definition, MissingTopic, TopicCatalog, given_row};
 use crate::error::{Checked, SqlError};
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
 use crate::stored::{REGISTRY_URL, STATEMENTS, StoredQuery, group_of};
@@ -131,7 +131,11 @@ impl SqlSession {
         if definition.replaced.is_none() { self.await_start(query, out) } else { Ok(()) }
     }
 
-    fn create_topic(&self, NewTopic { name, shape, settings }: &NewTopic, created: &mut CreatedParts) -> Checked<()> {
+    fn create_topic(
+        &self,
+        MissingTopic { name, shape, settings }: &MissingTopic,
+        created: &mut CreatedParts,
+    ) -> Checked<()> {
         created.topics.extend(self.topics.create(name, *shape, settings)?.then(|| name.clone()));
         Ok(())
     }
@@ -143,7 +147,10 @@ impl SqlSession {
         let dead_letters = query.settings.text(&DEAD_LETTERS);
         if !dead_letters.is_empty() {
             if let (None, Some(shape)) = (self.topics.shape(dead_letters)?, self.topics.shape(&target.topic)?) {
-                self.create_topic(&NewTopic { name: dead_letters.to_owned(), shape, settings: Vec::new() }, created)?;
+                self.create_topic(
+                    &MissingTopic { name: dead_letters.to_owned(), shape, settings: Vec::new() },
+                    created,
+                )?;
             }
             self.check_change(dead_letters, Operation::Write)?;
         }
@@ -351,8 +358,9 @@ impl SqlSession {
 /// Retention counts from the time of a record, which a column may put far into the past.
 fn warn_of_retention(Definition { entry, topic, .. }: &Definition, out: &mut dyn ResultSink) {
     let mut relations = entry.query.iter().flat_map(|query| [&query.target].into_iter().chain(&query.sources));
-    let expires =
-        |topic: &&NewTopic| topic.settings.iter().all(|(name, value)| *name != "retention.ms" && value != "compact");
+    let expires = |topic: &&MissingTopic| {
+        topic.settings.iter().all(|(name, value)| *name != "retention.ms" && value != "compact")
+    };
     if let (Some(time), Some(topic)) =
         (relations.find_map(|relation| relation.time.as_ref()), topic.as_ref().filter(expires))
     {

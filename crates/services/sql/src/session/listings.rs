@@ -10,7 +10,7 @@ use crate::functions::{SUBJECTS, SqlFunction};
 use crate::plan::{Purpose, plan};
 use crate::settings::SETTINGS;
 use crate::stored::{StoredQuery, group_of};
-use crate::syntax::tree::{Identifier, Listed, Select};
+use crate::syntax::tree::{Identifier, Select, ShowSubject};
 use ottla_client::admin::Topics;
 use ottla_client::{Lag, Wait};
 use ottla_connector::Value;
@@ -94,9 +94,9 @@ impl SqlSession {
         queries.map(status).collect()
     }
 
-    pub(super) fn show(&self, listed: Listed, catalog: &SqlCatalog, out: &mut dyn ResultSink) -> Checked<()> {
+    pub(super) fn show(&self, listed: ShowSubject, catalog: &SqlCatalog, out: &mut dyn ResultSink) -> Checked<()> {
         match listed {
-            Listed::Relations(kind) => {
+            ShowSubject::Relations(kind) => {
                 let row = |it: &Relation| {
                     [&it.name, &it.topic, it.key.encoding.format.name(), it.value.encoding.format.name()]
                         .map(text)
@@ -105,7 +105,7 @@ impl SqlSession {
                 let names = [&kind.to_string().to_uppercase(), "TOPIC", "KEY_FORMAT", "VALUE_FORMAT"];
                 list(out, &names, catalog.relations().filter(|relation| relation.kind == kind).map(row));
             }
-            Listed::Queries => {
+            ShowSubject::Queries => {
                 let row = |it: QueryStatus| {
                     vec![
                         text(it.name),
@@ -121,23 +121,23 @@ impl SqlSession {
                     self.statuses(catalog.queries()).into_iter().map(row),
                 );
             }
-            Listed::Topics => {
+            ShowSubject::Topics => {
                 let mut topics = self.topics.client.admin().list(Topics::all().without_internal()).wait()?;
                 topics.sort_by(|one, other| one.name.cmp(&other.name));
                 let rows =
                     topics.iter().map(|topic| vec![text(&topic.name), Value::Int64(topic.partitions.len() as i64)]);
                 list(out, &["TOPIC", "PARTITIONS"], rows);
             }
-            Listed::Types => {
+            ShowSubject::Types => {
                 list(out, &["TYPE", "DEFINITION"], catalog.types().iter().map(|(name, of)| vec![text(name), text(of)]))
             }
-            Listed::Functions => {
+            ShowSubject::Functions => {
                 let rows = SUBJECTS
                     .iter()
                     .flat_map(|(subject, all)| all.iter().map(move |it| vec![text(it.name), text(subject)]));
                 list(out, &["FUNCTION", "SUBJECT"], rows);
             }
-            Listed::Properties => {
+            ShowSubject::Properties => {
                 list(
                     out,
                     &["PROPERTY", "VALUE"],

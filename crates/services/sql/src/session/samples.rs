@@ -4,7 +4,7 @@ use super::topics::ClusterTopics;
 use crate::catalog::{Partitioner, Relation, check_relation};
 use crate::define::{TopicCatalog, TopicShape};
 use crate::error::{Checked, suggestion};
-use crate::formats::{CodecError, Encoding, PartLayout, RecordFormat, id_header, infer_json};
+use crate::formats::{CodecError, PartEncoding, PartLayout, RecordFormat, id_header, infer_json};
 use crate::plan::Purpose;
 use crate::syntax::tree::{Identifier, RelationKind};
 use crate::types::SqlType;
@@ -69,7 +69,8 @@ impl ClusterTopics {
             schema => schema?.format(),
         };
         let format = RecordFormat::of_language(language);
-        let encoding = Encoding { schema_id: Some(id), is_wrapped: part == Part::Value, ..Encoding::of(format) };
+        let encoding =
+            PartEncoding { schema_id: Some(id), is_wrapped: part == Part::Value, ..PartEncoding::of(format) };
         let mut layout = PartLayout { encoding, columns: Vec::new() };
         layout.infer(topic, part, &*self.schemas)?;
         Ok(Some(layout).filter(|layout| layout.misfit(part).is_none()))
@@ -94,7 +95,7 @@ impl ClusterTopics {
 
 fn single(format: RecordFormat, name: &str, of: SqlType) -> PartLayout {
     PartLayout {
-        encoding: Encoding { is_wrapped: false, ..Encoding::of(format) },
+        encoding: PartEncoding { is_wrapped: false, ..PartEncoding::of(format) },
         columns: vec![(name.to_owned(), of)],
     }
 }
@@ -105,7 +106,7 @@ fn of_samples(samples: &[&[u8]]) -> PartLayout {
     let objects: Vec<Json> = samples.iter().filter_map(parse).filter(Json::is_object).collect();
     match infer_json(&Vec::from_iter(&objects)) {
         SqlType::Struct(columns) if !columns.is_empty() && 2 * objects.len() >= samples.len() => {
-            PartLayout { encoding: Encoding::of(RecordFormat::Json), columns }
+            PartLayout { encoding: PartEncoding::of(RecordFormat::Json), columns }
         }
         _ if samples.iter().all(|bytes| str::from_utf8(bytes).is_ok()) => {
             single(RecordFormat::Kafka, "ROWVAL", SqlType::String)

@@ -79,7 +79,7 @@ impl<'a> SqlParser<'a> {
         let form = if is_test && self.takes("NULL") {
             TermForm::IsNull
         } else if is_test {
-            self.expect("DISTINCT FROM").map_err(|_| self.expected("NULL or DISTINCT FROM"))?;
+            self.require("DISTINCT FROM").map_err(|_| self.expected("NULL or DISTINCT FROM"))?;
             operands.push(self.concatenation()?);
             TermForm::IsDistinct
         } else if let Some(comparison) = self.choice(&COMPARISONS) {
@@ -87,13 +87,13 @@ impl<'a> SqlParser<'a> {
             TermForm::Comparison(comparison)
         } else if self.takes("BETWEEN") {
             operands.push(self.concatenation()?);
-            self.expect("AND")?;
+            self.require("AND")?;
             operands.push(self.concatenation()?);
             TermForm::Between
         } else if self.takes("IN") {
-            self.expect("(")?;
+            self.require("(")?;
             operands.extend(self.list(Self::term)?);
-            self.expect(")")?;
+            self.require(")")?;
             TermForm::In
         } else if self.takes("LIKE") {
             operands.push(self.concatenation()?);
@@ -144,7 +144,7 @@ impl<'a> SqlParser<'a> {
             let mut operands = vec![term];
             let form = if self.takes("[") {
                 operands.push(self.term()?);
-                self.expect("]").map(|()| TermForm::Subscript)?
+                self.require("]").map(|()| TermForm::Subscript)?
             } else if !self.sees("-> *") && self.takes("->") {
                 TermForm::Field(self.identifier()?)
             } else if self.takes(".") {
@@ -163,7 +163,7 @@ impl<'a> SqlParser<'a> {
         }
         if self.takes("(") {
             let inner = self.term()?;
-            return self.expect(")").map(|()| inner);
+            return self.require(")").map(|()| inner);
         }
         let (form, operands) = self.literal()?.map_or_else(|| self.compound(), |it| Ok((it, Vec::new())))?;
         self.made(form, operands, start)
@@ -196,9 +196,9 @@ impl<'a> SqlParser<'a> {
         }
         if self.takes("CAST (") {
             let operand = self.term()?;
-            self.expect("AS")?;
+            self.require("AS")?;
             let of = self.type_syntax()?;
-            return self.expect(")").map(|()| (TermForm::Cast(of), vec![operand]));
+            return self.require(")").map(|()| (TermForm::Cast(of), vec![operand]));
         }
         if self.takes("ARRAY [") {
             return Ok((TermForm::Array, self.list_until("]", Self::term)?));
@@ -241,17 +241,17 @@ impl<'a> SqlParser<'a> {
     }
 
     fn assigned(&mut self) -> Checked<Term> {
-        self.expect(":=")?;
+        self.require(":=")?;
         self.term()
     }
 
     fn case(&mut self) -> Checked<(TermForm, Vec<Term>)> {
         let mut operands = Vec::from_iter((!self.sees("WHEN")).then(|| self.term()).transpose()?);
         let form = if operands.is_empty() { TermForm::Case } else { TermForm::CaseOf };
-        self.expect("WHEN")?;
+        self.require("WHEN")?;
         loop {
             operands.push(self.term()?);
-            self.expect("THEN")?;
+            self.require("THEN")?;
             operands.push(self.term()?);
             if !self.takes("WHEN") {
                 break;
@@ -259,7 +259,7 @@ impl<'a> SqlParser<'a> {
         }
         let null = self.made(TermForm::Literal(Value::Null), Vec::new(), self.since(operands[0].span))?;
         operands.push(if self.takes("ELSE") { self.term()? } else { null });
-        self.expect("END").map(|()| (form, operands))
+        self.require("END").map(|()| (form, operands))
     }
 
     /// Parses an expression, or a lambda such as `x => x + 1` or `(k, v) => v`.
@@ -274,7 +274,7 @@ impl<'a> SqlParser<'a> {
         } else {
             return self.term();
         };
-        self.expect("=>")?;
+        self.require("=>")?;
         let body = self.term()?;
         self.made(TermForm::Lambda(parameters), vec![body], start)
     }

@@ -117,7 +117,7 @@ impl<'a> SqlParser<'a> {
         alternatives.iter().find(|(words, _)| self.takes(words)).map(|(_, meaning)| *meaning)
     }
 
-    pub(super) fn expect(&mut self, words: &str) -> Checked<()> {
+    pub(super) fn require(&mut self, words: &str) -> Checked<()> {
         if self.takes(words) { Ok(()) } else { Err(self.expected(words)) }
     }
 
@@ -216,7 +216,7 @@ impl<'a> SqlParser<'a> {
                 TypeSyntax::Array(parser.type_syntax()?.into())
             } else if parser.takes("MAP <") {
                 let keys = parser.type_syntax()?;
-                parser.expect(",")?;
+                parser.require(",")?;
                 TypeSyntax::Map(keys.into(), parser.type_syntax()?.into())
             } else if parser.takes("STRUCT <>") {
                 return Ok(TypeSyntax::Struct(Vec::new()));
@@ -225,7 +225,7 @@ impl<'a> SqlParser<'a> {
             } else {
                 return parser.named_type();
             };
-            parser.expect(">").map(|()| of)
+            parser.require(">").map(|()| of)
         })
     }
 

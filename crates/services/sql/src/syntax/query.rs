@@ -27,9 +27,9 @@ const OVERLAP_MAX: i64 = 100_000;
 impl SqlParser<'_> {
     pub(super) fn select(&mut self) -> Checked<Select> {
         let start = self.span();
-        self.expect("SELECT")?;
+        self.require("SELECT")?;
         let items = self.list(Self::select_item)?;
-        self.expect("FROM").map_err(|_| self.expected("a comma or FROM"))?;
+        self.require("FROM").map_err(|_| self.expected("a comma or FROM"))?;
         let from = self.source_name()?;
         let mut joins = Vec::new();
         while let Some(kind) = self.choice(&JOINS) {
@@ -60,7 +60,7 @@ impl SqlParser<'_> {
         }
         if [self.peek(1), self.peek(2)] == [&TokenKind::Symbol("."), &TokenKind::Symbol("*")] {
             let source = self.identifier()?;
-            self.expect(". *")?;
+            self.require(". *")?;
             return Ok(SelectItem::All(Some(source), self.since(start)));
         }
         let term = self.term()?;
@@ -81,7 +81,7 @@ impl SqlParser<'_> {
     fn join(&mut self, kind: JoinKind) -> Checked<JoinClause> {
         let source = self.source_name()?;
         let within = self.takes("WITHIN").then(|| self.join_window()).transpose()?;
-        self.expect("ON")?;
+        self.require("ON")?;
         Ok(JoinClause { kind, source, within, on: self.term()? })
     }
 
@@ -90,16 +90,16 @@ impl SqlParser<'_> {
         let before_ms = self.duration_ms()?;
         let mut after_ms = before_ms;
         if has_two_sides {
-            self.expect(",")?;
+            self.require(",")?;
             after_ms = self.duration_ms()?;
-            self.expect(")")?;
+            self.require(")")?;
         }
         Ok(JoinWindow { before_ms, after_ms, grace_ms: self.duration_behind("GRACE PERIOD")? })
     }
 
     fn window(&mut self) -> Checked<WindowClause> {
         let start = self.span();
-        self.expect("WINDOW")?;
+        self.require("WINDOW")?;
         // A window may have a name, which means nothing.
         if matches!(self.peek(1), TokenKind::Word(_)) {
             self.advance();
@@ -111,7 +111,7 @@ impl SqlParser<'_> {
             grace_ms: self.duration_behind(", GRACE PERIOD")?,
             span: self.since(start),
         };
-        self.expect(")").map(|()| window)
+        self.require(")").map(|()| window)
     }
 
     fn window_shape(&mut self) -> Checked<WindowShape> {
@@ -121,7 +121,7 @@ impl SqlParser<'_> {
         } else if let Some(size_ms) = self.duration_behind("TUMBLING ( SIZE")? {
             WindowShape::Fixed { size_ms, advance_ms: size_ms }
         } else if let Some(size_ms) = self.duration_behind("HOPPING ( SIZE")? {
-            self.expect(", ADVANCE BY")?;
+            self.require(", ADVANCE BY")?;
             WindowShape::Fixed { size_ms, advance_ms: self.duration_ms()? }
         } else {
             return Err(self.expected("TUMBLING (SIZE …), HOPPING (SIZE …, ADVANCE BY …) or SESSION (…)"));

@@ -3,8 +3,8 @@
 use super::parser::SqlParser;
 use super::tokens::{SqlToken, TokenKind, Tokenizer};
 use super::tree::{
-    ColumnRole, ColumnSyntax, CreateRelation, DropRelation, Identifier, IfExists, Listed, Property, QueryAction,
-    RelationKind, RowSyntax, StatementTree, Term,
+    ColumnRole, ColumnSyntax, CreateRelation, DropRelation, Identifier, IfExists, Property, QueryAction, RelationKind,
+    RowSyntax, ShowSubject, StatementTree, Term,
 };
 use crate::error::{Checked, Span, SqlError};
 
@@ -12,15 +12,15 @@ const STATEMENT_BYTES_MAX: usize = 256 << 10;
 
 const KINDS: [(&str, RelationKind); 2] = [("STREAM", RelationKind::Stream), ("TABLE", RelationKind::Table)];
 
-const LISTS: [(&str, Listed); 8] = [
-    ("STREAMS", Listed::Relations(RelationKind::Stream)),
-    ("TABLES", Listed::Relations(RelationKind::Table)),
-    ("QUERIES", Listed::Queries),
-    ("TOPICS", Listed::Topics),
-    ("ALL TOPICS", Listed::Topics),
-    ("TYPES", Listed::Types),
-    ("FUNCTIONS", Listed::Functions),
-    ("PROPERTIES", Listed::Properties),
+const LISTS: [(&str, ShowSubject); 8] = [
+    ("STREAMS", ShowSubject::Relations(RelationKind::Stream)),
+    ("TABLES", ShowSubject::Relations(RelationKind::Table)),
+    ("QUERIES", ShowSubject::Queries),
+    ("TOPICS", ShowSubject::Topics),
+    ("ALL TOPICS", ShowSubject::Topics),
+    ("TYPES", ShowSubject::Types),
+    ("FUNCTIONS", ShowSubject::Functions),
+    ("PROPERTIES", ShowSubject::Properties),
 ];
 
 const ACTIONS: [(&str, QueryAction); 3] =
@@ -128,7 +128,7 @@ impl SqlParser<'_> {
         } else if self.takes("CREATE TYPE") {
             let if_exists = if self.takes("IF NOT EXISTS") { IfExists::Keep } else { IfExists::Fail };
             let name = self.identifier()?;
-            self.expect("AS")?;
+            self.require("AS")?;
             StatementTree::CreateType { name, of: self.type_syntax()?, if_exists }
         } else if self.takes("CREATE") {
             StatementTree::Create(self.create()?)
@@ -145,7 +145,7 @@ impl SqlParser<'_> {
             self.insert()?
         } else if self.takes("SET") {
             let name = self.text()?;
-            self.expect("=")?;
+            self.require("=")?;
             StatementTree::Set { name, value: Some(self.text()?) }
         } else if self.takes("UNSET") {
             StatementTree::Set { name: self.text()?, value: None }
@@ -206,7 +206,7 @@ impl SqlParser<'_> {
             ColumnRole::Header(None)
         } else if self.takes("HEADER (") {
             let header = self.text()?;
-            self.expect(")").map(|()| ColumnRole::Header(Some(header)))?
+            self.require(")").map(|()| ColumnRole::Header(Some(header)))?
         } else {
             ColumnRole::Value
         };
@@ -219,7 +219,7 @@ impl SqlParser<'_> {
             TokenKind::Text(_) => Identifier { typed: self.text()?, is_quoted: false, span },
             _ => self.identifier()?,
         };
-        self.expect("=")?;
+        self.require("=")?;
         let sign = if self.takes("-") { "-" } else { "" };
         let value = match self.peek(0) {
             TokenKind::Text(text) => text.clone(),
@@ -240,7 +240,7 @@ impl SqlParser<'_> {
             return Ok(StatementTree::InsertSelect { target, select: self.select()? });
         }
         let columns = self.column_names()?;
-        self.expect("VALUES")?;
+        self.require("VALUES")?;
         let row = |values| RowSyntax { target: target.clone(), columns: columns.clone(), values };
         Ok(StatementTree::InsertValues(self.list(Self::values)?.into_iter().map(row).collect()))
     }
@@ -250,10 +250,10 @@ impl SqlParser<'_> {
             return Ok(StatementTree::AssertNoMore(self.topic_like()?));
         }
         let is_deletion = self.takes("NULL");
-        self.expect("VALUES")?;
+        self.require("VALUES")?;
         let target = self.topic_like()?;
         let columns = self.column_names()?;
-        self.expect(if is_deletion { "KEY" } else { "VALUES" })?;
+        self.require(if is_deletion { "KEY" } else { "VALUES" })?;
         let row = RowSyntax { target, columns, values: self.values()? };
         Ok(if is_deletion { StatementTree::AssertDeletion(row) } else { StatementTree::AssertRow(row) })
     }
@@ -263,7 +263,7 @@ impl SqlParser<'_> {
     }
 
     fn values(&mut self) -> Checked<Vec<Term>> {
-        self.expect("(")?;
+        self.require("(")?;
         self.list_until(")", Self::term)
     }
 }

@@ -276,7 +276,7 @@ pub(crate) struct RowSyntax {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Listed {
+pub(crate) enum ShowSubject {
     Relations(RelationKind),
     Queries,
     Topics,
@@ -311,7 +311,7 @@ pub(crate) enum StatementTree {
         name: Identifier,
         may_be_missing: bool,
     },
-    Show(Listed),
+    Show(ShowSubject),
     Describe(Identifier),
     DescribeFunction(Identifier),
     ExplainQuery(Identifier),

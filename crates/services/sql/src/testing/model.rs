@@ -25,25 +25,25 @@ type Cell = Option<i64>;
 type ModelRow = [Cell; 4];
 
 #[derive(Clone, Debug)]
-enum Number {
+enum ModelNumber {
     Column(usize),
     Literal(i64),
-    Arithmetic(char, Box<[Number; 2]>),
-    Coalesce(Box<[Number; 2]>),
-    Case(Box<Condition>, Box<[Number; 2]>),
+    Arithmetic(char, Box<[ModelNumber; 2]>),
+    Coalesce(Box<[ModelNumber; 2]>),
+    Case(Box<ModelCondition>, Box<[ModelNumber; 2]>),
 }
 
 #[derive(Clone, Debug)]
-enum Condition {
-    Compare(&'static str, [Number; 2]),
-    IsNull(Number),
-    Not(Box<Condition>),
-    Both(Box<[Condition; 2]>),
-    Either(Box<[Condition; 2]>),
+enum ModelCondition {
+    Compare(&'static str, [ModelNumber; 2]),
+    IsNull(ModelNumber),
+    Not(Box<ModelCondition>),
+    Both(Box<[ModelCondition; 2]>),
+    Either(Box<[ModelCondition; 2]>),
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum Shape {
+enum QueryShape {
     Select,
     Group,
     /// Only for a stream.
@@ -55,44 +55,44 @@ struct ModelQuery {
     is_of_table: bool,
     /// The column by which `u` is joined, and whether rows without a partner stay.
     join: Option<(usize, bool)>,
-    filter: Condition,
-    shape: Shape,
-    key: Number,
-    value: Number,
+    filter: ModelCondition,
+    shape: QueryShape,
+    key: ModelNumber,
+    value: ModelNumber,
     /// The least count of a group.
     having: i64,
 }
 
 /// A record of one of the two topics. Without cells, it has no value.
 #[derive(Clone, Copy, Debug)]
-struct Event {
+struct ModelRecord {
     is_right: bool,
     key: i64,
     cells: Option<[Cell; 2]>,
 }
 
-impl Number {
+impl ModelNumber {
     fn of(&self, row: &ModelRow) -> Cell {
         match self {
-            Number::Column(at) => row[*at],
-            Number::Literal(number) => Some(*number),
-            Number::Arithmetic(operator, both) => {
+            ModelNumber::Column(at) => row[*at],
+            ModelNumber::Literal(number) => Some(*number),
+            ModelNumber::Arithmetic(operator, both) => {
                 both[0].of(row).zip(both[1].of(row)).map(|(left, right)| match operator {
                     '+' => left + right,
                     '-' => left - right,
                     _ => left * right,
                 })
             }
-            Number::Coalesce(both) => both[0].of(row).or(both[1].of(row)),
-            Number::Case(test, both) => both[usize::from(!test.holds(row))].of(row),
+            ModelNumber::Coalesce(both) => both[0].of(row).or(both[1].of(row)),
+            ModelNumber::Case(test, both) => both[usize::from(!test.holds(row))].of(row),
         }
     }
 }
 
-impl Condition {
+impl ModelCondition {
     fn holds(&self, row: &ModelRow) -> bool {
         match self {
-            Condition::Compare(operator, both) => {
+            ModelCondition::Compare(operator, both) => {
                 both[0].of(row).zip(both[1].of(row)).is_some_and(|(left, right)| match *operator {
                     "=" => left == right,
                     "<>" => left != right,
@@ -100,34 +100,34 @@ impl Condition {
                     _ => left >= right,
                 })
             }
-            Condition::IsNull(number) => number.of(row).is_none(),
-            Condition::Not(inner) => !inner.holds(row),
-            Condition::Both(both) => both.iter().all(|it| it.holds(row)),
-            Condition::Either(both) => both.iter().any(|it| it.holds(row)),
+            ModelCondition::IsNull(number) => number.of(row).is_none(),
+            ModelCondition::Not(inner) => !inner.holds(row),
+            ModelCondition::Both(both) => both.iter().all(|it| it.holds(row)),
+            ModelCondition::Either(both) => both.iter().any(|it| it.holds(row)),
         }
     }
 }
 
-impl fmt::Display for Number {
+impl fmt::Display for ModelNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Number::Column(at) => f.write_str(COLUMNS[*at]),
-            Number::Literal(number) => write!(f, "CAST({number} AS BIGINT)"),
-            Number::Arithmetic(operator, both) => write!(f, "({} {operator} {})", both[0], both[1]),
-            Number::Coalesce(both) => write!(f, "COALESCE({}, {})", both[0], both[1]),
-            Number::Case(test, both) => write!(f, "CASE WHEN {test} THEN {} ELSE {} END", both[0], both[1]),
+            ModelNumber::Column(at) => f.write_str(COLUMNS[*at]),
+            ModelNumber::Literal(number) => write!(f, "CAST({number} AS BIGINT)"),
+            ModelNumber::Arithmetic(operator, both) => write!(f, "({} {operator} {})", both[0], both[1]),
+            ModelNumber::Coalesce(both) => write!(f, "COALESCE({}, {})", both[0], both[1]),
+            ModelNumber::Case(test, both) => write!(f, "CASE WHEN {test} THEN {} ELSE {} END", both[0], both[1]),
         }
     }
 }
 
-impl fmt::Display for Condition {
+impl fmt::Display for ModelCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Condition::Compare(operator, [left, right]) => write!(f, "{left} {operator} {right}"),
-            Condition::IsNull(number) => write!(f, "{number} IS NULL"),
-            Condition::Not(inner) => write!(f, "NOT ({inner})"),
-            Condition::Both(both) => write!(f, "({} AND {})", both[0], both[1]),
-            Condition::Either(both) => write!(f, "({} OR {})", both[0], both[1]),
+            ModelCondition::Compare(operator, [left, right]) => write!(f, "{left} {operator} {right}"),
+            ModelCondition::IsNull(number) => write!(f, "{number} IS NULL"),
+            ModelCondition::Not(inner) => write!(f, "NOT ({inner})"),
+            ModelCondition::Both(both) => write!(f, "({} AND {})", both[0], both[1]),
+            ModelCondition::Either(both) => write!(f, "({} OR {})", both[0], both[1]),
         }
     }
 }
@@ -139,7 +139,7 @@ impl ModelQuery {
         if let Some((on, is_left)) = self.join {
             from += &format!(" {} JOIN u ON {} = id", if is_left { "LEFT" } else { "INNER" }, COLUMNS[on]);
         }
-        let window = if self.shape == Shape::Window {
+        let window = if self.shape == QueryShape::Window {
             format!("WINDOW TUMBLING (SIZE {WINDOW_MS} MILLISECONDS)")
         } else {
             String::new()
@@ -150,10 +150,10 @@ impl ModelQuery {
             format!(", MIN({value}) AS low, LATEST_BY_OFFSET({value}) AS late")
         };
         match self.shape {
-            Shape::Select => {
+            QueryShape::Select => {
                 format!("SELECT {}, AS_VALUE({value}) AS v FROM {from} WHERE {filter}", COLUMNS[self.result_key()])
             }
-            Shape::Group | Shape::Window => format!(
+            QueryShape::Group | QueryShape::Window => format!(
                 "SELECT {key} AS g, COUNT(*) AS n, SUM({value}) AS total {extremes} FROM {from} {window} WHERE {filter} \
                  GROUP BY {key} HAVING COUNT(*) >= {having}"
             ),
@@ -165,7 +165,7 @@ impl ModelQuery {
     }
 
     /// Returns the rows that pass the join and the filter, each with its time.
-    fn input_rows(&self, events: &[Event]) -> Vec<(ModelRow, i64)> {
+    fn input_rows(&self, events: &[ModelRecord]) -> Vec<(ModelRow, i64)> {
         let (mut left, mut right) = (BTreeMap::new(), BTreeMap::new());
         let joined = |key: i64, cells: Option<[Cell; 2]>, right: &BTreeMap<i64, Option<[Cell; 2]>>| {
             let row = cells.map(|[a, b]| [Some(key), a, b, None])?;
@@ -188,14 +188,14 @@ impl ModelQuery {
         rows
     }
 
-    fn expected(&self, events: &[Event]) -> Vec<Vec<Cell>> {
+    fn expected(&self, events: &[ModelRecord]) -> Vec<Vec<Cell>> {
         let rows = self.input_rows(events);
-        if self.shape == Shape::Select {
+        if self.shape == QueryShape::Select {
             return rows.iter().map(|(row, _)| vec![row[self.result_key()], self.value.of(row)]).collect();
         }
         let mut groups: BTreeMap<(i64, i64), Vec<Cell>> = BTreeMap::new();
         for (row, time) in &rows {
-            let window = if self.shape == Shape::Window { time / WINDOW_MS } else { 0 };
+            let window = if self.shape == QueryShape::Window { time / WINDOW_MS } else { 0 };
             self.key
                 .of(row)
                 .into_iter()
@@ -213,45 +213,46 @@ impl ModelQuery {
     }
 }
 
-fn number(columns: usize) -> BoxedStrategy<Number> {
-    let leaf = prop_oneof![3 => (0..columns).prop_map(Number::Column), 1 => (-2..3i64).prop_map(Number::Literal)];
-    let grow = |inner: BoxedStrategy<Number>| {
+fn number(columns: usize) -> BoxedStrategy<ModelNumber> {
+    let leaf =
+        prop_oneof![3 => (0..columns).prop_map(ModelNumber::Column), 1 => (-2..3i64).prop_map(ModelNumber::Literal)];
+    let grow = |inner: BoxedStrategy<ModelNumber>| {
         let both = || [inner.clone(), inner.clone()].prop_map(Box::new);
         prop_oneof![
             (prop::sample::select(&['+', '-', '*'][..]), both())
-                .prop_map(|(operator, both)| Number::Arithmetic(operator, both)),
-            both().prop_map(Number::Coalesce),
-            (comparison(inner.clone()), both()).prop_map(|(test, both)| Number::Case(test.into(), both)),
+                .prop_map(|(operator, both)| ModelNumber::Arithmetic(operator, both)),
+            both().prop_map(ModelNumber::Coalesce),
+            (comparison(inner.clone()), both()).prop_map(|(test, both)| ModelNumber::Case(test.into(), both)),
         ]
     };
     leaf.prop_recursive(2, 6, 2, grow).boxed()
 }
 
-fn comparison(number: BoxedStrategy<Number>) -> BoxedStrategy<Condition> {
+fn comparison(number: BoxedStrategy<ModelNumber>) -> BoxedStrategy<ModelCondition> {
     let operator = prop::sample::select(&["=", "<>", "<", ">="][..]);
-    let compare =
-        (operator, [number.clone(), number.clone()]).prop_map(|(operator, both)| Condition::Compare(operator, both));
-    prop_oneof![4 => compare, 1 => number.prop_map(Condition::IsNull)].boxed()
+    let compare = (operator, [number.clone(), number.clone()])
+        .prop_map(|(operator, both)| ModelCondition::Compare(operator, both));
+    prop_oneof![4 => compare, 1 => number.prop_map(ModelCondition::IsNull)].boxed()
 }
 
-fn condition(columns: usize) -> impl Strategy<Value = Condition> {
+fn condition(columns: usize) -> impl Strategy<Value = ModelCondition> {
     comparison(number(columns)).prop_recursive(2, 4, 2, |inner| {
         let both = || [inner.clone(), inner.clone()].prop_map(Box::new);
         prop_oneof![
-            both().prop_map(Condition::Both),
-            both().prop_map(Condition::Either),
-            inner.clone().prop_map(|it| Condition::Not(it.into()))
+            both().prop_map(ModelCondition::Both),
+            both().prop_map(ModelCondition::Either),
+            inner.clone().prop_map(|it| ModelCondition::Not(it.into()))
         ]
     })
 }
 
 fn query() -> impl Strategy<Value = ModelQuery> {
     let shapes = [
-        (false, Shape::Select),
-        (false, Shape::Group),
-        (false, Shape::Window),
-        (true, Shape::Select),
-        (true, Shape::Group),
+        (false, QueryShape::Select),
+        (false, QueryShape::Group),
+        (false, QueryShape::Window),
+        (true, QueryShape::Select),
+        (true, QueryShape::Group),
     ];
     (prop::sample::select(shapes.to_vec()), prop::option::of((0..3usize, any::<bool>()))).prop_flat_map(
         |((is_of_table, shape), join)| {
@@ -263,13 +264,13 @@ fn query() -> impl Strategy<Value = ModelQuery> {
     )
 }
 
-fn event() -> impl Strategy<Value = Event> {
+fn event() -> impl Strategy<Value = ModelRecord> {
     let cell = || prop::option::weighted(0.85, 0..4i64);
-    let event = |(is_right, key, cells)| Event { is_right, key, cells };
+    let event = |(is_right, key, cells)| ModelRecord { is_right, key, cells };
     (prop::bool::weighted(0.3), 0..4i64, prop::option::weighted(0.85, [cell(), cell()])).prop_map(event)
 }
 
-fn record(event: Event, timestamp: i64) -> RawRecord {
+fn record(event: ModelRecord, timestamp: i64) -> RawRecord {
     let value = event.cells.map(|[a, b]| serde_json::json!({ "a": a, "b": b, "c": a }).to_string().into());
     let topic = if event.is_right { "right" } else { "left" }.into();
     RawRecord {
@@ -358,7 +359,7 @@ proptest! {
     #[test]
     fn random_queries_give_the_rows_of_the_model(query in query(), events in prop::collection::vec(event(), 0..25)) {
         let (text, mut bench) = (query.text(), TestBench::default());
-        let kind = if query.is_of_table || query.shape != Shape::Select { "TABLE" } else { "STREAM" };
+        let kind = if query.is_of_table || query.shape != QueryShape::Select { "TABLE" } else { "STREAM" };
         bench.run_all(&format!("{DECLARATIONS}; CREATE {kind} r AS {text}"));
 
         events.iter().zip(0..).try_for_each(|(event, time)| bench.produce(record(*event, time))).unwrap();

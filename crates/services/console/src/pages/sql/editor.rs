@@ -1,7 +1,7 @@
 //! The editor. Statements that only read run at once, and their page has a link of its own. Others run after a confirmation.
 
 use super::SECTION;
-use super::results::{PageSink, Shown};
+use super::results::{OutputPart, PageSink};
 use super::session::with_session;
 use crate::pages::sections::guard;
 use crate::parts::PageAddress;
@@ -18,7 +18,7 @@ const EXAMPLE: &str = "SELECT country, SUM(cents) AS cents FROM shop.orders GROU
 #[derive(Default)]
 pub(super) struct EditorData {
     pub(super) text: String,
-    pub(super) shown: Vec<Shown>,
+    pub(super) shown: Vec<OutputPart>,
     /// The statements that wait for a confirmation.
     pub(super) changes: Vec<String>,
     pub(super) command: String,
@@ -61,11 +61,11 @@ async fn run(cx: &PageContext, mut data: EditorData) -> Outcome {
         let mut sink = PageSink::new(host);
         let execute = |all: Vec<Statement<'_>>| all.iter().try_for_each(|it| session.execute(it, &mut sink));
         let error = parse(&text).and_then(execute).err();
-        sink.shown.extend(error.map(|error| Shown::Error(error.in_script(&text).to_string())));
+        sink.shown.extend(error.map(|error| OutputPart::Error(error.in_script(&text).to_string())));
         sink.shown
     };
     data.shown = with_session(cx, work).await?;
-    let has_failed = matches!(data.shown.last(), Some(Shown::Error(_)));
+    let has_failed = matches!(data.shown.last(), Some(OutputPart::Error(_)));
     Ok(render(&cx.place, &data).status(if has_failed { StatusCode::BAD_REQUEST } else { StatusCode::OK }).into())
 }
 

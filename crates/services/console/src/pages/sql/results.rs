@@ -16,7 +16,7 @@ const TIME_MAX: Duration = Duration::from_secs(10);
 const USE_COMMAND: &str = "The shell command below has no such limit.";
 
 /// A part of the output.
-pub(super) enum Shown {
+pub(super) enum OutputPart {
     /// The cells of `NULL` are None. The flag of a row says that it was deleted.
     Rows(Vec<ResultColumn>, Vec<(Vec<Option<String>>, bool)>),
     Done(String),
@@ -26,7 +26,7 @@ pub(super) enum Shown {
 }
 
 pub(super) struct PageSink {
-    pub(super) shown: Vec<Shown>,
+    pub(super) shown: Vec<OutputPart>,
     host: Host,
     deadline: Monotonic,
     bytes: usize,
@@ -47,7 +47,7 @@ impl PageSink {
             .shown
             .iter_mut()
             .rev()
-            .find_map(|it| if let Shown::Rows(columns, rows) = it { Some((columns, rows)) } else { None });
+            .find_map(|it| if let OutputPart::Rows(columns, rows) = it { Some((columns, rows)) } else { None });
         let Some((columns, rows)) = last else { return ControlFlow::Continue(()) };
         if rows.len() == ROWS_MAX || self.bytes > BYTES_MAX {
             return self.stop("The result has more rows than this page shows.");
@@ -66,7 +66,7 @@ fn shortened(text: String) -> String {
 
 impl ResultSink for PageSink {
     fn columns(&mut self, columns: Vec<ResultColumn>, _: bool) {
-        self.shown.push(Shown::Rows(columns, Vec::new()));
+        self.shown.push(OutputPart::Rows(columns, Vec::new()));
     }
 
     fn row(&mut self, row: &[Value]) -> ControlFlow<()> {
@@ -88,23 +88,23 @@ impl ResultSink for PageSink {
     }
 
     fn done(&mut self, sentence: &str) {
-        self.shown.push(Shown::Done(sentence.to_owned()));
+        self.shown.push(OutputPart::Done(sentence.to_owned()));
     }
 
     fn warn(&mut self, sentence: &str) {
-        self.shown.push(Shown::Warning(sentence.to_owned()));
+        self.shown.push(OutputPart::Warning(sentence.to_owned()));
     }
 }
 
-impl Shown {
+impl OutputPart {
     pub(super) fn render(&self) -> Markup {
         html! {
             @match self {
-                Shown::Done(text) if text.contains('\n') => pre.text { (lines(text)) },
-                Shown::Done(text) => p role="status" { (visible(text)) },
-                Shown::Warning(text) => p.warn role="status" { (visible(text)) },
-                Shown::Error(text) => pre.text.bad role="alert" { (lines(text)) },
-                Shown::Rows(columns, rows) => {
+                OutputPart::Done(text) if text.contains('\n') => pre.text { (lines(text)) },
+                OutputPart::Done(text) => p role="status" { (visible(text)) },
+                OutputPart::Warning(text) => p.warn role="status" { (visible(text)) },
+                OutputPart::Error(text) => pre.text.bad role="alert" { (lines(text)) },
+                OutputPart::Rows(columns, rows) => {
                     div.table tabindex="0" role="group" aria-label="Result" { table {
                         thead { tr { @for column in columns { th.n[column.of.is_number()] title=(column.of) { (visible(&column.name)) } } } }
                         tbody { @for (cells, is_deleted) in rows { tr { @for (column, cell) in columns.iter().zip(cells) {

@@ -2,7 +2,7 @@
 
 use super::editor::{self, EditorData};
 use super::queries;
-use super::results::Shown;
+use super::results::OutputPart;
 use crate::pages::gallery::Sample;
 use ottla_sql::{QueryStatus, ResultColumn, SqlType};
 
@@ -18,7 +18,10 @@ fn result() -> EditorData {
     let rows = vec![row("DE", Some("182450")), row("FR", Some("97310")), row("JP", None)];
     EditorData {
         text: "SELECT country, MAX(cents) AS cents FROM orders GROUP BY country".to_owned(),
-        shown: vec![Shown::Rows(columns.map(|(name, of)| ResultColumn { name: name.to_owned(), of }).into(), rows)],
+        shown: vec![OutputPart::Rows(
+            columns.map(|(name, of)| ResultColumn { name: name.to_owned(), of }).into(),
+            rows,
+        )],
         ..EditorData::default()
     }
 }
