@@ -82,8 +82,8 @@ metrics! {
         "Dead letters";
     counter "task_error_rejected_records_total" Records SINK |it| it.rejected.get(),
         "Records that the target has rejected";
-    counter "sink_task_dropped_records_total" Records SINK |it| it.dropped.get(),
-        "Records that an SQL query has dropped, because they came too late or had no key";
+    counter "sink_task_ignored_records_total" Records SINK |it| it.dropped.get(),
+        "Records that an SQL query has left out, because they came too late or had no key";
     counter "connector_task_restarts_total" Count None |it| it.restarts.get(), "Restarts after a fault";
     gauge "sink_task_seconds_behind" Seconds SINK |it| it.behind_ms.load(Relaxed) / 1000,
         "Age of the last batch in the slowest partition that has more, else 0";
