@@ -7,7 +7,7 @@ use crate::pages::sections::guard;
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::text::lines;
-use crate::visit::{Outcome, Page, PageContext};
+use crate::visit::{Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_net::http::StatusCode;
 use ottla_sql::{Statement, parse};
@@ -41,6 +41,9 @@ pub(super) async fn read(cx: &PageContext) -> Outcome {
 
 pub(super) async fn change(cx: &PageContext) -> Outcome {
     let data = typed(cx, cx.field(TEXT));
+    if parse(&data.text).is_ok_and(|all| !all.iter().any(Statement::changes_cluster)) {
+        return Err(Problem::bad("The form has no statement that changes anything."));
+    }
     if cx.cluster.config.services.registry.is_some() {
         // Statements register and delete schemas with the console's login.
         guard::registry(cx).await?.writable()?;
