@@ -3,7 +3,7 @@
 //! It has no values. Its user reads the records at these offsets and the rest of each partition, and so gets the rows that a scan
 //! would give, with its own rights.
 
-use super::lineage::{identities, is_truncated};
+use super::lineage::{has_diverged, identities, is_truncated};
 use super::restore::offsets;
 use crate::runtime::StreamsError;
 use crate::stores::{
@@ -11,7 +11,7 @@ use crate::stores::{
     StateError, StoreKind,
 };
 use ottla_client::admin::{LogOffsets, Topic};
-use ottla_client::{At, Batch, Client, Consumer, Event, Partitions, Start, TopicPartition, partition_of_key};
+use ottla_client::{At, Batch, Client, Consumer, Event, Partitions, Record, Start, TopicPartition, partition_of_key};
 use ottla_host::{CollectTree, Host};
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
@@ -81,6 +81,25 @@ fn row_key(form: &[u8], out: &mut Vec<u8>) {
     out.extend(form);
 }
 
+#[derive(Default)]
+struct KeyBuffers {
+    formed: Vec<u8>,
+    row: Vec<u8>,
+}
+
+impl KeyBuffers {
+    /// Computes the index's key for a record. Returns the record's key without its window, or None if the index leaves it out.
+    fn fill<'r>(&mut self, record: &Record<'r>, window_bytes: usize, form: KeyForm<'_>) -> Option<&'r [u8]> {
+        let key = record.key?;
+        let (own, window) = key.split_at_checked(key.len().checked_sub(window_bytes)?)?;
+        self.formed.clear();
+        form(own, &mut self.formed)?;
+        row_key(&self.formed, &mut self.row);
+        self.row.extend(window);
+        (self.row.len() <= KEY_BYTES_MAX).then_some(own)
+    }
+}
+
 impl KeyIndex {
     /// Opens the index in a directory. It shares `memory_bytes` with applications of this `ottla.state.memory.bytes`.
     ///
@@ -147,7 +166,7 @@ impl KeyIndex {
     }
 
     async fn round(&self, client: &Client, form: KeyForm<'_>) -> Result<(), StreamsError> {
-        let mut reader = self.reader(client).await?;
+        let mut reader = self.reader(client, form).await?;
         let fetched = self.budget.share(MemoryPool::Fetched);
         let until = self.host.clock.monotonic() + ROUND;
         while self.host.clock.monotonic() < until {
@@ -162,7 +181,7 @@ impl KeyIndex {
     }
 
     /// Checks the rows against the topic, and returns a reader at their ends.
-    async fn reader(&self, client: &Client) -> Result<Consumer, StreamsError> {
+    async fn reader(&self, client: &Client, form: KeyForm<'_>) -> Result<Consumer, StreamsError> {
         for (partition, _) in self.checked.read().partitions.iter().filter(|(_, it)| it.bases.rows.failure().is_some())
         {
             self.state.clear(place(*partition))?;
@@ -180,7 +199,7 @@ impl KeyIndex {
         for ((at, start), goal) in starts.into_iter().zip(ends.into_values()) {
             // A deletion that the index has missed does no harm, so it has no age.
             let log = Changelog { identity, start, goal, now_ms: 0 };
-            let checkpoint = self.checkpoint(client, &at, &log).await?;
+            let checkpoint = self.checkpoint(client, &at, &log, form).await?;
             partitions
                 .insert(at.partition, IndexedPartition { bases: self.state.bases(place(at.partition)), checkpoint });
             reader.assign(&[at].into(), Start::Offset(checkpoint.offset));
@@ -195,12 +214,19 @@ impl KeyIndex {
         client: &Client,
         at: &TopicPartition,
         log: &Changelog,
+        form: KeyForm<'_>,
     ) -> Result<Checkpoint, StreamsError> {
         let is_current =
             |known: &Checkpoint| log.start.saturating_sub(known.newest) <= known.offset.saturating_sub(log.start);
         let known = self.state.checkpoint(place(at.partition));
+        let (rows, mut keys) = (self.state.bases(place(at.partition)).rows, KeyBuffers::default());
+        let contradicts = |record: &Record<'_>| {
+            let is_row = record.value.is_some() && keys.fill(record, self.window_bytes, form).is_some();
+            is_row && rows.get(&keys.row).is_none_or(|row| row.timestamp != record.offset)
+        };
         if let Some(known) = known.filter(|known| known.doubt(StoreKind::Rows, log).is_none() && is_current(known))
             && !is_truncated(client, at, log, known.reach).await?
+            && !has_diverged(client, at, log, known.reach, contradicts).await?
         {
             return Ok(known);
         }
@@ -218,21 +244,15 @@ impl KeyIndex {
         let Some(IndexedPartition { bases, checkpoint }) = checked.partitions.get_mut(&batch.partition()) else {
             return;
         };
-        let (mut formed, mut key) = <(Vec<u8>, Vec<u8>)>::default();
+        let mut keys = KeyBuffers::default();
         let add = |put: &mut dyn FnMut(&[u8], Option<&Row>)| {
             for record in batch.records() {
                 checkpoint.offset = record.offset + 1;
                 checkpoint.reach = EpochReach::of(record.leader_epoch, checkpoint.offset).or(checkpoint.reach);
-                let parts = record.key.and_then(|key| key.split_at_checked(key.len().checked_sub(self.window_bytes)?));
-                formed.clear();
-                let Some((own, window)) = parts.filter(|(own, _)| form(own, &mut formed).is_some()) else { continue };
-                row_key(&formed, &mut key);
-                key.extend(window);
+                let Some(own) = keys.fill(&record, self.window_bytes, form) else { continue };
                 // A deletion in another partition stays, because it may delete a row of the key's own partition.
                 let is_gone = record.value.is_none() && partition_of_key(own, count) == Some(record.partition);
-                if key.len() <= KEY_BYTES_MAX {
-                    put(&key, (!is_gone).then_some(&Row { value: Vec::new(), timestamp: record.offset }));
-                }
+                put(&keys.row, (!is_gone).then_some(&Row { value: Vec::new(), timestamp: record.offset }));
             }
         };
         bases.rows.apply(add);

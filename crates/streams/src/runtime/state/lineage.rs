@@ -2,7 +2,8 @@
 
 use crate::stores::{Changelog, EpochReach, LogIdentity};
 use ottla_client::admin::{ClusterId, LogEpoch, Topic};
-use ottla_client::{Client, Partitions, RequestError, TopicPartition};
+use ottla_client::consume::ReadRange;
+use ottla_client::{Client, Partitions, Record, RequestError, TopicPartition};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -43,4 +44,23 @@ pub(super) async fn is_truncated(
         }
     }
     Ok(true)
+}
+
+/// Returns whether the last change that a store has is another one in its log. Brokers that start from a copy of their disks go
+/// through the same leader epochs again, so the epochs cannot show that.
+pub(super) async fn has_diverged(
+    client: &Client,
+    place: &TopicPartition,
+    log: &Changelog,
+    reach: Option<EpochReach>,
+    mut contradicts: impl FnMut(&Record<'_>) -> bool,
+) -> Result<bool, RequestError> {
+    let Some(last) = reach.map(|reach| reach.offset - 1).filter(|last| *last >= log.start) else { return Ok(false) };
+    let range = ReadRange { offsets: last..last + 1, bytes_max: 1, is_committed: false };
+    let fetched = client.read_range(place, &range).await?;
+    let reached = fetched.reached;
+    let mut batches = fetched.flatten().peekable();
+    // A batch of one offset without a record is the marker of a transaction. Compaction leaves a later batch first.
+    let is_marker = batches.peek().is_none() && reached == last + 1;
+    Ok(is_marker || batches.any(|batch| batch.records().any(|record| record.offset == last && contradicts(&record))))
 }

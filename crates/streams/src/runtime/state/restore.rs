@@ -1,6 +1,6 @@
 //! Fills stores from their changelogs, and global tables from their topics.
 
-use super::lineage::{identities, is_truncated};
+use super::lineage::{has_diverged, identities, is_truncated};
 use super::listener::{Reported, Restore, RestoreListener, RestoreStage};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::{Engine, Restoring};
@@ -9,8 +9,8 @@ use crate::runtime::worker::{Shared, raw};
 use crate::stores::{Changelog, EpochReach, MemoryPool, Place, StateDir, Store};
 use ottla_client::admin::LogOffsets;
 use ottla_client::{
-    At, Batch, Client, Committed, ConsumeError, Consumer, ConsumerBuilder, Event, Held, Partitions, RequestError,
-    Route, Start, TopicPartition,
+    At, Batch, Client, Committed, ConsumeError, Consumer, ConsumerBuilder, Event, Held, Partitions, Record,
+    RequestError, Route, Start, TopicPartition,
 };
 use ottla_host::CollectTree;
 use ottla_wire::ErrorCode;
@@ -191,6 +191,13 @@ impl<'a> Restorer<'a> {
             && is_truncated(self.shared.clients.of(Role::Admin), changelog, log, known.reach).await?
         {
             doubt = Some("the changelog topic has lost changes that it has");
+        }
+        let contradicts =
+            |record: &Record<'_>| record.key.is_some_and(|key| store.contradicts(key, record.value, record.timestamp));
+        if let (None, Some(known), None) = (doubt, known, &store.spec.source)
+            && has_diverged(self.shared.clients.of(Role::Restore), changelog, log, known.reach, contradicts).await?
+        {
+            doubt = Some("the changelog topic has other changes than it has");
         }
         if let Some(reason) = doubt {
             tracing::warn!(

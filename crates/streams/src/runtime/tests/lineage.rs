@@ -56,3 +56,18 @@ fn state_is_dropped_if_its_changelog_was_truncated_and_has_grown_again() {
     run(&node, other.path(), "b c d e f g");
     assert_eq!(run(&node, stale.path(), "a").0, Some(2));
 }
+
+#[test]
+fn state_is_dropped_if_a_copy_of_the_brokers_has_other_changes_in_the_same_epoch() {
+    for words in ["b c d e f g h", "b b b b b b b", "b c d"] {
+        let [stale, other, backup] = [(); 3].map(|()| TempDir::new().unwrap());
+        let node = Node::start(BROKER);
+        run(&node, stale.path(), "a");
+        let disks = node.stop();
+        copy(disks.path(), backup.path());
+        assert_eq!(run(&Node::start_in(disks, BROKER), stale.path(), "a a a").0, Some(4));
+        let node = Node::start_in(backup, BROKER);
+        (0..2).for_each(|_| _ = run(&node, other.path(), words));
+        assert_eq!(run(&node, stale.path(), "a").0, Some(2), "{words}");
+    }
+}

@@ -1,6 +1,7 @@
 //! How the rows of a store become committed ones: by a commit of their task, or from their changelog.
 
 use super::{Row, Store};
+use crate::stores::StoreKind;
 use crate::stores::base::{Checkpoint, EpochReach, LogIdentity, Place, StateDir, StateError};
 use ottla_host::Monotonic;
 
@@ -20,6 +21,14 @@ impl Store {
     pub(crate) fn restore(&self, key: Option<&[u8]>, value: Option<&[u8]>, timestamp: i64) {
         let Some(key) = key else { return };
         self.accept(key, value.map(|value| Row { value: value.to_vec(), timestamp }), timestamp);
+    }
+
+    /// Whether a record of the changelog cannot be the last change of these rows.
+    pub(crate) fn contradicts(&self, key: &[u8], value: Option<&[u8]>, timestamp: i64) -> bool {
+        // In the other kinds, a row can expire or a change can be late without a further record.
+        let is_exact = self.spec.kind == StoreKind::Rows;
+        let differs = |row: &Row| Some(&row.value[..]) != value || is_exact && row.timestamp != timestamp;
+        self.versions.is_none() && self.with(key, differs).unwrap_or(is_exact && value.is_some())
     }
 
     /// Notes the newest change that the changelog has of this store. If its epoch is unknown, the one before it stays.
