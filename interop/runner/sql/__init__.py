@@ -5,13 +5,14 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import chains, errors, failover, judge, kills, order, query_files, state, stored
+from . import chains, errors, failover, judge, kills, order, partners, query_files, state, stored
 
 Checks = dict[str, Callable[[], None]]
 
 PARTS: dict[str, Callable[[pathlib.Path, argparse.Namespace], Checks]] = {
     "errors": lambda folder, _options: errors.checks(folder),
     "order": lambda folder, _options: order.checks(folder),
+    "partners": lambda folder, _options: partners.checks(folder),
     "chains": lambda folder, options: chains.checks(folder, range(options.seed, options.seed + options.rounds)),
     "state": lambda folder, _options: state.checks(folder),
     "files": lambda _folder, _options: query_files.checks(),
@@ -32,7 +33,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `sql-short`, which always has the same seeds."""
-    rounds = {"errors": 0, "order": 0, "state": 0, "chains": 1, "files": 0, "duckdb": 2}
+    rounds = {"errors": 0, "order": 0, "partners": 0, "state": 0, "chains": 1, "files": 0, "duckdb": 2}
     return all(_tell(part, argparse.Namespace(seed=1, rounds=count), folder, tally) for part, count in rounds.items())
 
 

@@ -31,7 +31,7 @@ pub(crate) const GUARANTEE: Setting = Setting::new("processing.guarantee", Kind:
     .doc("How often a record counts in a stored query after a failure.");
 pub(crate) const COMMIT_INTERVAL: Setting = Setting::new("commit.interval.ms", Kind::Long, "100")
     .valid(Valid::AtLeast(0))
-    .doc("Time between two commits of a stored query, at which its results become visible.");
+    .doc("Time between two commits of a stored query, at which its results become visible. Unless it is set, a query with a backlog commits once a second.");
 pub(crate) const CACHE: Setting = Setting::new("statestore.cache.max.bytes", Kind::Long, "10485760")
     .valid(Valid::AtLeast(0))
     .doc("Memory in which the changes of a row wait for the commit, so that only the last is written. With 0, each one is.");
@@ -118,6 +118,10 @@ impl QuerySettings {
 
     pub(crate) fn text(&self, row: &Setting) -> &str {
         self.0.get(row.name).map(String::as_str).or(row.default.text()).unwrap_or_default()
+    }
+
+    pub(crate) fn is_set(&self, row: &Setting) -> bool {
+        self.0.contains_key(row.name)
     }
 
     pub(crate) fn is(&self, row: &Setting, value: &str) -> bool {

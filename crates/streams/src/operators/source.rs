@@ -30,6 +30,10 @@ impl<K: Data, V: Data> Source<K, V> {
 }
 
 impl<K: Data, V: Data> Entry for Source<K, V> {
+    fn has_clock(&self) -> bool {
+        self.clock.is_some()
+    }
+
     fn timestamp(&self, record: &RawRecord) -> Result<Option<i64>, Fault> {
         let Some(clock) = &self.clock else { return Ok(None) };
         let (key, value) = Self::decode(record)?;

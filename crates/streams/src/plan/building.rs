@@ -12,6 +12,10 @@ use std::sync::Arc;
 
 /// Where records enter a task.
 pub(crate) trait Entry {
+    /// Whether a closure computes the time of a record.
+    fn has_clock(&self) -> bool {
+        false
+    }
     /// Returns the time of a record if the source has a closure for it.
     fn timestamp(&self, record: &RawRecord) -> Result<Option<i64>, Fault>;
     /// Decodes a record and hands it to the operators.

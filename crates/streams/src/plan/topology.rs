@@ -126,6 +126,12 @@ impl Topology {
         logged.map(|store| crate::stores::changelog_of(application, &store.name)).collect()
     }
 
+    /// Returns the topics that an application with this id reads: its sources and its repartition topics.
+    pub fn inputs(&self, application: &str) -> Vec<String> {
+        let topics = (0..self.0.processors.len()).flat_map(|id| self.0.topics(id));
+        topics.map(|topic| topic.full_name(application)).collect()
+    }
+
     /// Draws the topology. The text is an SVG file, which browsers show on light and dark pages. The full name of a shape appears
     /// when the mouse is on it.
     pub fn svg(&self) -> String {

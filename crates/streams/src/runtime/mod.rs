@@ -232,6 +232,7 @@ impl Streams {
         self.given.check_against(&self.application, &self.topology.0)?;
         let mut options = self.given.check()?;
         options.topics.by_store = std::mem::take(&mut self.changelogs);
+        options.topics.added_stores.clone_from(&self.lineage.added_stores);
         options.topics.check(&self.topology.0)?;
         for (name, reason) in self.given.ignored() {
             tracing::warn!(name, reason, "the setting has no effect");

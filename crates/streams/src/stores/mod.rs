@@ -20,7 +20,8 @@ pub(crate) use budget::{CHANGE_OVERHEAD, MemoryBudget, MemoryPool, MemoryShare};
 pub(crate) use cache::CacheMemory;
 pub(crate) use rows::{Flushed, Row, Store};
 pub(crate) use spans::{
-    key_bytes, session_key, session_rows, session_times, window_rows, window_start, with_number, with_start,
+    first_window_row, key_bytes, session_key, session_rows, session_times, window_rows, window_start, with_number,
+    with_start,
 };
 pub(crate) use table::{Table, as_row, prefix_bounds, stored_key};
 pub(crate) use unmatched::{add_unmatched, split_unmatched, unmatched_key, unmatched_values};

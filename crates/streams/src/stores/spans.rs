@@ -170,8 +170,22 @@ pub(crate) fn window_start(window: &[u8]) -> i64 {
 /// Returns the windows, or the records, of a key that begin between two times.
 pub(crate) fn window_rows(store: &Store, key: &[u8], from: i64, to: i64) -> Vec<(Vec<u8>, Row)> {
     let mut rows = store.range(&with_start(key, from), &with_number(key, to, u32::MAX));
-    rows.retain(|(window, _)| window.len() == key.len() + 12 && window.starts_with(key));
+    rows.retain(|(window, _)| is_window_of(window, key));
     rows
+}
+
+/// Returns the oldest of those windows, without reading the others.
+pub(crate) fn first_window_row(store: &Store, key: &[u8], from: i64, to: i64) -> Option<Row> {
+    let (last, mut first) = (with_number(key, to, u32::MAX), None);
+    store.visit_from(&with_start(key, from), |window, row| {
+        first = Some(row).filter(|_| window <= last && is_window_of(&window, key));
+        first.is_none() && window <= last
+    });
+    first
+}
+
+fn is_window_of(window: &[u8], key: &[u8]) -> bool {
+    window.len() == key.len() + 12 && window.starts_with(key)
 }
 
 /// Returns the store's key for a session of a key.

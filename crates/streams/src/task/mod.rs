@@ -126,6 +126,11 @@ impl Task {
         self.entries.iter().position(|(name, _)| name == topic).map(SourceId)
     }
 
+    /// Whether a closure computes the times of a source's records.
+    pub(crate) fn has_clock(&self, source: SourceId) -> bool {
+        self.entries[source.0].1.first().is_some_and(|(_, entry)| entry.has_clock())
+    }
+
     /// Returns the time of a record, or `None` if it has to be dropped. `usual` computes it unless the source has a closure for it.
     pub(crate) fn timestamp(
         &self,

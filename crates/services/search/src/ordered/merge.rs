@@ -52,9 +52,13 @@ pub enum Step<'a> {
 /// Takes the steps, and breaks when it has enough.
 type Reader<'r, B> = &'r mut dyn FnMut(Step<'_>) -> ControlFlow<B>;
 
+/// Returns the time by which a record is ordered.
+type RecordTime<'t> = &'t dyn Fn(&Record<'_>) -> i64;
+
 /// The state of one stream.
 pub struct Merge<'c> {
     fetcher: Fetcher<'c>,
+    time_of: RecordTime<'c>,
     partitions: Vec<Partition>,
     /// The partitions with an open batch, by the time of their next record.
     ready: BinaryHeap<Reverse<Turn>>,
@@ -107,7 +111,14 @@ impl<'c> Merge<'c> {
             }));
         }
         let fetcher = Fetcher { client, is_committed };
-        Merge { fetcher, waiting: (0..partitions.len()).collect(), partitions, ready: BinaryHeap::new() }
+        let waiting = (0..partitions.len()).collect();
+        Merge { fetcher, time_of: &|record| record.timestamp, waiting, partitions, ready: BinaryHeap::new() }
+    }
+
+    /// Orders the records by other times than their timestamps.
+    #[must_use]
+    pub fn ordered_by(self, time_of: RecordTime<'c>) -> Merge<'c> {
+        Merge { time_of, ..self }
     }
 
     /// Hands each step to `reader`, until all is read or the reader has enough.
@@ -138,7 +149,7 @@ impl<'c> Merge<'c> {
                 }
                 next = partition.open_next(self.fetcher, bytes_max)?;
             }
-            self.ready.extend(partition.next().map(|record| Reverse(Turn { timestamp: record.timestamp, at })));
+            self.ready.extend(partition.next().map(|record| Reverse(Turn { timestamp: (self.time_of)(record), at })));
         }
         Ok(ControlFlow::Continue(()))
     }
@@ -149,7 +160,7 @@ impl<'c> Merge<'c> {
             let partition = &mut self.partitions[at];
             let of_others = self.ready.peek().map(|Reverse(turn)| *turn);
             let is_next =
-                |record: &&Record<'_>| of_others.is_none_or(|it| Turn { timestamp: record.timestamp, at } < it);
+                |record: &&Record<'_>| of_others.is_none_or(|it| Turn { timestamp: (self.time_of)(record), at } < it);
             while let Some(record) = partition.next().filter(is_next) {
                 reader(Step::Record(record))?;
                 partition.advance();
@@ -159,7 +170,7 @@ impl<'c> Merge<'c> {
                 self.waiting.push_back(at);
                 break;
             };
-            self.ready.push(Reverse(Turn { timestamp: record.timestamp, at }));
+            self.ready.push(Reverse(Turn { timestamp: (self.time_of)(record), at }));
         }
         ControlFlow::Continue(())
     }

@@ -1,6 +1,7 @@
 //! Runs the topology of a bare `SELECT`, and turns its changes into the rows that a person sees.
 
 use super::doubts::RecordDoubts;
+use super::order::{ColumnTimes, DeferredDeletions};
 use super::output::{ResultColumn, ResultSink};
 use crate::budget::QueryBudget;
 use crate::error::{Checked, SqlError};
@@ -14,6 +15,7 @@ use ottla_streams::{Decision, InProcess, ProcessError, RawRecord, TestSettings};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::rc::Rc;
 use std::sync::Arc;
 
 /// Records between two flushes of the caches.
@@ -40,6 +42,9 @@ pub(crate) struct BareQuery {
     budget: Arc<QueryBudget>,
     early_rows: Arc<EarlyRows>,
     doubts: RecordDoubts,
+    /// The times by which its reader has to order the records, unless those are their timestamps.
+    pub(crate) times: Option<Rc<ColumnTimes>>,
+    deletions: DeferredDeletions,
     /// Whether it has read all records of a finite result.
     is_finished: bool,
     /// What the budget was last charged.
@@ -78,6 +83,8 @@ impl BareQuery {
                 &bare_topology(plan.clone(), execution, surroundings, budget.clone(), early_rows.clone(), take)?,
                 &settings,
             ),
+            times: ColumnTimes::of(&plan, surroundings).map(Rc::new),
+            deletions: DeferredDeletions::default(),
             plan,
             execution,
             produced,
@@ -118,12 +125,19 @@ impl BareQuery {
         if self.execution == Execution::Following {
             self.doubts.report(out);
         }
-        self.run(|operators| operators.process(record))?;
+        match &self.times {
+            Some(times) => self.deletions.admit(record, times).into_iter().try_for_each(|due| self.pass(due))?,
+            None => self.pass(record)?,
+        }
         self.records += 1;
         if self.records.is_multiple_of(FLUSH_RECORDS) {
             self.run(InProcess::flush)?;
         }
         Ok(self.deliver(out))
+    }
+
+    fn pass(&mut self, record: RawRecord) -> Checked<()> {
+        self.run(|operators| operators.process(record))
     }
 
     /// Runs the operators, and charges the budget for what they and the result keep.
@@ -132,13 +146,16 @@ impl BareQuery {
         budget.next_row()?;
         let outcome = work(&mut self.operators);
         budget.release(self.held_bytes);
-        self.held_bytes = self.table_bytes + self.operators.memory();
+        self.held_bytes = self.table_bytes + self.deletions.bytes + self.operators.memory();
         budget.hold(self.held_bytes)?;
         outcome.map_err(failed)
     }
 
     /// Shows what has changed, before the next records are fetched.
     pub(crate) fn pause(&mut self, is_waiting: bool, out: &mut dyn ResultSink) -> Flow {
+        if is_waiting {
+            self.deletions.release().try_for_each(|deletion| self.pass(deletion))?;
+        }
         if self.execution == Execution::Following {
             self.run(InProcess::flush)?;
         }
@@ -147,6 +164,7 @@ impl BareQuery {
 
     /// Shows the rest of a finite result. The rows of a table come in the order of their keys.
     pub(crate) fn finish(&mut self, out: &mut dyn ResultSink) -> Checked<()> {
+        self.deletions.release().try_for_each(|deletion| self.pass(deletion))?;
         self.run(InProcess::finish)?;
         self.is_finished = true;
         if self.deliver(out).is_continue() {

@@ -235,7 +235,7 @@ impl Definer<'_> {
         }
         let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
         let stem: String = target.name.chars().map(plain).take(NAME_CHARS_MAX).collect();
-        let query = StoredQuery {
+        let mut query = StoredQuery {
             name: format!("sql-{stem}-{:08x}", RandomState::new().hash_one(0) as u32),
             text: statement.part(select.span).to_owned(),
             select: select.clone(),
@@ -243,7 +243,9 @@ impl Definer<'_> {
             target,
             types: self.catalog.types(),
             settings: self.settings.clone(),
+            input_delay_ms: 0,
         };
+        query.input_delay_ms = self.catalog.chains().input_delay_ms(&query)?;
         query.plan().map(|_| query)
     }
 

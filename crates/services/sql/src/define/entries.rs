@@ -6,7 +6,7 @@
 use crate::catalog::{Relation, declared};
 use crate::error::{Checked, SqlError, suggestion};
 use crate::settings::QuerySettings;
-use crate::stored::StoredQuery;
+use crate::stored::{QueryChains, StoredQuery};
 use crate::syntax::tree::{CreateRelation, Identifier, IfExists, StatementTree};
 use crate::syntax::{parse, quoted_name};
 use crate::types::{NamedTypes, SqlType};
@@ -100,6 +100,10 @@ impl SqlCatalog {
 
     pub(crate) fn queries(&self) -> impl Iterator<Item = (&CatalogEntry, &StoredQuery)> {
         self.entries().filter_map(|entry| Some((entry, entry.query.as_ref()?)))
+    }
+
+    pub(crate) fn chains(&self) -> QueryChains<'_> {
+        QueryChains(self.queries().map(|(_, query)| query).collect())
     }
 
     pub(crate) fn types(&self) -> NamedTypes {

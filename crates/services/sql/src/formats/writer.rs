@@ -11,6 +11,9 @@ use ottla_connector::{Data, Schema, Value};
 use ottla_schema::client::{SchemaId, write_id};
 use std::sync::Arc;
 
+/// Most values fit, so that their buffer need not grow.
+const USUAL_BYTES: usize = 256;
+
 pub(crate) struct PartWriter {
     layout: PartLayout,
     /// The type of the whole key or value.
@@ -57,7 +60,7 @@ impl PartWriter {
             // A sum or a rounded number may have outgrown its type, and no reader would accept it.
             whole = import(whole, None, &self.of)?;
         }
-        let mut out = Vec::new();
+        let mut out = Vec::with_capacity(if encoding.format == RecordFormat::Kafka { 0 } else { USUAL_BYTES });
         match (&self.payload, encoding.format, whole) {
             (Some(payload), format, whole) => {
                 encoding.schema_id.into_iter().for_each(|id| write_id(id, &mut out));

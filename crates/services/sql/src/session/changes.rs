@@ -9,10 +9,10 @@ use super::listings::queries_named;
 use super::topics::WAIT_MAX;
 use crate::bare::ResultSink;
 use crate::catalog::Relation;
-use crate::define::{CatalogEntry, Definer, Definition, MissingTopic, SqlCatalog, TopicCatalog, given_row};
+use crate::define::{CatalogEntry, Definer, Definition, MissingTopic, TopicCatalog, given_row};
 use crate::error::{Checked, SqlError};
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
-use crate::stored::{QueryChains, REGISTRY_URL, STATEMENTS, StoredQuery, group_of};
+use crate::stored::{REGISTRY_URL, STATEMENTS, StoredQuery, group_of};
 use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind, RowSyntax};
 use crate::topology::RecordWriter;
 use ottla_client::admin::{Group, Members, Operation};
@@ -60,8 +60,9 @@ impl SqlSession {
             out.done(&format!("The {title} exists already."));
             return Ok(());
         }
-        let warnings = definition.entry.query.iter().flat_map(|query| self.join_warnings(query, &snapshot.catalog));
-        let warnings: Vec<String> = warnings.collect();
+        let has_records = |topic: &str| self.topics.has_records(topic).unwrap_or(true);
+        let warnings =
+            definition.entry.query.as_ref().map(|it| snapshot.catalog.chains().join_warnings(it, &has_records));
         let mut created = CreatedParts::default();
         if let Err(error) = self.create(&mut definition, snapshot, &mut created, out) {
             return Err(match self.take_back(&definition, snapshot, &created, out) {
@@ -72,30 +73,12 @@ impl SqlSession {
             });
         }
         warn_of_retention(&definition, out);
-        warnings.iter().for_each(|warning| out.warn(warning));
+        warnings.iter().flatten().for_each(|warning| out.warn(warning));
         let verb = if definition.replaced.is_some() && !is_missing { "Replaced" } else { "Created" };
         let topic =
             definition.entry.relation.map(|relation| format!(" on the topic {}", relation.topic)).unwrap_or_default();
         out.done(&format!("{verb} the {title}{topic}."));
         Ok(())
-    }
-
-    /// Returns a sentence for each join of a new query whose rows may not meet the partners that its creator expects.
-    fn join_warnings(&self, query: &StoredQuery, catalog: &SqlCatalog) -> Vec<String> {
-        let chains = QueryChains(catalog.queries().map(|(_, query)| query).collect());
-        let mut warnings = chains.surprising_joins(query);
-        for table in chains.present_writers(query).into_iter().filter(|table| self.lag(table) != Some(0)) {
-            warnings.push(format!(
-                "The query of {} may still be behind its sources, and AS OF NOW joins only the rows that it has written. For complete rows, wait until SHOW QUERIES shows no lag for it, and create this query anew.",
-                table.target.name
-            ));
-        }
-        for table in chains.joined_by(query) {
-            // The table's query may not have committed yet what it has read.
-            let has_records = table.sources.iter().any(|source| self.topics.has_records(&source.topic).unwrap_or(true));
-            warnings.extend(chains.inexact_history(table, has_records));
-        }
-        warnings
     }
 
     /// The query runs with the login of the worker, so its creator has to have the rights that it uses.

@@ -92,7 +92,7 @@ impl SqlSession {
         queries.map(status).collect()
     }
 
-    pub(super) fn lag(&self, query: &StoredQuery) -> Option<i64> {
+    fn lag(&self, query: &StoredQuery) -> Option<i64> {
         let lags = self.topics.client.admin().describe(Lag::of(group_of(&query.name))).wait().ok()?;
         lags.iter().map(|lag| lag.records).reduce(i64::saturating_add)
     }

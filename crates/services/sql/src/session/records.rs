@@ -2,6 +2,7 @@
 
 use super::by_key::KeyRead;
 use super::topics::{ClusterTopics, unreadable};
+use crate::bare::ColumnTimes;
 use crate::error::Checked;
 use crate::finite::{Flow, ReadEvent, RecordBounds, SelectedKey, TopicRecords};
 use ottla_client::Record;
@@ -85,7 +86,13 @@ impl<'a> ClusterRecords<'a> {
 }
 
 impl TopicRecords for ClusterRecords<'_> {
-    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent) -> Flow) -> Flow {
+    fn read(
+        &self,
+        topics: &[&str],
+        bounds: &RecordBounds,
+        times: Option<&ColumnTimes>,
+        take: &mut dyn FnMut(ReadEvent) -> Flow,
+    ) -> Flow {
         let cursors = topics.iter().map(|topic| self.offsets_within(topic, bounds)).collect::<Checked<Vec<_>>>()?;
         self.warnings.iter().flat_map(RefCell::take).try_for_each(|warning| take(ReadEvent::Warning(warning)))?;
         let total: i64 =
@@ -103,9 +110,13 @@ impl TopicRecords for ClusterRecords<'_> {
             };
             flow.map_or_else(ControlFlow::Break, ControlFlow::Continue)
         };
+        // A deletion comes at once, and the query defers it.
+        let time_of = |record: &Record<'_>| {
+            times.map_or(record.timestamp, |times| times.time(&raw(record, &names)).unwrap_or(i64::MIN))
+        };
         let ended = match by_key {
             Some(read) => read.run(&self.topics.client, &mut take_step),
-            None => Merge::new(&self.topics.client, &offsets, true).run(&mut take_step),
+            None => Merge::new(&self.topics.client, &offsets, true).ordered_by(&time_of).run(&mut take_step),
         };
         ended.map_err(crate::error::SqlError::from)?.break_value().map_or(Ok(()), Err)
     }

@@ -105,7 +105,7 @@ impl SqlSession {
                 .map(|source| &source.relation)
                 .filter(|it| !skips_streams || it.kind == RelationKind::Table);
             let topics: Vec<&str> = wanted.map(|relation| relation.topic.as_str()).collect();
-            records.read(&topics, &RecordBounds::default(), &mut |event| {
+            records.read(&topics, &RecordBounds::default(), query.times.clone().as_deref(), &mut |event| {
                 let flow = match event {
                     ReadEvent::Record(record) => query.process(record, out)?,
                     ReadEvent::Fetching(_) | ReadEvent::Warning(_) => query.pause(false, out)?,

@@ -1,10 +1,12 @@
 //! The place of a stored query among the others: which queries write its sources, and whether a stream joins its result.
 
 use super::query::StoredQuery;
+use crate::error::Checked;
 use crate::formats::SchemaStore;
-use crate::plan::{JoinMethod, PlannedJoin};
+use crate::plan::JoinMethod;
 use crate::settings::HISTORY;
-use crate::syntax::tree::{JoinKind, RelationKind};
+use crate::syntax::tree::RelationKind;
+use crate::topology::history_store;
 use ottla_streams::{Lineage, TopicWriter};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,10 +31,6 @@ impl StoredQuery {
             .filter(|(join, table)| join.method == JoinMethod::StreamTable && !table.is_present);
         joins.map(|(_, table)| table.relation.topic.clone()).collect()
     }
-
-    fn has_foreign_key(&self) -> bool {
-        self.plan().is_ok_and(|plan| plan.joins.iter().any(|join| join.method == JoinMethod::ForeignKey))
-    }
 }
 
 impl<'a> QueryChains<'a> {
@@ -56,48 +54,32 @@ impl<'a> QueryChains<'a> {
         self.reached(query, |reader, writer| reader.reads(writer)).split_off(1)
     }
 
-    /// Returns how long after their time the rows of a stream can reach a query.
-    pub(super) fn input_delay_ms(&self, query: &'a StoredQuery) -> i64 {
+    /// Returns how long after their time the rows of a stream can reach a query. The rows of a writer that has ended may be unread,
+    /// so the delay stays at least what it was when the query was created.
+    pub(crate) fn input_delay_ms(&self, query: &'a StoredQuery) -> Checked<i64> {
         let streams =
             self.reached(query, |reader, writer| reader.reads(writer) && writer.target.kind == RelationKind::Stream);
-        let plans = streams.into_iter().skip(1).filter_map(|writer| writer.plan().ok());
-        plans.map(|plan| plan.delay_ms(usize::MAX)).fold(0, i64::saturating_add)
+        let (mut total_ms, mut least_ms) = (0, query.input_delay_ms);
+        for writer in streams.into_iter().skip(1) {
+            let own_ms = writer.plan().map_err(|why| writer.unplanned(&why))?.delay_ms(usize::MAX);
+            total_ms = own_ms.saturating_add(total_ms);
+            least_ms = own_ms.saturating_add(writer.input_delay_ms).max(least_ms);
+        }
+        Ok(total_ms.max(least_ms))
     }
 
-    /// Returns a sentence for each join of a new query whose results are not those that its text suggests.
-    pub(crate) fn surprising_joins(&self, query: &'a StoredQuery) -> Vec<String> {
-        let Ok(plan) = query.plan() else { return Vec::new() };
-        let surprise = |(at, join): (usize, &PlannedJoin)| {
-            let source = &plan.sources[at + 1];
-            let name = &source.relation.name;
-            match join.method {
-                JoinMethod::Streams(window) if window.grace_ms.is_none() && join.kind != JoinKind::Inner => {
-                    Some(format!(
-                        "The join with {name} has no GRACE PERIOD, so it writes a row without a partner at once, and again if the partner comes. With GRACE PERIOD, it waits for the partner."
-                    ))
-                }
-                JoinMethod::StreamTable
-                    if !source.is_present && self.input_delay_ms(query).max(plan.delay_ms(at)) > 0 =>
-                {
-                    Some(format!(
-                        "A row that has no partner in an earlier outer join meets the row that {name} had when that join's window closed. To meet the row of its own time, join {name} before that join."
-                    ))
-                }
-                JoinMethod::Streams(_) | JoinMethod::StreamTable | JoinMethod::Tables | JoinMethod::ForeignKey => None,
-            }
+    /// Returns the queries whose rows reach the tables that a query joins with `AS OF NOW`.
+    pub(super) fn present_writers(&self, query: &'a StoredQuery) -> Vec<&'a StoredQuery> {
+        let follows = |reader: &StoredQuery, writer: &StoredQuery| {
+            let mut sources = reader.sources.iter().zip(reader.select.sources());
+            sources.any(|(it, name)| it.topic == writer.target.topic && (name.is_present || reader.name != query.name))
         };
-        plan.joins.iter().enumerate().filter_map(surprise).collect()
-    }
-
-    /// Returns the queries that write the tables which a query joins with `AS OF NOW`.
-    pub(crate) fn present_writers(&self, query: &StoredQuery) -> Vec<&'a StoredQuery> {
-        let is_read = |writer: &&StoredQuery| query.sources.iter().any(|source| source.topic == writer.target.topic);
-        self.0.iter().copied().filter(|writer| is_read(writer) && !query.reads(writer)).collect()
+        self.reached(query, follows).split_off(1)
     }
 
     /// Whether a query has to write every change of its table, in the order of time. A stream that joins the table, or a table that
     /// is made of it, would otherwise meet only the rows of some commits.
-    pub(crate) fn needs_history(&self, query: &'a StoredQuery) -> bool {
+    pub(super) fn needs_history(&self, query: &'a StoredQuery) -> bool {
         let is_table = |query: &StoredQuery| query.target.kind == RelationKind::Table;
         let is_joined = |table: &StoredQuery| {
             self.0.iter().any(|reader| reader.reads(table) && reader.joined_tables().contains(&table.target.topic))
@@ -107,7 +89,7 @@ impl<'a> QueryChains<'a> {
     }
 
     /// Returns the queries of the tables that the stream of a new query joins, and of the tables before those.
-    pub(crate) fn joined_by(&self, query: &StoredQuery) -> Vec<&'a StoredQuery> {
+    pub(super) fn joined_by(&self, query: &StoredQuery) -> Vec<&'a StoredQuery> {
         let topics = query.joined_tables();
         let joined = self.0.iter().filter(|writer| topics.contains(&writer.target.topic));
         let before = |reader: &StoredQuery, writer: &StoredQuery| {
@@ -116,35 +98,20 @@ impl<'a> QueryChains<'a> {
         joined.flat_map(|table| self.reached(table, before)).collect()
     }
 
-    /// Returns why the stream of a new query will not meet exactly the rows of its time in a table.
-    pub(crate) fn inexact_history(&self, table: &'a StoredQuery, has_records: bool) -> Option<String> {
-        let name = &table.target.name;
-        if table.has_foreign_key() {
-            return Some(format!(
-                "{name} joins tables by a foreign key, so its changes come a little after their time, and a row of the stream can meet an earlier row."
-            ));
-        }
-        (has_records && !self.needs_history(table)).then(|| format!(
-            "Until now, {name} has written only the last change of each row at each commit, so earlier rows of the stream can miss the row of their time. To have all changes, create {name} anew after SET '{}'='true'.",
-            HISTORY.name
-        ))
-    }
-
-    pub(super) fn lineage(&self, query: &'a StoredQuery, schemas: &Arc<dyn SchemaStore>) -> Lineage {
-        // A query that cannot be planned does not run either.
+    pub(super) fn lineage(&self, query: &'a StoredQuery, schemas: &Arc<dyn SchemaStore>) -> Checked<Lineage> {
         let writer = |writer: &StoredQuery| {
-            let topology = writer.topology(schemas.clone()).ok()?;
-            Some(TopicWriter {
+            Ok(TopicWriter {
                 application: super::query::group_of(&writer.name),
                 title: format!("the query {}", writer.name),
-                topology,
+                topology: writer.topology_as_writer(schemas)?,
             })
         };
         let tables = query.sources.iter().filter(|source| source.kind == RelationKind::Table);
-        Lineage {
-            writers: self.writers(query).into_iter().filter_map(writer).collect(),
+        Ok(Lineage {
+            writers: self.writers(query).into_iter().map(writer).collect::<Checked<_>>()?,
             tables: tables.map(|table| table.topic.clone()).collect(),
             retimes_results: query.target.time.is_some(),
-        }
+            added_stores: (1..query.sources.len()).map(history_store).collect(),
+        })
     }
 }

@@ -2,6 +2,7 @@
 
 use super::chain::QueryChains;
 use super::query::StoredQuery;
+use crate::error::SqlError;
 use ottla_client::admin::LogOffsets;
 use ottla_client::consume::ReadRange;
 use ottla_client::{At, Client, RequestError, TopicPartition};
@@ -18,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const FETCH_BYTES: i32 = 1 << 20;
 
 pub(super) struct CatalogFollower {
-    client: Client,
+    pub(super) client: Client,
     /// By the keys of their entries.
     queries: BTreeMap<Vec<u8>, StoredQuery>,
     end: i64,
@@ -57,7 +58,12 @@ impl CatalogFollower {
     fn place_of(&self, query: &StoredQuery) -> (Vec<String>, bool, bool) {
         let chains = self.chains();
         (
-            chains.writers(query).iter().map(|writer| writer.name.clone()).collect(),
+            chains
+                .writers(query)
+                .iter()
+                .chain(&chains.present_writers(query))
+                .map(|writer| writer.name.clone())
+                .collect(),
             chains.needs_history(query),
             self.is_denied,
         )
@@ -93,7 +99,11 @@ impl CatalogFollower {
     fn apply(&mut self, key: &[u8], entry: Option<&[u8]>) {
         let entry = entry.and_then(|bytes| serde_json::from_slice::<serde_json::Value>(bytes).ok());
         let config = entry.and_then(|mut entry| serde_json::from_value(entry.get_mut("query")?.take()).ok());
-        match config.and_then(|config| StoredQuery::of_config(&config).ok()) {
+        let warn = |error: &SqlError| {
+            let entry = String::from_utf8_lossy(key);
+            tracing::warn!(%entry, %error, "a query in the catalog cannot be read, so later queries do not wait for it");
+        };
+        match config.and_then(|config| StoredQuery::of_config(&config).inspect_err(warn).ok()) {
             Some(query) => self.queries.insert(key.to_vec(), query),
             None => self.queries.remove(key),
         };

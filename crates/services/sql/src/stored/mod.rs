@@ -6,9 +6,11 @@ mod follower;
 mod indexer;
 mod keys;
 mod note;
+mod present;
 mod query;
 mod remedy;
 mod task;
+mod warnings;
 
 pub(crate) use chain::QueryChains;
 pub(crate) use connector::REGISTRY_URL;

@@ -49,7 +49,7 @@ fn counts_text(
         format!("Since its start, the task has left out records: {skipped} that failed, and {dropped} that were late or had no key.")
     });
     let behind = (behind_watermark > 0).then(|| {
-        format!("An idle partition has got rows whose time had passed, and which were processed out of order: {behind_watermark}.")
+        format!("Rows have come after their time had passed, and were processed out of order: {behind_watermark}.")
     });
     Vec::from_iter(left_out.into_iter().chain(behind).chain(early_rows)).join(" ")
 }

@@ -21,6 +21,7 @@ pub(super) const VERSION: (&str, &str) = ("sql.version", "2");
 /// A query of this version has the same plan. It gets stamps at its next start.
 const VERSION_WITHOUT_STAMPS: &str = "1";
 pub(crate) const STATEMENTS: &str = "sql.statements";
+pub(super) const INPUT_DELAY: &str = "sql.input.delay.ms";
 
 /// The settings that the worker reads itself, so that an operator can also change them in Connect.
 const OF_WORKER: [&ottla_connector::Setting; 3] = [&settings::TOLERANCE, &settings::DEAD_LETTERS, &settings::TASKS];
@@ -37,6 +38,8 @@ pub(crate) struct StoredQuery {
     pub(crate) target: Relation,
     pub(crate) types: NamedTypes,
     pub(crate) settings: QuerySettings,
+    /// How long after their time rows came from the earlier queries when this one was created.
+    pub(crate) input_delay_ms: i64,
 }
 
 /// Returns the consumer group of a query. It is also the start of the names of its internal topics.
@@ -57,7 +60,12 @@ impl StoredQuery {
         let topics: Vec<&str> = self.sources.iter().map(|source| source.topic.as_str()).collect();
         let own = [("name", &*self.name), ("connector.class", CONNECTOR_CLASS), VERSION, (STATEMENTS, &statements)];
         let of_worker = OF_WORKER.map(|row| (row.name, self.settings.text(row)));
-        let all = own.into_iter().chain(of_worker).map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let delay = if self.input_delay_ms > 0 { self.input_delay_ms.to_string() } else { String::new() };
+        let all = own
+            .into_iter()
+            .chain(of_worker)
+            .chain([(INPUT_DELAY, &*delay)])
+            .map(|(name, value)| (name.to_owned(), value.to_owned()));
         all.filter(|(_, value)| !value.is_empty()).chain([("topics".to_owned(), topics.join(","))]).collect()
     }
 
@@ -71,6 +79,10 @@ impl StoredQuery {
         let statements: Vec<String> = serde_json::from_str(setting(STATEMENTS)).map_err(|why| damaged(&why))?;
         let mut query =
             StoredQuery::of_script(&statements.join(";\n"), setting("name")).map_err(|why| damaged(&why))?;
+        if !setting(INPUT_DELAY).is_empty() {
+            query.input_delay_ms =
+                setting(INPUT_DELAY).parse().map_err(|_| SqlError::new(format!("{INPUT_DELAY} is no number")))?;
+        }
         for row in OF_WORKER {
             let value = Some(setting(row.name)).filter(|value| !value.is_empty() && Some(*value) != row.default.text());
             query.settings.set(row.name, value)?;
@@ -94,7 +106,16 @@ impl StoredQuery {
                 StatementTree::Select(select) if sources.len() == select.sources().count() + 1 => {
                     let target = sources.remove(sources.len() - 1);
                     let (name, text) = (name.to_owned(), statement.text().to_owned());
-                    return Ok(StoredQuery { name, text, select: select.clone(), sources, target, types, settings });
+                    return Ok(StoredQuery {
+                        name,
+                        text,
+                        select: select.clone(),
+                        sources,
+                        target,
+                        types,
+                        settings,
+                        input_delay_ms: 0,
+                    });
                 }
                 _ => break,
             }
@@ -143,6 +164,15 @@ impl StoredQuery {
 
     pub(crate) fn topology(&self, schemas: Arc<dyn SchemaStore>) -> Checked<Topology> {
         self.task_topology(schemas, TaskTiming::default())
+    }
+
+    /// Returns the topology for a later query, which cannot wait for this one without it.
+    pub(super) fn topology_as_writer(&self, schemas: &Arc<dyn SchemaStore>) -> Checked<Topology> {
+        self.topology(schemas.clone()).map_err(|why| self.unplanned(&why))
+    }
+
+    pub(super) fn unplanned(&self, why: &SqlError) -> SqlError {
+        SqlError::new(format!("the query {}, which writes a source, cannot be planned: {why}", self.name))
     }
 
     pub(super) fn task_topology(&self, schemas: Arc<dyn SchemaStore>, timing: TaskTiming) -> Checked<Topology> {

@@ -7,6 +7,7 @@ use super::chain::QueryChains;
 use super::follower::{CATALOG_TOPIC, CatalogFollower};
 use super::indexer::start_index;
 use super::note::TaskNote;
+use super::present::{TableWriter, await_tables};
 use super::query::StoredQuery;
 use crate::formats::{RemoteSchemas, SchemaStore};
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
@@ -26,6 +27,9 @@ const REGISTRY_URL: &str = "schema.registry.url";
 
 /// The wait for brokers at the start. The worker then reports the fault, and starts the task again.
 const START_TIMEOUT_MS: u32 = 15_000;
+
+/// The time between two commits of a query that is far behind.
+const BACKLOG_COMMIT_MS: u32 = 1000;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -76,8 +80,11 @@ impl QueryApplication {
     ) -> Done<ControlFlow<()>> {
         let skipped = Arc::new(AtomicU64::new(0));
         let schemas = self.schemas(task)?;
+        if let Some(interrupted) = self.await_present_rows(catalog, &schemas, observer).await? {
+            return Ok(interrupted);
+        }
         let early_rows = Arc::<EarlyRows>::default();
-        let input_delay_ms = Some(catalog.chains().input_delay_ms(&self.query));
+        let input_delay_ms = Some(catalog.chains().input_delay_ms(&self.query).map_err(Fault::stuck)?);
         let timing = TaskTiming { input_delay_ms, early_rows: early_rows.clone() };
         let topology = self.query.task_topology(schemas.clone(), timing).map_err(Fault::stuck)?;
         let _denial = catalog.is_denied.then(|| begin_wait(&format!(
@@ -106,6 +113,28 @@ impl QueryApplication {
             }
         }
         ended.await?.map(ControlFlow::Break)
+    }
+
+    /// Returns None when the instance may start, and otherwise whether the task goes on with another one.
+    async fn await_present_rows(
+        &self,
+        catalog: &mut CatalogFollower,
+        schemas: &Arc<dyn SchemaStore>,
+        observer: &dyn TaskObserver,
+    ) -> Done<Option<ControlFlow<()>>> {
+        let writers = catalog.chains().present_writers(&self.query).into_iter().map(|it| TableWriter::of(it, schemas));
+        let writers: Vec<TableWriter> = writers.collect::<Result<_, _>>().map_err(Fault::stuck)?;
+        if writers.is_empty() {
+            return Ok(None);
+        }
+        observer.running(&self.query.topics());
+        let client = catalog.client.clone();
+        Ok(tokio::select! {
+            biased;
+            () = observer.stopping() => Some(ControlFlow::Break(())),
+            () = Box::pin(await_tables(&client, &writers)) => None,
+            () = Box::pin(catalog.until_changed(&self.query)) => Some(ControlFlow::Continue(())),
+        })
     }
 }
 
@@ -137,7 +166,7 @@ impl QueryApplication {
         let needs_history = chains.needs_history(&self.query);
         let is_ordered = needs_history || self.query.plan().map_err(Fault::stuck)?.needs_order();
         let streams = streams
-            .lineage(chains.lineage(&self.query, schemas))
+            .lineage(chains.lineage(&self.query, schemas).map_err(Fault::stuck)?)
             .set("ottla.time.model", if is_ordered { "ordered" } else { "watermarks" })
             .set("ottla.time.idle.ms", self.query.settings.text(&IDLE));
         Ok(if needs_history { streams.set(CACHE.name, 0) } else { streams })
@@ -159,6 +188,7 @@ impl QueryApplication {
             .set("state.dir", task.state_dir.display())
             .set("ottla.state.memory.bytes", task.memory_bytes)
             .set("ottla.topics.check", if settings.is(&TOLERANCE, "all") { "topics" } else { "records" })
+            .set("ottla.commit.backlog.ms", if settings.is_set(&COMMIT_INTERVAL) { 0 } else { BACKLOG_COMMIT_MS })
             .set("isolation.level", "read_committed")
             .set("ottla.start.timeout.ms", START_TIMEOUT_MS)
             .on_error(move |_| {

@@ -1,7 +1,7 @@
 //! Runs a bare `SELECT` over the records of a test.
 
 use super::bench::{TestBench, TestTopics};
-use crate::bare::{ResultColumn, ResultSink};
+use crate::bare::{ColumnTimes, ResultColumn, ResultSink};
 use crate::budget::QueryBudget;
 use crate::error::Checked;
 use crate::finite::{FinitePlanner, FiniteRun, Flow, ReadEvent, RecordBounds, TopicRecords};
@@ -50,7 +50,13 @@ impl ResultSink for CollectedRows {
 
 /// It returns as few records as the bounds allow, so that bounds which are too narrow lose rows.
 impl TopicRecords for TestTopics {
-    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent) -> Flow) -> Flow {
+    fn read(
+        &self,
+        topics: &[&str],
+        bounds: &RecordBounds,
+        _: Option<&ColumnTimes>,
+        take: &mut dyn FnMut(ReadEvent) -> Flow,
+    ) -> Flow {
         let mut wanted = self.log.iter().filter(|it| {
             let is_placed = bounds.partitions.contains(&it.partition.into()) && bounds.offsets.contains(&it.offset);
             topics.contains(&&*it.topic) && is_placed && bounds.times.contains(&it.timestamp)

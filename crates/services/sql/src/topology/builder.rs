@@ -48,11 +48,18 @@ pub(crate) struct TaskTiming {
 }
 
 pub(super) struct QueryBuilder<'a> {
-    streams: StreamsBuilder,
+    pub(super) streams: StreamsBuilder,
     surroundings: &'a Surroundings,
     pub(super) evaluator: Evaluator,
     pub(super) execution: Execution,
     pub(super) timing: TaskTiming,
+}
+
+impl Surroundings {
+    pub(crate) fn reader(&self, source: &PlannedSource) -> RecordReader {
+        let mask = self.masks.as_ref().map(|masks| masks(&source.relation.topic)).unwrap_or_default();
+        RecordReader::new(source, &self.schemas, mask)
+    }
 }
 
 /// Returns the topology that writes the results of a plan to the topic of `target`.
@@ -153,9 +160,8 @@ impl<'a> QueryBuilder<'a> {
 
     fn source(&self, source: &PlannedSource, at: usize) -> RowStream {
         let relation = &source.relation;
-        let mask = self.surroundings.masks.as_ref().map(|masks| masks(&relation.topic)).unwrap_or_default();
         // Lock order: a leaf. Only the one thread of the query takes it.
-        let reader = Arc::new(Mutex::new(RecordReader::new(source, &self.surroundings.schemas, mask)));
+        let reader = Arc::new(Mutex::new(self.surroundings.reader(source)));
         let records = match relation.time {
             _ if source.is_present => self.streams.stream_with_time(&relation.topic, |_: &RawPart, _: &RawPart, _| 0),
             None => self.streams.stream::<RawPart, RawPart>(&relation.topic),

@@ -1,6 +1,7 @@
 //! The operators of joins.
 
 use super::builder::{Execution, QueryBuilder};
+use super::history::earlier_partner;
 use super::row::SqlRow;
 use super::steps::{RowFlow, RowSink, RowStream, RowTable, recomputed, step, without_failed};
 use crate::catalog::Partitioner;
@@ -109,13 +110,19 @@ impl QueryBuilder<'_> {
         let plan = &self.evaluator.plan;
         let (is_inner, is_by_time) = (plan.joins[at - 1].kind == JoinKind::Inner, !plan.sources[at].is_present);
         let (filling, joining) = (self.timing.early_rows.clone(), self.timing.early_rows.clone());
-        let changes = changes.peek(move |key, row| {
+        // This branch is the first, so it gets each change before the table does.
+        let announced = changes.peek(move |key, row| {
             if *row != SqlRow::Null {
                 filling.note_table_row(at, key);
             }
         });
         let table = RowFlow::Records(changes).table(store);
-        let joined = records.left_join_table(&table, move |key, own, row| {
+        let history = self.table_history(at);
+        history.iter().for_each(|history| history.record(&announced, &table));
+        let records = history.map_or(records.clone(), |history| history.look_back(&records));
+        let joined = records.left_join_table(&table, move |key, own, present| {
+            let earlier = earlier_partner(own, widths.0[0]);
+            let row = earlier.as_ref().map_or(present, Option::as_ref);
             if row.is_none() && is_by_time {
                 joining.note_unmatched(at, key);
             }

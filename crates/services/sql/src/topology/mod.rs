@@ -3,6 +3,7 @@
 mod builder;
 mod early_rows;
 mod groups;
+mod history;
 mod joins;
 mod masks;
 mod members;
@@ -13,6 +14,7 @@ mod steps;
 
 pub(crate) use builder::{Execution, Surroundings, TaskTiming, bare_topology, stored_topology};
 pub(crate) use early_rows::EarlyRows;
+pub(crate) use history::history_store;
 pub(crate) use row::SqlRow;
 pub(crate) use sink::RecordWriter;
 pub use source::ColumnMasks;

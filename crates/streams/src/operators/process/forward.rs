@@ -70,7 +70,9 @@ impl Context {
 /// What a closure hands on. It is delivered when the closure returns.
 #[derive(Debug)]
 pub struct Forward<K, V> {
-    records: Vec<(K, V, i64, Headers)>,
+    /// Most closures forward one record, which then needs no allocation.
+    first: Option<(K, V, i64, Headers)>,
+    others: Vec<(K, V, i64, Headers)>,
     timestamp: i64,
     headers: Headers,
     context: Context,
@@ -87,7 +89,7 @@ impl<K, V> Deref for Forward<K, V> {
 impl<K, V> Forward<K, V> {
     pub(super) fn new(cx: &Cx, at: At<'_>) -> Forward<K, V> {
         let (timestamp, headers) = (at.timestamp, at.headers.clone());
-        Forward { records: Vec::new(), timestamp, headers, context: Context::new(cx) }
+        Forward { first: None, others: Vec::new(), timestamp, headers, context: Context::new(cx) }
     }
 
     /// Hands a record on, with the time and the headers of the record at hand.
@@ -102,7 +104,10 @@ impl<K, V> Forward<K, V> {
 
     /// Hands a record on with a time and headers of its own.
     pub fn forward_with(&mut self, key: K, value: V, timestamp: i64, headers: Headers) {
-        self.records.push((key, value, timestamp, headers));
+        match self.first {
+            None => self.first = Some((key, value, timestamp, headers)),
+            Some(_) => self.others.push((key, value, timestamp, headers)),
+        }
     }
 
     /// Hands the records to the next operators, and notes whether the closure has asked for a commit.
@@ -120,8 +125,9 @@ impl<K, V> Forward<K, V> {
         if self.context.commits.get() {
             cx.asks_for_commit.set(true);
         }
-        self.records
+        self.first
             .iter()
+            .chain(&self.others)
             .try_for_each(|(key, value, timestamp, headers)| each(key, value, At { timestamp: *timestamp, headers }))
     }
 }

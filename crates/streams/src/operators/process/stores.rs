@@ -3,7 +3,9 @@
 use super::Hand;
 use crate::chain::{Data, Fault, Session, Windowed, ends};
 use crate::plan::Building;
-use crate::stores::{Put, Row, Store, Table, key_bytes, prefix_bounds, session_rows, stored_key, window_rows};
+use crate::stores::{
+    Put, Row, Store, Table, first_window_row, key_bytes, prefix_bounds, session_rows, stored_key, window_rows,
+};
 use ottla_client::data::DataFault;
 use ottla_client::{Encode, Place};
 use std::ops::{Bound, Deref, DerefMut, RangeBounds};
@@ -111,6 +113,14 @@ impl<K: Data, V: Data> ReadOnlyStore<'_, Windowed<K>, V> {
         };
         let (from, to) = ends(&starts);
         self.typed(&window_rows(&self.table.store, &key, from, to))
+    }
+
+    /// Returns the value of the oldest window of a key that begins in a range of times. It does not read the later windows.
+    pub fn fetch_first(&mut self, key: &K, starts: impl RangeBounds<i64>) -> Option<V> {
+        let key = self.hand.noted(key_bytes(&self.table.store, key).map_err(Fault::from))?;
+        let (from, to) = ends(&starts);
+        let row = first_window_row(&self.table.store, &key, from, to)?;
+        self.hand.noted(self.table.value(&row).map_err(Fault::from))
     }
 
     /// Returns the windows of all keys that begin in a range of times, from the oldest on.

@@ -1,5 +1,6 @@
 //! The tasks of a worker: what they read, in which order, and up to where. No clock and no network.
 
+mod deletions;
 mod idle;
 mod outbox;
 mod progress;
@@ -18,6 +19,7 @@ use crate::chain::{Cx, Fault, Handler, RawRecord, plausible};
 use crate::plan::Topology;
 use crate::stores::{Bases, CacheMemory, Lease, Place, StateDir, StateError, Store};
 use crate::task::{Parts, Queues, SourceId, Task};
+use deletions::HeldDeletions;
 use idle::Drained;
 pub(super) use idle::Idling;
 use ottla_client::{Committed, Partitions, TopicPartition};
@@ -52,13 +54,32 @@ struct Input {
     /// Records that were processed since the task was opened.
     processed: u64,
     drained: Drained,
+    /// None unless the task has stamps, and a closure computes the times of the records.
+    deletions: Option<HeldDeletions>,
 }
 
 impl Input {
     fn new(topic: &str, partition: i32, source: SourceId, extractor: Extractor) -> Input {
-        let (topic, waiting, is_queued, next, time) = (Arc::from(topic), VecDeque::new(), false, None, None);
-        let (is_changed, processed, drained) = (false, 0, Drained::default());
-        Input { topic, partition, source, extractor, waiting, is_queued, next, time, is_changed, processed, drained }
+        Input {
+            topic: Arc::from(topic),
+            partition,
+            source,
+            extractor,
+            waiting: VecDeque::new(),
+            is_queued: false,
+            next: None,
+            time: None,
+            is_changed: false,
+            processed: 0,
+            drained: Drained::default(),
+            deletions: None,
+        }
+    }
+
+    /// Returns how many records the task can take without a further fetch.
+    fn readable(&self) -> usize {
+        let is_held = self.deletions.as_ref().is_some_and(|deletions| deletions.holds_all(&self.waiting));
+        if is_held { 0 } else { self.waiting.len() + usize::from(self.is_queued) }
     }
 
     /// The record at an offset is done with.
@@ -226,7 +247,9 @@ impl Engine {
         };
         let restoring = logged.map(restoring).collect();
         let input = |(topic, partition)| {
-            Some(Input::new(topic, partition, task.source(topic)?, self.common.extractor_of(topic)))
+            let source = task.source(topic)?;
+            let deletions = (task.cx.stamps.is_some() && task.has_clock(source)).then(HeldDeletions::default);
+            Some(Input { deletions, ..Input::new(topic, partition, source, self.common.extractor_of(topic)) })
         };
         let inputs: Vec<Input> = self.common.shape.inputs(id).filter_map(input).collect();
         let is_aligned =
@@ -310,17 +333,18 @@ impl Engine {
         let Some(running) = id.and_then(|id| self.tasks.get_mut(&id)) else { return Ok(()) };
         let Some(index) = running.input(topic, partition) else { return Ok(()) };
         let input = &mut running.inputs[index];
-        input.waiting.extend(records.into_iter().map(Into::into));
+        let note = |arrived: &ArrivedRecord| input.deletions.iter_mut().for_each(|it| it.note_arrival(arrived));
+        input.waiting.extend(records.into_iter().map(Into::into).inspect(note));
         input.next = input.next.or(input.waiting.front().map(|first| first.record.offset));
         running.caught(|running| running.advance(index))
     }
 
-    /// Returns how many records of a partition wait.
+    /// Returns how many records of a partition wait, apart from those that wait for a further fetch.
     pub(super) fn waiting(&self, place: &TopicPartition) -> usize {
         let id = self.common.shape.task_of(&place.topic, place.partition);
         let inputs = id.and_then(|id| self.tasks.get(&id)).map(|running| &running.inputs);
         let input = inputs.into_iter().flatten().find(|input| *input.topic == *place.topic);
-        input.map_or(0, |input| input.waiting.len() + usize::from(input.is_queued))
+        input.map_or(0, Input::readable)
     }
 
     /// Runs what is due by the clock.

@@ -3,7 +3,8 @@
 use super::{Common, Engine, Input, Running, Turn};
 use crate::chain::{Fault, RawRecord, TaskStamps};
 use crate::runtime::time::{
-    InputClock, InputRole, InputStep, SavedTime, StampedRow, TaskTimeline, TimeReport, TimeRules, TimeSurvey, writer_id,
+    InputClock, InputRole, InputStep, RowTime, SavedTime, StampedRow, TaskTimeline, TimeReport, TimeRules, TimeSurvey,
+    writer_id,
 };
 use crate::runtime::topics::TaskId;
 use crate::stores::{CacheMemory, StateError};
@@ -21,12 +22,14 @@ impl Common {
     pub(super) fn timeline(&self, id: TaskId, task: &Task, inputs: &[Input]) -> Option<TaskTimeline> {
         let TimeRules { stages, orders_all, .. } = self.time.as_ref()?;
         let clock = |input: &Input| {
+            let writers = stages.writers(writer_id(&self.application, id.group), &input.topic);
             let role = match (self.is_internal(&input.topic), stages.is_table(&input.topic)) {
+                (true, _) if writers.is_empty() && !orders_all => InputRole::Feedback,
                 (true, _) => InputRole::Repartition,
                 (false, true) => InputRole::Table(stages.rank(&input.topic)),
                 (false, false) => InputRole::Stream(stages.rank(&input.topic)),
             };
-            InputClock::new(input.place(), role, stages.writers(writer_id(&self.application, id.group), &input.topic))
+            InputClock::new(input.place(), role, writers)
         };
         let has_state = !task.stores.is_empty();
         // The new stamp of a result is the largest time so far, which depends on the order of the rows.
@@ -62,9 +65,10 @@ impl Running {
 impl StampedTask<'_> {
     /// Reads and processes records until the task waits, the time is up, or the caches are full. Returns the number of steps.
     pub(super) fn run(&mut self, turn: Turn<'_>, memory: &CacheMemory) -> Result<usize, Fault> {
+        self.release_deletions(turn);
         let mut steps = 0;
         while steps < turn.records && (steps == 0 || !memory.is_full() && !(turn.is_over)()) {
-            let row = match self.timeline.next(|index| !self.inputs[index].waiting.is_empty()) {
+            let row = match self.timeline.next(|index| self.inputs[index].readable() > 0) {
                 InputStep::Process(row) => Some(row),
                 InputStep::Read(index) => self.read(index),
                 InputStep::Wait => break,
@@ -95,13 +99,28 @@ impl StampedTask<'_> {
         self.timeline.note_commit(self.stamps);
     }
 
+    /// A deletion at the end of its partition waits for a next row as long as any row waits for idle inputs.
+    fn release_deletions(&mut self, turn: Turn<'_>) {
+        for (index, Input { deletions, waiting, topic, partition, .. }) in self.inputs.iter_mut().enumerate() {
+            if let Some(deletions) = deletions.as_mut().filter(|it| it.holds_all(waiting))
+                && !(turn.has_more)(topic, *partition)
+            {
+                deletions.released_end = self.timeline.aged_end(index);
+            }
+        }
+    }
+
     fn read(&mut self, index: usize) -> Option<StampedRow> {
         let (input, wall_clock) = (&mut self.inputs[index], self.task.cx.wall_clock.get());
         let arrived = input.waiting.pop_front()?;
-        let usual = || input.extractor.extract(arrived.record.timestamp, input.time, wall_clock);
-        let time = self.task.peek_timestamp(input.source, &arrived.record, usual);
+        let time_of = |record: &RawRecord| {
+            let usual = || input.extractor.extract(record.timestamp, input.time, wall_clock);
+            self.task.peek_timestamp(input.source, record, usual)
+        };
+        let deletion_bound = input.deletions.as_mut().and_then(|it| it.bound(&arrived, &input.waiting, time_of));
+        let time = RowTime { own: time_of(&arrived.record), deletion_bound };
         input.pass(arrived.record.offset);
-        input.time = input.time.max(time);
+        input.time = input.time.max(time.own);
         self.timeline.read(index, (arrived, time), self.stamps, wall_clock)
     }
 
@@ -109,8 +128,9 @@ impl StampedTask<'_> {
         if self.timeline.is_ordered() {
             self.raise(row.order.stamp)?;
         }
-        if self.timeline.begin(&row, self.stamps) && (self.timeline.is_ordered() || self.task.has_windows()) {
-            self.task.cx.behind_watermark.update(|count| count + 1);
+        let displaced = self.timeline.begin(&row, self.stamps);
+        if displaced > 0 && (self.timeline.is_ordered() || self.task.has_windows()) {
+            self.task.cx.behind_watermark.update(|count| count + displaced);
         }
         let (input, record) = (&self.inputs[row.input], row.record);
         let usual = || input.extractor.extract(record.timestamp, input.time, self.task.cx.wall_clock.get());
@@ -142,9 +162,10 @@ impl Engine {
         }
     }
 
-    /// Whether all inputs of all tasks are idle.
+    /// Whether all inputs of all tasks are idle, and none has a record that waits.
     pub(in crate::runtime) fn is_idle(&self) -> bool {
-        self.tasks.values().flat_map(|running| &running.timeline).all(TaskTimeline::is_idle)
+        let is_read = |running: &Running| running.inputs.iter().all(|input| input.waiting.is_empty());
+        self.tasks.values().all(|running| running.timeline.iter().all(|it| it.is_idle() && is_read(running)))
     }
 
     /// Deletes the windows that watermarks have passed. The caches have been flushed.

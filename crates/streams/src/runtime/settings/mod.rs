@@ -28,6 +28,9 @@ const NUM_STREAM_THREADS: Setting = Setting::new("num.stream.threads", Kind::Int
 const COMMIT_INTERVAL_MS: Setting = Setting::new("commit.interval.ms", Kind::Long, "30000")
     .valid(Valid::AtLeast(0))
     .doc("Time between two commits. With exactly_once_v2, it is 100 if it is not set.");
+const COMMIT_BACKLOG_MS: Setting = Setting::new("ottla.commit.backlog.ms", Kind::Long, "0").valid(Valid::AtLeast(0)).doc(
+    "Time between two commits while a thread is more than 10,000 records behind, if that is longer than commit.interval.ms. The caches then save more writes.",
+);
 const PROCESSING_GUARANTEE: Setting = Setting::new("processing.guarantee", Kind::String, "at_least_once")
     .valid(Valid::OneOf(&["at_least_once", EXACTLY_ONCE]))
     .doc("How often a record counts after a failure: at least once or exactly once.");
@@ -161,6 +164,7 @@ const OWN: &[Setting] = &[
     APPLICATION_SERVER,
     NUM_STREAM_THREADS,
     COMMIT_INTERVAL_MS,
+    COMMIT_BACKLOG_MS,
     PROCESSING_GUARANTEE,
     CACHE_MAX_BYTES,
     REPLICATION_FACTOR,
@@ -190,6 +194,7 @@ pub(super) struct Options {
     pub(super) tags: BTreeMap<String, String>,
     pub(super) is_exactly_once: bool,
     pub(super) commit_interval: Duration,
+    pub(super) backlog_interval: Duration,
     /// Time without a commit or a poll after which a worker loses its transaction or its membership.
     pub(super) stall_max: Duration,
     /// `Duration::MAX` if tasks wait for brokers without end.
@@ -280,6 +285,7 @@ impl Given {
             } else {
                 millis(&COMMIT_INTERVAL_MS)?
             },
+            backlog_interval: millis(&COMMIT_BACKLOG_MS)?,
             stall_max: if is_exactly_once { poll_interval.min(transaction_timeout) } else { poll_interval },
             task_timeout: if is_endless { Duration::MAX } else { millis(&TASK_TIMEOUT_MS)? },
             start_timeout: u64::try_from(self.number(&START_TIMEOUT_MS)?).map_or(Duration::MAX, Duration::from_millis),
@@ -338,7 +344,13 @@ impl Given {
         let additional_retention_ms = (self.time_model()? == TimeModel::Kafka).then_some(additional_retention_ms);
         let is_exactly_once = self.text(&PROCESSING_GUARANTEE)? == EXACTLY_ONCE;
         let check_level = CheckLevel::of_setting(&self.text(&TOPICS_CHECK)?, is_exactly_once);
-        Ok(TopicSettings { all: all.collect_tree(), additional_retention_ms, check_level, by_store: BTreeMap::new() })
+        Ok(TopicSettings {
+            all: all.collect_tree(),
+            additional_retention_ms,
+            check_level,
+            by_store: BTreeMap::new(),
+            added_stores: Vec::new(),
+        })
     }
 
     /// Returns the settings without effect, each with the reason. No client gets them, so each causes one warning.

@@ -18,6 +18,15 @@ pub(in crate::runtime) struct ArrivedRecord {
     pub(in crate::runtime) header: Option<StampHeader>,
 }
 
+/// The time that a source finds in a record.
+#[derive(Clone, Copy)]
+pub(in crate::runtime) struct RowTime {
+    /// None for a record that has no time.
+    pub(in crate::runtime) own: Option<i64>,
+    /// None unless the record is a deletion without a time of its own. It raises the stamp to this time at most.
+    pub(in crate::runtime) deletion_bound: Option<i64>,
+}
+
 /// What a partition is to the application that reads it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(in crate::runtime) enum InputRole {
@@ -26,6 +35,9 @@ pub(in crate::runtime) enum InputRole {
     Table(u8),
     /// Its rows keep the rank of their source.
     Repartition,
+    /// A repartition topic in a cycle of stages, as in a join by a foreign key. Its rows come behind the watermark, which does not
+    /// change the final rows of a table.
+    Feedback,
 }
 
 /// The rows of one writer in one partition.
@@ -57,6 +69,10 @@ pub(in crate::runtime) struct InputClock {
     pub(super) aged_end: i64,
     /// The stamp of the last row without a header that was read.
     foreign_stamp: i64,
+    /// What that stamp would be without the deletions.
+    row_stamp: i64,
+    /// Rows that have got the stamp of a deletion before them, and that the task has not counted yet.
+    pub(super) displaced: u64,
     /// The offset behind the last row without a header that was processed, and its stamp.
     foreign_done: (i64, i64),
     /// The largest stamp or watermark so far.
@@ -100,6 +116,8 @@ impl InputClock {
             read_before: -1,
             aged_end: -1,
             foreign_stamp: -1,
+            row_stamp: -1,
+            displaced: 0,
             foreign_done: (-1, -1),
             largest: -1,
             table_floor: -1,
@@ -124,11 +142,11 @@ impl InputClock {
     }
 
     /// Returns the order of the next record, and whether it is foreign. Returns None for a foreign row that was processed before a
-    /// restart. `time` is None for a record that has no time.
+    /// restart.
     pub(super) fn stamp(
         &mut self,
         arrived: &ArrivedRecord,
-        time: Option<i64>,
+        RowTime { own: time, deletion_bound }: RowTime,
         wall_clock: i64,
     ) -> Option<(RowOrder, bool)> {
         let RawRecord { offset, timestamp, partition, .. } = arrived.record;
@@ -147,7 +165,7 @@ impl InputClock {
                 let time = time.unwrap_or(0);
                 let time =
                     if TimeBug::FutureStamp.is_planted() { time } else { plausible(time, timestamp, wall_clock) };
-                self.foreign_stamp = if TimeBug::OwnTime.is_planted() { time } else { time.max(self.foreign_stamp) };
+                self.raise_foreign(time, deletion_bound);
                 let order = self.placed(RowOrder { stamp: self.foreign_stamp, ..own }, own, FOREIGN);
                 self.writer(FOREIGN).raise(order);
                 Some((order, true))
@@ -158,10 +176,23 @@ impl InputClock {
         stamped
     }
 
+    fn raise_foreign(&mut self, time: i64, deletion_bound: Option<i64>) {
+        let bounded = time.min(deletion_bound.unwrap_or(i64::MAX));
+        self.foreign_stamp = if TimeBug::OwnTime.is_planted() { bounded } else { bounded.max(self.foreign_stamp) };
+        if deletion_bound.is_none() {
+            self.row_stamp = self.row_stamp.max(time);
+            self.displaced += u64::from(self.row_stamp < self.foreign_stamp);
+        }
+    }
+
+    pub(super) fn is_feedback(&self) -> bool {
+        self.role == InputRole::Feedback
+    }
+
     /// Returns the order of a row in this application. `own` has its place in this partition.
     fn placed(&mut self, order: RowOrder, own: RowOrder, writer: u32) -> RowOrder {
         match self.role {
-            InputRole::Repartition => order,
+            InputRole::Repartition | InputRole::Feedback => order,
             InputRole::Stream(rank) => RowOrder { rank, ..order },
             InputRole::Table(rank) => {
                 if std::mem::replace(&mut self.last_writer, writer) != writer {
@@ -265,6 +296,7 @@ impl InputClock {
         (self.read, self.read_before, self.foreign_done) = (offset, saved.read_end, saved.foreign_done);
         (self.largest, self.table_floor, self.last_writer) = (saved.largest, saved.table_floor, saved.last_writer);
         self.foreign_stamp = if TimeBug::ForgottenStamp.is_planted() { -1 } else { saved.foreign_done.1 };
+        self.row_stamp = self.foreign_stamp;
         for (writer, watermark) in saved.writers.iter().filter(|(_, watermark)| *watermark >= 0) {
             self.writer(*writer).raise(RowOrder::before(*watermark));
         }
@@ -273,5 +305,6 @@ impl InputClock {
     /// Goes on from an offset that was committed without stamps, with the largest time that the partition had there.
     pub(super) fn resume_unstamped(&mut self, offset: i64, time: i64) {
         (self.read, self.foreign_done, self.foreign_stamp, self.largest) = (offset, (offset, time), time, time);
+        self.row_stamp = time;
     }
 }

@@ -28,7 +28,7 @@ mod timeline;
 mod waiting;
 
 pub(super) use changelogs::compact_changelogs;
-pub(super) use clock::{ArrivedRecord, InputClock, InputRole};
+pub(super) use clock::{ArrivedRecord, InputClock, InputRole, RowTime};
 #[cfg(test)]
 pub(super) use planted::TimeBug;
 pub(super) use probe::TimeProbe;
@@ -76,6 +76,7 @@ impl TimeRules {
 pub struct TimeReport {
     /// What has held rows or windows back for several seconds, as the end of the sentence "It waits for …".
     pub waits_for: Option<String>,
-    /// Rows that an idle partition has delivered behind the watermark. They were processed as if they had its time.
+    /// Rows that an idle partition has delivered behind the watermark, or behind a deletion with a later timestamp. They were
+    /// processed as if they had that time.
     pub behind_watermark: u64,
 }

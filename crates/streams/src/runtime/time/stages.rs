@@ -14,6 +14,8 @@ pub struct Lineage {
     pub tables: Vec<String>,
     /// Whether its results get timestamps that are unrelated to those of its rows. They are stamped anew then.
     pub retimes_results: bool,
+    /// Stores that the application lacked when it ran without `ottla.topics.check`. Their changelog topics were not lost then.
+    pub added_stores: Vec<String>,
 }
 
 /// Another application with watermarks.

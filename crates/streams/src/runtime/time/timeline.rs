@@ -1,6 +1,6 @@
 //! The time of one task: which input it reads next, which row has its turn, and its watermark.
 
-use super::clock::{ArrivedRecord, InputClock};
+use super::clock::{ArrivedRecord, InputClock, RowTime};
 use super::planted::TimeBug;
 use super::saved::{SavedTask, SavedTime};
 use super::survey::TimeSurvey;
@@ -87,17 +87,17 @@ impl TaskTimeline {
         woken.or(slowest).map_or(InputStep::Wait, InputStep::Read)
     }
 
-    /// Takes the next record of an input. Returns it if it has its turn at once. `time` is None for a record that has no time.
+    /// Takes the next record of an input. Returns it if it has its turn at once.
     pub(in crate::runtime) fn read(
         &mut self,
         index: usize,
-        (arrived, time): (ArrivedRecord, Option<i64>),
+        (arrived, time): (ArrivedRecord, RowTime),
         stamps: &TaskStamps,
         wall_clock: i64,
     ) -> Option<StampedRow> {
         let input = &mut self.inputs[index];
         let (order, is_foreign) = input.stamp(&arrived, time, wall_clock)?;
-        let record = RawRecord { timestamp: time.unwrap_or(arrived.record.timestamp), ..arrived.record };
+        let record = RawRecord { timestamp: time.own.unwrap_or(arrived.record.timestamp), ..arrived.record };
         if record.offset < input.aged_end {
             self.aged_stamp = self.aged_stamp.max(order.stamp);
         }
@@ -105,12 +105,17 @@ impl TaskTimeline {
         if is_passed && !is_foreign && input.was_read(record.offset) && !TimeBug::RepeatedRows.is_planted() {
             return None;
         }
-        let row = StampedRow { order, input: index, is_foreign, has_time: time.is_some(), record };
+        let row = StampedRow { order, input: index, is_foreign, has_time: time.own.is_some(), record };
         if !self.is_ordered || is_passed || order <= self.bound() && self.waiting.is_all_behind(order) {
             return Some(row);
         }
         self.waiting.push(&row);
         None
+    }
+
+    /// Returns the offset before which the records of an input no longer wait for idle inputs.
+    pub(in crate::runtime) fn aged_end(&self, index: usize) -> i64 {
+        self.inputs[index].aged_end
     }
 
     /// Notes that an input has no record before an offset.
@@ -135,15 +140,17 @@ impl TaskTimeline {
         }
     }
 
-    /// Makes a row the one at hand. Returns whether it is behind the watermark.
-    pub(in crate::runtime) fn begin(&mut self, row: &StampedRow, stamps: &TaskStamps) -> bool {
+    /// Makes a row the one at hand. Returns how many further rows of its input have got a later time than their own.
+    pub(in crate::runtime) fn begin(&mut self, row: &StampedRow, stamps: &TaskStamps) -> u64 {
         if row.is_foreign {
             self.inputs[row.input].note_foreign_done(row.record.offset, row.order.stamp);
         }
         stamps.begin_row(row.order.stamp.max(self.watermark));
         self.move_origin(row.order, stamps);
+        let input = &mut self.inputs[row.input];
         // A row with the time 0 holds at any time.
-        (1..self.watermark).contains(&row.order.stamp)
+        let is_behind = (1..self.watermark).contains(&row.order.stamp) && !input.is_feedback();
+        std::mem::take(&mut input.displaced).max(is_behind.into())
     }
 
     /// Takes in a probe. `writer` is the task's own stage.

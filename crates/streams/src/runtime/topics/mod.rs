@@ -57,7 +57,7 @@ pub(super) async fn prepare(
             return Ok(shape);
         }
         if tries == 0 {
-            check.internal_topics(&shape, &missing).await?;
+            check.internal_topics(&shape, &missing, &options.topics.added_stores).await?;
         }
         if tries == 0 && !options.accepts_change {
             renamed::check(client, application, &shape, &missing).await?;

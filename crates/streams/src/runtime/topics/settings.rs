@@ -28,6 +28,8 @@ pub(in crate::runtime) struct TopicSettings {
     /// None if tasks delete expired windows in their changelogs, so that retention need not.
     pub(in crate::runtime) additional_retention_ms: Option<i64>,
     pub(in crate::runtime) check_level: CheckLevel,
+    /// [`Lineage::added_stores`](crate::Lineage::added_stores).
+    pub(in crate::runtime) added_stores: Vec<String>,
 }
 
 impl TopicSettings {

@@ -32,7 +32,7 @@ use memory::WorkerMemory;
 use ottla_client::admin::Admin;
 use ottla_client::{Batch, Closing, Consumer, Event, Partitions, TopicPartition};
 use ottla_host::{CollectTree, Host, Monotonic};
-use pace::{Portion, Slice};
+use pace::{CommitTimes, Portion, Slice};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -106,7 +106,7 @@ struct Worker {
     first: BTreeMap<TopicPartition, i64>,
     /// Partitions of which too many records wait.
     paused: Partitions,
-    commit_at: Monotonic,
+    commit_times: CommitTimes,
     /// When the group is asked to look again at tasks that wait for their state. None if there are none.
     probe_at: Option<Monotonic>,
     upkeep: Upkeep,
@@ -133,7 +133,7 @@ pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), Strea
     let (globals, writer) = started?;
     let matching = Matching::new(&shared);
     let consumer = joining::join(&shared, number).await?;
-    let commit_at = shared.host.clock.monotonic() + options.commit_interval;
+    let commit_times = CommitTimes::after(shared.host.clock.monotonic(), options);
     let (assigned, paused, first) = (Partitions::new(), Partitions::new(), BTreeMap::new());
     let upkeep = Upkeep::new(shared.host.clock.monotonic());
     let mut worker = Worker {
@@ -155,7 +155,7 @@ pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), Strea
         open_at: None,
         first,
         paused,
-        commit_at,
+        commit_times,
         probe_at: None,
         upkeep,
         matching,
@@ -196,14 +196,14 @@ impl Worker {
             let is_busy = self.process().await?;
             let now = self.shared.host.clock.monotonic();
             let is_full = self.must_free_memory() || self.portion.room() == 0;
-            if now >= self.commit_at || is_full || self.engine.asks_for_commit() || self.writer.has_failed() {
+            if self.is_commit_due(now) || is_full || self.engine.asks_for_commit() || self.writer.has_failed() {
                 self.commit().await?;
-                self.commit_at = self.shared.host.clock.monotonic() + self.shared.options.commit_interval;
+                self.commit_times = CommitTimes::after(self.shared.host.clock.monotonic(), &self.shared.options);
             }
             self.report(now);
             self.probe(now);
             self.follow_topics().await?;
-            let patience = if is_busy { Duration::ZERO } else { TICK.min(self.commit_at.since(now)) };
+            let patience = if is_busy { Duration::ZERO } else { TICK.min(self.commit_times.next.since(now)) };
             if self.number == 0 {
                 self.upkeep.clean(&self.shared)?;
             }

@@ -1,5 +1,7 @@
 //! How much a worker processes before it commits and polls, so that slow closures cost neither its transaction nor its membership.
 
+use super::Worker;
+use crate::runtime::settings::Options;
 use ottla_host::{Host, Monotonic};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,6 +9,39 @@ use std::time::Duration;
 
 /// Time after which a worker checks its deadlines, as soon as the current record is processed.
 const SLICE: Duration = Duration::from_millis(10);
+
+/// A worker has a backlog if its partitions have more records than this that it has not processed.
+const BACKLOG_RECORDS: i64 = 10_000;
+
+/// When the next commit is due.
+pub(super) struct CommitTimes {
+    pub(super) next: Monotonic,
+    /// A backlog puts the commit off up to this time.
+    latest: Monotonic,
+}
+
+impl CommitTimes {
+    pub(super) fn after(now: Monotonic, options: &Options) -> CommitTimes {
+        let longest = options.backlog_interval.min(options.stall_max / 4);
+        CommitTimes { next: now + options.commit_interval, latest: now + longest }
+    }
+
+    /// Puts the commit off by one more `interval` if there is a backlog.
+    fn is_due(&mut self, now: Monotonic, interval: Duration, has_backlog: impl FnOnce() -> bool) -> bool {
+        if self.next <= now && now < self.latest && has_backlog() {
+            self.next = (now + interval.max(SLICE)).min(self.latest);
+        }
+        self.next <= now
+    }
+}
+
+impl Worker {
+    pub(super) fn is_commit_due(&mut self, now: Monotonic) -> bool {
+        let unread = |place| self.consumer.lag(place).unwrap_or(0) + self.engine.waiting(place) as i64;
+        let has_backlog = || self.assigned.iter().map(unread).sum::<i64>() > BACKLOG_RECORDS;
+        self.commit_times.is_due(now, self.shared.options.commit_interval, has_backlog)
+    }
+}
 
 /// A timer that sets a flag, because reading the clock after each record would slow down fast topologies.
 #[derive(Default)]
@@ -79,7 +114,19 @@ impl Portion {
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, Monotonic, Portion};
+    use super::{CommitTimes, Duration, Monotonic, Portion};
+
+    #[test]
+    fn backlog_puts_a_commit_off_until_it_ends_or_the_longest_interval_is_over() {
+        let at = |ms| Monotonic::default() + Duration::from_millis(ms);
+        let due = |steps: &[(u64, bool)]| {
+            let mut times = CommitTimes { next: at(100), latest: at(250) };
+            steps.iter().position(|(ms, is_behind)| times.is_due(at(*ms), Duration::from_millis(100), || *is_behind))
+        };
+        assert_eq!(due(&[(99, false), (100, false)]), Some(1));
+        assert_eq!(due(&[(100, true), (199, false), (200, false)]), Some(2));
+        assert_eq!(due(&[(100, true), (200, true), (249, true), (250, true)]), Some(3));
+    }
 
     #[test]
     fn portions_shrink_after_a_slow_flush_and_grow_after_a_fast_one() {

@@ -1,6 +1,6 @@
 //! What all operators share, and those that handle one row at a time.
 
-use crate::bare::{RecordDoubts, ResultSink};
+use crate::bare::{ColumnTimes, RecordDoubts, ResultSink};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
 use crate::error::SqlError;
@@ -46,8 +46,14 @@ pub(crate) enum ReadEvent {
 
 /// The committed records that the topics had when a statement first read them.
 pub(crate) trait TopicRecords {
-    /// Reads topics in the order of their records' times. At the same time, an earlier topic comes first.
-    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent) -> Flow) -> Flow;
+    /// Reads topics in the order of `times`, or else of their records' timestamps. At the same time, an earlier topic comes first.
+    fn read(
+        &self,
+        topics: &[&str],
+        bounds: &RecordBounds,
+        times: Option<&ColumnTimes>,
+        take: &mut dyn FnMut(ReadEvent) -> Flow,
+    ) -> Flow;
 }
 
 /// What a result lacks.

@@ -1,7 +1,7 @@
 //! The operators that read topics.
 
 use super::executor::{EarlyEnd, Flow, ReadEvent, RowExecutor, RowTaker};
-use crate::bare::{BareQuery, ResultColumn, ResultSink};
+use crate::bare::{BareQuery, ColumnTimes, ResultColumn, ResultSink};
 use crate::catalog::Relation;
 use crate::error::SqlError;
 use crate::finite::operators::{RecordBounds, TopicScan};
@@ -66,7 +66,7 @@ impl RowExecutor<'_> {
         let relation = &scan.source.relation;
         let mask = self.surroundings.masks.as_ref().map(|masks| masks(&relation.topic)).unwrap_or_default();
         let mut reader = RecordReader::new(&scan.source, &self.surroundings.schemas, mask);
-        self.read(&[&relation.topic], &scan.bounds, &mut |raw| {
+        self.read(&[&relation.topic], &scan.bounds, None, &mut |raw| {
             let RawRecord { topic, partition, offset, timestamp, key, value, headers } = &raw;
             self.budget.admit(scan.source.row_bytes_max(value.as_deref()))?;
             self.left_out.borrow_mut().doubts.check(&scan.source, &raw);
@@ -88,8 +88,14 @@ impl RowExecutor<'_> {
         EarlyEnd::Widened(wider.into())
     }
 
-    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(RawRecord) -> Flow) -> Flow {
-        self.records.read(topics, bounds, &mut |event| match event {
+    fn read(
+        &self,
+        topics: &[&str],
+        bounds: &RecordBounds,
+        times: Option<&ColumnTimes>,
+        take: &mut dyn FnMut(RawRecord) -> Flow,
+    ) -> Flow {
+        self.records.read(topics, bounds, times, &mut |event| match event {
             ReadEvent::Record(record) => take(record),
             ReadEvent::Fetching(share) => {
                 self.out.borrow_mut().progress(share);
@@ -109,7 +115,7 @@ impl RowExecutor<'_> {
         for sources in plan.reading_order() {
             let topics: Vec<&str> = sources.iter().map(|source| source.relation.topic.as_str()).collect();
             flow = flow.and_then(|()| {
-                self.read(&topics, &RecordBounds::default(), &mut |record| {
+                self.read(&topics, &RecordBounds::default(), query.times.clone().as_deref(), &mut |record| {
                     _ = query.process(record, &mut results)?;
                     std::mem::replace(&mut results.flow, Ok(()))
                 })

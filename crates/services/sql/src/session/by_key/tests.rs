@@ -23,7 +23,13 @@ fn table(keys: &str, format: &str) -> Relation {
 struct WantedKey(Cell<Option<SelectedKey>>);
 
 impl TopicRecords for WantedKey {
-    fn read(&self, _: &[&str], bounds: &RecordBounds, _: &mut dyn FnMut(ReadEvent) -> Flow) -> Flow {
+    fn read(
+        &self,
+        _: &[&str],
+        bounds: &RecordBounds,
+        _: Option<&crate::bare::ColumnTimes>,
+        _: &mut dyn FnMut(ReadEvent) -> Flow,
+    ) -> Flow {
         self.0.set(bounds.key.clone());
         Ok(())
     }

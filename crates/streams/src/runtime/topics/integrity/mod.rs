@@ -68,7 +68,12 @@ impl StartCheck<'_> {
     }
 
     /// Fails if a missing topic was in use. An empty one in its place would also keep a restore from bringing it back.
-    pub(super) async fn internal_topics(&self, shape: &Shape, missing: &[&InternalTopic]) -> Result<(), StreamsError> {
+    pub(super) async fn internal_topics(
+        &self,
+        shape: &Shape,
+        missing: &[&InternalTopic],
+        added_stores: &[String],
+    ) -> Result<(), StreamsError> {
         if self.level == CheckLevel::Off {
             return Ok(());
         }
@@ -79,7 +84,9 @@ impl StartCheck<'_> {
         };
         let history = GroupHistory::new(offsets, shape);
         let mut topics = TrackedTopic::all(self.plan, shape, self.level);
-        topics.retain(|topic| missing.iter().any(|it| it.name == topic.name) && history.has_used(topic, self.level));
+        let is_added = |it: &InternalTopic| it.store.as_ref().is_some_and(|store| added_stores.contains(&store.name));
+        let lost: Vec<_> = missing.iter().filter(|it| history.is_sealed() || !is_added(it)).collect();
+        topics.retain(|topic| lost.iter().any(|it| it.name == topic.name) && history.has_used(topic, self.level));
         if !topics.is_empty() {
             describe(self.client, self.host, &topics).await??;
         }

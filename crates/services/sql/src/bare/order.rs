@@ -1,0 +1,78 @@
+//! The order of the records of a bare query whose sources take their times from a column.
+//!
+//! A deletion has no such column. As in a stored query, it counts from its record's timestamp on, or from the time of its
+//! partition's next row if that is earlier. So the reader passes a deletion on at once, and it waits here for the first of the two.
+
+use crate::plan::{PlannedSource, QueryPlan};
+use crate::topology::{RecordReader, Surroundings};
+use ottla_streams::{RawRecord, Record};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+/// Reads the column that `TIMESTAMP` names, for each topic that has one.
+pub(crate) struct ColumnTimes(Vec<(String, RefCell<RecordReader>)>);
+
+/// The deletions at the read end of each partition.
+#[derive(Default)]
+pub(super) struct DeferredDeletions {
+    partitions: BTreeMap<(Arc<str>, i32), VecDeque<RawRecord>>,
+    pub(super) bytes: usize,
+}
+
+impl ColumnTimes {
+    /// Returns None if all sources take their times from their records.
+    pub(super) fn of(plan: &QueryPlan, surroundings: &Surroundings) -> Option<ColumnTimes> {
+        let reader = |source: &PlannedSource| {
+            let time_only =
+                PlannedSource { needs_key: false, ..PlannedSource::of(source.relation.clone(), Vec::new()) };
+            (source.relation.topic.clone(), RefCell::new(surroundings.reader(&time_only)))
+        };
+        let timed = plan.sources.iter().filter(|source| source.relation.time.is_some() && !source.is_present);
+        Some(ColumnTimes(timed.map(reader).collect())).filter(|times| !times.0.is_empty())
+    }
+
+    /// Returns None for a deletion. An unreadable record gets the time 0, and fails when it is processed.
+    pub(crate) fn time(&self, raw: &RawRecord) -> Option<i64> {
+        let RawRecord { topic, partition, offset, timestamp, key, value, headers } = raw;
+        let Some((_, reader)) = self.0.iter().find(|(own, _)| **own == **topic) else { return Some(*timestamp) };
+        let record =
+            Record { key, value, timestamp: *timestamp, headers, topic, partition: *partition, offset: *offset };
+        value.as_ref().map(|_| reader.borrow_mut().read(record).map_or(0, |row| row.timestamp))
+    }
+}
+
+fn bytes_of(deletion: &RawRecord) -> usize {
+    size_of::<RawRecord>() + deletion.key.as_ref().map_or(0, |key| key.len())
+}
+
+impl DeferredDeletions {
+    /// Takes the next record of the reader. Returns the records that are due, in their order.
+    pub(super) fn admit(&mut self, record: RawRecord, times: &ColumnTimes) -> Vec<RawRecord> {
+        if self.partitions.is_empty() && record.value.is_some() {
+            return vec![record];
+        }
+        let own = (record.topic.clone(), record.partition);
+        let Some(time) = times.time(&record) else {
+            self.bytes += bytes_of(&record);
+            self.partitions.entry(own).or_default().push_back(record);
+            return Vec::new();
+        };
+        let mut due = Vec::new();
+        self.partitions.retain(|place, deletions| {
+            due.extend(std::iter::from_fn(|| deletions.pop_front_if(|it| *place == own || it.timestamp <= time)));
+            !deletions.is_empty()
+        });
+        for deletion in &mut due {
+            deletion.timestamp = deletion.timestamp.min(time);
+            self.bytes -= bytes_of(deletion);
+        }
+        due.push(record);
+        due
+    }
+
+    /// Returns all deletions, when no further record is stored.
+    pub(super) fn release(&mut self) -> impl Iterator<Item = RawRecord> + use<> {
+        std::mem::take(self).partitions.into_values().flatten()
+    }
+}

@@ -1,0 +1,109 @@
+"""A row of a stream meets the row that a table had at its time, in a stored query and in a bare one, or the query says why not."""
+import json
+import pathlib
+import time
+from collections.abc import Callable, Iterable
+
+from ..expect import contains, equal
+from ..waiting import until
+from .site import single_node, start_services
+
+MINUTE_MS = 60_000
+# More deletions than a task takes before it pauses their partition.
+DELETIONS = 3000
+OPTIONS = "VALUE_FORMAT='JSON', PARTITIONS=1"
+UNPAID = "LEFT JOIN paid p WITHIN 1 HOUR GRACE PERIOD 1 MINUTE ON o.id = p.id"
+
+
+class PartnerStory:
+    """One node and one worker. All times are minutes of a day that has passed."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        self.node, self.site = single_node(folder)
+        self.start_ms = (int(time.time()) // 3600 - 24) * 60 * MINUTE_MS
+
+    def deletions(self) -> None:
+        """The records have the present as their timestamps, and the rows of the stream were loaded before those of the table."""
+        self.node.start_new("ottla")
+        start_services(self.site)
+        self.site.sql(f"""CREATE STREAM sales (item STRING KEY, n INT, t BIGINT) WITH (KAFKA_TOPIC='sales', TIMESTAMP='t', {OPTIONS});
+            CREATE TABLE costs (item STRING PRIMARY KEY, n INT, t BIGINT) WITH (KAFKA_TOPIC='costs', TIMESTAMP='t', {OPTIONS})""")
+        self._load("sales", [("tea", 5), ("rum", 6), ("tea", None), ("tea", 15), ("rum", 16), ("tea", 25)])
+        many = [(f"item-{number}", None) for number in range(DELETIONS)]
+        self._load("costs", [("tea", 0), ("rum", 1), ("rum", None), *many, ("tea", 10), ("tea", None)])
+        join = "SELECT s.item AS item, s.n AS sold, c.n AS cost FROM sales s LEFT JOIN costs c ON s.item = c.item"
+        wanted = [("rum", 6, 1), ("rum", 16, None), ("tea", 5, 0), ("tea", 15, 10), ("tea", 25, 10)]
+        equal(self.site.rows(join), wanted)
+        self.site.sql(f"CREATE STREAM costed AS {join}")
+        self.site.until_rows("SELECT * FROM costed", wanted)
+
+    def null_in_a_stream(self) -> None:
+        self.site.sql("CREATE TABLE sold AS SELECT item, COUNT(*) AS n FROM sales WINDOW TUMBLING (SIZE 1 HOUR, GRACE PERIOD 0 SECONDS) GROUP BY item")
+        self.site.until_rows("SELECT item, n FROM sold", [("rum", 2), ("tea", 3)])
+
+    def row_behind_a_deletion(self) -> None:
+        until("the last deletion is processed", lambda: self.site.queries()["COSTED"]["LAG"] == 0)
+        self._load("costs", [("tea", 30)])
+        self._until_note("COSTED", "processed out of order: 1")
+
+    def behind_an_outer_join(self) -> None:
+        """Order 2 is never paid, so it leaves the first join an hour after its time. The price has changed twice by then."""
+        self.site.sql(f"""CREATE STREAM placed (id STRING KEY, item STRING) WITH ({OPTIONS}); CREATE STREAM paid (id STRING KEY, n INT) WITH ({OPTIONS});
+            CREATE TABLE prices (item STRING PRIMARY KEY, price INT) WITH ({OPTIONS});
+            INSERT INTO prices (ROWTIME, item, price) VALUES ({self._ms(0)}, 'tea', 1), ({self._ms(30)}, 'tea', 2), ({self._ms(30)}, 'rum', 7), ({self._ms(40)}, 'tea', 3);
+            INSERT INTO placed (ROWTIME, id, item) VALUES ({self._ms(1)}, '1', 'tea'), ({self._ms(2)}, '2', 'tea'), ({self._ms(3)}, '3', 'rum'),
+                ({self._ms(30)}, '4', 'tea'), ({self._ms(300)}, '5', 'rum');
+            INSERT INTO paid (ROWTIME, id, n) VALUES ({self._ms(3)}, '1', 1), ({self._ms(300)}, '5', 5)""")
+        join = f"SELECT o.item AS item, o.id AS id, price FROM placed o {UNPAID} JOIN prices r ON o.item = r.item"
+        wanted = [("rum", "5", 7), ("tea", "1", 1), ("tea", "2", 1), ("tea", "4", 2)]
+        equal(self.site.rows(join), wanted)
+        self.site.sql(f"""CREATE STREAM at_once AS {join}; CREATE STREAM settled AS SELECT o.id AS id, item FROM placed o {UNPAID};
+            CREATE STREAM in_two_steps AS SELECT s.item AS item, id, price FROM settled s JOIN prices r ON s.item = r.item""")
+        for result in "at_once", "in_two_steps":
+            self.site.until_rows(f"SELECT * FROM {result}", wanted)
+        config = self.site.workers[0].call("GET", f"/connectors/{self.site.queries()['IN_TWO_STEPS']['QUERY']}/config").body
+        equal(config["sql.input.delay.ms"], str(61 * MINUTE_MS + 1))
+
+    def early_rows(self) -> None:
+        self.site.sql("CREATE STREAM early AS SELECT o.item AS item, price FROM placed o JOIN prices r ON o.item = r.item")
+        self._until_note("EARLY", "older than its row in the table: 1")
+
+    def present_rows(self) -> None:
+        self.site.sql("CREATE TABLE counted AS SELECT item, COUNT(*) AS n FROM placed GROUP BY item; PAUSE counted")
+        name = self.site.queries()["COUNTED"]["QUERY"]
+        until(f"{name} has paused", lambda: self.site.workers[0].call("GET", f"/connectors/{name}/tasks/0/status").body["state"] == "PAUSED")
+        self.site.sql(f"""INSERT INTO placed (ROWTIME, id, item) VALUES ({self._ms(301)}, '6', 'rum');
+            CREATE STREAM shares AS SELECT o.item AS item, n FROM placed o JOIN counted AS OF NOW c ON o.item = c.item""")
+        self._until_note("SHARES", f"it waits for the query {name}")
+        self.site.sql("RESUME counted")
+        self.site.until_rows("SELECT * FROM shares", [("rum", 3)] * 3 + [("tea", 3)] * 3)
+
+    def warnings(self) -> None:
+        eager = "CREATE STREAM eager AS SELECT o.id AS id, n FROM placed o LEFT JOIN paid p WITHIN 1 HOUR ON o.id = p.id"
+        contains(self.site.try_sql(eager).stderr, "has no GRACE PERIOD")
+        late = "CREATE STREAM late AS SELECT o.item AS item, n FROM placed o JOIN counted c ON o.item = c.item"
+        contains(self.site.try_sql(late).stderr, "has written only the last change of each row")
+
+    def _ms(self, minute: int) -> int:
+        return self.start_ms + minute * MINUTE_MS
+
+    def _load(self, topic: str, rows: Iterable[tuple[str, int | None]]) -> None:
+        """Writes keys with their minutes. None stands for a record without a value."""
+        producer = self.site.producer()
+        for key, minute in rows:
+            producer.produce(topic, None if minute is None else json.dumps({"n": minute, "t": self._ms(minute)}), key)
+        assert not producer.flush(30)
+
+    def _until_note(self, result: str, text: str) -> None:
+        until(f"the note of {result} has: {text}", lambda: text in (self.site.queries()[result]["NOTE"] or ""), self.site.queries)
+
+
+def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
+    story = PartnerStory(folder)
+    return {"deletions in a history that is loaded today count at their place in it": story.deletions,
+            "a record without a value makes no later row of a stream late": story.null_in_a_stream,
+            "an older row behind a deletion that was processed is counted": story.row_behind_a_deletion,
+            "a row that waits in an outer join meets the row of its own time": story.behind_an_outer_join,
+            "rows that are older than their partner are counted": story.early_rows,
+            "AS OF NOW waits for the query of its table": story.present_rows,
+            "CREATE warns of an outer join without a grace, and of a table without its history": story.warnings}
