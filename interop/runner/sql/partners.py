@@ -61,6 +61,7 @@ class PartnerStory:
             CREATE STREAM in_two_steps AS SELECT s.item AS item, id, price FROM settled s JOIN prices r ON s.item = r.item""")
         for result in "at_once", "in_two_steps":
             self.site.until_rows(f"SELECT * FROM {result}", wanted)
+        equal(self.site.rows("SELECT s.item AS item, id, price FROM settled s JOIN prices r ON s.item = r.item"), wanted)
         config = self.site.workers[0].call("GET", f"/connectors/{self.site.queries()['IN_TWO_STEPS']['QUERY']}/config").body
         equal(config["sql.input.delay.ms"], str(61 * MINUTE_MS + 1))
 

@@ -42,6 +42,7 @@ pub(crate) fn declared(
         window: options.window()?,
         time: None,
         partitioner: options.partitioner()?,
+        has_delayed_rows: false,
     };
     add_columns(&mut relation, create, types)?;
     for part in [Part::Key, Part::Value] {

@@ -25,6 +25,8 @@ pub(crate) struct Relation {
     pub(crate) time: Option<TimeColumn>,
     /// None as long as no join has needed to know it.
     pub(crate) partitioner: Option<Partitioner>,
+    /// Whether an outer join writes some of its rows long after their time. Only a bare query is told that here.
+    pub(crate) has_delayed_rows: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -77,7 +77,9 @@ impl Definer<'_> {
             return self.topics.undeclared(name, purpose)?.ok_or_else(|| self.catalog.unknown(name));
         };
         let gone = || name.span.error(format!("the topic {} of {name} does not exist", relation.topic));
-        Ok(Relation { partitions: self.topics.shape(&relation.topic)?.ok_or_else(gone)?.partitions, ..relation })
+        let partitions = self.topics.shape(&relation.topic)?.ok_or_else(gone)?.partitions;
+        let has_delayed_rows = purpose != Purpose::Stored && self.catalog.chains().delays(&relation);
+        Ok(Relation { partitions, has_delayed_rows, ..relation })
     }
 
     pub(crate) fn sources(&self, select: &Select, purpose: Purpose) -> Checked<Vec<Relation>> {

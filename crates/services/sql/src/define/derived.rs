@@ -44,6 +44,7 @@ pub(super) fn derived(
         window: plan.window(),
         time: None,
         partitioner: None,
+        has_delayed_rows: false,
         name,
     };
     if relation.is_key_implicit && relation.key.columns.iter().any(|(_, of)| *of == SqlType::Bytes) {

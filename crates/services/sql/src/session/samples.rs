@@ -263,6 +263,7 @@ impl TopicCatalog for ClusterTopics {
             window: None,
             time: None,
             partitioner: None,
+            has_delayed_rows: false,
         };
         check_relation(&relation, name.span).map(|()| Some(relation))
     }

@@ -1,6 +1,7 @@
 //! The place of a stored query among the others: which queries write its sources, and whether a stream joins its result.
 
 use super::query::StoredQuery;
+use crate::catalog::Relation;
 use crate::error::Checked;
 use crate::formats::SchemaStore;
 use crate::plan::JoinMethod;
@@ -66,6 +67,15 @@ impl<'a> QueryChains<'a> {
             least_ms = own_ms.saturating_add(writer.input_delay_ms).max(least_ms);
         }
         Ok(total_ms.max(least_ms))
+    }
+
+    /// Whether some rows of a stream may be written long after their time.
+    pub(crate) fn delays(&self, stream: &Relation) -> bool {
+        let mut writers =
+            self.0.iter().filter(|it| it.target.topic == stream.topic && stream.kind == RelationKind::Stream);
+        writers.any(|it| {
+            !matches!(self.input_delay_ms(it), Ok(0)) || it.plan().is_ok_and(|plan| plan.delay_ms(usize::MAX) > 0)
+        })
     }
 
     /// Returns the queries whose rows reach the tables that a query joins with `AS OF NOW`.

@@ -12,7 +12,7 @@ mod turn;
 
 use super::port::Counts;
 use super::query::Shelves;
-use super::time::{ArrivedRecord, TaskTimeline, TimeRules};
+use super::time::{ArrivedRecord, SavedTime, TaskTimeline, TimeRules};
 use super::topics::{Shape, TaskId};
 use super::writer::Limits;
 use crate::chain::{Cx, Fault, Handler, RawRecord, plausible};
@@ -268,7 +268,9 @@ impl Engine {
         let Some(running) = id.and_then(|id| self.tasks.get_mut(&id)) else { return };
         let Progress { time, closed, stamped } = Progress::decode(&committed.metadata);
         let cx = &running.task.cx;
-        cx.stream_time.set(cx.stream_time.get().max(time.unwrap_or(-1)));
+        // With stamps, `time` also covers rows that were read and have not had their turn.
+        let reached = stamped.as_ref().map(SavedTime::stamp).or(time);
+        cx.stream_time.set(cx.stream_time.get().max(reached.unwrap_or(-1)));
         for (store, time) in closed {
             cx.close_until(&store, time.max(cx.closed_until(&store)));
         }

@@ -1,5 +1,6 @@
 use super::{Chosen, Common, Engine, Extractor, Idling, Limits, Outbox, Produced, Progress, Turn};
 use crate::chain::{Decision, Fault, Headers, RawRecord};
+use crate::runtime::time::{Lineage, StageGraph, TimeRules};
 use crate::runtime::topics::{Shape, TaskId};
 use crate::{StreamsBuilder, Suppressed, TimeWindows, Topology};
 use bytes::Bytes;
@@ -19,26 +20,24 @@ fn idling_engine(topology: Topology, idling: Idling) -> Engine {
 }
 
 fn aligned_engine(topology: Topology, idling: Idling, skew_max_ms: Option<i64>) -> Engine {
-    let shape = Shape::new(&topology.0, "app", &|_| Some(2)).unwrap();
-    let (application, handler) = ("app".to_owned(), Arc::new(|_: &_| Decision::Fail));
-    Engine::new(
-        Arc::new(Common {
-            topology,
-            application,
-            shape,
-            cache_bytes_max: CACHE_BYTES,
-            idling,
-            skew_max_ms,
-            emit_interval_ms: 1000,
-            extractor: Extractor::SkipInvalid,
-            handler,
-            dead_letters: None,
-            limits: Limits::default(),
-            time: None,
-        }),
-        None,
-        Arc::default(),
-    )
+    Engine::new(Arc::new(Common { idling, skew_max_ms, ..common(topology) }), None, Arc::default())
+}
+
+fn common(topology: Topology) -> Common {
+    Common {
+        shape: Shape::new(&topology.0, "app", &|_| Some(2)).unwrap(),
+        topology,
+        application: "app".to_owned(),
+        cache_bytes_max: CACHE_BYTES,
+        idling: Idling::For(0),
+        skew_max_ms: None,
+        emit_interval_ms: 1000,
+        extractor: Extractor::SkipInvalid,
+        handler: Arc::new(|_| Decision::Fail),
+        dead_letters: None,
+        limits: Limits::default(),
+        time: None,
+    }
 }
 
 fn turn(records: usize, has_more: &dyn Fn(&str, i32) -> bool) -> Turn<'_> {
@@ -358,4 +357,33 @@ fn tasks_take_turns_record_by_record_when_the_time_is_up() {
         assert_eq!(engine.run(Turn { is_over: &|| true, ..turn(100, &|_, _| false) }).unwrap(), 1);
         assert_eq!(engine.offsets(true).values().map(|committed| committed.offset).collect::<Vec<_>>(), expected);
     }
+}
+
+#[test]
+fn stream_time_goes_on_from_the_last_processed_stamp_and_not_from_a_row_that_waits() {
+    let builder = StreamsBuilder::new();
+    let [words, others] = ["words", "others"].map(|topic| builder.stream::<String, String>(topic));
+    let times = builder.store::<String, String>("times");
+    words.merge(&others).process(&times, |_, _, out| out.forward(String::new(), out.stream_time())).to("out");
+    let topology = builder.build().unwrap();
+    let open = || {
+        let stages = StageGraph::new(&topology.0, "app", &Lineage::default());
+        let time = Some(TimeRules { orders_all: true, idle_ms: 2000, stages, spill_dir: std::env::temp_dir() });
+        let mut engine = Engine::new(Arc::new(Common { time, ..common(topology.clone()) }), None, Arc::default());
+        engine.set_clock(1000);
+        engine.open(TASK).unwrap();
+        engine
+    };
+    let feed = |engine: &mut Engine, records: &[(&str, i64, i64)]| {
+        records.iter().for_each(|(topic, offset, time)| push(engine, record(topic, *offset, *time, "a")));
+        engine.run(turn(100, &|_, _| false)).unwrap();
+    };
+    let (mut first, mut second) = (open(), open());
+    feed(&mut first, &[("words", 0, 10), ("others", 0, 900)]);
+    assert_eq!(written(&first), ["out ByKey 10"]);
+
+    first.offsets(true).iter().for_each(|(place, committed)| second.resume(place, committed));
+    feed(&mut second, &[("words", 1, 20), ("others", 0, 900)]);
+
+    assert_eq!(written(&second), ["out ByKey 20"]);
 }

@@ -40,6 +40,11 @@ pub(in crate::runtime) struct SavedTime {
 }
 
 impl SavedTime {
+    /// Returns the stamp up to which the task has processed its rows.
+    pub(in crate::runtime) fn stamp(&self) -> i64 {
+        self.task.origin.0.stamp
+    }
+
     pub(in crate::runtime) fn encode(&self) -> Vec<u8> {
         let SavedTask { promise, watermark, is_idle, origin: (order, sent), sequence } = self.task;
         let SavedInput { read_end, foreign_done: (next, stamp), largest, table_floor, last_writer, .. } = self.input;
