@@ -67,12 +67,15 @@ impl DeferredDeletions {
             deletion.timestamp = deletion.timestamp.min(time);
             self.bytes -= bytes_of(deletion);
         }
+        due.sort_by_key(|deletion| deletion.timestamp);
         due.push(record);
         due
     }
 
     /// Returns all deletions, when no further record is stored.
     pub(super) fn release(&mut self) -> impl Iterator<Item = RawRecord> + use<> {
-        std::mem::take(self).partitions.into_values().flatten()
+        let mut all = Vec::from_iter(std::mem::take(self).partitions.into_values().flatten());
+        all.sort_by_key(|deletion| deletion.timestamp);
+        all.into_iter()
     }
 }
