@@ -206,9 +206,9 @@ impl Create for Vec<Topic> {
         let request = CreateTopicsRequest { topics, timeout_ms: admin.timeout_ms(), validate_only: false };
         let reply = admin.ask(&Route::Controller, &request).await?;
         let response = read(&reply)?;
+        let by_name: BTreeMap<_, _> = response.topics.iter().map(|it| (&*it.name, it)).collect_tree();
         let result = |topic: &Topic| {
-            let found = response.topics.iter().find(|result| result.name == topic.name);
-            let found = found.ok_or_else(|| missing(topic.subject()))?;
+            let found = by_name.get(&*topic.name).ok_or_else(|| missing(topic.subject()))?;
             item(topic.subject(), found.error_code, found.error_message.as_deref())?;
             Ok(created(found))
         };
@@ -272,9 +272,9 @@ impl Delete for Vec<Topic> {
         });
         let reply = admin.ask(&Route::Controller, &request).await?;
         let response = read(&reply)?;
+        let by_name: BTreeMap<_, _> = response.responses.iter().map(|it| (it.name.as_deref(), it)).collect_tree();
         let result = |topic: &Topic| {
-            let found = response.responses.iter().find(|result| result.name.as_deref() == Some(&topic.name));
-            let found = found.ok_or_else(|| missing(topic.subject()))?;
+            let found = by_name.get(&Some(&*topic.name)).ok_or_else(|| missing(topic.subject()))?;
             item(topic.subject(), found.error_code, found.error_message.as_deref())
         };
         Ok(self.iter().map(result).collect())
