@@ -1,5 +1,6 @@
 //! The console as a browser meets it, in front of a real broker.
 
+mod backfill;
 mod change;
 mod frame;
 mod records;

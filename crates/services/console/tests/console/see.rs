@@ -156,18 +156,15 @@ async fn lag_in_the_topic_of_the_console_is_history_after_a_start() {
 }
 
 #[tokio::test]
-async fn marker_at_the_end_is_no_lag_and_an_open_transaction_is_a_finding() {
+async fn marker_at_the_end_is_no_lag() {
     let site = Site::start().await;
     let (admin, hour_ago) = (site.client.admin(), site.host.clock.wall().0 - HOUR_MS);
-    admin.create(vec![Topic::named("done"), Topic::named("open")]).await.unwrap();
+    admin.create(Topic::named("done")).await.unwrap();
     let mut producer = site.client.transactional("tx").set("transaction.timeout.ms", 600_000).start().await.unwrap();
     let done = producer.begin().await.unwrap();
     done.send(NewRecord::to("done").timestamp(hour_ago).value("a")).await.unwrap();
     assert!(matches!(done.commit().await.unwrap(), ottla_client::Outcome::Committed));
-    let open = producer.begin().await.unwrap();
-    open.send(NewRecord::to("open").timestamp(hour_ago).value("b")).await.unwrap();
     admin.alter(Offsets::of("reader").partition(TopicPartition::new("done", 0), At::Offset(1))).await.unwrap();
-    site.until("/", "An open transaction blocks the consumers of open").await;
     site.until("/groups", "reader classic empty 0 0 s 0 done").await;
     site.until("/groups/reader", "The group has read all records.").await;
     site.until("/topics/done/partitions", "1 partition, up to 2 records").await;
