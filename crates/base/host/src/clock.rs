@@ -11,11 +11,6 @@ pub struct Monotonic(pub u64);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Hash)]
 pub struct WallClock(pub i64);
 
-impl WallClock {
-    /// A time at which nothing has expired.
-    pub const EARLIEST: WallClock = WallClock(i64::MIN);
-}
-
 impl Monotonic {
     /// Time passed since `earlier`, zero if that lies ahead.
     #[must_use]

@@ -10,14 +10,14 @@ pub struct Now {
     pub monotonic: Monotonic,
     /// For timestamps in records.
     pub wall: WallClock,
-    /// Whether the wall clock has jumped, or differs from the cluster's.
-    pub is_wall_doubted: bool,
+    /// How far the wall clock is ahead of its reference, if it has jumped or differs from the cluster's.
+    pub doubted_ms: i64,
 }
 
 impl Now {
-    /// Returns the time that decides what has expired. Nothing expires by a doubted clock.
+    /// Returns the time that decides what has expired.
     pub(crate) fn expiry_time(self) -> WallClock {
-        if self.is_wall_doubted { WallClock::EARLIEST } else { self.wall }
+        WallClock(self.wall.0.saturating_sub(self.doubted_ms))
     }
 }
 

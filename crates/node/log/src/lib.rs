@@ -12,6 +12,7 @@ mod producers;
 pub mod removed;
 mod segment;
 pub mod shortened;
+pub mod stray;
 mod view;
 
 pub use config::{LogConfig, Tiering};

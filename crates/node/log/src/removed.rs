@@ -7,15 +7,18 @@
 pub use crate::dir::losses::Loss;
 
 use crate::dir::LogDir;
+use crate::dir::losses::CopyLedger;
 use crate::segment::Segment;
 use crate::view::View;
 use ottla_host::disk::{Open, read_exact_at, write_all_at};
 use ottla_host::{File, WallClock};
 use ottla_wire::ids::Offset;
+use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 /// Days after which a copy is deleted.
 pub const DAYS_KEPT: i64 = 7;
@@ -25,6 +28,8 @@ const FILE_BYTES_MAX: u64 = if cfg!(test) { 16 << 10 } else { 256 << 20 };
 const DIR_BYTES_MAX: u64 = 4 * FILE_BYTES_MAX;
 /// Most copies in a log directory.
 const FILES_MAX: usize = if cfg!(test) { 8 } else { 10_000 };
+/// Time for which a listing of the copies is used. A returning leader writes thousands, and an operator may delete some.
+const LEDGER_AGE_MAX: Duration = Duration::from_secs(10);
 /// Bytes that are copied at once.
 const CHUNK_BYTES: u64 = 256 << 10;
 /// Most bytes of the topic in a file name, which may have 255 in all.
@@ -123,15 +128,36 @@ pub fn review_losses(dir: &LogDir) -> io::Result<()> {
 
 fn create_copy(view: &View, from: Offset, standing: Standing, now: WallClock, wanted: u64) -> Result<Kept, KeepError> {
     let dir = view.log_dir();
-    let room = make_room(dir, wanted.min(FILE_BYTES_MAX))?;
+    let mut ledger = dir.losses.ledger();
+    let current = ledger.take().filter(|known| dir.host().clock.monotonic().since(known.listed_at) < LEDGER_AGE_MAX);
+    let ledger = ledger.insert(current.map_or_else(|| list_ledger(dir), Ok)?);
+    let room = make_room(dir, ledger, wanted.min(FILE_BYTES_MAX))?;
     let path = dir.path().join(file_name(view, from.max(view.local_start()), standing, now));
     let file = dir.disk().open(&path, Open::CreateNew)?;
     match write_copy(view, from, &*file, room) {
-        Ok(end) => Ok(Kept { path, end }),
+        Ok(end) => {
+            enter(ledger, StoredCopy { path: path.clone(), standing, written: now, bytes: file.len().unwrap_or(room) });
+            Ok(Kept { path, end })
+        }
         Err(error) => {
             dir.disk().remove_file(&path)?;
             Err(error)
         }
+    }
+}
+
+fn list_ledger(dir: &LogDir) -> io::Result<CopyLedger> {
+    let listed_at = dir.host().clock.monotonic();
+    let mut ledger = CopyLedger { listed_at, count: 0, bytes: 0, unconfirmed: VecDeque::new() };
+    copies(dir)?.into_iter().for_each(|copy| enter(&mut ledger, copy));
+    Ok(ledger)
+}
+
+fn enter(ledger: &mut CopyLedger, copy: StoredCopy) {
+    ledger.count += 1;
+    ledger.bytes += copy.bytes;
+    if copy.standing == Standing::Unconfirmed {
+        ledger.unconfirmed.push_back((copy.path, copy.bytes));
     }
 }
 
@@ -140,8 +166,9 @@ fn create_copy(view: &View, from: Offset, standing: Standing, now: WallClock, wa
 /// # Errors
 /// Returns the error of the disk.
 pub fn expire(dir: &LogDir, now: WallClock) -> io::Result<()> {
-    let written_min = dir.expiry_time(now).0.saturating_sub(DAYS_KEPT * 86_400_000);
+    let written_min = dir.host().expiry_time_at(now).0.saturating_sub(DAYS_KEPT * 86_400_000);
     for copy in copies(dir)?.iter().filter(|copy| copy.written.0 < written_min) {
+        *dir.losses.ledger() = None;
         dir.disk().remove_file(&copy.path)?;
         tracing::info!(file = %copy.path.display(), "copy of removed records deleted after {DAYS_KEPT} days");
     }
@@ -171,24 +198,24 @@ fn copies(dir: &LogDir) -> io::Result<Vec<StoredCopy>> {
 }
 
 /// Deletes the oldest unconfirmed copies until `wanted` bytes fit. Returns how many of them may be written.
-fn make_room(dir: &LogDir, wanted: u64) -> Result<u64, KeepError> {
-    let copies = copies(dir)?;
-    let mut count = copies.len();
-    let mut bytes: u64 = copies.iter().map(|copy| copy.bytes).sum();
-    for copy in copies.iter().filter(|copy| copy.standing == Standing::Unconfirmed) {
-        if count < FILES_MAX && bytes + wanted <= DIR_BYTES_MAX {
-            break;
+fn make_room(dir: &LogDir, ledger: &mut CopyLedger, wanted: u64) -> Result<u64, KeepError> {
+    while ledger.count >= FILES_MAX || ledger.bytes + wanted > DIR_BYTES_MAX {
+        let Some((path, bytes)) = ledger.unconfirmed.pop_front() else { break };
+        match dir.disk().remove_file(&path) {
+            Ok(()) => {
+                tracing::info!(file = %path.display(), "copy of removed records deleted to make room for a newer one")
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error.into()),
         }
-        dir.disk().remove_file(&copy.path)?;
-        tracing::info!(file = %copy.path.display(), "copy of removed records deleted to make room for a newer one");
-        count -= 1;
-        bytes -= copy.bytes;
+        ledger.count -= 1;
+        ledger.bytes -= bytes;
     }
-    if count >= FILES_MAX {
+    if ledger.count >= FILES_MAX {
         return Err(KeepError::NoRoom);
     }
     let free = dir.disk().space(dir.path())?.free;
-    Ok(wanted.min(DIR_BYTES_MAX.saturating_sub(bytes)).min(free / 2))
+    Ok(wanted.min(DIR_BYTES_MAX.saturating_sub(ledger.bytes)).min(free / 2))
 }
 
 /// Writes whole batches of at most `room` bytes. Returns the offset of the first record that is not in the file.

@@ -45,8 +45,10 @@ lines! {
     removal: Option<RecordRemoval> = "removed",
     /// The number of requests that wait for memory.
     memory_waits: Option<usize> = "memory-waits",
-    /// Why it deletes nothing by time.
+    /// Why it does not trust its clock.
     clock: Option<ClockSkew> = "clock",
+    /// The time of its clock, in ms since 1970.
+    time_ms: Option<i64> = "time",
     /// The log directories whose disks hang.
     hung_dirs: Vec<String> = "hung-dir",
     /// The size of the journal in each of its log directories.

@@ -237,6 +237,13 @@ impl Fetcher {
         self.resting.first().map(|(at, _)| *at)
     }
 
+    /// Returns whether the leader's session has the partition at its present end, and has reported no error for it.
+    #[must_use]
+    pub fn is_up_to_date(&self, id: PartitionId) -> bool {
+        let copied = self.partitions.get(&id);
+        copied.is_some_and(|copied| copied.phase == Phase::Fetching && copied.asked == Some((copied.epoch, copied.at)))
+    }
+
     /// The next request; None while nothing can be fetched.
     pub fn request(&mut self, now: Monotonic) -> Option<Request> {
         self.wake(now);

@@ -71,6 +71,8 @@ pub struct Partition {
     checkpointed_start: AtomicI64,
     /// See [`Partition::lost_watermark`]; -1 for none.
     lost_watermark: AtomicI64,
+    /// See [`Partition::caught_up_at`], in nanoseconds.
+    caught_up_at: AtomicU64,
 
     queue: WriteQueue,
     durability: Durability,
@@ -117,6 +119,7 @@ impl Partition {
             this: this.clone(),
             checkpointed_start: AtomicI64::new(view.start().0),
             lost_watermark: AtomicI64::new(lost_watermark),
+            caught_up_at: AtomicU64::new(0),
             view,
             published: Published::new(watermark),
             cleaned: AtomicI64::new(cleaned),

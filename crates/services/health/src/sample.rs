@@ -119,6 +119,7 @@ fn broker(line: &Line<'_>) -> BrokerFacts {
         id,
         address,
         rack,
+        clock_ahead_ms: line.number("clock"),
         is_condition_unread: line.has("unread"),
         is_down: line.has("down"),
         response_ms,
@@ -138,6 +139,7 @@ fn quorum(line: &Line<'_>) -> QuorumFacts {
     let silent = line.brokers("silent").unwrap_or_default();
     QuorumFacts {
         leader: 1,
+        clock_ahead_ms: line.number("clock"),
         observers: Vec::new(),
         running_observers: line.brokers("observers").unwrap_or_default().iter().map(|id| id.0).collect(),
         voters: line.brokers("voters").unwrap().iter().map(|id| (id.0, !silent.contains(id))).collect(),
@@ -176,6 +178,7 @@ fn partition(line: &Line<'_>) -> PartitionFacts {
         stable: line.number("stable").unwrap_or(end),
         end,
         held_ms: line.number("held"),
+        is_orphaned: line.has("orphaned"),
     });
     let bytes = line.number("bytes");
     let rate = log.map(|_| line.number("rate").unwrap_or(0) as f32);

@@ -23,6 +23,7 @@ use crate::net::bind::{BindError, bind_all, told};
 use crate::net::http::Shown;
 use crate::net::limits::Limits;
 use crate::net::server::Server;
+use crate::net::sockets::release_producers;
 use crate::partitions::hand_over;
 use crate::peers::outgoing::{self, OutgoingError};
 use crate::replication::Replicator;
@@ -195,6 +196,8 @@ impl Broker {
         let metadata_dir = Some(metadata_dir).filter(|dir| cluster::find(&storage.dirs(), dir.path()).is_none());
         let mut tasks = start_tasks(&server, &config, &storage);
         tasks.extend(metadata_dir.iter().map(tasks::keep_reserves));
+        let release = release_producers(server.cx.clone(), server.sockets.clone());
+        tasks.push(server.host.tasks.spawn("producers at hung disks", Box::pin(release)));
         let opened = storage.clone();
         let shown = Arc::new(Shown::new(Box::new(move || opened.is_open())));
         let mut broker = Broker {
@@ -572,6 +575,7 @@ fn connect_parts(
     let replicator = Replicator::start(&cluster, storage, remote, &cx.timings);
     replicator.report_directories(storage, cluster.controller.another("directories"));
     replicator.watch_followers(storage, cluster.controller.another("followers"));
+    replicator.clear_strays(&cluster, storage);
     storage.replicate_with(replicator);
     Ok(cx)
 }

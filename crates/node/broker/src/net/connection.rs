@@ -22,6 +22,7 @@ use crate::net::end::End;
 use crate::net::inbox::{FREE_BYTES, Front, Inbox};
 use crate::net::outbox::Outbox;
 use crate::net::server::Server;
+use crate::net::sockets::ListedSocket;
 use bytes::{Bytes, BytesMut};
 use flight::{Flight, State};
 use intake::Accounts;
@@ -54,7 +55,7 @@ enum Turn {
 /// A connection as a task.
 pub(crate) struct Connection {
     server: Arc<Server>,
-    stream: Box<dyn Stream>,
+    socket: ListedSocket,
     peer: Arc<ClientSession>,
     inbox: Inbox,
     outbox: Outbox,
@@ -103,7 +104,7 @@ impl Connection {
         stop.as_mut().enable();
         let last_read = server.host.clock.monotonic();
         Connection {
-            stream,
+            socket: ListedSocket::new(&server.sockets, &peer, stream),
             watches: Watches::new(&peer),
             peer,
             inbox: Inbox::of(received),
@@ -186,7 +187,7 @@ impl Connection {
         if matches!(front, Front::Whole { .. }) || self.poll_room(front, task).is_pending() {
             return false;
         }
-        match self.stream.poll_read(task, self.inbox.buffer()) {
+        match self.socket.poll(|stream| stream.poll_read(task, self.inbox.buffer())) {
             Poll::Ready(Ok(0)) => self.ending = Some(End::Closed),
             Poll::Ready(Ok(bytes)) => {
                 self.stall.note_moved(bytes);

@@ -13,5 +13,6 @@ mod memory;
 pub(crate) mod outbox;
 mod refusals;
 pub(crate) mod server;
+pub(crate) mod sockets;
 
 pub use limits::Bounds;

@@ -7,6 +7,7 @@ use crate::net::end::End;
 use crate::net::inbox::Pool;
 use crate::net::limits::Limits;
 use crate::net::refusals::Refusals;
+use crate::net::sockets::SocketList;
 use ottla_auth::audit::Actor;
 use ottla_host::Host;
 use ottla_host::striped::Striped;
@@ -25,6 +26,7 @@ pub(crate) struct Server {
     pub(crate) limits: Arc<Limits>,
     pub(crate) buffers: Striped<Pool>,
     pub(crate) meters: Meters,
+    pub(crate) sockets: Arc<SocketList>,
     stopping: AtomicBool,
     /// Notified once, at shutdown.
     pub(crate) stop: Arc<Notify>,
@@ -47,6 +49,7 @@ impl Server {
             limits: Arc::new(limits),
             buffers: Striped::default(),
             meters: Meters::new(TABLE),
+            sockets: Arc::default(),
             stopping: AtomicBool::new(false),
             stop: Arc::default(),
             ended: Notify::new(),

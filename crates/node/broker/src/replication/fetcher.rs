@@ -31,6 +31,9 @@ const PAUSE_MAX: Duration = Duration::from_millis(20 << 10);
 /// warning comes before that leader hands its partitions over, after which this fetcher has nothing to report.
 const UNREACHABLE_FAILURES: u32 = 9;
 
+/// Time between two confirmations of the partitions that responses leave out.
+const QUIET_INTERVAL: Duration = Duration::from_secs(2);
+
 /// A change to the set of partitions that a fetcher replicates.
 pub(super) enum Order {
     Follow(Arc<Partition>, LeaderEpoch),
@@ -75,6 +78,8 @@ pub(super) struct Fetcher {
     /// Failures since the last response.
     failures: u32,
     wait: Wait,
+    /// When the quiet partitions were last confirmed.
+    confirmed_at: Monotonic,
 }
 
 /// Events that a fetcher handles while it waits for its leader.
@@ -98,6 +103,7 @@ impl Fetcher {
             connection: None,
             registered: None,
             failures: 0,
+            confirmed_at: Monotonic::default(),
         }
     }
 
@@ -218,7 +224,20 @@ impl Fetcher {
         self.failures = 0;
         self.core.answered(response.session_id);
         self.answer(&response, reply.frame());
+        self.confirm_quiet();
         Ok(())
+    }
+
+    /// Notes that the partitions which the response has left out are still caught up. Only a broker with a rack needs that.
+    fn confirm_quiet(&mut self) {
+        if !self.around.has_rack || self.now().since(self.confirmed_at) < QUIET_INTERVAL {
+            return;
+        }
+        self.confirmed_at = self.now();
+        // A leader leaves out only a partition whose high watermark it has sent before.
+        for (_, copied) in self.copied.iter().filter(|(id, _)| self.core.is_up_to_date(**id) && !self.lags.has(**id)) {
+            copied.partition.note_caught_up(self.confirmed_at);
+        }
     }
 
     fn answer(&mut self, response: &FetchResponse<'_>, frame: &Bytes) {
@@ -339,6 +358,12 @@ impl Fetcher {
         let last = StoredBatches::new(&fetched.batches).filter_map(Result::ok).last();
         let end = last.map_or(fetched.from, |(batch, _)| batch.last_offset().plus(1));
         self.lags.note(id, fetched.watermark.0 - end.0);
+        if self.around.has_rack
+            && end >= fetched.watermark
+            && let Some(copied) = self.copied.get(&id)
+        {
+            copied.partition.note_caught_up(self.now());
+        }
     }
 }
 

@@ -6,10 +6,12 @@ mod fetcher;
 pub(crate) mod inbox;
 mod isolation;
 mod isr;
+mod leader_logs;
 mod metrics;
 mod operations;
 mod request;
 pub(crate) mod shortened;
+mod strays;
 mod successors;
 mod wait;
 pub(crate) mod works;
@@ -84,6 +86,8 @@ impl FetchSettings {
 struct Around {
     host: Host,
     node: BrokerId,
+    /// Whether consumers can be sent to this broker's followers.
+    has_rack: bool,
     /// Client id and security settings of the fetchers.
     identity: Identity,
     settings: FetchSettings,
@@ -167,6 +171,10 @@ impl Lags {
         }
     }
 
+    fn has(&self, partition: PartitionId) -> bool {
+        self.0.lock().contains_key(&partition)
+    }
+
     fn forget(&self, partition: PartitionId) {
         self.0.lock().remove(&partition);
     }
@@ -219,6 +227,7 @@ impl Replicator {
         let around = Arc::new(Around {
             host: host.clone(),
             node: config.node_id,
+            has_rack: config.rack.is_some(),
             identity: control.outgoing().identity(Toward::Brokers, format!("broker-{}-fetcher", config.node_id)),
             settings: FetchSettings::of(config),
             listener: config.inter_broker_listener.clone(),
@@ -259,6 +268,14 @@ impl Replicator {
     pub(crate) fn watch_followers(&self, storage: &Arc<Storage>, controller: ActiveController) {
         let watch = Isolation::new(self.around.clone(), storage.clone(), controller).run();
         let task = self.around.host.tasks.spawn("silent followers", Box::pin(watch));
+        self.state.lock().tasks.push(task);
+    }
+
+    /// Starts deleting the stray logs whose records the cluster has.
+    pub(crate) fn clear_strays(&self, cluster: &Cluster, storage: &Arc<Storage>) {
+        let leaders = Brokers::new(&cluster.host, &cluster.config, cluster.control.outgoing(), "former-replica");
+        let clear = strays::run(self.around.clone(), storage.clone(), leaders);
+        let task = self.around.host.tasks.spawn("former replicas", Box::pin(clear));
         self.state.lock().tasks.push(task);
     }
 

@@ -7,17 +7,17 @@
 
 use super::Around;
 use super::inbox::Inbox;
+use super::leader_logs::{LeaderLog, query};
 use crate::peers::brokers::Brokers;
-use crate::peers::epoch_ends;
 use futures_util::future::join_all;
 use ottla_host::{CollectTree, Monotonic};
 use ottla_metadata::Image;
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
 use ottla_metadata::mirror::{MirrorTopic, State};
-use ottla_metadata::survey::{LogEnd, Question};
+use ottla_metadata::survey::Question;
 use ottla_replica::fetch::PartitionId;
 use ottla_replica::{Partition, Written};
-use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
+use ottla_wire::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,23 +38,6 @@ pub(super) struct OpenBatch {
     pub(super) confirmation: oneshot::Sender<()>,
     /// When the wait began, or the new leader last responded.
     pub(super) heard_at: Monotonic,
-}
-
-/// What a new leader reports of its log.
-#[derive(Clone, Copy)]
-struct SuccessorLog {
-    asked: LeaderEpoch,
-    epoch_end: LogEnd,
-    start: Offset,
-    watermark: Offset,
-}
-
-impl SuccessorLog {
-    /// Every epoch before the log start seems to end there, so such an end proves nothing.
-    fn holds(&self, written: &Written) -> bool {
-        let LogEnd { epoch, end } = self.epoch_end;
-        epoch == written.leader_epoch && end >= written.next_offset && end > self.start
-    }
 }
 
 /// Settles open batches for as long as the broker runs.
@@ -98,36 +81,13 @@ fn questions(image: &Image, open: &[OpenBatch]) -> BTreeMap<BrokerId, BTreeMap<P
     by_leader
 }
 
-/// Returns the logs that the leader has reported. Failures are retried, and [`settle`] logs those that last.
-async fn query(
-    brokers: &Brokers,
-    leader: BrokerId,
-    questions: BTreeMap<PartitionId, Question>,
-    deadline: Monotonic,
-) -> Option<BTreeMap<PartitionId, SuccessorLog>> {
-    let request = epoch_ends::request(&Vec::from_iter(questions.values().copied()));
-    let connection = brokers.connection_until(leader, deadline).await?;
-    let reply = connection.call(&request, Some(epoch_ends::VERSION), deadline).await.ok()?;
-    let mut logs = BTreeMap::new();
-    for topic in &reply.body().ok()?.responses {
-        for data in &topic.partitions {
-            let id = PartitionId { topic: topic.topic_id, index: PartitionIndex(data.partition_index) };
-            let Ok(Some(epoch_end)) = epoch_ends::found(data) else { continue };
-            let asked = questions.get(&id)?.epoch;
-            let start = Offset(data.log_start_offset);
-            logs.insert(id, SuccessorLog { asked, epoch_end, start, watermark: Offset(data.high_watermark) });
-        }
-    }
-    Some(logs)
-}
-
 /// Confirms or drops batches, and returns those that stay open.
-fn settle(open: Vec<OpenBatch>, logs: &BTreeMap<PartitionId, SuccessorLog>, now: Monotonic) -> Vec<OpenBatch> {
+fn settle(open: Vec<OpenBatch>, logs: &BTreeMap<PartitionId, LeaderLog>, now: Monotonic) -> Vec<OpenBatch> {
     let mut left = Vec::new();
     let mut unknown = Vec::new();
     for batch in open {
         match logs.get(&batch.partition.id()).filter(|log| log.asked == batch.written.leader_epoch) {
-            Some(log) if !log.holds(&batch.written) => {}
+            Some(log) if !log.holds(batch.written.next_offset) => {}
             Some(log) if log.watermark >= batch.written.next_offset => {
                 // The request may have timed out.
                 let _ = batch.confirmation.send(());
@@ -145,23 +105,4 @@ fn settle(open: Vec<OpenBatch>, logs: &BTreeMap<PartitionId, SuccessorLog>, now:
         );
     }
     left
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{LeaderEpoch, LogEnd, Offset, SuccessorLog, Written};
-
-    #[test]
-    fn successor_holds_a_batch_only_within_the_epoch_of_the_batch() {
-        let asked = LeaderEpoch(3);
-        let written = Written { base_offset: Offset(8), next_offset: Offset(10), append_time: -1, leader_epoch: asked };
-        let holds = |epoch, end, start| {
-            let epoch_end = LogEnd { epoch: LeaderEpoch(epoch), end: Offset(end) };
-            SuccessorLog { asked, epoch_end, start: Offset(start), watermark: Offset(99) }.holds(&written)
-        };
-        assert!(holds(3, 10, 0));
-        assert!(!holds(3, 8, 0));
-        assert!(!holds(2, 20, 0));
-        assert!(!holds(3, 20, 20));
-    }
 }

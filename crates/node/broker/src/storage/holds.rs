@@ -82,7 +82,8 @@ impl Hold {
             let config =
                 LogConfig { delete: true, retention_ms: ms.unwrap_or(-1), retention_bytes, ..LogConfig::default() };
             let count =
-                plan_retention(&segments, &config, view.start(), view.end(), view.log_dir().expiry_time(now)).count;
+                plan_retention(&segments, &config, view.start(), view.end(), view.log_dir().host().expiry_time_at(now))
+                    .count;
             segments[..count].last().map_or(view.start(), |last| last.end.max(view.start()))
         }))
     }

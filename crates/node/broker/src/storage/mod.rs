@@ -12,7 +12,7 @@ mod lanes;
 mod listing;
 pub(crate) mod moves;
 mod open;
-mod other_files;
+pub(crate) mod other_files;
 mod phase;
 mod postponed;
 pub(crate) mod report;

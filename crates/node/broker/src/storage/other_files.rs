@@ -2,9 +2,9 @@
 
 use super::Storage;
 use crate::storage::threads::on_directory_thread;
-use ottla_log::LogDir;
 use ottla_log::dir::names::DirKind;
 use ottla_log::journal::JOURNAL;
+use ottla_log::{LogDir, PartitionName, PendingDeletion};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,15 +12,33 @@ use std::sync::Arc;
 #[derive(Default)]
 pub(crate) struct OtherFiles {
     /// The logs that were set aside, because the cluster does not assign them here.
-    pub(crate) strays: Vec<PathBuf>,
+    pub(crate) strays: Vec<StrayDir>,
     /// The size of the journal of one directory.
     pub(crate) journal_bytes: u64,
+}
+
+/// The directory of a stray log.
+#[derive(Clone)]
+pub(crate) struct StrayDir {
+    pub(crate) log_dir: Arc<LogDir>,
+    /// The topic may be shortened.
+    pub(crate) name: PartitionName,
+    pub(crate) path: PathBuf,
 }
 
 impl Storage {
     /// Returns None until the logs are open and the directories are listed.
     pub(crate) fn other_files(&self) -> Option<Arc<OtherFiles>> {
         self.other_files.load_full()
+    }
+
+    /// Deletes a stray log. The rename comes first, so that the next start finishes a deletion that a crash interrupts.
+    pub(crate) async fn delete_stray(&self, stray: &StrayDir) -> io::Result<()> {
+        let doomed = stray.log_dir.path().join(stray.name.dir_name(DirKind::Delete, &self.unique()));
+        let (disk, from, to) = (self.host.disk.clone(), stray.path.clone(), doomed.clone());
+        on_directory_thread(&self.host, &stray.log_dir, move || disk.rename(&from, &to)).await?;
+        self.doom(&stray.log_dir, PendingDeletion { paths: vec![doomed], due: self.host.clock.wall() });
+        Ok(())
     }
 
     /// Lists the directories once, and again as long as they have strays. Only a start sets logs aside.
@@ -45,11 +63,14 @@ impl Storage {
     }
 }
 
-fn list(dir: &LogDir) -> io::Result<OtherFiles> {
+fn list(dir: &Arc<LogDir>) -> io::Result<OtherFiles> {
     let (logs, _) = dir.partitions()?;
     let path = std::path::absolute(dir.path())?;
+    let strays = logs.into_iter().filter(|log| log.kind == DirKind::Stray);
     Ok(OtherFiles {
-        strays: logs.iter().filter(|log| log.kind == DirKind::Stray).map(|log| path.join(&log.dir_name)).collect(),
+        strays: strays
+            .map(|log| StrayDir { log_dir: dir.clone(), name: log.name, path: path.join(log.dir_name) })
+            .collect(),
         journal_bytes: dir.host().disk.stat(&dir.path().join(JOURNAL))?.map_or(0, |stat| stat.len),
     })
 }

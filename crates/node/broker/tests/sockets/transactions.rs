@@ -354,26 +354,11 @@ fn an_administrator_ends_a_transaction_that_hangs() {
 }
 
 #[test]
-fn a_transaction_that_is_open_for_longer_than_any_may_be_is_shown() {
-    const COUNT: &str = "kafka_server_replicamanager_partitionswithlatetransactionscount";
+fn young_transaction_with_old_records_is_not_late() {
     let (fixture, mut client) = start();
-    let mut who = init(&mut client);
-    let start = |who: Who| {
-        let labels = format!("topic=\"t\",partition=\"0\",producer_id=\"{}\"", who.id);
-        fixture.metric(&format!("ottla_late_transaction_start_offset{{{labels}}}"))
-    };
-    assert_eq!(produce(&mut client, 12, who, 0, "of now"), NONE);
-    assert_eq!((fixture.metric(COUNT), start(who)), (Some(0.0), None));
-    (_, who) = end(&mut client, 5, who, true);
-    let twenty_minutes_ago = SystemTime::now() - Duration::from_secs(20 * 60 + 1);
-    let timestamp = twenty_minutes_ago.duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as i64;
-    // The marker of the transaction before may not be written yet.
-    assert_eq!(again(|| produce_batch(&mut client, 12, &batch_at(timestamp, who, 0, "old"))), NONE);
-    assert_eq!((fixture.metric(COUNT), start(who)), (Some(1.0), Some(2.0)));
-    end(&mut client, 5, who, false);
-    let since = Instant::now();
-    while fixture.metric(COUNT) != Some(0.0) {
-        assert!(since.elapsed() < PATIENCE, "the transaction has ended");
-    }
-    assert_eq!(start(who), None);
+    let who = init(&mut client);
+    let yesterday = SystemTime::now() - Duration::from_secs(86_400);
+    let timestamp = yesterday.duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as i64;
+    assert_eq!(produce_batch(&mut client, 12, &batch_at(timestamp, who, 0, "old")), NONE);
+    assert_eq!(fixture.metric("kafka_server_replicamanager_partitionswithlatetransactionscount"), Some(0.0));
 }

@@ -227,7 +227,8 @@ where
 
     fn now(&self) -> Now {
         let wall = self.host.clock.wall();
-        Now { monotonic: self.host.clock.monotonic(), wall, is_wall_doubted: self.host.clock_doubt(wall).is_some() }
+        let doubted_ms = wall.0.saturating_sub(self.host.expiry_time_at(wall).0);
+        Now { monotonic: self.host.clock.monotonic(), wall, doubted_ms }
     }
 
     fn refresh_limits(&mut self) {

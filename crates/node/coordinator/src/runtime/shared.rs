@@ -55,7 +55,7 @@ impl<M: Machine> Shared<M> {
         let mut open = self.open.try_lock()?;
         let Open { clock, state } = open.as_mut()?;
         // Only timers expire anything, so a command needs no check of the clock.
-        let now = Now { monotonic: clock.monotonic(), wall: clock.wall(), is_wall_doubted: true };
+        let now = Now { monotonic: clock.monotonic(), wall: clock.wall(), doubted_ms: i64::MAX };
         let AtOnce { answer, is_sooner } = state.answer_at_once(command, now)?;
         if is_sooner {
             self.sooner.notify_one();

@@ -167,7 +167,7 @@ impl Compaction {
             producers,
             watermark: watermark.0,
             now: view.log_dir().host().clock_doubt(now).map_or(now, |doubt| now.max(doubt.expected)).0,
-            expiry_time: view.log_dir().expiry_time(now).0,
+            expiry_time: view.log_dir().host().expiry_time_at(now).0,
             delete_retention_ms: config.delete_retention_ms,
             inflated_bytes_max: inflated_bytes_max(&view.log_dir().host().reserves),
         };

@@ -1,9 +1,10 @@
-//! The latest removal of committed records from a log directory.
+//! What a log directory remembers of the records that truncations have removed.
 
-use ottla_host::WallClock;
+use ottla_host::{Monotonic, WallClock};
+use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// A removal of committed records.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -14,6 +15,15 @@ pub struct Loss {
     pub copy: Option<PathBuf>,
 }
 
+/// The space that the copies of removed records take, as of a listing and the changes of this process since.
+pub(crate) struct CopyLedger {
+    pub(crate) listed_at: Monotonic,
+    pub(crate) count: usize,
+    pub(crate) bytes: u64,
+    /// The paths and sizes of the copies that may make room, the oldest first.
+    pub(crate) unconfirmed: VecDeque<(PathBuf, u64)>,
+}
+
 /// What a log directory remembers of its losses. Only its own thread changes it.
 #[derive(Default)]
 pub(crate) struct Losses {
@@ -21,9 +31,15 @@ pub(crate) struct Losses {
     pub(crate) is_listed: AtomicBool,
     /// A leaf of the lock order.
     latest: Mutex<Option<Loss>>,
+    /// None if the directory has to be listed. A leaf of the lock order.
+    ledger: Mutex<Option<CopyLedger>>,
 }
 
 impl Losses {
+    pub(crate) fn ledger(&self) -> MutexGuard<'_, Option<CopyLedger>> {
+        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn latest(&self) -> Option<Loss> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -11,10 +11,10 @@ pub use claim::Claim;
 pub(crate) use spares::Spares;
 
 use super::LogDir;
+use ottla_host::File;
 use ottla_host::disk::{Space, write_all_at};
 use ottla_host::reserves::Shortage;
 use ottla_host::striped::Padded;
-use ottla_host::{File, WallClock};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -74,17 +74,6 @@ impl LogDir {
     #[must_use]
     pub fn needs_room(&self) -> bool {
         self.lacks_room() || self.host.clock.monotonic().0 < self.room.urgent_until.load(Ordering::Relaxed)
-    }
-
-    /// Returns the time that decides what has expired, for a wall clock that shows `now`. Nothing expires while that clock is
-    /// in doubt. Only a full disk then deletes what has expired by both that clock and its reference.
-    #[must_use]
-    pub fn expiry_time(&self, now: WallClock) -> WallClock {
-        match self.host.clock_doubt(now) {
-            None => now,
-            Some(doubt) if self.needs_room() => now.min(doubt.expected),
-            Some(_) => WallClock::EARLIEST,
-        }
     }
 
     pub(super) fn note_shortage(&self) {

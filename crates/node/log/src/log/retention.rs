@@ -77,7 +77,7 @@ impl Log {
     }
 
     pub(super) fn expiry_time(&self, now: WallClock) -> WallClock {
-        self.view.log_dir().expiry_time(now)
+        self.view.log_dir().host().expiry_time_at(now)
     }
 
     /// Returns the settings of tiering if retention only moves the local start.

@@ -49,7 +49,7 @@ impl View {
         if !config.delete || config.retention_ms < 0 {
             return Ok(());
         }
-        let expired = 0..self.log_dir().expiry_time(now).0.saturating_sub(config.retention_ms);
+        let expired = 0..self.log_dir().host().expiry_time_at(now).0.saturating_sub(config.retention_ms);
         for segment in self.segments().iter() {
             let confirmed = match segment.max_timestamp(self.home()) {
                 Ok(largest) if expired.contains(&largest) => segment.confirm_max_timestamp(self.home()),

@@ -10,6 +10,7 @@ use super::{CopyError, Partition};
 use crate::fetch::{Position, common_end};
 use crate::state::{Event, Role};
 use bytes::Bytes;
+use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
 use ottla_log::epochs::EpochEnd;
 use ottla_log::log::FollowError;
@@ -40,6 +41,17 @@ impl Partition {
     #[must_use]
     pub fn position(&self) -> Position {
         Position { start: self.view.start(), end: self.view.end(), last_epoch: self.view.latest_epoch() }
+    }
+
+    /// Returns when a leader's response last showed that this follower lacks no committed record.
+    #[must_use]
+    pub fn caught_up_at(&self) -> Monotonic {
+        Monotonic(self.caught_up_at.load(Ordering::Relaxed))
+    }
+
+    /// Sets [`Partition::caught_up_at`]. It only decides where consumers read.
+    pub fn note_caught_up(&self, now: Monotonic) {
+        self.caught_up_at.store(now.0, Ordering::Relaxed);
     }
 
     /// Appends what a leader has answered, and takes over its high watermark and log start. The bytes stay as they are;

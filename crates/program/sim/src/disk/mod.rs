@@ -67,6 +67,12 @@ impl SimDisk {
         self.world.lock().operations
     }
 
+    /// Number of names so far that were listed or queried by `stat`.
+    #[must_use]
+    pub fn lookups(&self) -> u64 {
+        self.world.lock().lookups
+    }
+
     /// Crashes in the middle of operation number `operation` (the next one is `operations()`).
     pub fn crash_at(&self, operation: u64, how: Crash) {
         self.world.lock().crash_at = Some((operation, how));
@@ -229,16 +235,18 @@ impl Disk for SimDisk {
 
     fn list(&self, path: &Path) -> io::Result<Vec<Entry>> {
         let _descriptor = self.limits.open()?;
-        let world = self.world.lock();
+        let mut world = self.world.lock();
         world.check_up()?;
         let dir = world.names.find(path).ok_or(io::ErrorKind::NotFound)?;
+        world.lookups += world.names.entries(dir)?.len() as u64;
         let entries = world.names.entries(dir)?.iter();
         Ok(entries.map(|(name, id)| Entry { name: name.clone(), is_dir: world.names.entries(*id).is_ok() }).collect())
     }
 
     fn stat(&self, path: &Path) -> io::Result<Option<Stat>> {
-        let world = self.world.lock();
+        let mut world = self.world.lock();
         world.check_up()?;
+        world.lookups += 1;
         let found = world.names.find(path).map(|id| match world.names.node(id) {
             Node::File { content, modified_ms } => {
                 Stat { len: content.len() as u64, is_dir: false, modified_ms: *modified_ms, changed_ms: *modified_ms }

@@ -140,6 +140,8 @@ pub struct BrokerFacts {
     pub certificates: Vec<(String, WallClock)>,
     /// It comes with the timings too.
     pub condition: BrokerCondition,
+    /// How far its clock is ahead of the survey's. It comes with the timings too.
+    pub clock_ahead_ms: Option<i64>,
     /// Whether that request has failed. The certificates and the condition are then those of an earlier round.
     pub is_condition_unread: bool,
 }
@@ -185,6 +187,8 @@ pub struct QuorumFacts {
     pub observers: Vec<i32>,
     /// Those of them that keep up. The leader lists the others for some minutes after their end.
     pub running_observers: Vec<i32>,
+    /// How far the leader's clock is ahead of the survey's.
+    pub clock_ahead_ms: Option<i64>,
 }
 
 /// Two earlier readings of a counter, each a time in ms and a value. A rate is the growth since the older one.

@@ -87,8 +87,10 @@ pub struct LogFacts {
     pub stable: i64,
     /// The high watermark.
     pub end: i64,
-    /// Age of the record at `stable`, if a transaction is open.
+    /// For how long the transaction at `stable` has been open at least, if there is one.
     pub held_ms: Option<i64>,
+    /// Whether no coordinator has shown that transaction. `held_ms` then counts from the timestamp of its last record.
+    pub is_orphaned: bool,
 }
 
 impl TopicFacts {

@@ -59,24 +59,6 @@ pub(super) fn removals(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
-pub(super) fn clocks(facts: &Facts, findings: &mut Vec<Finding>) {
-    for broker in &facts.brokers {
-        let Some(skew) = broker.condition.clock else { continue };
-        let span = span_ms(skew.ahead_ms.saturating_abs());
-        let what = match (skew.has_jumped, skew.ahead_ms > 0) {
-            (true, true) => format!("has jumped {span} ahead"),
-            (true, false) => format!("has jumped {span} back"),
-            (false, true) => format!("is {span} ahead of the controller's"),
-            (false, false) => format!("is {span} behind the controller's"),
-        };
-        let sentence = format!("The clock of broker {} {what}", broker.id);
-        let evidence = "The broker deletes nothing by time, so its disks fill. Compare the clocks of its machine and of the \
-                        controllers, and correct the wrong one. If all are right, restart the broker.";
-        let finding = Finding::new(Kind::ClockWrong, Severity::Warning, &sentence, evidence, "date -u");
-        findings.push(finding.about(Subject::Broker(broker.id)));
-    }
-}
-
 pub(super) fn compactions(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
         let Some(count @ 1..) = broker.condition.uncleanable else { continue };
@@ -210,7 +192,8 @@ pub(super) fn strays(facts: &Facts, findings: &mut Vec<Finding>) {
         let Some(strays) = &broker.condition.strays else { continue };
         let sentence = format!("Broker {} has set {} aside", broker.id, counted(strays.count, "log"));
         let evidence = "The partitions were deleted or moved while it was down, or the cluster has lost its record of them. \
-                        Their directories end in -stray and are never deleted. Save what you need, and remove them.";
+                        It deletes such a directory only once the cluster has all its records. If this lasts, save what you \
+                        need from the directories that end in -stray, and remove them.";
         let command = format!("ls -l {}", quoted(&strays.example));
         let finding = Finding::new(Kind::StrayLogs, Severity::Warning, &sentence, evidence, &command);
         findings.push(finding.about(Subject::Broker(broker.id)));

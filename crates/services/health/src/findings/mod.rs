@@ -1,6 +1,7 @@
 //! The rules that turn facts into findings.
 
 mod brokers;
+mod clocks;
 mod condition;
 mod disks;
 mod finding;
@@ -30,7 +31,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     condition::connections,
     condition::metadata_lags,
     condition::removals,
-    condition::clocks,
+    clocks::wrong,
     condition::compactions,
     condition::renewals,
     condition::servers,

@@ -63,6 +63,14 @@ pub(super) fn held_by_transaction(facts: &Facts, findings: &mut Vec<Finding>) {
         let Some((ms, number, log)) = held.max_by_key(|(ms, ..)| *ms).filter(|(ms, ..)| *ms >= HELD_MS) else {
             continue;
         };
+        let age = if log.is_orphaned {
+            format!(
+                "No coordinator shows it to this login, and its last record in partition {number} is {} old",
+                span_ms(ms)
+            )
+        } else {
+            format!("In partition {number}, it has been open for at least {}", span_ms(ms))
+        };
         findings.push(Finding {
             severity: if ms > HANGING_MS { Severity::Critical } else { Severity::Warning },
             kind: Kind::TransactionBlocking,
@@ -70,8 +78,7 @@ pub(super) fn held_by_transaction(facts: &Facts, findings: &mut Vec<Finding>) {
             affected: vec![Affected::whole(&topic.name)],
             sentence: format!("An open transaction blocks the consumers of {}", topic.name),
             evidence: format!(
-                "Its first record in partition {number} is {} old. Consumers with read_committed wait at offset {}, and the end offset is {}.",
-                span_ms(ms),
+                "{age}. Consumers with read_committed wait at offset {}, and the end offset is {}.",
                 exact(log.stable),
                 exact(log.end)
             ),

@@ -101,7 +101,7 @@ impl Ages {
         }
     }
 
-    /// Sets how far each group and each open transaction is behind, and forgets the times that none of them needs.
+    /// Sets how far each group is behind, and forgets the times that none of them needs.
     pub(super) fn fill(&mut self, facts: &mut Facts) {
         let (now, mut groups) = (facts.at.0, std::mem::take(&mut facts.groups));
         for position in groups.iter_mut().flat_map(|group| &mut Arc::make_mut(group).positions) {
@@ -125,11 +125,6 @@ impl Ages {
             let topic = Arc::make_mut(topic);
             topic.is_transactional |=
                 self.0.get(&*topic.name).is_some_and(|all| all.iter().any(|it| !it.markers.is_empty()));
-            for (number, partition) in (0..).zip(&mut topic.partitions) {
-                let Some(mut log) = partition.log.filter(|log| log.stable < log.end) else { continue };
-                log.held_ms = self.age((&topic.name, number), partition, log.stable, now);
-                partition.log = Some(log);
-            }
         }
         for times in self.0.values_mut().flatten() {
             times.points.retain_mut(|point| std::mem::take(&mut point.is_used));
@@ -172,20 +167,13 @@ fn is_recent(partition: &PartitionFacts, offset: i64) -> bool {
     offset >= partition.pace.older.1
 }
 
-/// Calls `visit` with the first unread offset of each position that has one, and with that of each open transaction.
+/// Calls `visit` with the first unread offset of each position that has one.
 fn each_unread<'a>(facts: &'a Facts, visit: &mut dyn FnMut(&'a str, i32, &PartitionFacts, i64)) {
     for position in facts.groups.iter().flat_map(|group| &group.positions).filter(|position| position.lag > Some(0)) {
         if let Some(partition) = facts.partition(&position.topic, position.partition)
             && let Some(log) = partition.log
         {
             visit(&position.topic, position.partition, partition, position.next.max(log.start));
-        }
-    }
-    for topic in &facts.topics {
-        for (number, partition) in (0..).zip(&topic.partitions) {
-            if let Some(log) = partition.log.filter(|log| log.stable < log.end) {
-                visit(&topic.name, number, partition, log.stable);
-            }
         }
     }
 }

@@ -88,7 +88,11 @@ async fn quorum(host: &Host, client: &Client, route: &Route) -> Result<QuorumFac
         Some(now) => voter.last_fetch_timestamp > (now - VOTER_SILENCE_MS).max(-1),
         None => voter.log_end_offset >= quorum.high_watermark,
     };
+    // The leader gives its present time as that of its own last fetch.
+    let leader = quorum.current_voters.iter().find(|voter| voter.replica_id == quorum.leader_id);
+    let leader_ms = leader.map(|leader| leader.last_fetch_timestamp).filter(|ms| *ms >= 0);
     Ok(QuorumFacts {
+        clock_ahead_ms: leader_ms.map(|ms| ms.saturating_sub(host.clock.wall().0)),
         leader: quorum.leader_id,
         observers: quorum.observers.iter().map(|observer| observer.replica_id).collect(),
         running_observers: quorum.observers.iter().filter(|it| keeps_up(it)).map(|it| it.replica_id).collect(),

@@ -14,6 +14,7 @@ mod tables;
 mod tiers;
 mod timings;
 mod topics;
+mod transactions;
 
 pub use brokers::has_predecessors;
 pub use connectors::StatusTopics;
@@ -94,6 +95,7 @@ impl Rounds {
         Box::pin(groups::fill(host, client, &topics, before, &mut facts)).await;
         facts.at = host.clock.wall();
         Box::pin(topics::offsets(&admin, &mut topics, &facts.brokers, before)).await;
+        Box::pin(transactions::fill(host, &admin, &mut topics, before, facts.at)).await;
         Box::pin(self.tiers.fill(host, client, &mut topics, before)).await;
         facts.topics = topics.into_iter().map(Arc::new).collect();
         Box::pin(mirrors::fill(host, client, &mut self.reports, &mut facts)).await;

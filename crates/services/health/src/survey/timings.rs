@@ -56,6 +56,7 @@ impl Readings {
                     self.connections.insert(broker.id, connection);
                     let reading = TimingsDescription::parse(&text);
                     broker.condition = BrokerCondition::parse(&text);
+                    broker.clock_ahead_ms = broker.condition.time_ms.map(|ms| ms.saturating_sub(host.clock.wall().0));
                     broker.certificates.clone_from(&reading.certificates);
                     broker.timings = Some(self.window(broker.id, reading, now));
                 }

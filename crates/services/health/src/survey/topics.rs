@@ -118,7 +118,7 @@ pub(super) async fn offsets(admin: &Admin, topics: &mut [TopicFacts], brokers: &
             let known = before.partition(&place.topic, place.partition).and_then(|known| known.log);
             if let Some(partition) = partition(topics, &place) {
                 let start = known.map_or(0, |known| known.start.min(end));
-                partition.log = Some(LogFacts { start, stable: end, end, held_ms: None });
+                partition.log = Some(LogFacts { start, stable: end, end, ..LogFacts::default() });
             }
             // A transaction cannot have begun in a partition that has not grown.
             if end > 0 && known.is_none_or(|known| known.stable != end) {

@@ -203,9 +203,11 @@ fn condition(cx: &RequestContext) -> BrokerCondition {
             .host
             .clock_doubt(now)
             .map(|doubt| ClockSkew { ahead_ms: now.0.saturating_sub(doubt.expected.0), has_jumped: doubt.has_jumped }),
+        time_ms: Some(now.0),
         hung_dirs: storage.hung_dirs(),
         journal_bytes: others.as_ref().map(|others| others.journal_bytes.cast_signed()),
-        strays: others.and_then(|it| Some(StrayLogs { count: it.strays.len(), example: text(it.strays.first()?) })),
+        strays: others
+            .and_then(|it| Some(StrayLogs { count: it.strays.len(), example: text(&it.strays.first()?.path) })),
         storage_quota: cx.access.quotas.cause_of_hold(),
         failed_move: storage.moves().failure(),
         schema_check: cx.partitions.schema_trouble(),

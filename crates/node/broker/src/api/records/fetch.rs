@@ -6,6 +6,7 @@ mod look;
 mod nearest;
 mod remote;
 mod response;
+mod return_trip;
 mod traffic;
 mod withheld;
 
@@ -66,19 +67,17 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     };
     call.set_stage(Stage::Settled);
     let rack = if follower.is_some() { None } else { ConsumerRack::of(cx, &call) };
-    let is_sent_here = rack.as_ref().is_some_and(|rack| rack.is_mapped_here(cx));
-    let is_reviewed = is_sent_here || (follower.is_none() && nearest::was_sent_here(cx, &call));
-    if is_reviewed && call.peer.redirects.lock().begin_review(cx.host.clock.monotonic()) {
+    let may_return = follower.is_none() && return_trip::applies(cx, &call);
+    if may_return && call.peer.redirects.lock().begin_review(cx.host.clock.monotonic()) {
         turn.wake_all();
     }
     let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower, rack.as_ref()).await;
     call.note(|timeline| timeline.resumed = Some(cx.host.clock.monotonic()));
+    if may_return {
+        looked.iter_mut().for_each(|one| return_trip::leave_offset_to_leader(cx, one));
+    }
     if audience == Audience::Consumers && call.request.replica_id != DEBUGGING_REPLICA {
-        let needs_leader = |one: &Looked| {
-            (one.is_ahead() && !has_final_end(cx, &call.request, one))
-                || (is_sent_here && nearest::is_missing_at_follower(one))
-        };
-        for one in looked.iter_mut().filter(|one| needs_leader(one)) {
+        for one in looked.iter_mut().filter(|one| one.is_ahead() && !has_final_end(cx, &call.request, one)) {
             one.look = Look::failed(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }
     }

@@ -112,6 +112,7 @@ async fn acknowledge(
 ) -> Result<(), Outcome> {
     let acks = call.request.acks;
     await_flushes(response, batches).await;
+    call.peer.writes.end_storing(call.slot);
     call.note(|timeline| {
         timeline.waits = Some(cx.host.clock.monotonic());
         timeline.topic = batches.first().map(|batch| batch.partition.topic().clone());
@@ -171,6 +172,7 @@ async fn submit_topic<'a>(
                     request.openings.push(Opening { partition, batch, acks, at });
                 }
                 let is_idempotent = batch.get().has_producer_id();
+                call.peer.writes.begin_storing(call.slot, partition);
                 let ticket = partition.submit(batch, Origin::Client, acks).await;
                 call.peer.writes.add(partition);
                 let (partition, progress) = (partition.clone(), Progress::Submitted(ticket));

@@ -22,6 +22,10 @@ pub(crate) struct Redirects {
     partitions: BTreeMap<PartitionId, RedirectAttempts>,
     next_sweep: Monotonic,
     next_review: Monotonic,
+    /// Whether the consumer's subnet has been in this broker's rack at some time.
+    pub(crate) was_mapped_here: bool,
+    /// Whether the consumer has fetched a partition that this broker follows.
+    pub(crate) reads_followers: bool,
 }
 
 #[derive(Default)]
@@ -52,14 +56,9 @@ impl Redirects {
         true
     }
 
-    /// Returns whether a review has ever begun.
-    pub(crate) fn was_reviewed(&self) -> bool {
-        self.next_review > Monotonic::default()
-    }
-
     /// Returns true once in each interval in which all partitions of the fetch session are to be checked.
     pub(crate) fn begin_review(&mut self, now: Monotonic) -> bool {
-        let is_due = now >= self.next_review;
+        let is_due = self.reads_followers && now >= self.next_review;
         if is_due {
             self.next_review = now + REVIEW;
         }

@@ -18,7 +18,7 @@ impl Connection {
     /// requests are still read.
     pub(super) fn send(&mut self, task: &mut Context<'_>) -> Result<bool, End> {
         if !self.is_unwritable {
-            match self.outbox.poll_flush(&mut *self.stream, task) {
+            match self.socket.poll(|stream| self.outbox.poll_flush(stream, task)) {
                 Poll::Ready(Ok(())) | Poll::Pending => self.stall.note_moved(self.outbox.take_moved()),
                 Poll::Ready(Err(error)) if matches!(error.kind(), BrokenPipe | ConnectionReset | ConnectionAborted) => {
                     self.is_unwritable = true;

@@ -48,7 +48,7 @@ impl Connection {
         let is_ample = account.budget().is_ample(length);
         self.peer.pipeline.set_short_of_memory(!is_ample);
         if is_ample {
-            self.inbox.room(front, self.server.buffers.local(), |bytes| self.stream.room_for(bytes));
+            self.inbox.room(front, self.server.buffers.local(), |bytes| self.socket.room_for(bytes));
         } else if let Some(capacity) = self.inbox.least_capacity(length) {
             let held = self.inbox.paid_bytes();
             let further = capacity.saturating_sub(FREE_BYTES + held);

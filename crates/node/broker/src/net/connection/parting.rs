@@ -29,7 +29,7 @@ impl Connection {
     /// Returns the number of discarded bytes, or 0 once the peer has closed or has had its time for that.
     fn drain(&mut self, task: &mut Context<'_>) -> Poll<io::Result<usize>> {
         if self.parting.is_none() {
-            ready!(self.stream.poll_close(task))?;
+            ready!(self.socket.poll(|stream| stream.poll_close(task)))?;
         }
         let until = self.server.host.clock.monotonic() + PARTING_MAX;
         let tasks = &self.server.host.tasks;
@@ -38,6 +38,6 @@ impl Connection {
             return Poll::Ready(Ok(0));
         }
         let mut dropped = BytesMut::with_capacity(PARTING_READ);
-        self.stream.poll_read(task, &mut dropped).map(|read| Ok(read.unwrap_or(0)))
+        self.socket.poll(|stream| stream.poll_read(task, &mut dropped)).map(|read| Ok(read.unwrap_or(0)))
     }
 }

@@ -108,9 +108,9 @@ static TABLE: &[Row] = &[
         run: |storage| Box::pin(async move { look_at_followers(&storage) }),
     },
     Row {
-        name: "clock warning",
+        name: "clock review",
         interval: |_| millis(60_000),
-        run: |storage| Box::pin(async move { warn_of_clock(storage.host()) }),
+        run: |storage| Box::pin(async move { review_clock(storage.host()) }),
     },
     Row {
         name: "producer expiry",
@@ -149,13 +149,16 @@ pub(crate) fn watch_for_hangs(dir: Arc<LogDir>) -> Arc<dyn TaskHandle> {
     dir.host().tasks.clone().spawn("hangs of a log directory", Box::pin(dir.watch_for_hangs()))
 }
 
-fn warn_of_clock(host: &Host) {
+fn review_clock(host: &Host) {
+    if host.review_clock() {
+        tracing::info!("this broker trusts its clock again, because the clock has been steady for hours");
+    }
     let now = host.clock.wall();
     if let Some(doubt) = host.clock_doubt(now) {
         tracing::warn!(
             ahead_ms = now.0.saturating_sub(doubt.expected.0),
-            "this broker deletes nothing by time, because its clock has jumped or differs from the controller's; correct the \
-             wrong clock, or restart the broker if all clocks are right"
+            "this broker's clock has jumped or differs from the controller's, so it deletes by the earlier time; `ottla health` \
+             names the clock to correct"
         );
     }
 }

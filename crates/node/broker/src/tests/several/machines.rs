@@ -1,6 +1,6 @@
 //! A broker's clock goes wrong, or one of its disks hangs.
 
-use super::replicated::{partitions, produce, producer_id};
+use super::replicated::{BY_NAME, partitions, produce, producer_id};
 use super::separate::Cluster;
 use super::{CLUSTER, DIR, SECOND};
 use ottla_client::admin::Timings;
@@ -12,10 +12,13 @@ use ottla_messages::init_producer_id::InitProducerIdRequest;
 use ottla_messages::list_groups::ListGroupsRequest;
 use ottla_messages::list_transactions::ListTransactionsRequest;
 use ottla_messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_metadata::ConfigResource;
 use ottla_raft::format::{Plan, Quorum, format};
 use ottla_sim::Sim;
-use ottla_wire::ids::BrokerId;
+use ottla_wire::Records;
+use ottla_wire::batch::{BatchBuilder, NewRecord};
+use ottla_wire::ids::{BrokerId, Offset};
 use std::collections::BTreeMap;
 
 const MONTH_MS: i64 = 30 * 86_400_000;
@@ -61,18 +64,28 @@ async fn producers(cluster: &Cluster) -> usize {
     reply.body().unwrap().topics[0].partitions[0].active_producers.len()
 }
 
+/// Lets the topic keep a record from 1970 for one more day, by the controller's clock.
+async fn write_record_with_a_day_left(cluster: &Cluster) {
+    cluster.create("t", &[&[1]]).await;
+    let retention_ms = cluster.controller.host().clock.wall().0 + 86_400_000;
+    cluster.set(&ConfigResource::topic("t"), "retention.ms", &retention_ms.to_string()).await;
+    let id = producer_id(&cluster.sim, &cluster.client).await;
+    assert_eq!(produce(&cluster.sim, &cluster.connect(1).await, 0, id, 0).await, Some(0));
+}
+
 #[test]
-fn nothing_in_a_log_expires_until_a_jumped_clock_has_returned() {
+fn jumped_clock_deletes_only_what_has_expired_without_the_jump() {
     Sim::run(1, async |sim: Sim| {
         let cluster = Cluster::start(sim.clone(), FREQUENT_CHECKS.to_vec()).await;
         cluster.broker(1).clock().jump_wall(MONTH_MS);
-        write_expired_record(&cluster).await;
+        write_record_with_a_day_left(&cluster).await;
         sim.sleep(20 * SECOND).await;
-        assert_eq!((cluster.batches(1, 0), producers(&cluster).await), (1, 1));
+        assert_eq!((cluster.batches(1, 0), producers(&cluster).await), (1, 0));
+        cluster.set(&ConfigResource::topic("t"), "retention.ms", "1000").await;
+        sim.sleep(20 * SECOND).await;
+        assert_eq!(cluster.batches(1, 0), 0);
         assert!(reported(&cluster, 1, "clock jumped 259200").await.is_some());
         cluster.broker(1).clock().jump_wall(-MONTH_MS);
-        sim.sleep(20 * SECOND).await;
-        assert_eq!((cluster.batches(1, 0), producers(&cluster).await), (0, 0));
         assert_eq!(reported(&cluster, 1, "clock ").await, None);
     });
 }
@@ -104,20 +117,32 @@ fn offsets_and_transactional_ids_outlive_a_jump_of_all_clocks() {
 }
 
 #[test]
-fn broker_that_starts_with_a_wrong_clock_deletes_only_once_the_clock_is_set() {
+fn broker_that_starts_with_a_wrong_clock_deletes_by_the_controllers() {
     Sim::run(1, async |sim: Sim| {
         let cluster = Cluster::start(sim.clone(), FREQUENT_CHECKS.to_vec()).await;
         cluster.stop_broker(1).await;
         cluster.broker(1).clock().jump_wall(MONTH_MS);
         cluster.start_broker(1);
         sim.sleep(5 * SECOND).await;
-        write_expired_record(&cluster).await;
+        write_record_with_a_day_left(&cluster).await;
         sim.sleep(20 * SECOND).await;
         assert_eq!(cluster.batches(1, 0), 1);
         assert!(reported(&cluster, 1, "clock differs ").await.is_some());
-        cluster.broker(1).clock().jump_wall(-MONTH_MS);
+    });
+}
+
+#[test]
+fn slow_clock_of_the_controller_delays_deletion_only_by_its_error() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = Cluster::start(sim.clone(), FREQUENT_CHECKS.to_vec()).await;
+        cluster.stop_broker(1).await;
+        cluster.broker(1).clock().jump_wall(360_000);
+        cluster.start_broker(1);
+        sim.sleep(5 * SECOND).await;
+        write_expired_record(&cluster).await;
         sim.sleep(20 * SECOND).await;
         assert_eq!(cluster.batches(1, 0), 0);
+        assert!(reported(&cluster, 1, "clock differs ").await.is_some());
     });
 }
 
@@ -174,6 +199,36 @@ fn hung_disk_gives_up_its_leaders_until_it_responds() {
         sim.sleep(45 * SECOND).await;
         assert_eq!(partitions(&sim, &cluster.connect(2).await).await.unwrap()[hung].1, 3);
         assert_eq!(reported(&cluster, 2, "hung-dir ").await, None);
+    });
+}
+
+/// Writes a record to broker 2. Returns the seconds until the connection has ended without a response.
+async fn lose_connection(cluster: &Cluster, index: usize) -> u64 {
+    let mut builder = BatchBuilder::new(Offset(0));
+    builder.append(&NewRecord::default()).unwrap();
+    let records = builder.finish();
+    let data = PartitionProduceData { index: index as i32, records: Some(Records::Bytes(&records)) };
+    let topic = TopicProduceData { name: "t".into(), partition_data: vec![data], ..Default::default() };
+    let request = ProduceRequest { acks: -1, timeout_ms: 60_000, topic_data: vec![topic], ..Default::default() };
+    let (connection, begun) = (cluster.connect(2).await, cluster.sim.now());
+    assert!(connection.call(&request, BY_NAME, begun + 80 * SECOND).await.is_err());
+    cluster.sim.now().since(begun).as_secs()
+}
+
+#[test]
+fn write_at_a_hung_disk_ends_when_its_leader_moves() {
+    Sim::run(1, async |sim: Sim| {
+        let (cluster, hung) = with_second_disk(sim.clone()).await;
+        let (id, bystander) = (producer_id(&sim, &cluster.client).await, cluster.connect(2).await);
+        assert_eq!(produce(&sim, &bystander, hung as i32, id, 0).await, Some(0));
+        cluster.broker(2).disk().stall(SECOND_DIR.as_ref(), 90 * SECOND);
+        let later = async {
+            sim.sleep(5 * SECOND).await;
+            5 + lose_connection(&cluster, hung).await
+        };
+        let seconds: [u64; 2] = tokio::join!(lose_connection(&cluster, hung), later).into();
+        assert!(seconds.iter().all(|seconds| (20..40).contains(seconds)), "{seconds:?}");
+        assert_eq!(produce(&sim, &bystander, 1 - hung as i32, id, 0).await, Some(0));
     });
 }
 

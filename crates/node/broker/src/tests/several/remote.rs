@@ -101,14 +101,14 @@ fn remote_records_are_found_by_offset_and_by_time() {
 }
 
 #[test]
-fn remote_records_expire_only_after_a_jumped_clock_has_returned() {
+fn remote_records_expire_by_the_time_before_a_jump() {
     run(&[], |world| async move {
-        world.offload(Written::At(100)).await;
+        world.offload(Written::At(world.nodes[0].host().clock.wall().0)).await;
         world.nodes[0].clock().jump_wall(86_400_000);
-        world.client.set_topic("retention.ms", "1000").await;
+        world.client.set_topic("retention.ms", "3600000").await;
         world.sim.sleep(40 * SECOND).await;
         assert_eq!(world.client.fetch(&[(0, 0)]).await[0].batches, [0]);
-        world.nodes[0].clock().jump_wall(-86_400_000);
+        world.client.set_topic("retention.ms", "1000").await;
         world.until_at(EARLIEST, 1).await;
     });
 }

@@ -1,6 +1,7 @@
 //! Consumers without `client.rack` read in the rack of their subnet, and no redirect stops them.
 
 use super::replicated::{BY_NAME, create, partitions, produce, producer_id, until_whole};
+use super::separate::Cluster;
 use super::{NAMES, SECOND, ask, format_disk, start_with};
 use ottla_client::admin::Configs;
 use ottla_client::{Client, Connection, Event, Start, TopicPartition};
@@ -191,7 +192,33 @@ fn follower_that_is_cut_off_sends_an_idle_session_back_to_the_leader() {
             let request = FetchRequest { session_id, session_epoch, topics: Vec::new(), ..from(1) };
             outcomes.extend(zones.send(&zones.to_near, &request).await.1);
         }
-        assert_eq!(outcomes.first(), Some(&FetchOutcome::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER)));
+        assert_eq!(outcomes.first(), Some(&FetchOutcome::Redirect(zones.leader)));
+    });
+}
+
+#[test]
+fn lagging_follower_gives_its_records_and_then_redirects_a_consumer_of_any_subnet() {
+    play(async |zones| {
+        let translated = ask(&zones.sim, &zones.clients[zones.leader], NAMES[zones.near]).await.expect("all is well");
+        assert_eq!(zones.fetch(&translated, from(1)).await, FetchOutcome::Batches(0));
+        zones.sim.network().block(&zones.nodes[zones.near], &zones.nodes[zones.leader]);
+        zones.sim.sleep(6 * SECOND).await;
+        assert_eq!(zones.fetch(&translated, from(0)).await, FetchOutcome::Batches(1));
+        assert_eq!(zones.fetch(&translated, from(1)).await, FetchOutcome::Redirect(zones.leader));
+    });
+}
+
+#[test]
+fn follower_of_a_quiet_partition_keeps_its_consumer_without_a_controller() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster =
+            Cluster::start(sim.clone(), vec![("broker.rack", "r"), ("ottla.rack.subnets", "10.0.0.0/8:r")]).await;
+        cluster.create("t", &[&[1, 2]]).await;
+        cluster.controller.crash(Crash::Process);
+        sim.sleep(30 * SECOND).await;
+        let reply = cluster.call(2, 12, &from(0)).await;
+        let data = &reply.body().expect("a response is whole").responses[0].partitions[0];
+        assert_eq!((data.error_code, data.preferred_read_replica), (0, -1));
     });
 }
 
@@ -199,8 +226,7 @@ fn follower_that_is_cut_off_sends_an_idle_session_back_to_the_leader() {
 fn only_the_leader_resets_a_redirected_consumer() {
     play(async |zones| {
         for offset in [-5, 9] {
-            let refused = FetchOutcome::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-            assert_eq!(zones.fetch(&zones.to_near, from(offset)).await, refused);
+            assert_eq!(zones.fetch(&zones.to_near, from(offset)).await, FetchOutcome::Redirect(zones.leader));
             let reset = FetchOutcome::Refused(ErrorCode::OFFSET_OUT_OF_RANGE);
             assert_eq!(zones.fetch(&zones.to_leader, from(offset)).await, reset);
         }

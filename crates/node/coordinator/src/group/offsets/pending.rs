@@ -2,7 +2,6 @@
 
 use super::names::TopicNumber;
 use super::store::{Committed, Place};
-use ottla_wire::Uuid;
 use ottla_wire::ids::ProducerId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,14 +41,17 @@ impl Pending {
         of_group.map(|((_, place), _)| *place)
     }
 
-    /// Returns the partitions of a topic name whose pending offsets do not belong to the topic `id`.
-    pub(super) fn of_topic(&self, topic: TopicNumber, id: Option<Uuid>) -> impl Iterator<Item = (&Arc<str>, i32)> {
-        let is_outdated = move |(place, producers): &(&GroupPlace, &BTreeSet<ProducerId>)| {
-            let offers = producers.iter().filter_map(|producer| self.offers.get(producer)?.get(*place));
-            id.is_none_or(|id| offers.filter_map(|offer| offer.offset.as_ref()).any(|offset| !offset.is_of(id)))
+    /// Returns the places of pending offsets for which `is_outdated` holds. It gets no offset for a deletion.
+    pub(super) fn outdated(
+        &self,
+        is_outdated: impl Fn(TopicNumber, Option<&Committed>) -> bool,
+    ) -> impl Iterator<Item = (&Arc<str>, Place)> {
+        let has_outdated = move |(place, producers): &(&GroupPlace, &BTreeSet<ProducerId>)| {
+            let (_, (topic, _)) = place;
+            let mut offers = producers.iter().filter_map(|producer| self.offers.get(producer)?.get(*place));
+            offers.any(|offer| is_outdated(*topic, offer.offset.as_ref()))
         };
-        let of_topic = self.open.iter().filter(move |((_, (other, _)), _)| *other == topic).filter(is_outdated);
-        of_topic.map(|((group, (_, partition)), _)| (group, *partition))
+        self.open.iter().filter(has_outdated).map(|((group, place), _)| (group, *place))
     }
 
     /// Stores a pending offset. Returns whether it replaces an earlier offset of the same transaction.

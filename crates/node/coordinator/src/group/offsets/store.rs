@@ -3,6 +3,7 @@
 use super::names::{Names, TopicNumber};
 use super::pending::Pending;
 use crate::machine::Origin;
+use ottla_host::CollectTree;
 use ottla_messages::records::group::{OffsetCommitKey, OffsetCommitValue};
 use ottla_wire::Uuid;
 use ottla_wire::ids::ProducerId;
@@ -110,18 +111,23 @@ impl Offsets {
 
     /// Returns the places of offsets whose topic was deleted or recreated. `current` returns the id of a name.
     pub fn outdated(&self, current: impl Fn(&str) -> Option<Uuid>) -> Vec<(&Arc<str>, &Arc<str>, i32)> {
-        let mut found = Vec::new();
-        for (topic, id) in self.names.outdated(current) {
-            let name = self.names.name(topic);
-            for (group, places) in &self.groups {
-                let of_topic = places.range((topic, i32::MIN)..=(topic, i32::MAX));
-                let outdated = of_topic.filter(|(_, committed)| id.is_none_or(|id| !committed.is_of(id)));
-                found.extend(outdated.map(|((_, partition), _)| (group, name, *partition)));
-            }
-            let pending = self.pending.of_topic(topic, id);
-            let only_pending = pending.filter(|(group, partition)| self.get(group, name, *partition).is_none());
-            found.extend(only_pending.map(|(group, partition)| (group, name, partition)));
+        let topics: BTreeMap<_, _> = self.names.outdated(current).into_iter().collect_tree();
+        if topics.is_empty() {
+            return Vec::new();
         }
+        let is_outdated = |topic: TopicNumber, committed: Option<&Committed>| {
+            topics.get(&topic).is_some_and(|id| id.is_none_or(|id| committed.is_some_and(|it| !it.is_of(id))))
+        };
+        // One pass serves all topics, because a deletion can name thousands.
+        let mut found = Vec::new();
+        for (group, places) in &self.groups {
+            let outdated = places.iter().filter(|((topic, _), committed)| is_outdated(*topic, Some(committed)));
+            found.extend(outdated.map(|((topic, partition), _)| (group, self.names.name(*topic), *partition)));
+        }
+        let pending = self.pending.outdated(is_outdated);
+        let pending = pending.map(|(group, (topic, partition))| (group, self.names.name(topic), partition));
+        found.extend(pending.filter(|(group, name, partition)| self.get(group, name, *partition).is_none()));
+        found.sort_by_key(|(_, name, _)| *name);
         found
     }
 

@@ -41,13 +41,11 @@ fn tombstone_outlives_jumps_in_both_directions() {
 }
 
 #[test]
-fn full_disk_deletes_only_what_has_expired_without_the_jump() {
+fn retention_deletes_only_what_has_expired_without_the_jump() {
     let disk = SimDisk::new(1);
     let mut log = watched_log(&disk, LogConfig { retention_ms: 1_000, ..LogConfig::default() });
     write_segment(&mut log, NOW.0 - 2_000, 0, None);
     write_segment(&mut log, NOW.0, 0, None);
-    assert!(!log.pass_expired(Offset(2), JUMPED).unwrap());
-    log.view().log_dir().has_no_room();
     assert!(log.pass_expired(Offset(2), JUMPED).unwrap());
     assert_eq!(log.view().start(), Offset(1));
 }

@@ -112,3 +112,12 @@ fn loss_is_reported_until_all_committed_copies_are_gone() {
     }
     assert_eq!(latest_loss(dir), None);
 }
+
+#[test]
+fn copy_that_the_operator_has_removed_still_makes_room() {
+    let (world, log) = filled(60);
+    let older: Vec<_> = (0..8).map(|at| keep_at(&log, 590, Standing::Unconfirmed, at).unwrap()).collect();
+    world.disk.remove_file(&older[0].path).unwrap();
+    keep_at(&log, 590, Standing::Committed, 9).unwrap();
+    assert_eq!(sizes(&world).len(), 8);
+}

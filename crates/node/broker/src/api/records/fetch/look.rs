@@ -129,6 +129,12 @@ impl Look {
         }
     }
 
+    /// Returns a result with only the offsets of the log.
+    pub(super) fn without_records(partition: &Partition) -> Look {
+        let told = Told { watermark: partition.watermark().0, log_start: partition.view().start().0 };
+        Look { told, stable: partition.stable().0, ..Look::failed(ErrorCode::NONE) }
+    }
+
     pub(super) fn size(&self) -> usize {
         match &self.tiered {
             Tiered::Read(bytes) => bytes.len(),
@@ -155,15 +161,13 @@ pub(super) fn look(
     };
     serves.map_err(outcome::unavailable)?;
     check_epoch(partition, spec.current_leader_epoch)?;
-    let view = partition.view();
-    let told = Told { watermark: partition.watermark().0, log_start: view.start().0 };
-    let stable = partition.stable().0;
+    let empty = Look::without_records(partition);
     if let Some(withheld) = withheld {
         let preferred = match withheld {
             Withheld::Nearer(replica) => Some(replica),
             Withheld::Throttled => None,
         };
-        return Ok(Look { preferred, told, stable, ..Look::failed(ErrorCode::NONE) });
+        return Ok(Look { preferred, ..empty });
     }
     if spec.offset == i64::MAX
         && spec.last_fetched_epoch >= 0
@@ -172,12 +176,12 @@ pub(super) fn look(
         // The controller surveys the logs for an election, and must learn that this one has lost committed records.
         let found = divergence(partition, spec);
         let look = found.map_or_else(Look::failed, |diverging| Look { diverging, ..Look::failed(ErrorCode::NONE) });
-        return Ok(Look { told: Told { watermark: watermark.0, ..told }, ..look });
+        return Ok(Look { told: Told { watermark: watermark.0, ..empty.told }, ..look });
     }
     if let Some(diverging) = divergence(partition, spec)? {
-        return Ok(Look { diverging: Some(diverging), told, stable, ..Look::failed(ErrorCode::NONE) });
+        return Ok(Look { diverging: Some(diverging), ..empty });
     }
-    read_local(partition, reading, Look { told, stable, ..Look::failed(ErrorCode::NONE) })
+    read_local(partition, reading, empty)
 }
 
 /// Adds the local records to `look`, or notes that they are remote.

@@ -1,15 +1,14 @@
-//! Sends a consumer to a replica in its own rack (KIP-392), and back to the leader if that replica falls behind.
+//! Sends a consumer to a replica in its own rack (KIP-392).
 
-use super::look::{Looked, Place, Withheld};
+use super::look::{Looked, Withheld};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
 use ottla_host::CollectTree;
 use ottla_messages::fetch::{self, FetchRequest};
-use ottla_metadata::image::{Broker, NO_LEADER};
+use ottla_metadata::image::Broker;
 use ottla_metadata::internal::REMOTE_LOG_METADATA;
 use ottla_metadata::own_names::is_observer;
-use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, Offset};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,13 +28,7 @@ impl<'a> ConsumerRack<'a> {
         if !request.rack_id.is_empty() {
             return is_enabled(cx).then_some(ConsumerRack::Stated(&request.rack_id));
         }
-        cx.config.rack.as_ref()?;
-        // A fetch that does not wait is often the only one of its sender, which would take a redirect for the end of the log.
-        let can_follow = call.version.can(fetch::PREFERRED_READ_REPLICA)
-            && request.max_wait_ms > 0
-            && request.replica_id != DEBUGGING_REPLICA
-            && !is_observer(call.client_id);
-        if !can_follow {
+        if !obeys_subnets(cx, call) {
             return None;
         }
         let settings = cx.partitions.storage.settings();
@@ -53,6 +46,18 @@ impl<'a> ConsumerRack<'a> {
     pub(super) fn is_mapped_here(&self, cx: &RequestContext) -> bool {
         matches!(self, ConsumerRack::Mapped(_)) && cx.config.rack.as_deref() == Some(self.name())
     }
+}
+
+/// Returns whether subnets may decide where the consumer reads.
+pub(super) fn obeys_subnets(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>) -> bool {
+    let request = &call.request;
+    // A fetch that does not wait is often the only one of its sender, which would take a redirect for the end of the log.
+    cx.config.rack.is_some()
+        && request.rack_id.is_empty()
+        && call.version.can(fetch::PREFERRED_READ_REPLICA)
+        && request.max_wait_ms > 0
+        && request.replica_id != DEBUGGING_REPLICA
+        && !is_observer(call.client_id)
 }
 
 /// Returns whether this broker sends consumers to followers.
@@ -91,44 +96,4 @@ pub(super) async fn redirect(
         let nearest = nearest.filter(|_| call.peer.redirects.lock().attempt(place.partition.id(), offset, now));
         one.withheld = nearest.map(Withheld::Nearer);
     }
-}
-
-/// Redirects the partitions that this broker follows to their leaders, because the consumer's subnet has left this rack.
-pub(super) fn send_back(cx: &RequestContext, looked: &mut [Looked]) {
-    let image = cx.cluster.image();
-    for one in looked {
-        let Ok(Place { hosted, partition }) = &one.place else { continue };
-        let leader = image.partition(&hosted.name, partition.index()).map(|fact| fact.leader);
-        if let Some(leader) = leader.filter(|leader| ![NO_LEADER, cx.config.node_id].contains(leader)) {
-            one.withheld = Some(Withheld::Nearer(leader));
-        }
-    }
-}
-
-/// Returns whether the subnets have sent this connection's consumer here at some time.
-pub(super) fn was_sent_here(cx: &RequestContext, call: &Call<'_, FetchRequest<'_>>) -> bool {
-    cx.config.rack.is_some()
-        && call.request.replica_id != DEBUGGING_REPLICA
-        && call.peer.redirects.lock().was_reviewed()
-}
-
-/// Refuses the partitions that this broker follows out of sync. Without a controller, it cannot know which those are.
-pub(super) fn refuse_lagging(cx: &RequestContext, looked: &mut [Looked]) {
-    let image = cx.cluster.image();
-    let is_unheard = cx.cluster.is_unheard();
-    let is_in_sync = |Place { hosted, partition }: &Place| {
-        let fact = image.partition(&hosted.name, partition.index());
-        !is_unheard && fact.is_some_and(|fact| fact.isr.contains(cx.config.node_id))
-    };
-    for one in looked {
-        if one.place.as_ref().is_ok_and(|place| place.partition.leads().is_err() && !is_in_sync(place)) {
-            one.place = Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-        }
-    }
-}
-
-/// Returns whether a follower has refused the offset. The leader may still have it, so it must not reset the consumer.
-pub(super) fn is_missing_at_follower(one: &Looked) -> bool {
-    one.look.code == ErrorCode::OFFSET_OUT_OF_RANGE
-        && one.place.as_ref().is_ok_and(|place| place.partition.leads().is_err())
 }

@@ -1,8 +1,8 @@
 //! Readers that get no records of a partition here, although there may be some.
 
-use super::follower;
 use super::look::{Follower, Looked, Withheld};
 use super::nearest::{self, ConsumerRack};
+use super::{follower, return_trip};
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::draining;
@@ -27,13 +27,11 @@ pub(super) async fn find(
     if let Some(pause) = refuse_draining(call, looked) {
         cx.host.sleep(pause).await;
     }
-    match rack {
-        Some(rack) if rack.is_mapped_here(cx) => return nearest::refuse_lagging(cx, looked),
-        Some(rack) => Box::pin(nearest::redirect(cx, call, rack, looked)).await,
-        None => {}
+    if let Some(rack) = rack.filter(|rack| !rack.is_mapped_here(cx)) {
+        Box::pin(nearest::redirect(cx, call, rack, looked)).await;
     }
-    if nearest::was_sent_here(cx, call) {
-        nearest::send_back(cx, looked);
+    if return_trip::applies(cx, call) {
+        return_trip::send_back(cx, call, rack, looked);
     }
 }
 
