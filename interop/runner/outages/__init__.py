@@ -20,10 +20,8 @@ from .trial import measure
 # Sessions have their default length, so that a busy machine fences no broker. A silent follower leaves the ISR within a client's limit.
 BROKER = DEFAULT_TIMES | {"replica.lag.time.max.ms": SETTINGS["replica.lag.time.max.ms"], "log.cleaner.dedupe.buffer.size": "8000000",
                           "offsets.topic.num.partitions": str(len(GROUP_PARTITIONS)), "transaction.state.log.num.partitions": "1"}
-# Each node has its own rack. With this map, consumers read the replicated partitions from node 2.
-SUBNET_MAP = {"ottla.rack.subnets": f"{HOST}/32:zone-2"}
-# The settings of each run of Ottla, by its name in the table.
-OTTLA_RUNS: dict[str, dict[str, str]] = {"Ottla": {}, "Ottla with a subnet map": SUBNET_MAP}
+# The runs of Ottla by their names in the table, each with the follower to which a subnet map sends all consumers.
+OTTLA_RUNS = {"Ottla": None, "Ottla with a subnet map": 2}
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
@@ -31,29 +29,29 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
     outages = [outage for outage in OUTAGES if (options.only or "") in outage.name]
     assert outages, f"no outage has {options.only!r} in its name; there are {[outage.name for outage in OUTAGES]}"
     missing = [outage for outage in outages if not (options.reuse and _kept(outage).exists())]
-    for outage, column in _measure_all("kafka", missing, folder, {}):
+    for outage, column in _measure_all("kafka", missing, folder, None):
         _kept(outage).write_text(json.dumps(column))
         tally.ok(f"{outage.name}: Apache Kafka's results are kept in {_kept(outage)}")
     kafka = {outage: {client: Outcome(*fields) for client, fields in json.loads(_kept(outage).read_text()).items()} for outage in outages}
     if options.server == "kafka":
         print(markdown({"Kafka": kafka}), flush=True)
         return True
-    runs = {name: dict(_measure_all("ottla", outages, folder, settings)) for name, settings in OTTLA_RUNS.items()}
+    runs = {name: dict(_measure_all("ottla", outages, folder, near)) for name, near in OTTLA_RUNS.items()}
     print(markdown({"Kafka": kafka, **runs}), flush=True)
     passed = [tally.check(f"{outage.name}: no client fares worse at {name} than at Apache Kafka",
-                          functools.partial(expect_no_worse, outage, kafka[outage], ottla[outage]))
+                          functools.partial(expect_no_worse, outage, kafka[outage], ottla[outage], OTTLA_RUNS[name]))
               for name, ottla in runs.items() for outage in outages]
     return all(passed)
 
 
-def _measure_all(server: str, outages: list[Outage], folder: pathlib.Path, subnets: dict[str, str]) -> Iterator[tuple[Outage, Column]]:
+def _measure_all(server: str, outages: list[Outage], folder: pathlib.Path, near: int | None) -> Iterator[tuple[Outage, Column]]:
     """Outages that follow each other and have the same roles share a cluster."""
-    label = f"{server}-mapped" if subnets else server
+    label = f"{server}-mapped" if near else server
     for number, (roles, sharing) in enumerate(itertools.groupby(outages, lambda outage: outage.roles)):
         with contextlib.closing(Network(range(1, len(roles) + 1))) as network, processes.scope():
-            cluster = Cluster(folder / f"{label}-{number}", [f"{server}:{role}" for role in roles], BROKER | subnets, network)
-            for node in cluster.nodes if subnets else ():
-                node.add_settings({"broker.rack": f"zone-{node.number}"})
+            cluster = Cluster(folder / f"{label}-{number}", [f"{server}:{role}" for role in roles], BROKER, network)
+            for node in cluster.nodes if near else ():
+                node.add_settings({"broker.rack": f"zone-{node.number}", "ottla.rack.subnets": f"{HOST}/32:zone-{near}"})
             cluster.start()
             create_internal_topics(cluster)
             for outage in sharing:

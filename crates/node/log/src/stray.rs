@@ -4,8 +4,8 @@ use crate::dir::meta::parse_partition_metadata;
 use crate::dir::names::{FileKind, PARTITION_METADATA, SWAP};
 use crate::epochs::EpochEnd;
 use crate::segment::scan::{REPLAY, Scan, Stop};
-use ottla_host::Disk;
 use ottla_host::disk::Open;
+use ottla_host::{Disk, WallClock};
 use ottla_wire::Uuid;
 use std::io;
 use std::path::Path;
@@ -20,6 +20,8 @@ pub struct StrayContent {
     pub topic_id: Uuid,
     /// The leader epoch of the last batch, and the offset after that batch. None if there is no batch.
     pub last: Option<EpochEnd>,
+    /// The latest change of a segment's file, or the largest timestamp in the last segment if that is later.
+    pub newest: WallClock,
 }
 
 /// Reads the stray log in the directory `path`. It may walk all headers of a segment, so call it on a thread that may wait.
@@ -36,28 +38,32 @@ pub fn read(disk: &dyn Disk, path: &Path) -> io::Result<StrayContent> {
     }
     segments.retain(|name| matches!(FileKind::parse(name), Some((_, FileKind::Log))));
     segments.sort_unstable();
-    for name in segments.iter().rev() {
-        if let last @ Some(_) = last_batch(disk, &path.join(name))? {
-            return Ok(StrayContent { topic_id, last });
+    let mut content = StrayContent { topic_id, last: None, newest: WallClock(0) };
+    for segment in segments.iter().rev().map(|name| path.join(name)) {
+        let stat = disk.stat(&segment)?.ok_or(io::ErrorKind::NotFound)?;
+        content.newest = content.newest.max(WallClock(stat.modified_ms));
+        if content.last.is_none() {
+            walk(disk, &segment, &mut content)?;
         }
     }
-    Ok(StrayContent { topic_id, last: None })
+    Ok(content)
 }
 
-fn last_batch(disk: &dyn Disk, path: &Path) -> io::Result<Option<EpochEnd>> {
+/// Adds the batches of a segment to `content`.
+fn walk(disk: &dyn Disk, path: &Path, content: &mut StrayContent) -> io::Result<()> {
     let file = disk.open(path, Open::Read)?;
     let mut scan = Scan::new(&*file, 0, file.len()?, vec![0; REPLAY]);
-    let mut last: Option<EpochEnd> = None;
     while let Some((_, header)) = scan.next()? {
         let next = EpochEnd { epoch: header.leader_epoch(), end: header.next_offset() };
         // No checksum covers these two fields.
-        if last.is_some_and(|last| next.end <= last.end || next.epoch < last.epoch) {
+        if content.last.is_some_and(|last| next.end <= last.end || next.epoch < last.epoch) {
             return Err(doubt("its batches are out of order"));
         }
-        last = Some(next);
+        content.last = Some(next);
+        content.newest = content.newest.max(WallClock(header.max_timestamp()));
     }
     match scan.stop() {
-        Stop::End => Ok(last),
+        Stop::End => Ok(()),
         Stop::Bad => Err(doubt("its last segment is damaged")),
     }
 }

@@ -349,6 +349,11 @@ impl Replication for Replicator {
         self.around.contacts.lock().fetched(now, follower);
     }
 
+    fn is_silent(&self, follower: BrokerId) -> bool {
+        let now = self.around.host.clock.monotonic();
+        self.around.contacts.lock().is_silent(now, follower)
+    }
+
     fn ask_successor(&self, partition: &Arc<Partition>, written: Written, confirmation: oneshot::Sender<()>) {
         let heard_at = self.around.host.clock.monotonic();
         self.open_batches.put(OpenBatch { partition: partition.clone(), written, confirmation, heard_at });

@@ -7,9 +7,9 @@
 //! - The cluster has its partition under the topic id in the log's directory. So the topic was neither deleted nor forgotten.
 //! - Every replica of the partition is in sync. So the cluster is not short of copies.
 //! - The leader has committed the log's last record: it has the record's leader epoch up to that offset, and with it all earlier
-//!   records. Or the leader's log starts behind that record, so the cluster has deleted all these offsets on purpose.
+//!   records. Or the leader's log starts behind that record, and the stray log is older than the topic's `retention.ms`.
 //!
-//! A log with records that only this broker had, after a kill or an unclean election, fails the last test.
+//! A log with records that only this broker had, after a kill or an unclean election, fails the last test until they have expired.
 
 use super::Around;
 use super::leader_logs::{LeaderLog, query};
@@ -38,6 +38,8 @@ const QUERY_MAX: Duration = Duration::from_secs(5);
 struct FormerReplica<'a> {
     dir: &'a StrayDir,
     last: EpochEnd,
+    /// Whether all its records are older than the topic keeps any.
+    is_expired: bool,
     question: Question,
 }
 
@@ -56,7 +58,7 @@ pub(super) async fn run(around: Arc<Around>, storage: Arc<Storage>, brokers: Bro
             known.extend(contents[&dir.path].map(|content| (dir, content)));
         }
         brokers.follow(&around.image.load_full());
-        for dir in redundant(&around, &brokers, known).await {
+        for dir in redundant(&storage, &brokers, known).await {
             contents.insert(dir.path.clone(), None);
             let path = dir.path.display();
             match storage.delete_stray(dir).await {
@@ -79,16 +81,16 @@ async fn read(storage: &Storage, dir: &StrayDir) -> Option<StrayContent> {
 
 /// Returns the stray logs that have no record which the cluster lacks.
 async fn redundant<'a>(
-    around: &Around,
+    storage: &Storage,
     brokers: &Brokers,
     strays: Vec<(&'a StrayDir, StrayContent)>,
 ) -> Vec<&'a StrayDir> {
-    let image = around.image.load_full();
+    let image = brokers.image().clone();
     let mut redundant = Vec::new();
     // A request names a partition once, so a second log of one partition goes into a further request.
     let mut requests: BTreeMap<(BrokerId, usize), BTreeMap<PartitionId, FormerReplica<'a>>> = BTreeMap::new();
     let mut counts: BTreeMap<PartitionId, usize> = BTreeMap::new();
-    for (dir, StrayContent { topic_id, last }) in strays {
+    for (dir, StrayContent { topic_id, last, newest }) in strays {
         let id = PartitionId { topic: topic_id, index: dir.name.partition };
         let Some(fact) = whole_partition(&image, id) else { continue };
         let Some(last) = last else {
@@ -96,14 +98,24 @@ async fn redundant<'a>(
             continue;
         };
         let question = Question { topic_id, index: id.index, current_epoch: fact.leader_epoch, epoch: last.epoch };
+        let is_expired = image.topic_by_id(&topic_id).is_some_and(|topic| {
+            let config = storage.topic_config(&image, topic);
+            let age_ms = storage.host().expiry_time().0.saturating_sub(newest.0);
+            config.delete && (0..age_ms).contains(&config.retention_ms)
+        });
         let count = counts.entry(id).and_modify(|count| *count += 1).or_default();
-        requests.entry((fact.leader, *count)).or_default().insert(id, FormerReplica { dir, last, question });
+        requests
+            .entry((fact.leader, *count))
+            .or_default()
+            .insert(id, FormerReplica { dir, last, is_expired, question });
     }
     for ((leader, _), replicas) in requests {
         let questions = replicas.iter().map(|(id, replica)| (*id, replica.question)).collect();
-        let logs = query(brokers, leader, questions, around.host.clock.monotonic() + QUERY_MAX).await;
+        let logs = query(brokers, leader, questions, storage.host().clock.monotonic() + QUERY_MAX).await;
         for (id, log) in logs.unwrap_or_default() {
-            redundant.extend(replicas.get(&id).filter(|replica| covers(&log, replica.last)).map(|replica| replica.dir));
+            let is_proven =
+                |it: &&FormerReplica<'_>| is_committed(&log, it.last) || (it.is_expired && it.last.end <= log.start);
+            redundant.extend(replicas.get(&id).filter(is_proven).map(|replica| replica.dir));
         }
     }
     redundant
@@ -115,31 +127,31 @@ fn whole_partition(image: &Image, id: PartitionId) -> Option<&Fact> {
     (is_whole && fact.leader != NO_LEADER).then_some(fact)
 }
 
-/// Returns whether the leader has committed or deleted all records up to `last`.
-fn covers(log: &LeaderLog, last: EpochEnd) -> bool {
-    last.end <= log.start || (log.holds(last.end) && last.end <= log.watermark)
+/// Returns whether the leader has committed all records up to `last`.
+fn is_committed(log: &LeaderLog, last: EpochEnd) -> bool {
+    log.holds(last.end) && last.end <= log.watermark
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{EpochEnd, LeaderLog, covers};
+    use super::{EpochEnd, LeaderLog, is_committed};
     use ottla_metadata::survey::LogEnd;
     use ottla_wire::ids::{LeaderEpoch, Offset};
 
     #[test]
-    fn leader_covers_only_records_that_it_has_committed_or_deleted() {
+    fn record_is_committed_only_in_its_epoch_and_below_the_watermark() {
         let last = EpochEnd { epoch: LeaderEpoch(3), end: Offset(10) };
-        let is_covered = |epoch, end, start, watermark| {
+        let has = |epoch, end, start, watermark| {
             let epoch_end = LogEnd { epoch: LeaderEpoch(epoch), end: Offset(end) };
-            covers(
+            is_committed(
                 &LeaderLog { asked: last.epoch, epoch_end, start: Offset(start), watermark: Offset(watermark) },
                 last,
             )
         };
-        assert!(is_covered(3, 10, 0, 10) && is_covered(3, 10, 10, 20));
-        assert!(!is_covered(3, 10, 0, 9), "the last record is not committed");
-        assert!(!is_covered(3, 9, 0, 20), "another record has its offset");
-        assert!(!is_covered(2, 15, 0, 20), "the leader never had its epoch");
-        assert!(!is_covered(3, 9, 9, 20), "the log starts too early");
+        assert!(has(3, 10, 0, 10));
+        assert!(!has(3, 10, 0, 9), "the record is not committed");
+        assert!(!has(3, 9, 0, 20), "another record has its offset");
+        assert!(!has(2, 15, 0, 20), "the leader never had its epoch");
+        assert!(!has(3, 12, 12, 20), "the leader has forgotten where the epoch ended");
     }
 }

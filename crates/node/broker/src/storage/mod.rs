@@ -136,6 +136,9 @@ pub(crate) trait Replication: Proposals {
     /// Called when a follower's fetch arrives.
     fn fetched_by(&self, follower: BrokerId);
 
+    /// See [`Storage::is_silent`].
+    fn is_silent(&self, follower: BrokerId) -> bool;
+
     /// See [`Storage::ask_successor`].
     fn ask_successor(&self, partition: &Arc<Partition>, written: Written, confirmation: oneshot::Sender<()>);
 
@@ -264,6 +267,11 @@ impl Storage {
     /// Notes that a follower reaches this broker.
     pub(crate) fn note_fetch(&self, follower: BrokerId) {
         self.replication.get().iter().for_each(|replication| replication.fetched_by(follower));
+    }
+
+    /// Returns whether an in-sync follower has stopped fetching from this broker.
+    pub(crate) fn is_silent(&self, follower: BrokerId) -> bool {
+        self.replication.get().is_some_and(|replication| replication.is_silent(follower))
     }
 
     /// Returns a confirmation that the new leader has committed a batch which this broker wrote as the leader. It fails if the

@@ -106,6 +106,12 @@ impl Contacts {
         self.fetched_at.is_some_and(|at| now.since(at) < self.patience.silence)
     }
 
+    /// Returns whether an in-sync follower has stopped fetching.
+    #[must_use]
+    pub fn is_silent(&self, now: Monotonic, follower: BrokerId) -> bool {
+        self.silent_for(now, self.patience.silence).any(|id| id == follower)
+    }
+
     /// Returns each follower that has been silent for longer than it may lag, with the partitions in whose ISR it is.
     #[must_use]
     pub fn absent(&self, now: Monotonic) -> BTreeMap<BrokerId, Vec<PartitionId>> {

@@ -4,7 +4,9 @@ use super::planned::reassign;
 use super::replicated::{produce, producer_id};
 use super::separate::Cluster;
 use super::{DIR, SECOND};
+use ottla_messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use ottla_messages::delete_topics::DeleteTopicsRequest;
+use ottla_metadata::ConfigResource;
 use ottla_sim::{Crash, Sim};
 
 /// Returns a cluster whose broker 1 was killed as the leader of two partitions, and was replaced by broker 3. Broker 2 has the one
@@ -47,6 +49,21 @@ fn former_replica_goes_unless_it_has_a_record_that_the_leader_lacks() {
         let cluster = with_replaced_broker(sim).await;
         start_again(&cluster).await;
         assert_eq!(stored(&cluster), ["t-1"]);
+    });
+}
+
+#[test]
+fn record_that_the_leader_lacks_stays_until_its_own_retention_has_passed() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = with_replaced_broker(sim.clone()).await;
+        let partitions = vec![DeleteRecordsPartition { partition_index: 1, offset: 2 }];
+        let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
+        cluster.call(2, 2, &DeleteRecordsRequest { topics, timeout_ms: 10_000 }).await;
+        start_again(&cluster).await;
+        assert_eq!(stored(&cluster), ["t-1"]);
+        cluster.set(&ConfigResource::topic("t"), "retention.ms", "10000").await;
+        sim.sleep(15 * SECOND).await;
+        assert_eq!(stored(&cluster), [""; 0]);
     });
 }
 

@@ -201,24 +201,45 @@ fn lagging_follower_gives_its_records_and_then_redirects_a_consumer_of_any_subne
     play(async |zones| {
         let translated = ask(&zones.sim, &zones.clients[zones.leader], NAMES[zones.near]).await.expect("all is well");
         assert_eq!(zones.fetch(&translated, from(1)).await, FetchOutcome::Batches(0));
-        zones.sim.network().block(&zones.nodes[zones.near], &zones.nodes[zones.leader]);
-        zones.sim.sleep(6 * SECOND).await;
+        for other in [zones.leader, (zones.near + 1) % 3] {
+            zones.sim.network().block(&zones.nodes[zones.near], &zones.nodes[other]);
+        }
+        zones.sim.sleep(20 * SECOND).await;
         assert_eq!(zones.fetch(&translated, from(0)).await, FetchOutcome::Batches(1));
         assert_eq!(zones.fetch(&translated, from(1)).await, FetchOutcome::Redirect(zones.leader));
     });
 }
 
-#[test]
-fn follower_of_a_quiet_partition_keeps_its_consumer_without_a_controller() {
+/// Asserts that the follower on broker 2 still serves an idle consumer some time after `fault`.
+fn assert_served_after(fault: fn(&Cluster), seconds: u32) {
     Sim::run(1, async |sim: Sim| {
         let cluster =
             Cluster::start(sim.clone(), vec![("broker.rack", "r"), ("ottla.rack.subnets", "10.0.0.0/8:r")]).await;
         cluster.create("t", &[&[1, 2]]).await;
-        cluster.controller.crash(Crash::Process);
-        sim.sleep(30 * SECOND).await;
+        fault(&cluster);
+        sim.sleep(seconds * SECOND).await;
         let reply = cluster.call(2, 12, &from(0)).await;
         let data = &reply.body().expect("a response is whole").responses[0].partitions[0];
         assert_eq!((data.error_code, data.preferred_read_replica), (0, -1));
+    });
+}
+
+#[test]
+fn follower_of_a_quiet_partition_keeps_its_consumer_without_a_controller() {
+    assert_served_after(|cluster| cluster.controller.crash(Crash::Process), 30);
+}
+
+#[test]
+fn follower_in_sync_sends_no_consumer_to_a_silent_leader() {
+    assert_served_after(|cluster| cluster.cut_off(1), 6);
+}
+
+#[test]
+fn leader_sends_no_consumer_to_a_silent_follower() {
+    play(async |zones| {
+        zones.sim.network().block(&zones.nodes[zones.near], &zones.nodes[zones.leader]);
+        zones.sim.sleep(5 * SECOND).await;
+        assert_eq!(zones.fetch(&zones.to_leader, from(0)).await, FetchOutcome::Batches(1));
     });
 }
 

@@ -77,7 +77,10 @@ pub(super) async fn redirect(
         return;
     }
     let is_near = |broker: &&Arc<Broker>| {
-        broker.rack.as_deref() == Some(rack.name()) && !broker.fenced && broker.endpoint(&call.peer.listener).is_some()
+        broker.rack.as_deref() == Some(rack.name())
+            && !broker.fenced
+            && broker.endpoint(&call.peer.listener).is_some()
+            && !(is_mapped && cx.partitions.storage.is_silent(broker.id))
     };
     let near: BTreeSet<BrokerId> = cx.cluster.image().brokers().filter(is_near).map(|broker| broker.id).collect_tree();
     if near.is_empty() {

@@ -1,7 +1,7 @@
 //! Sends a consumer that subnets have brought to a follower back to the leader.
 //!
 //! The follower redirects and never refuses. After a refusal, franz-go finds unchanged metadata and fetches here again.
-//! The follower needs no controller for this, and it need not see the consumer at the address that the leader has seen.
+//! A follower that keeps up needs no controller. It need not see the consumer at the address that the leader has seen.
 
 use super::look::{Look, Looked, Place, Withheld};
 use super::nearest::{self, ConsumerRack};
@@ -57,10 +57,17 @@ fn followed(one: &Looked) -> Option<&Partition> {
     one.place.as_ref().ok().map(|place| &*place.partition).filter(|partition| partition.leads().is_err())
 }
 
+/// Returns whether the leader may have committed records that this follower does not get. That is impossible while the follower
+/// is known to be in the ISR. Its silent leader may then be dead, and a consumer would wait there for its timeout.
 fn lags(cx: &RequestContext, partition: &Partition) -> bool {
     let since = cx.host.clock.monotonic().since(partition.caught_up_at());
     let wait = || Duration::from_millis(u64::try_from(cx.config.number("replica.fetch.wait.max.ms")).unwrap_or(0));
-    since > LAG_MAX && since > LAG_MAX + wait()
+    let is_in_sync = || {
+        let image = cx.cluster.image();
+        let fact = image.partition(partition.topic(), partition.index());
+        !cx.cluster.is_unheard() && fact.is_some_and(|fact| fact.isr.contains(cx.config.node_id))
+    };
+    since > LAG_MAX && since > LAG_MAX + wait() && !is_in_sync()
 }
 
 /// Returns the target of a redirect. A client without leader epochs gets none, because it would stay with a former leader.
