@@ -62,7 +62,9 @@ pub(super) async fn run(around: Arc<Around>, storage: Arc<Storage>, brokers: Bro
             contents.insert(dir.path.clone(), None);
             let path = dir.path.display();
             match storage.delete_stray(dir).await {
-                Ok(()) => tracing::info!(%path, "a former replica is deleted, because the cluster has its records"),
+                Ok(()) => {
+                    tracing::info!(%path, "a former replica is deleted: its records are in the cluster, or expired")
+                }
                 Err(error) => tracing::warn!(%path, %error, "a former replica could not be deleted; remove it"),
             }
         }

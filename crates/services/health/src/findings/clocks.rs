@@ -87,8 +87,8 @@ fn doubted(broker: &BrokerFacts) -> Option<Finding> {
         (false, false) => format!("is {span} behind the controller's"),
     };
     let sentence = format!("The clock of broker {} {what}", broker.id);
-    let evidence = "The broker deletes by the earlier time. If its clock is wrong, correct it now: the broker accepts a time \
-                    that is steady for 6 hours, unless the controller contradicts it.";
+    let evidence = "The broker deletes by the earlier time. If its clock is wrong, correct it now: unless the controller \
+                    contradicts it, the broker accepts a jump of up to 3 days after 6 hours, and any time at a restart.";
     Some(
         Finding::new(Kind::ClockWrong, Severity::Warning, &sentence, evidence, "date -u")
             .about(Subject::Broker(broker.id)),

@@ -17,8 +17,8 @@ pub(crate) use reserves::keep_reserves;
 use crate::storage::Storage;
 use crate::storage::threads::on_directory_thread;
 use facts::{InDir, active_by_dir, by_dir};
-use ottla_host::Host;
 use ottla_host::tasks::TaskHandle;
+use ottla_host::{Host, WallClock};
 use ottla_log::{Flush, LogDir};
 use ottla_metadata::BrokerConfig;
 use ottla_replica::{CheckpointKind, Partition};
@@ -29,6 +29,9 @@ use std::time::Duration;
 const SYNC_GROUP: usize = 64;
 /// Descriptors for work that a process has for each partition of such a group. A sync opens about seven files.
 const DESCRIPTORS_PER_SYNC: usize = 16;
+
+/// The largest jump of the clock that needs no restart: a laptop's sleep over a weekend.
+const ACCEPTED_JUMP_MS_MAX: i64 = 3 * 86_400_000;
 
 /// A task of the table.
 struct Row {
@@ -150,10 +153,10 @@ pub(crate) fn watch_for_hangs(dir: Arc<LogDir>) -> Arc<dyn TaskHandle> {
 }
 
 fn review_clock(host: &Host) {
-    if host.review_clock() {
+    let now = host.clock.wall();
+    if is_acceptable(host, now) && host.review_clock() {
         tracing::info!("this broker trusts its clock again, because the clock has been steady for hours");
     }
-    let now = host.clock.wall();
     if let Some(doubt) = host.clock_doubt(now) {
         tracing::warn!(
             ahead_ms = now.0.saturating_sub(doubt.expected.0),
@@ -161,6 +164,11 @@ fn review_clock(host: &Host) {
              names the clock to correct"
         );
     }
+}
+
+/// Returns whether the clock may be accepted without an operator. A wrong one that is far ahead would delete every record.
+fn is_acceptable(host: &Host, now: WallClock) -> bool {
+    now.0.saturating_sub(host.expiry_time_at(now).0) <= ACCEPTED_JUMP_MS_MAX
 }
 
 /// Makes leaders propose ISRs without their lagging followers.
@@ -238,5 +246,30 @@ async fn expire_producers(storage: &Storage) {
         for partition in partitions {
             partition.when_free(|log| log.expire_producers(now)).await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::review_clock;
+    use ottla_sim::Sim;
+    use std::time::Duration;
+
+    #[test]
+    fn steady_clock_is_accepted_unless_it_has_jumped_days_ahead() {
+        let is_accepted = |jump_ms: i64| {
+            let story = async move |sim: Sim| {
+                let node = sim.node("a");
+                let host = node.host().with_watched_clock();
+                node.clock().jump_wall(jump_ms);
+                for _ in 0..8 {
+                    review_clock(&host);
+                    sim.sleep(Duration::from_secs(3_600)).await;
+                }
+                host.clock_doubt(host.clock.wall()).is_none()
+            };
+            Sim::run(1, story).answer
+        };
+        assert_eq!([600_000, -30 * 86_400_000, 4 * 86_400_000].map(is_accepted), [true, true, false]);
     }
 }

@@ -188,7 +188,7 @@ fn follower_that_is_cut_off_sends_an_idle_session_back_to_the_leader() {
         // The record is not acknowledged before the follower has left the ISR.
         let _ = produce(&zones.sim, &zones.unmapped, 0, zones.producer, 1).await;
         let mut outcomes = Vec::new();
-        for session_epoch in 1..10 {
+        for session_epoch in 1..15 {
             let request = FetchRequest { session_id, session_epoch, topics: Vec::new(), ..from(1) };
             outcomes.extend(zones.send(&zones.to_near, &request).await.1);
         }

@@ -13,7 +13,7 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::{BrokerId, Offset};
 use std::time::Duration;
 
-/// Time beyond the wait of its fetches after which a follower that has not caught up counts as lagging.
+/// A follower that has caught up within this time does not lag.
 const LAG_MAX: Duration = Duration::from_secs(5);
 
 /// Returns whether subnets may have brought the consumer to this broker's followers.
@@ -58,16 +58,17 @@ fn followed(one: &Looked) -> Option<&Partition> {
 }
 
 /// Returns whether the leader may have committed records that this follower does not get. That is impossible while the follower
-/// is known to be in the ISR. Its silent leader may then be dead, and a consumer would wait there for its timeout.
+/// is in the ISR. Its silent leader may then be dead, and a consumer would wait there for its own timeout.
 fn lags(cx: &RequestContext, partition: &Partition) -> bool {
-    let since = cx.host.clock.monotonic().since(partition.caught_up_at());
-    let wait = || Duration::from_millis(u64::try_from(cx.config.number("replica.fetch.wait.max.ms")).unwrap_or(0));
-    let is_in_sync = || {
-        let image = cx.cluster.image();
-        let fact = image.partition(partition.topic(), partition.index());
-        !cx.cluster.is_unheard() && fact.is_some_and(|fact| fact.isr.contains(cx.config.node_id))
+    let Some(overdue) = cx.host.clock.monotonic().since(partition.caught_up_at()).checked_sub(LAG_MAX) else {
+        return false;
     };
-    since > LAG_MAX && since > LAG_MAX + wait() && !is_in_sync()
+    let image = cx.cluster.image();
+    if image.partition(partition.topic(), partition.index()).is_some_and(|fact| fact.isr.contains(cx.config.node_id)) {
+        // The metadata may be stale. A dead leader that was also the controller is replaced within this time.
+        return cx.cluster.is_unheard() && overdue > Duration::from_millis(cx.config.quorum.session_timeout_ms);
+    }
+    true
 }
 
 /// Returns the target of a redirect. A client without leader epochs gets none, because it would stay with a former leader.
