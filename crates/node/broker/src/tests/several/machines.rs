@@ -219,6 +219,8 @@ async fn lose_connection(cluster: &Cluster, index: usize) -> u64 {
 fn write_at_a_hung_disk_ends_when_its_leader_moves() {
     Sim::run(1, async |sim: Sim| {
         let (cluster, hung) = with_second_disk(sim.clone()).await;
+        // A simulated append completes at once and blocks its task afterwards. The sync keeps the request waiting for the disk.
+        cluster.set(&ConfigResource::topic("t"), "flush.messages", "1").await;
         let (id, bystander) = (producer_id(&sim, &cluster.client).await, cluster.connect(2).await);
         assert_eq!(produce(&sim, &bystander, hung as i32, id, 0).await, Some(0));
         cluster.broker(2).disk().stall(SECOND_DIR.as_ref(), 90 * SECOND);
