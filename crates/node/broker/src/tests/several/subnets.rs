@@ -1,6 +1,7 @@
 //! Consumers without `client.rack` read in the rack of their subnet, and no redirect stops them.
 
 use super::replicated::{BY_NAME, create, partitions, produce, producer_id, until_whole};
+use super::separate::Cluster;
 use super::{NAMES, SECOND, ask, format_disk, start_with};
 use ottla_client::admin::Configs;
 use ottla_client::{Client, Connection, Event, Start, TopicPartition};
@@ -187,11 +188,58 @@ fn follower_that_is_cut_off_sends_an_idle_session_back_to_the_leader() {
         // The record is not acknowledged before the follower has left the ISR.
         let _ = produce(&zones.sim, &zones.unmapped, 0, zones.producer, 1).await;
         let mut outcomes = Vec::new();
-        for session_epoch in 1..10 {
+        for session_epoch in 1..15 {
             let request = FetchRequest { session_id, session_epoch, topics: Vec::new(), ..from(1) };
             outcomes.extend(zones.send(&zones.to_near, &request).await.1);
         }
-        assert_eq!(outcomes.first(), Some(&FetchOutcome::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER)));
+        assert_eq!(outcomes.first(), Some(&FetchOutcome::Redirect(zones.leader)));
+    });
+}
+
+#[test]
+fn lagging_follower_gives_its_records_and_then_redirects_a_consumer_of_any_subnet() {
+    play(async |zones| {
+        let translated = ask(&zones.sim, &zones.clients[zones.leader], NAMES[zones.near]).await.expect("all is well");
+        assert_eq!(zones.fetch(&translated, from(1)).await, FetchOutcome::Batches(0));
+        for other in [zones.leader, (zones.near + 1) % 3] {
+            zones.sim.network().block(&zones.nodes[zones.near], &zones.nodes[other]);
+        }
+        zones.sim.sleep(20 * SECOND).await;
+        assert_eq!(zones.fetch(&translated, from(0)).await, FetchOutcome::Batches(1));
+        assert_eq!(zones.fetch(&translated, from(1)).await, FetchOutcome::Redirect(zones.leader));
+    });
+}
+
+/// Asserts that the follower on broker 2 still serves an idle consumer some time after `fault`.
+fn assert_served_after(fault: fn(&Cluster), seconds: u32) {
+    Sim::run(1, async |sim: Sim| {
+        let cluster =
+            Cluster::start(sim.clone(), vec![("broker.rack", "r"), ("ottla.rack.subnets", "10.0.0.0/8:r")]).await;
+        cluster.create("t", &[&[1, 2]]).await;
+        fault(&cluster);
+        sim.sleep(seconds * SECOND).await;
+        let reply = cluster.call(2, 12, &from(0)).await;
+        let data = &reply.body().expect("a response is whole").responses[0].partitions[0];
+        assert_eq!((data.error_code, data.preferred_read_replica), (0, -1));
+    });
+}
+
+#[test]
+fn follower_of_a_quiet_partition_keeps_its_consumer_without_a_controller() {
+    assert_served_after(|cluster| cluster.controller.crash(Crash::Process), 30);
+}
+
+#[test]
+fn follower_in_sync_sends_no_consumer_to_a_silent_leader() {
+    assert_served_after(|cluster| cluster.cut_off(1), 6);
+}
+
+#[test]
+fn leader_sends_no_consumer_to_a_silent_follower() {
+    play(async |zones| {
+        zones.sim.network().block(&zones.nodes[zones.near], &zones.nodes[zones.leader]);
+        zones.sim.sleep(5 * SECOND).await;
+        assert_eq!(zones.fetch(&zones.to_leader, from(0)).await, FetchOutcome::Batches(1));
     });
 }
 
@@ -199,8 +247,7 @@ fn follower_that_is_cut_off_sends_an_idle_session_back_to_the_leader() {
 fn only_the_leader_resets_a_redirected_consumer() {
     play(async |zones| {
         for offset in [-5, 9] {
-            let refused = FetchOutcome::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-            assert_eq!(zones.fetch(&zones.to_near, from(offset)).await, refused);
+            assert_eq!(zones.fetch(&zones.to_near, from(offset)).await, FetchOutcome::Redirect(zones.leader));
             let reset = FetchOutcome::Refused(ErrorCode::OFFSET_OUT_OF_RANGE);
             assert_eq!(zones.fetch(&zones.to_leader, from(offset)).await, reset);
         }
