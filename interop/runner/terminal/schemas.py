@@ -2,6 +2,7 @@
 import json
 
 from ..expect import contains, equal
+from ..site import kafka
 from .user import User
 
 AVRO = '{"type": "record", "name": "Order", "fields": [{"name": "zip", "type": "string"}, {"name": "n", "type": "int"}]}'
@@ -82,6 +83,39 @@ def local_schema_is_refused_for_a_topic_with_a_subject(user: User) -> None:
     equal(user.records("framed"), [])
 
 
+def copy_takes_a_newer_schema_that_keeps_its_values(user: User) -> None:
+    user.create("older", "newer")
+    user.register("older-value", "AVRO", AVRO)
+    user.register("newer-value", "AVRO", AVRO.replace('"int"}', '"long"}, {"name": "more", "type": "int", "default": 7}'))
+    user.run("ottla produce older --format csv", b",zip,n\n0,12,3\n")
+    user.run("ottla consume older | ottla produce newer")
+    equal(user.values("newer"), [{"zip": "12", "n": 3, "more": 7}])
+
+
+def rules_are_skipped_only_on_request(user: User) -> None:
+    user.create("ruled")
+    rule = {"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "'X'"}
+    user.run("cat >request.json; ottla schemas register ruled-value request.json", json.dumps({"schema": AVRO, "ruleSet": {"domainRules": [rule]}}).encode())
+    equal(json.loads(user.run("ottla schemas show ruled-value --json"))["type"], "AVRO")
+    script = f"kafka-avro-console-producer --profile lane --topic ruled --property value.schema='{AVRO}'"
+    for command in "ottla produce ruled", script, """ottla sql "INSERT INTO ruled (zip, n) VALUES ('12', 3)" """:
+        contains(user.refused(command, ORDER), "the rule mask")
+    user.run(f"ottla produce ruled --literal-key a --tombstone; {script} --property rule.executors._default_.disabled=true", ORDER)
+    user.run("ottla produce ruled --skip-rules", ORDER)
+    equal(user.values("ruled"), [None, *[{"zip": "12", "n": 3}] * 2])
+
+
+def ids_stay_in_headers(user: User) -> None:
+    user.create("headed")
+    number = user.register("headed-value", "AVRO", AVRO)
+    producer = kafka().Producer({"bootstrap.servers": user.brokers})
+    producer.produce("headed", b"\x0412\x06", headers={"__value_schema_id": number.to_bytes(5, "big")})
+    equal(producer.flush(60), 0)
+    user.run("""ottla produce headed; ottla sql "INSERT INTO headed (zip, n) VALUES ('12', 3)" """, ORDER)
+    equal(user.run("ottla consume headed --format raw"), b"\x0412\x06\n" * 3)
+    equal(user.values("headed"), [{"zip": "12", "n": 3}] * 3)
+
+
 def copy_is_converted_only_on_request(user: User) -> None:
     user.create("exact", "rounded")
     user.register("exact-value", "AVRO", AVRO.replace('"int"', '"double"'))
@@ -109,4 +143,5 @@ def subjects_are_kept_from_the_terminal(user: User) -> None:
 
 CHECKS = [all_commands_agree_in_each_language, scripts_take_ids_references_and_keys, missing_registry_is_never_silent,
           message_is_never_guessed, local_schema_gives_the_bare_payload, local_schema_is_refused_for_a_topic_with_a_subject,
+          copy_takes_a_newer_schema_that_keeps_its_values, rules_are_skipped_only_on_request, ids_stay_in_headers,
           copy_is_converted_only_on_request, subjects_are_kept_from_the_terminal]

@@ -4,6 +4,7 @@ mod classes;
 mod dashes;
 mod help;
 pub(crate) mod shell;
+mod verbs;
 
 use crate::failure::Failure;
 use crate::output;
@@ -179,6 +180,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Arg
     let profile = common::take_profile(&mut arguments);
     let command = help::grouped(Arguments::command());
     dashes::double(&command, &mut arguments);
+    verbs::into_options(&command, &mut arguments);
     let chosen =
         common::apply_profile(&command, &mut arguments, profile.as_deref(), caller).map_err(Unparsed::Common)?;
     let is_tool = arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-"));

@@ -22,6 +22,7 @@ mod run;
 pub mod sheet;
 mod spans;
 mod value;
+pub mod writing;
 
 pub use compose::sample;
 pub use cursor::Cursor;

@@ -1,5 +1,6 @@
 //! What stands before the payload of a record: the id of its schema and, for Protobuf, the position of its message.
 
+use ottla_client::data::Part;
 use prost_reflect::MessageDescriptor;
 use prost_reflect::prost::encoding::{decode_varint, encode_varint};
 
@@ -47,6 +48,15 @@ impl SchemaId {
                 format!("/schemas/guids/{}", [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &hex[part]).join("-"))
             }
         }
+    }
+}
+
+/// Returns the name of the header that may hold the bytes which otherwise stand before the payload.
+#[must_use]
+pub fn id_header(part: Part) -> &'static str {
+    match part {
+        Part::Key => "__key_schema_id",
+        Part::Value => "__value_schema_id",
     }
 }
 

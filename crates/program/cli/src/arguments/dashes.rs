@@ -27,7 +27,7 @@ pub(super) fn double(mut command: &Command, arguments: &mut [OsString]) {
 }
 
 /// Returns the option with this letter or name, or else one whose name begins so.
-fn find<'c>(options: &[&'c Arg], name: &str) -> Option<&'c Arg> {
+pub(super) fn find<'c>(options: &[&'c Arg], name: &str) -> Option<&'c Arg> {
     let longs = |option: &'c Arg| option.get_long().into_iter().chain(option.get_all_aliases().unwrap_or_default());
     let is_short = |option: &Arg| option.get_short().is_some_and(|short| name.chars().eq([short]));
     let exact = options.iter().find(|option| is_short(option) || longs(option).any(|long| long == name));

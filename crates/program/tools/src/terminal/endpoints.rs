@@ -6,6 +6,7 @@ use crate::connection::{Bootstrap, Properties, named_brokers};
 use crate::failure::{Failure, While};
 use ottla_net::http::header::HeaderValue;
 use ottla_net::http::{Nodes, basic};
+use ottla_schema::client::RULES_DISABLED;
 
 /// The first node of `ottla` without a command, which has its registry at [`LOCAL_URL`].
 const QUICK_START: [&str; 2] = ["localhost:9092", "127.0.0.1:9092"];
@@ -53,7 +54,9 @@ pub(super) fn registry_settings(settings: &Properties) -> Option<Properties> {
         return Some(settings.clone());
     }
     let local = [(URL, LOCAL_URL), ("max.retries", "0")];
-    is_quick_start(settings).then(|| local.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
+    let rules = settings.get(RULES_DISABLED).map(|value| (RULES_DISABLED, value.as_str()));
+    let all = local.into_iter().chain(rules).map(|(name, value)| (name.to_owned(), value.to_owned()));
+    is_quick_start(settings).then(|| all.collect())
 }
 
 /// Returns the workers that are named, or else that of the quick start, which gets no login.

@@ -6,6 +6,7 @@ use ottla_schema::protobuf::is_known_import;
 use ottla_schema::value::Codec;
 use ottla_schema::{Format, Import, Schema};
 use ottla_search::ChosenSchema;
+use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -27,6 +28,43 @@ pub(super) struct SchemaFiles {
     key_message: Option<String>,
 }
 
+/// A file with a schema, or with the body of a request that registers one.
+pub(super) struct SchemaFile {
+    pub(super) format: Format,
+    pub(super) text: String,
+    /// The references, the metadata and the rules of such a request.
+    pub(super) extras: Map<String, Value>,
+}
+
+impl SchemaFile {
+    /// Reads a file. A request has its own language, and else the user or the name of the file decides.
+    pub(super) fn read(file: &Path, named: Option<Format>) -> Result<SchemaFile, Failure> {
+        let text = crate::text::read(file)?;
+        let Some(mut request) = serde_json::from_str(&text).ok().filter(is_request) else {
+            return Ok(SchemaFile { format: named.map_or_else(|| format_of(file), Ok)?, text, extras: Map::new() });
+        };
+        let unknown = |name| Failure::new(format!("{} has the unknown schemaType {name:.50}", file.display()));
+        let own = language(&request).map(|name| Format::named(name).ok_or_else(|| unknown(name))).transpose()?;
+        let text = request["schema"].as_str().map_or_else(|| request["schema"].to_string(), str::to_owned);
+        request.retain(|name, _| ["references", "metadata", "ruleSet"].contains(&name.as_str()));
+        Ok(SchemaFile { format: own.or(named).unwrap_or(Format::Avro), text, extras: request })
+    }
+}
+
+/// A JSON Schema may have the member `schema` too, but then it also has keywords of its own.
+fn is_request(members: &Map<String, Value>) -> bool {
+    let is_keyword = |(name, value): (&String, &Value)| match name.as_str() {
+        "type" => value.as_str().and_then(Format::named).is_none(),
+        name => name.starts_with('$') || ["properties", "allOf", "anyOf", "oneOf"].contains(&name),
+    };
+    members.get("schema").is_some_and(|it| it.is_string() || it.is_object()) && !members.iter().any(is_keyword)
+}
+
+/// `ottla schemas show --json` has the language in `type`.
+fn language(request: &Map<String, Value>) -> Option<&str> {
+    request.get("schemaType").or(request.get("type"))?.as_str()
+}
+
 impl SchemaFiles {
     /// Returns the message that the user has named.
     pub(super) fn message(&self, part: Part) -> Option<&str> {
@@ -37,7 +75,7 @@ impl SchemaFiles {
     pub(super) fn read(&self, part: Part) -> Result<Option<ChosenSchema>, Failure> {
         let Some(file) = (if part == Part::Key { &self.key_schema } else { &self.schema }) else { return Ok(None) };
         let doing = || format!("use the schema {}", file.display());
-        let (format, text) = (format_of(file)?, crate::text::read(file)?);
+        let SchemaFile { format, text, .. } = SchemaFile::read(file, None)?;
         let mut imports = Vec::new();
         if format == Format::Protobuf {
             gather(&std::path::absolute(file).during(doing)?, &text, &mut BTreeSet::new(), &mut imports)?;
@@ -63,12 +101,16 @@ pub(super) fn option(part: Part, name: &str) -> String {
 }
 
 /// Returns the language that the name of a file shows.
-pub(super) fn format_of(file: &Path) -> Result<Format, Failure> {
+fn format_of(file: &Path) -> Result<Format, Failure> {
     let name = file.to_string_lossy().to_ascii_lowercase();
     let ends =
         [(".avsc", Format::Avro), (".avsc.json", Format::Avro), (".proto", Format::Protobuf), (".json", Format::Json)];
-    let unknown =
-        || format!("the name {} must end in .avsc for Avro, .proto, or .json for JSON Schema", file.display());
+    let unknown = || {
+        format!(
+            "the name {} must end in .avsc for Avro, .proto, or .json for JSON Schema; ottla schemas also takes --type",
+            file.display()
+        )
+    };
     ends.into_iter()
         .find(|(end, _)| name.ends_with(end))
         .map(|(_, format)| format)

@@ -2,7 +2,7 @@
 
 use super::endpoints::{Endpoints, registry_settings};
 use super::rest::{RestServer, cell, printable_lines, segment};
-use super::schema_file::format_of;
+use super::schema_file::SchemaFile;
 use crate::clients::registry::{Registry, URL};
 use crate::failure::Failure;
 use crate::output::{self, json};
@@ -65,7 +65,7 @@ enum Command {
 struct Proposal {
     /// The subject, such as orders-value.
     subject: String,
-    /// A .avsc, .proto or .json file.
+    /// A .avsc, .proto or .json file, or the body of a request such as {"schema": "…"}.
     file: PathBuf,
     /// The language, if the name of the file does not show it.
     #[arg(long = "type", value_name = "TYPE", value_parser = ["avro", "protobuf", "json"], ignore_case = true)]
@@ -196,9 +196,10 @@ fn delete(server: &RestServer<'_>, subject: &str, number: Option<u32>, is_perman
 impl Proposal {
     fn body(&self) -> Result<Value, Failure> {
         let named = self.language.as_ref().and_then(|name| Format::named(&name.to_ascii_uppercase()));
-        let advice = |why| Failure::new(format!("{why}, or --type must name the language"));
-        let format = named.map_or_else(|| format_of(&self.file).map_err(advice), Ok)?;
-        let mut body = json!({ "schema": crate::text::read(&self.file)?, "schemaType": format.name() });
+        let SchemaFile { format, text, extras } = SchemaFile::read(&self.file, named)?;
+        let mut body = Value::Object(extras);
+        body["schema"] = text.into();
+        body["schemaType"] = format.name().into();
         if !self.reference.is_empty() {
             body["references"] = self.reference.clone().into();
         }

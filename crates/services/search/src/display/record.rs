@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use ottla_client::Record;
 use ottla_client::data::Part;
 use ottla_messages::json::quoted;
+use ottla_schema::client::id_header;
 use ottla_wire::batch::{Header, Headers};
 use std::fmt::Write;
 
@@ -96,11 +97,7 @@ impl<'a> RawRecord<'a> {
 
     /// Returns the header in which newer serializers name the schema.
     pub(crate) fn schema_header(&self, part: Part) -> Option<&'a [u8]> {
-        let name: &[u8] = match part {
-            Part::Key => b"__key_schema_id",
-            Part::Value => b"__value_schema_id",
-        };
-        self.headers().filter(|header| header.key == name).last()?.value
+        self.headers().filter(|header| header.key == id_header(part).as_bytes()).last()?.value
     }
 }
 

@@ -6,7 +6,7 @@ use crate::compose::Composer;
 use crate::display::{Format, LOCAL_SCHEMA};
 use crate::value::record_type::RecordType;
 use crate::value::schema::{message_named, short_name};
-use crate::value::{ChosenSchema, json};
+use crate::value::{Audience, ChosenSchema, Tree, json};
 use ottla_client::data::Part;
 use ottla_schema::client::{SchemaId, write_id};
 use ottla_schema::value::Codec;
@@ -77,6 +77,17 @@ impl<'a> Exported<'a> {
         })
     }
 
+    /// Returns whether its `bytes` in another schema show each of its fields as before. That schema may add fields.
+    pub fn is_kept_by(&self, schema: &ChosenSchema, bytes: &[u8]) -> bool {
+        let Some((payload, bytes)) = schema.open(bytes) else { return false };
+        // JSON is stored with the digits that it had.
+        let Some(now) = payload.read(bytes, Audience::People) else { return matches!(*schema.codec, Codec::Json(_)) };
+        json::read(self.json)
+            .ok()
+            .zip(json::read(&now.to_string()).ok())
+            .is_some_and(|(before, now)| is_in(&before, &now))
+    }
+
     /// Returns its bytes in an encoding, or None for null. [`Format::Detect`] stands for the format that it had.
     pub fn bytes(&self, encoding: &Encoding) -> Result<Option<Vec<u8>>, LineError> {
         if let Some(bytes) = self.unchanged(encoding) {
@@ -143,6 +154,19 @@ impl<'a> Exported<'a> {
         let branches = record_type.map_or(&no_branches, |it| &it.branches);
         Ok(Composer { codec: &schema.codec, id: schema.id, messages, branches, takes_first }
             .bytes(self.part, self.json)?)
+    }
+}
+
+fn is_in(before: &Tree, now: &Tree) -> bool {
+    match (before, now) {
+        (Tree::Object(members), Tree::Object(_)) => {
+            members.iter().all(|(name, member)| is_in(member, now.get(name).unwrap_or(&Tree::Null)))
+        }
+        (Tree::List(before), Tree::List(now)) => {
+            before.len() == now.len() && before.iter().zip(now).all(|(before, now)| is_in(before, now))
+        }
+        (Tree::Number(before), Tree::Number(now)) => before.compare(now).is_eq(),
+        _ => before == now,
     }
 }
 

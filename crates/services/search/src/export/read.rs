@@ -6,6 +6,7 @@ use crate::display::MASKED;
 use crate::error::InputError;
 use crate::value::json;
 use ottla_client::data::Part;
+use ottla_schema::client::id_header;
 use ottla_schema::value::checked_json;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -116,7 +117,7 @@ impl<'a> Members<'a> {
 
 /// Returns whether a header names the schema of a key or value.
 pub(crate) fn has_id_header(headers: &[OwnedHeader], part: Part) -> bool {
-    headers.iter().any(|header| header.name == format!("__{part}_schema_id").as_bytes())
+    headers.iter().any(|header| header.name == id_header(part).as_bytes())
 }
 
 /// Reads the list of headers in a line.

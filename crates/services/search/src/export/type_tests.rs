@@ -91,3 +91,19 @@ fn equal_id_is_not_taken_for_the_same_schema() {
     let foreign = schema(1, &EVENTS.replace("Events", "Refunds"));
     assert!(value.has_schema(&schema(7, EVENTS)) && !value.has_schema(&foreign) && !value.may_have_type_in(&foreign));
 }
+
+#[test]
+fn other_schema_keeps_a_value_unless_it_rounds_a_number_or_has_text_for_bytes() {
+    let with = |fields: &str| format!(r#"{{"type":"record","name":"R","fields":[{{"name":"n","type":{fields}}}]}}"#);
+    let line = exported(&with(r#""long""#), b"\x82\x80\x80\x10").to_string();
+    let is_kept = |fields| {
+        let (value, target) = (Line::read(&line).unwrap().value, schema(2, &with(fields)));
+        value.is_kept_by(&target, &value.bytes(&Encoding::Schema(target.clone())).unwrap().unwrap())
+    };
+    assert_eq!(
+        [r#""long"},{"name":"more","type":"int","default":3"#, r#""double""#, r#""float""#].map(is_kept),
+        [true, true, false]
+    );
+    let [bytes, text] = [r#"["null","bytes"]"#, r#""string""#].map(|of| schema(1, &with(of)));
+    assert_eq!([&text, &bytes].map(|other| bytes.has_bytes_that_are_text_in(other)), [true, false]);
+}

@@ -34,14 +34,32 @@ pub struct Locale {
     pub has_one_column: bool,
     /// Whether each cell shows its own type, as in an export, where an apostrophe marks text.
     pub is_typed: bool,
+    /// What a dot in the name of a column means where no schema decides it.
+    pub dots: DotMeaning,
+    /// Whether `NA` is an empty cell in a column that has no text, as in the files of R.
+    pub has_na: bool,
+}
+
+/// What a dot in the name of a column means.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub enum DotMeaning {
+    /// It leads into an inner object, unless it stands between digits or initials: `pm2.5`, `U.S. share`.
+    #[default]
+    Guessed,
+    /// It leads into an inner object, as in an export, which escapes all other dots.
+    Path,
+    /// It is part of the name.
+    Letter,
 }
 
 /// What is known of the decimal mark of a column.
 #[derive(Clone, Copy)]
 pub(super) enum DecimalMark {
     Known(char),
-    /// Commas separate the cells, so a point is no mark of thousands.
+    /// A point is no mark of thousands, because commas separate the cells or a cell shows that.
     Customary,
+    /// Nothing in the file speaks against a decimal point. The user gets a note.
+    Assumed,
     Unknown,
 }
 
@@ -69,6 +87,13 @@ pub struct Guess {
     pub(super) has_comma: bool,
     /// Whether its first cell is a date or a time.
     begins_with_time: bool,
+    /// Whether a cell such as `1.659` is a number with either mark, and whether such a cell ends in a zero.
+    pub(super) has_open_point: bool,
+    has_open_zero: bool,
+    /// Whether a cell has only digits.
+    has_integer: bool,
+    /// Whether a cell is no year.
+    has_other_than_years: bool,
 }
 
 /// Why a cell cannot be read. Each text continues a sentence that ends with the cell.
@@ -87,9 +112,10 @@ pub(super) enum Unclear {
 }
 
 impl Guess {
-    /// The guess for a column that stays text, whatever it has.
-    pub const TEXT: Guess =
-        Guess { kind: Some(Kind::Text), is_final: true, has_point: false, has_comma: false, begins_with_time: false };
+    /// Returns the guess for a column that stays text, whatever it has.
+    pub fn text() -> Guess {
+        Guess { kind: Some(Kind::Text), is_final: true, ..Guess::default() }
+    }
 
     /// Takes a cell into account. Returns true if it is the first that differs in kind, which makes the column text.
     pub fn see(&mut self, cell: &str, locale: &Locale) -> bool {
@@ -98,10 +124,14 @@ impl Guess {
             let [point, comma] = ['.', ','].map(|mark| with_mark(word, mark).is_some());
             self.has_point |= point && !comma;
             self.has_comma |= comma && !point;
+            self.has_open_point |= point && comma && word.contains('.');
+            self.has_open_zero |= point && comma && word.ends_with('0');
         }
-        if word.is_empty() || self.is_final {
+        if word.is_empty() || self.is_final || locale.is_missing(word) {
             return false;
         }
+        self.has_integer |= word.bytes().all(|byte| byte.is_ascii_digit());
+        self.has_other_than_years |= !is_year(word);
         let kind = locale.kind_of(word);
         self.begins_with_time |= self.kind.is_none() && locale.is_time(word);
         if *self.kind.get_or_insert(kind) != kind {
@@ -115,6 +145,16 @@ impl Guess {
         self.kind.is_none_or(|kind| kind == Kind::Text)
     }
 
+    /// Returns whether the column has only numbers, and one of them has a fraction.
+    pub fn has_fractions(&self) -> bool {
+        self.kind == Some(Kind::Number) && (self.has_point || self.has_comma || self.has_open_point)
+    }
+
+    /// Returns whether a cell of the column is no year.
+    pub fn has_other_than_years(&self) -> bool {
+        self.has_other_than_years
+    }
+
     /// Returns whether a heading looks like the cells below it, and not like a name.
     pub fn is_like(&self, heading: &str, locale: &Locale) -> bool {
         let kind = locale.kind_of(heading);
@@ -126,14 +166,19 @@ impl Guess {
 impl Locale {
     /// Decides on the decimal mark of a column. `has_commas` is true if any column of the file has decimal commas.
     pub(super) fn mark(&self, kind: Kind, column: Guess, has_commas: bool) -> DecimalMark {
-        let is_customary = self.delimiter == ',' && !self.has_one_column && !has_commas && kind != Kind::Integer;
+        // No format of fractions prints both 25.000 and 12.
+        let is_grouped = column.has_open_zero && column.has_integer;
+        let may_be_point = !has_commas && kind != Kind::Integer && self.delimiter != ';';
         match (self.decimal, column.has_point, column.has_comma) {
             (Some(mark), ..) => DecimalMark::Known(mark),
             // Semicolons suggest decimal commas, so one typed point must not turn 1,250 into thousands.
             (None, true, false) if self.delimiter == ';' => DecimalMark::Customary,
             (None, true, false) => DecimalMark::Known('.'),
             (None, false, true) => DecimalMark::Known(','),
-            (None, false, false) if is_customary => DecimalMark::Customary,
+            (None, false, false) if may_be_point && self.delimiter == ',' && !self.has_one_column => {
+                DecimalMark::Customary
+            }
+            (None, false, false) if may_be_point && !is_grouped => DecimalMark::Assumed,
             (None, ..) => DecimalMark::Unknown,
         }
     }
@@ -158,6 +203,10 @@ impl Locale {
             Kind::Any => as_number()?.or_else(|| truth(word).map(Tree::from)),
         };
         Ok(read.unwrap_or_else(|| cell.into()))
+    }
+
+    pub(super) fn is_missing(&self, word: &str) -> bool {
+        self.has_na && word == "NA"
     }
 
     fn is_time(&self, word: &str) -> bool {
@@ -218,11 +267,16 @@ impl Locale {
     }
 }
 
+/// Returns whether a cell or a heading may be a year of our time.
+pub fn is_year(word: &str) -> bool {
+    word.parse::<u32>().is_ok_and(|number| (1800..2200).contains(&number))
+}
+
 /// Returns a number as JSON spells it.
 fn number(word: &str, mark: DecimalMark) -> Result<Option<String>, Unclear> {
     let has_two_meanings = match mark {
         DecimalMark::Known(mark) => return Ok(with_mark(word, mark)),
-        DecimalMark::Customary => word.contains(','),
+        DecimalMark::Customary | DecimalMark::Assumed => word.contains(','),
         DecimalMark::Unknown => true,
     };
     match (with_mark(word, '.'), with_mark(word, ',')) {

@@ -1,6 +1,6 @@
 //! Turns the cells of a row into the JSON of a value.
 
-use super::cells::{DecimalMark, Guess, Kind, Locale};
+use super::cells::{DecimalMark, DotMeaning, Guess, Kind, Locale};
 use super::schemas::{EmptyCell, Type};
 use crate::error::InputError;
 use crate::value::{ChosenSchema, Tree};
@@ -39,6 +39,10 @@ struct Cell {
     heading: String,
     kind: Kind,
     mark: DecimalMark,
+    /// Whether a cell such as `1.659` is read as a fraction, although nothing shows that.
+    has_assumed_point: bool,
+    /// Whether its heading makes an inner object that no schema has.
+    is_nested_by_guess: bool,
 }
 
 /// Returns whether a heading means a name: `Order ID` means `order_id` and `orderId`.
@@ -54,15 +58,30 @@ impl Layout {
         let has_commas = sources.iter().any(|source| source.guess.has_comma);
         let mut root = Node::default();
         for source in sources {
+            let of = schema.map_or(Type::Unknown, Type::of);
+            let (path, is_nested_by_guess) = path(&of, &steps(source.name), locale.dots);
             let cell = |declared: Option<Kind>| {
                 let guessed = if locale.is_typed { Some(Kind::Any) } else { source.guess.kind };
                 let kind = declared.or(guessed).unwrap_or(Kind::Text);
                 let mark = locale.mark(kind, source.guess, has_commas);
-                Cell { column: source.column, heading: source.name.to_owned(), kind, mark }
+                let has_assumed_point =
+                    kind == Kind::Number && source.guess.has_open_point && matches!(mark, DecimalMark::Assumed);
+                let heading = source.name.to_owned();
+                Cell { column: source.column, heading, kind, mark, has_assumed_point, is_nested_by_guess }
             };
-            root.insert(&schema.map_or(Type::Unknown, Type::of), &steps(source.name), &cell)?;
+            root.insert(&of, &path, &cell)?;
         }
         Ok(Layout { root, locale })
+    }
+
+    /// Returns the headings of the columns in which a point is only assumed to be the decimal mark.
+    pub fn assumed_points(&self) -> Vec<&str> {
+        self.root.headings(|cell| cell.has_assumed_point)
+    }
+
+    /// Returns the headings whose dots make inner objects that no schema has.
+    pub fn guessed_objects(&self) -> Vec<&str> {
+        self.root.headings(|cell| cell.is_nested_by_guess)
     }
 
     /// Returns the JSON of a row.
@@ -127,10 +146,9 @@ impl Node {
             let twice = |cell: Cell| Err(InputError::Misfit { field: cell.heading, why: "has two columns".to_owned() });
             return earlier.map_or(Ok(()), twice);
         };
-        let fields = of.fields();
-        let declared = fields.iter().filter(|(name, _)| is_same_name(step, name)).min_by_key(|(name, _)| name != step);
-        let name = declared.map_or(step, |(name, _)| name);
-        let inner = declared.map(|(_, inner)| inner.clone()).or_else(|| of.entry()).unwrap_or(Type::Unknown);
+        let declared = declared(of, step);
+        let name = declared.as_ref().map_or(step, |(name, _)| name);
+        let inner = declared.as_ref().map(|(_, inner)| inner.clone()).or_else(|| of.entry()).unwrap_or(Type::Unknown);
         let at = self.inner.iter().position(|node| node.name == *name).unwrap_or(self.inner.len());
         if at == self.inner.len() {
             let empty =
@@ -145,6 +163,11 @@ impl Node {
         own.or_else(|| self.inner.iter().find_map(|inner| inner.cell(column)))
     }
 
+    fn headings(&self, is_wanted: fn(&Cell) -> bool) -> Vec<&str> {
+        let own = self.cell.iter().filter(|cell| is_wanted(cell)).map(|cell| cell.heading.as_str());
+        own.chain(self.inner.iter().flat_map(|inner| inner.headings(is_wanted))).collect()
+    }
+
     fn is_filled(&self, cells: &[String], locale: &Locale) -> bool {
         self.cell.as_ref().is_some_and(|cell| cell.text(cells, locale).is_some())
             || self.inner.iter().any(|it| it.is_filled(cells, locale))
@@ -153,9 +176,49 @@ impl Node {
 
 impl Cell {
     fn text<'c>(&self, cells: &'c [String], locale: &Locale) -> Option<&'c str> {
-        let text = cells.get(self.column)?.as_str();
+        let text = cells.get(self.column).filter(|text| self.kind == Kind::Text || !locale.is_missing(text))?.as_str();
         (!if self.kind == Kind::Text || locale.is_typed { text } else { text.trim() }.is_empty()).then_some(text)
     }
+}
+
+/// Returns the name and the type of the field that a heading means.
+fn declared<'s>(of: &Type<'s>, heading: &str) -> Option<(String, Type<'s>)> {
+    of.fields().into_iter().filter(|(name, _)| is_same_name(heading, name)).min_by_key(|(name, _)| name != heading)
+}
+
+/// Joins the steps between which a dot is part of a name. Also returns whether a dot makes an object that no schema has.
+fn path(root: &Type<'_>, steps: &[String], dots: DotMeaning) -> (Vec<String>, bool) {
+    let mut of = root.clone();
+    let mut rest = steps;
+    let mut path = Vec::new();
+    let mut is_guessed = false;
+    while !rest.is_empty() {
+        let field = |count: usize| Some((count, declared(&of, &rest[..count].join("."))?.1));
+        let longest = if dots == DotMeaning::Path { 1 } else { rest.len() };
+        let known = (1..=longest).rev().find_map(field).or_else(|| Some((1, of.entry()?)));
+        let count = match (&known, dots) {
+            (Some((count, _)), _) => *count,
+            (None, DotMeaning::Path) => 1,
+            (None, DotMeaning::Letter) => rest.len(),
+            (None, DotMeaning::Guessed) => {
+                1 + rest.windows(2).take_while(|pair| is_one_word(&pair[0], &pair[1])).count()
+            }
+        };
+        is_guessed |= known.is_none() && dots == DotMeaning::Guessed && count < rest.len();
+        path.push(rest[..count].join("."));
+        rest = &rest[count..];
+        of = known.map_or(Type::Unknown, |(_, inner)| inner);
+    }
+    (path, is_guessed)
+}
+
+/// Returns whether a dot between two texts stands between digits or between initials.
+fn is_one_word(before: &str, behind: &str) -> bool {
+    let is_initial =
+        |word: Option<&str>| word.is_some_and(|word| word.len() == 1 && word.starts_with(char::is_uppercase));
+    before.ends_with(|letter: char| letter.is_ascii_digit())
+        && behind.starts_with(|letter: char| letter.is_ascii_digit())
+        || is_initial(before.rsplit([' ', '(']).next()) && is_initial(behind.split_once('.').map(|(first, _)| first))
 }
 
 /// Splits a name at its dots. The dot of an abbreviation, as in `No.` or `incl. tax`, is part of the name.

@@ -11,7 +11,7 @@ mod schemas;
 #[cfg(test)]
 mod tests;
 
-pub use cells::{Guess, Locale};
+pub use cells::{DotMeaning, Guess, Locale, is_year};
 pub use fields::{Columns, Field};
 pub use layout::{Layout, Source, is_same_name};
 pub use record_reader::{RecordRow, is_export, is_typed_export};

@@ -1,4 +1,4 @@
-use super::{Guess, Layout, Locale, Row, Source, delimiter_of};
+use super::{DotMeaning, Guess, Layout, Locale, Row, Source, delimiter_of};
 use crate::ChosenSchema;
 use ottla_schema::value::Codec;
 use ottla_schema::{Format, Schema};
@@ -93,6 +93,25 @@ fn decimal_mark_is_decided_once_for_each_column() {
     for unclear in ["id\ttotal\n1\t25.000\n2\t12", "id,total\n25.000,1", "id\ttotal\n1\t25.000\n1\t0.5\n1\t0,5"] {
         assert!(order(unclear).contains("--decimal"), "{unclear}");
     }
+}
+
+#[test]
+fn point_is_decimal_in_a_file_without_a_sign_of_decimal_commas() {
+    assert_eq!(order("id\ttotal\n1\t1.659\n2\t2"), r#"{"id":1,"total":1.659}"#);
+    assert_eq!(order("total\n1.650\n1.700"), r#"{"total":1.650}"#);
+    for unclear in ["id;total\n1;1.659", "total\tzip_code\n1.659\t0,5", "id\ttotal\n1\t1,659"] {
+        assert!(order(unclear).contains("--decimal"), "{unclear}");
+    }
+}
+
+#[test]
+fn dot_between_digits_or_initials_and_in_a_declared_name_makes_no_object() {
+    let read = |schema, dots| first(schema, Locale { dots, ..Locale::default() }, "pm2.5,U.S. share,a.b\n1,2,3");
+    assert_eq!(read(None, DotMeaning::Guessed), r#"{"pm2.5":1,"U.S. share":2,"a":{"b":3}}"#);
+    assert_eq!(read(None, DotMeaning::Letter), r#"{"pm2.5":1,"U.S. share":2,"a.b":3}"#);
+    assert_eq!(read(None, DotMeaning::Path), r#"{"pm2":{"5":1},"U":{"S. share":2},"a":{"b":3}}"#);
+    let schema = r#"{"properties":{"a.b":{"type":"integer"},"pm2":{"type":"object"}}}"#;
+    assert_eq!(read(Some((Format::Json, schema)), DotMeaning::Guessed), r#"{"pm2":{"5":1},"U.S. share":2,"a.b":3}"#);
 }
 
 #[test]

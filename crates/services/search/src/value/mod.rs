@@ -3,6 +3,7 @@
 pub(crate) mod avro;
 mod avro_branches;
 pub(crate) mod json;
+mod leaves;
 pub(crate) mod logical;
 pub(crate) mod members;
 pub(crate) mod message_pack;

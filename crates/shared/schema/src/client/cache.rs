@@ -1,8 +1,9 @@
 //! The schemas that a server has fetched to read and write records, within a bound of memory.
 
 use super::connection::ClientError;
+use super::contract::WriteContract;
 use super::naming::Naming;
-use super::schemas::{RegistryClient, Wanted};
+use super::schemas::{Fetched, RegistryClient, Wanted};
 use crate::frame::SchemaId;
 use crate::value::Codec;
 use crate::{InvalidSchema, Schema};
@@ -43,6 +44,8 @@ pub struct SubjectVersion {
     pub version: i32,
     /// The schema.
     pub codec: Codec,
+    /// What it demands of writers.
+    pub contract: WriteContract,
     fetched: Monotonic,
     memory: usize,
 }
@@ -109,9 +112,9 @@ impl SchemaCache {
         let subject = naming.subject(topic, part, record.as_deref()).ok_or(CacheError::Unnamed)?;
         let found = self.client.fetch_version(&self.host, &subject, wanted).await?;
         let memory = found.memory + key.len();
-        let codec = Codec::new(found.schema)?;
-        let writer = SubjectVersion { subject, id: found.id, version: found.version, codec, fetched: now, memory };
-        let writer = Arc::new(writer);
+        let Fetched { id, version, schema, contract, .. } = found;
+        let codec = Codec::new(schema)?;
+        let writer = Arc::new(SubjectVersion { subject, id, version, codec, contract, fetched: now, memory });
         let mut kept = self.kept.lock();
         kept.memory -= kept.writers.remove(&key).map_or(0, |earlier| earlier.memory);
         kept.make_room(memory);

@@ -4,6 +4,7 @@
 
 mod cache;
 mod connection;
+mod contract;
 mod naming;
 mod schemas;
 mod settings;
@@ -11,10 +12,12 @@ mod settings;
 pub mod stored;
 mod subjects;
 
-pub use crate::frame::{FrameError, SchemaId, read_message_path, write_id, write_message_path};
+pub use crate::frame::{FrameError, SchemaId, id_header, read_message_path, write_id, write_message_path};
 #[doc(hidden)]
 pub use cache::{CACHE_BYTES_MAX, CacheError, KnownSchemas, SchemaCache, SubjectVersion, is_cache_full};
 pub use connection::ClientError;
+#[doc(hidden)]
+pub use contract::{RULES_DISABLED, UnrunRules, WriteContract};
 #[doc(hidden)]
 pub use naming::Naming;
 #[doc(hidden)]

@@ -1,6 +1,7 @@
 //! Finds the schema with which a record is written or read.
 
 use super::connection::{ClientError, Connection};
+use super::contract::{RULES_DISABLED, WriteContract, refuse_encryption};
 use super::naming::Naming;
 use super::settings::ClientSettings;
 use super::stored::{self, Reference, Version};
@@ -65,10 +66,12 @@ pub struct Registered {
 /// A parsed schema as the registry has returned it.
 pub struct Fetched {
     /// Its id, if it was requested from a subject.
-    pub(super) id: i32,
+    pub id: i32,
     pub(super) version: i32,
     /// The schema with all that it imports.
     pub schema: Schema,
+    /// What it demands of writers.
+    pub contract: WriteContract,
     /// An estimate of the bytes that it takes.
     pub memory: usize,
 }
@@ -125,7 +128,15 @@ impl RegistryClient {
             (self.submit_all(host, &subject, own).await?, false)
         };
         refuse_encryption(&subject, &found.rule_set)?;
-        let registered = Registered { id: found.id, schema: self.parse(host, found).await?.schema };
+        let Fetched { id, schema, contract, .. } = self.parse(host, found).await?;
+        // A refusal would make `errors.tolerance=all` skip every record of a running connector.
+        if let Err(rules) = contract.check_rules() {
+            tracing::warn!(
+                subject,
+                "{rules}, so records are written unchecked and unchanged; {RULES_DISABLED}=true accepts that"
+            );
+        }
+        let registered = Registered { id, schema };
         if is_checked { check(registered, own) } else { Ok(registered) }
     }
 
@@ -180,7 +191,7 @@ impl RegistryClient {
         topic: &str,
         part: Part,
         schema: stored::Schema,
-    ) -> Result<Registered, ClientError> {
+    ) -> Result<Fetched, ClientError> {
         let body = json!(schema).to_string();
         let name = Codec::new(self.parse(host, Version { schema, ..Version::default() }).await?.schema)?.record_name();
         let subject = self.subject(topic, part, &Definition { name, ..Definition::default() })?;
@@ -189,7 +200,7 @@ impl RegistryClient {
             ClientSettings { registers: false, uses_latest: true, .. } => Wanted::Latest,
             _ => Wanted::Number(self.submit(host, &subject, body).await?.number),
         };
-        Ok(self.version(host, &subject, &wanted).await?.1)
+        self.fetch_version(host, &subject, &wanted).await
     }
 
     fn subject(&self, topic: &str, part: Part, own: &Definition) -> Result<String, ClientError> {
@@ -204,7 +215,9 @@ impl RegistryClient {
         Ok((version, Registered { id, schema }))
     }
 
-    pub(super) fn fetch_version<'a>(
+    /// Like [`Self::version`], for a writer that honours the contract.
+    #[doc(hidden)]
+    pub fn fetch_version<'a>(
         &'a self,
         host: &'a Host,
         subject: &'a str,
@@ -280,6 +293,7 @@ impl RegistryClient {
     /// Fetches the imports of a schema depth first, each name once, and parses it.
     fn parse<'a>(&'a self, host: &'a Host, found: Version) -> BoxFuture<'a, Result<Fetched, ClientError>> {
         Box::pin(async move {
+            let contract = WriteContract::of(&found, self.settings.skips_rules);
             let (mut imports, mut seen) = (Vec::new(), BTreeSet::new());
             let mut bytes = 0;
             let mut open = vec![(None, found.schema.references.into_iter())];
@@ -306,7 +320,7 @@ impl RegistryClient {
             let schema = Schema::parse(found.schema.format, &found.schema.text, &imports)?;
             let memory =
                 imports.iter().map(|import| &import.text).chain([&found.schema.text]).map(|text| memory(text)).sum();
-            Ok(Fetched { id: found.id, version: found.number, schema, memory })
+            Ok(Fetched { id: found.id, version: found.number, schema, contract, memory })
         })
     }
 }
@@ -314,17 +328,6 @@ impl RegistryClient {
 /// Estimates the memory of a parsed text. In all three formats, one of these marks begins or ends each part.
 fn memory(text: &str) -> usize {
     2 * text.len() + PART_BYTES * text.bytes().filter(|byte| matches!(byte, b',' | b';' | b'{' | b'[')).count()
-}
-
-/// Rules are not executed here, so a field that should be encrypted would be written in the clear.
-fn refuse_encryption(subject: &str, rule_set: &Value) -> Result<(), ClientError> {
-    let mut rules = ["domainRules", "encodingRules"].into_iter().filter_map(|kind| rule_set[kind].as_array()).flatten();
-    if rules.any(|rule| rule["disabled"] != true && rule["type"].as_str().is_some_and(|of| of.starts_with("ENCRYPT"))) {
-        return Err(ClientError::Refused(format!(
-            "the subject {subject} has rules for encryption; write it with Confluent's serializers"
-        )));
-    }
-    Ok(())
 }
 
 fn check(chosen: Registered, own: &Definition) -> Result<Registered, ClientError> {

@@ -1,5 +1,6 @@
 //! The settings of Confluent's serializers.
 
+use super::contract::RULES_DISABLED;
 use ottla_host::setting::{Kind, Setting, Settings, Valid};
 use ottla_host::settings;
 use std::time::Duration;
@@ -33,6 +34,8 @@ settings! { pub(super) struct ClientSettings {
         .valid(STRATEGIES).doc("Class that names the subject of a key: Confluent's TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy."),
     pub(super) value_strategy: String = Setting::new("value.subject.name.strategy", Kind::String, BY_TOPIC)
         .valid(STRATEGIES).doc("Class that names the subject of a value: Confluent's TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy."),
+    pub(super) skips_rules: bool = Setting::new(RULES_DISABLED, Kind::Boolean, "false")
+        .doc("Whether records are written without the rules of their data contract, which Ottla cannot run. Rules for encryption are never skipped."),
     _login_source: String = Setting::new("basic.auth.credentials.source", Kind::String, "URL")
         .valid(Valid::OneOf(&["URL", "USER_INFO"])).doc("Source of the user name and password: `URL`, or `USER_INFO` for basic.auth.user.info."),
     pub(super) login: Option<String> = Setting::new("basic.auth.user.info", Kind::Password, "").null()

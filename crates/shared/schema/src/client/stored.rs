@@ -22,6 +22,9 @@ pub struct Version {
     /// The rules of its data contract.
     #[serde(default, rename = "ruleSet")]
     pub rule_set: Value,
+    /// The id that is the same in all registries, or null.
+    #[serde(default)]
+    pub guid: Value,
 }
 
 /// What is registered.

@@ -6,7 +6,7 @@ use crate::data::{Data, Schema};
 use crate::{Properties, host};
 use ottla_client::data::Part;
 use ottla_host::BoxFuture;
-use ottla_schema::client::{ClientError, RegistryClient, SchemaId, is_cache_full, write_id};
+use ottla_schema::client::{ClientError, RegistryClient, SchemaId, id_header, is_cache_full, write_id};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -70,7 +70,7 @@ impl<M: Mapping> Converter for RegistryConverter<M> {
     fn decode(&mut self, from: &Origin<'_>, bytes: Option<&[u8]>) -> Result<Data, ConvertError> {
         let Some(bytes) = bytes else { return Ok(Data::default()) };
         // The header holds the bytes that otherwise stand before the payload.
-        let name: &[u8] = if self.part == Part::Key { b"__key_schema_id" } else { b"__value_schema_id" };
+        let name = id_header(self.part).as_bytes();
         let header = from.headers.and_then(|headers| headers.iter().filter(|header| header.key == name).last()?.value);
         let joined = header.map(|prefix| [prefix, bytes].concat());
         let mut bytes = joined.as_deref().unwrap_or(bytes);

@@ -6,7 +6,7 @@ use crate::connection::Properties;
 use crate::failure::{Failure, While};
 use ottla_client::data::Part;
 use ottla_schema::Format;
-use ottla_schema::client::{stored, write_id};
+use ottla_schema::client::{RULES_DISABLED, stored, write_id};
 use ottla_schema::value::Codec;
 
 /// The classes of the line readers.
@@ -81,6 +81,8 @@ impl Declared {
         let Registry { client, host, runtime } = &self.registry;
         let doing = || format!("use the {part} schema");
         let found = runtime.block_on(client.schema_for_typed(host, topic, part, self.schema(part)?)).during(doing)?;
+        let refused = |rules| Failure::new(format!("{rules}; --property {RULES_DISABLED}=true writes without that"));
+        found.contract.check_rules().map_err(refused)?;
         Ok(Serializer::Schema { id: found.id, codec: Box::new(Codec::new(found.schema).during(doing)?) })
     }
 

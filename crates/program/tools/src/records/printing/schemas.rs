@@ -42,7 +42,7 @@ impl Schemas {
         let failed = |why: String| {
             format!("the {part} at offset {} of partition {} cannot be read: {why}", record.offset, record.partition)
         };
-        let header = format!("__{part}_schema_id");
+        let header = ottla_schema::client::id_header(part);
         let in_header = record.headers.iter().rfind(|(name, _)| *name == header.as_bytes()).and_then(|(_, id)| *id);
         let framed = [in_header.unwrap_or_default(), bytes].concat();
         let mut payload = framed.as_slice();

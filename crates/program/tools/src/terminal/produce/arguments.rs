@@ -6,7 +6,7 @@ use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
 use ottla_search::display::Format;
 use ottla_search::export::OwnedHeader;
-use ottla_search::sheet::Locale;
+use ottla_search::sheet::{DotMeaning, Locale};
 use std::path::PathBuf;
 
 /// Write a file or standard input to a topic, encoded with the topic's schema. A file is checked before any of it is sent.
@@ -49,10 +49,13 @@ pub struct Arguments {
     /// Write values without a schema, in one of these formats.
     #[arg(long, value_name = "FORMAT", value_parser = Format::named)]
     pub(super) value_format: Option<Format>,
+    /// Write although the schema's data contract has rules, which Ottla cannot run. A field that a rule masks stays in the clear.
+    #[arg(long)]
+    pub(super) skip_rules: bool,
     /// Check the input, and send nothing.
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Leave out the records before this line, to continue a run that was interrupted.
+    /// Leave out the records before this line, or this item of a list, to continue a run that was interrupted.
     #[arg(long, value_name = "LINE", default_value_t = 1)]
     pub(super) from_line: u64,
     /// The encoding of the input, such as windows-1250 or shift_jis. UTF-8 and UTF-16 are detected.
@@ -79,6 +82,9 @@ pub struct Arguments {
     /// CSV: columns that stay text without a schema, even if they have only numbers.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub(super) text_columns: Vec<String>,
+    /// CSV: a dot in the name of a column is part of that name, and makes no inner object unless the schema has one.
+    #[arg(long)]
+    pub(super) flat_names: bool,
     /// CSV: columns to leave out.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub(super) skip_columns: Vec<String>,
@@ -93,6 +99,8 @@ pub(super) enum Shape {
     Lines,
     /// A value of JSON in each line or indented, or a record as `ottla consume` prints it.
     Json,
+    /// One list of JSON, with a value in each item.
+    List,
     /// A line of names, and a value in each row.
     Csv,
     /// A record in each line, such as {"key": "a", "value": 1}.
@@ -113,6 +121,7 @@ impl Arguments {
             decimal,
             date_format: self.date_format.clone(),
             zone: self.time_zone.clone(),
+            dots: if self.flat_names { DotMeaning::Letter } else { DotMeaning::Guessed },
             ..Locale::default()
         }
     }

@@ -6,10 +6,8 @@ use crate::clients::wait_for_topic;
 use crate::connection::Properties;
 use crate::failure::Failure;
 use crate::{output, when};
-use ottla_client::admin::{Authorized, Configs, LogOffsets, Operation, Operations};
-use ottla_client::consume::ReadRange;
-use ottla_client::{At, Client, RequestError, Topic, TopicPartition, Wait};
-use ottla_schema::client::SchemaId;
+use ottla_client::admin::{Authorized, Configs, Operation, Operations};
+use ottla_client::{Client, RequestError, Topic, Wait};
 use ottla_wire::ErrorCode;
 use std::cell::Cell;
 
@@ -18,16 +16,12 @@ const USUAL_BYTES_MAX: usize = 1_048_588;
 /// The most bytes that a batch of one record takes besides its content, and the same for a header.
 const BATCH_OVERHEAD: usize = 61 + 21;
 const HEADER_OVERHEAD: usize = 10;
-/// The offsets at the end of a partition among which a value is looked for. Some may be markers or tombstones.
-const NEWEST_OFFSETS: i64 = 8;
 
 /// What is known of the topic.
 pub(super) struct Destination<'a> {
     arguments: &'a Arguments,
     /// None until the topic exists.
     partitions: Option<i32>,
-    /// What the user may do. A check that needs more is left out, so that no audit log counts it as a denial.
-    rights: Operations,
     /// The largest batch that the topic takes.
     pub(super) batch_bytes_max: usize,
     /// The largest record that is sent.
@@ -35,8 +29,6 @@ pub(super) struct Destination<'a> {
     is_compacted: bool,
     /// The time before which retention deletes records, until the user has been warned of that.
     kept_from_ms: Cell<Option<i64>>,
-    /// Whether values without a schema are refused, because the readers of the topic expect one.
-    needs_schema: bool,
 }
 
 impl<'a> Destination<'a> {
@@ -51,6 +43,7 @@ impl<'a> Destination<'a> {
         };
         let rights = partitions.map(|_| client.admin().describe(Authorized::topic(&arguments.topic)).wait());
         let rights = rights.transpose().map_err(Failure::of)?.unwrap_or(Operations::NONE);
+        // A check that needs more rights is left out, so that no audit log counts it as a denial.
         let described = rights
             .allows(Operation::DescribeConfigs)
             .then(|| client.admin().describe(Configs::topic(&arguments.topic)).wait());
@@ -68,35 +61,11 @@ impl<'a> Destination<'a> {
         Ok(Destination {
             arguments,
             partitions,
-            rights,
             batch_bytes_max: of_batch.unwrap_or(USUAL_BYTES_MAX),
             record_bytes_max: limits.min().unwrap_or(USUAL_BYTES_MAX),
             is_compacted: setting("cleanup.policy").is_some_and(|policy| policy.contains("compact")),
             kept_from_ms: Cell::new(retention_ms.map(|ms| when::now_ms() - ms)),
-            needs_schema: false,
         })
-    }
-
-    /// Looks whether the newest values name a schema, for a topic whose schema was not found.
-    pub(super) fn look_for_schema(&mut self, client: &Client) -> Result<(), Failure> {
-        if !self.rights.allows(Operation::Read) {
-            return Ok(());
-        }
-        let places =
-            || (0..self.partitions.unwrap_or(0)).map(|number| TopicPartition::new(&self.arguments.topic, number));
-        let offsets = |at| client.admin().describe(LogOffsets::of(places(), at)).wait().map_err(Failure::of);
-        let mut logs =
-            offsets(At::Earliest)?.into_iter().zip(offsets(At::Latest)?).filter_map(|((place, start), (_, end))| {
-                let end = end.ok()??.offset;
-                Some((place, start.ok()??.offset.max(end - NEWEST_OFFSETS)..end))
-            });
-        let Some((place, offsets)) = logs.find(|(_, offsets)| !offsets.is_empty()) else { return Ok(()) };
-        let range = ReadRange { offsets, bytes_max: 1 << 20, is_committed: false };
-        for batch in if_permitted(client.read_range(&place, &range).wait().map(Some))?.into_iter().flatten().flatten() {
-            self.needs_schema =
-                batch.records().filter_map(|record| record.value).last().map_or(self.needs_schema, names_schema);
-        }
-        Ok(())
     }
 
     /// Has the brokers create the topic if it is missing, as any producer does.
@@ -113,16 +82,9 @@ impl<'a> Destination<'a> {
         Ok(())
     }
 
-    /// Gives a record the headers of the options and its partition, unless the topic would refuse it.
+    /// Gives a record its partition, unless the topic would refuse it.
     pub(super) fn admit<'d>(&self, mut draft: Draft<'d>) -> Result<Draft<'d>, Fault> {
         let topic = &self.arguments.topic;
-        if self.needs_schema && draft.partitions.is_none() && draft.value.as_deref().is_some_and(|it| !names_schema(it))
-        {
-            return Err(Fault::Run(Failure::new(format!(
-                "the values of {topic} have a schema, which was not found; name it with --registry or --subject, \
-                 or write without it by --value-format text"
-            ))));
-        }
         if self.is_compacted && draft.key.is_none() {
             return Err(Fault::Line(format!(
                 "The record has no key, which the compacted topic {topic} needs. Use --key or --literal-key."
@@ -133,7 +95,6 @@ impl<'a> Destination<'a> {
             self.kept_from_ms.set(None);
             output::note(format_args!("WARN Some records are older than retention.ms of {topic}, and may go at once."));
         }
-        draft.headers.extend_from_slice(&self.arguments.header);
         let size = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
         let headers = draft.headers.iter().map(|it| HEADER_OVERHEAD + it.name.len() + size(it.value.as_deref()));
         let bytes = BATCH_OVERHEAD + size(draft.key.as_deref()) + size(draft.value.as_deref()) + headers.sum::<usize>();
@@ -170,8 +131,4 @@ fn if_permitted<T: Default>(result: Result<T, RequestError>) -> Result<T, Failur
         Err(error) if error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => Ok(T::default()),
         result => result.map_err(Failure::of),
     }
-}
-
-fn names_schema(mut value: &[u8]) -> bool {
-    matches!(SchemaId::read(&mut value), Ok(SchemaId::Number(1..)))
 }

@@ -1,7 +1,7 @@
 //! Finds the schemas with which the keys and values of a topic are written.
 
 use super::arguments::Arguments;
-use super::draft::Fault;
+use super::draft::{Draft, Fault};
 use crate::clients::registry::{Registry, URL};
 use crate::connection::Properties;
 use crate::failure::{Failure, While};
@@ -10,12 +10,15 @@ use crate::survey::printable;
 use crate::terminal::endpoints::registry_settings;
 use crate::terminal::schema_file::option;
 use ottla_client::data::Part;
-use ottla_schema::client::{ClientError, Registered, SchemaId, Wanted};
+use ottla_client::{Client, Wait};
+use ottla_schema::client::{ClientError, Fetched, SchemaId, Wanted, WriteContract, id_header};
 use ottla_schema::value::Codec;
 use ottla_search::ChosenSchema;
 use ottla_search::display::Format;
 use ottla_search::export::{Encoding, Exported};
 use ottla_search::sheet::field_names;
+use ottla_search::writing::{IdPosition, TopicStyle, id_in_prefix};
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,6 +31,7 @@ pub(super) struct Encodings {
     registry: Option<Registry>,
     key: Choice,
     pub(super) value: Choice,
+    style: TopicStyle,
 }
 
 /// The encoding of the keys or of the values.
@@ -40,11 +44,13 @@ pub(super) struct Choice {
     message: Option<String>,
     /// For exported records, by the id and the fingerprint of the schema that they had.
     known: RefCell<BTreeMap<(i32, String), Arc<Encoding>>>,
+    /// Those of the subject's versions that were fetched, by their ids.
+    contracts: RefCell<BTreeMap<i32, WriteContract>>,
 }
 
 impl Encodings {
     /// Fetches the latest schemas once, so that the check and the sending use the same ones.
-    pub(super) fn find(arguments: &Arguments, settings: &Properties) -> Result<Encodings, Failure> {
+    pub(super) fn find(arguments: &Arguments, settings: &Properties, client: &Client) -> Result<Encodings, Failure> {
         let subject = arguments.subject.clone().unwrap_or_else(|| format!("{}-value", arguments.topic));
         let registry = registry_settings(settings).as_ref().map(Registry::new).transpose()?;
         // A local broker may well have no registry. One that the user has named must respond.
@@ -58,7 +64,37 @@ impl Encodings {
                 value.subject
             )));
         }
-        Ok(Encodings { registry, key, value })
+        let is_chosen = |choice: &Choice| !choice.is_open() && choice.contracts.borrow().is_empty();
+        let is_needed = !is_chosen(&value) || !key.contracts.borrow().is_empty();
+        let style = if is_needed { TopicStyle::read(client, &arguments.topic).wait() } else { TopicStyle::default() };
+        style.doubt.iter().for_each(|doubt| output::note(printable(doubt)));
+        Ok(Encodings { registry, key, value, style })
+    }
+
+    /// Gives a record the form that the readers of the topic expect, or refuses it.
+    pub(super) fn frame<'d>(&self, mut draft: Draft<'d>) -> Result<Draft<'d>, Fault> {
+        let lacks_schema = self.value.is_open() && self.style.position(Part::Value) == Some(IdPosition::Prefix);
+        if lacks_schema
+            && draft.partitions.is_none()
+            && draft.value.as_deref().is_some_and(|it| id_in_prefix(it).is_none())
+        {
+            return Err(Fault::Run(Failure::new(
+                "the values of the topic have a schema, which was not found; name it with --registry or --subject, \
+                 or write without it by --value-format text",
+            )));
+        }
+        let mut key = draft.key.take().map(Cow::Owned);
+        for (choice, bytes) in [(&self.key, &mut key), (&self.value, &mut draft.value)] {
+            let contracts = choice.contracts.borrow();
+            let contract = bytes.as_deref().and_then(id_in_prefix).and_then(|id| contracts.get(&id));
+            // A copy with such a header has its stored bytes, whatever they begin with.
+            let has_header = draft.headers.iter().any(|header| header.name == id_header(choice.part).as_bytes());
+            let Some((contract, bytes)) = contract.filter(|_| !has_header).zip(bytes.as_mut()) else { continue };
+            let refused = |rules| format!("{}: {rules}; --skip-rules writes without that", choice.subject);
+            let header = self.style.frame(choice.part, contract, bytes.to_mut());
+            draft.headers.extend(header.map_err(|rules| Fault::Run(Failure::new(printable(&refused(rules)))))?);
+        }
+        Ok(Draft { key: key.map(Cow::into_owned), ..draft })
     }
 
     /// Returns whether the topic could have a schema that was not found.
@@ -78,7 +114,24 @@ impl Encodings {
 
     /// Returns the bytes of an exported key or value.
     pub(super) fn exported(&self, part: Part, exported: &Exported<'_>) -> Result<Option<Vec<u8>>, Fault> {
-        self.with_encoding(part, exported, |encoding| Ok(exported.bytes(encoding)?))
+        let choice = if part == Part::Key { &self.key } else { &self.value };
+        self.with_encoding(part, exported, |encoding| {
+            let is_other = |schema: &&ChosenSchema| schema.id.is_some() && !exported.has_schema(schema);
+            let other = encoding.schema().filter(|_| exported.schema_id().is_some() && !choice.may_change(exported));
+            let Some(other) = other.filter(is_other) else { return Ok(exported.bytes(encoding)?) };
+            let subject = &choice.subject;
+            let refused = |why: &str| {
+                Fault::Line(format!(
+                    "{why} Register the value's schema as {subject}, or convert it with --subject {subject}."
+                ))
+            };
+            match exported.bytes(encoding).map_err(|why| refused(&why.to_string()))? {
+                Some(bytes) if !exported.is_kept_by(other, &bytes) => {
+                    Err(refused("The latest schema would change the value."))
+                }
+                bytes => Ok(bytes),
+            }
+        })
     }
 
     /// Calls `write` with the encoding that keeps the type of an exported key or value.
@@ -98,15 +151,6 @@ impl Encodings {
             let convert = if part == Part::Value { ", or convert it with --subject" } else { "" };
             return Err(Fault::Line(format!(
                 "The {part} has the type {name}, which {subject} lacks. Register its schema there{convert}."
-            )));
-        }
-        if id.is_some()
-            && !choice.may_convert(exported)
-            && encoding.schema().is_some_and(|schema| !exported.has_schema(schema))
-        {
-            let subject = &choice.subject;
-            return Err(Fault::Line(format!(
-                "The value has a schema that {subject} lacks. Register it there, or convert it with --subject {subject}."
             )));
         }
         write(encoding)
@@ -129,6 +173,7 @@ impl Choice {
             is_named: local.is_some() || part == Part::Value && arguments.subject.is_some(),
             message: arguments.schemas.message(part).map(str::to_owned),
             known: RefCell::default(),
+            contracts: RefCell::default(),
         };
         let doing = || format!("fetch the schema of {}", choice.subject);
         let schema = match registry {
@@ -141,7 +186,7 @@ impl Choice {
             }
             _ if local.is_some() => local,
             Some(registry) if format.is_none() && has_subject(registry, &choice.subject).during(doing)? => {
-                Some(choice.with_message(version(registry, &choice.subject, &Wanted::Latest).during(doing)?)?)
+                Some(choice.with_message(choice.version(registry, &Wanted::Latest).during(doing)?)?)
             }
             Some(_) | None => None,
         };
@@ -168,8 +213,13 @@ impl Choice {
         matches!(self.encoding, Encoding::Plain(Format::Detect))
     }
 
-    /// Another schema may round a number or read bytes as text. Keys have no option for it, and old lines no fingerprint.
-    fn may_convert(&self, exported: &Exported<'_>) -> bool {
+    /// Returns whether any text can be encoded, also one that is no JSON.
+    pub(super) fn takes_text(&self) -> bool {
+        self.encoding.encode(self.part, "{").is_ok()
+    }
+
+    /// Returns whether another schema may round a number. Keys have no option for it, and old lines no fingerprint.
+    fn may_change(&self, exported: &Exported<'_>) -> bool {
         self.is_named || self.part == Part::Key || exported.fingerprint().is_none()
     }
 
@@ -190,7 +240,12 @@ impl Choice {
         let encoding = match self.same_schema(registry, id, exported).map_err(|error| unknown(&error.to_string()))? {
             Some(schema) => Encoding::Schema(self.with_message(schema).map_err(Fault::Run)?),
             None if self.is_open() => return Err(unknown("this registry has another schema under that id")),
-            None if !self.may_convert(exported) => self.encoding.clone(),
+            None if !self.may_change(exported) && self.reads_bytes_as_text(registry, id, exported) => {
+                return Err(Fault::Run(Failure::new(format!(
+                    "the latest schema of {subject} has text where a value has bytes; register the value's schema there, \
+                     or store their Base64 with --subject {subject}"
+                ))));
+            }
             None => {
                 output::note(printable(&format!(
                     "{subject} lacks the records' schema {id}, so its latest one is used."
@@ -213,19 +268,31 @@ impl Choice {
     ) -> Result<Option<ChosenSchema>, ClientError> {
         let Registry { client, host, runtime } = registry;
         if self.is_open() {
-            let schema = runtime.block_on(client.schema_to_read(host, SchemaId::Number(id)))?;
-            return Ok(Some(chosen(Registered { id, schema })?).filter(|schema| exported.has_schema(schema)));
+            return own_schema(registry, id, exported);
         }
         let others = exported.fingerprint().map(|_| runtime.block_on(client.versions(host, &self.subject)));
         let others = others.transpose()?.unwrap_or_default().into_iter().rev().map(Wanted::Number);
         for wanted in std::iter::once(Wanted::Id(id)).chain(others) {
-            match version(registry, &self.subject, &wanted) {
+            match self.version(registry, &wanted) {
                 Ok(schema) if exported.has_schema(&schema) => return Ok(Some(schema)),
                 Ok(_) | Err(ClientError::Refused(_)) => {}
                 Err(outage @ ClientError::Unavailable(_)) => return Err(outage),
             }
         }
         Ok(None)
+    }
+
+    /// JSON shows bytes as Base64, which a string takes too. Only a registry that has the value's own schema can show that.
+    fn reads_bytes_as_text(&self, registry: &Registry, id: i32, exported: &Exported<'_>) -> bool {
+        let own = own_schema(registry, id, exported).ok().flatten();
+        own.zip(self.encoding.schema()).is_some_and(|(own, latest)| own.has_bytes_that_are_text_in(latest))
+    }
+
+    fn version(&self, registry: &Registry, wanted: &Wanted) -> Result<ChosenSchema, ClientError> {
+        let Fetched { id, schema, contract, .. } =
+            registry.runtime.block_on(registry.client.fetch_version(&registry.host, &self.subject, wanted))?;
+        self.contracts.borrow_mut().insert(id, contract);
+        Ok(ChosenSchema::new(Some(id), Arc::new(Codec::new(schema)?)))
     }
 
     /// Returns the words that name its schema in a report.
@@ -242,10 +309,8 @@ fn has_subject(registry: &Registry, subject: &str) -> Result<bool, ClientError> 
     registry.runtime.block_on(registry.client.has_subject(&registry.host, subject))
 }
 
-fn version(registry: &Registry, subject: &str, wanted: &Wanted) -> Result<ChosenSchema, ClientError> {
-    chosen(registry.runtime.block_on(registry.client.version(&registry.host, subject, wanted))?.1)
-}
-
-fn chosen(Registered { id, schema }: Registered) -> Result<ChosenSchema, ClientError> {
-    Ok(ChosenSchema::new(Some(id), Arc::new(Codec::new(schema)?)))
+/// Returns the schema with this id if it is the one that a record had.
+fn own_schema(registry: &Registry, id: i32, exported: &Exported<'_>) -> Result<Option<ChosenSchema>, ClientError> {
+    let schema = registry.runtime.block_on(registry.client.schema_to_read(&registry.host, SchemaId::Number(id)))?;
+    Ok(Some(ChosenSchema::new(Some(id), Arc::new(Codec::new(schema)?))).filter(|schema| exported.has_schema(schema)))
 }

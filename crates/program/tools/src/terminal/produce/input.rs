@@ -4,6 +4,7 @@ use crate::failure::{Failure, While};
 use crate::output::progress::{Amount, Progress};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
+use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::ops::Range;
@@ -23,6 +24,8 @@ pub(super) struct Input {
     /// The bytes of a regular file when it was opened. What is appended later was not checked, and is not sent.
     extent: Option<Range<u64>>,
     pub(super) encoding: Option<&'static Encoding>,
+    /// What the numbers of its records count: lines, or the items of a list.
+    pub(super) unit: Cell<&'static str>,
 }
 
 /// One pass over an input.
@@ -48,7 +51,7 @@ impl Input {
             let facts = file.metadata()?;
             let extent =
                 if facts.is_file() && facts.len() > 0 { Some(file.stream_position()?..facts.len()) } else { None };
-            io::Result::Ok(Input { name: name.clone(), file, extent, encoding })
+            io::Result::Ok(Input { name: name.clone(), file, extent, encoding, unit: Cell::new("line") })
         };
         open().during(|| format!("read {name}"))
     }
@@ -132,6 +135,12 @@ impl Lines<'_> {
             return Err(self.failure("It has bytes that its encoding lacks. Name the right one with --encoding."));
         }
         Ok(has_line)
+    }
+
+    /// Returns the next byte that is no white space, as far as the input has arrived. It may wait for the next line.
+    pub(super) fn peek(&mut self) -> Result<Option<u8>, Failure> {
+        let bytes = self.reader.fill_buf().during(|| format!("read {}", self.input.name))?;
+        Ok(bytes.trim_ascii_start().first().copied())
     }
 
     /// Returns a failure that names the current line.

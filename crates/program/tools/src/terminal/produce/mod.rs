@@ -7,8 +7,9 @@ mod destination;
 mod draft;
 mod encodings;
 mod export_rows;
-mod indented;
+mod headings;
 mod input;
+mod json_values;
 mod lines;
 mod rows;
 mod sender;
@@ -30,6 +31,7 @@ use ottla_client::admin::Authorized;
 use ottla_client::{Client, Wait};
 use ottla_health::words::{bytes, exact};
 use ottla_metadata::own_names::SCHEMAS_TOPIC;
+use ottla_schema::client::RULES_DISABLED;
 use sender::Sender;
 use sheet::Sheet;
 use std::io::IsTerminal;
@@ -52,7 +54,8 @@ struct Job<'a> {
 /// Checks and sends the input.
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let input = Input::open(arguments.file.as_deref(), arguments.encoding)?;
-    let settings = arguments.endpoints.settings()?;
+    let mut settings = arguments.endpoints.settings()?;
+    settings.extend(arguments.skip_rules.then(|| (RULES_DISABLED.to_owned(), true.to_string())));
     let client = admin_client(named_brokers(&settings).unwrap_or_default(), &settings)?;
     if arguments.file.is_none() && !arguments.has_record() && std::io::stdin().is_terminal() {
         output::note("Type a record in each line, and end with Ctrl-D.");
@@ -92,11 +95,8 @@ impl<'a> Job<'a> {
         client: &Client,
         settings: &Properties,
     ) -> Result<Job<'a>, Failure> {
-        let encodings = Encodings::find(arguments, settings)?;
-        let mut destination = Destination::describe(client, arguments, settings)?;
-        if encodings.value.is_open() {
-            destination.look_for_schema(client)?;
-        }
+        let encodings = Encodings::find(arguments, settings, client)?;
+        let destination = Destination::describe(client, arguments, settings)?;
         if encodings.lacks_registry() && client.admin().describe(Authorized::topic(SCHEMAS_TOPIC)).wait().is_ok() {
             output::note("This cluster has a schema registry. Without its address in --registry, no schema is used.");
         }
@@ -118,7 +118,7 @@ impl<'a> Job<'a> {
             if line < self.arguments.from_line {
                 return Ok(());
             }
-            take(line, draft.and_then(|draft| self.destination.admit(draft.with_key(self.key.as_deref()))))
+            take(line, draft.and_then(|draft| self.complete(draft)))
         };
         if let Some(text) = &self.arguments.literal_value {
             return admit(
@@ -131,6 +131,13 @@ impl<'a> Job<'a> {
             None if self.arguments.tombstone => admit(1, Ok(Draft::default())),
             None => lines::read(&self.input, shape(self.arguments), self.arguments, &self.encodings, admit),
         }
+    }
+
+    /// Gives a record the key and the headers of the options, and the form of the topic.
+    fn complete<'d>(&self, draft: Draft<'d>) -> Result<Draft<'d>, Fault> {
+        let mut draft = draft.with_key(self.key.as_deref());
+        draft.headers.extend_from_slice(&self.arguments.header);
+        self.destination.admit(self.encodings.frame(draft)?)
     }
 
     /// Names the wrong lines, or returns the number of records.
@@ -171,7 +178,7 @@ impl<'a> Job<'a> {
         });
         let account = sender.finish();
         match account.refusal.clone().or(read.err().map(|failure| failure.to_string())) {
-            Some(why) => Err(Failure::new(format!("{why}\n{}", account.remains()))),
+            Some(why) => Err(Failure::new(format!("{why}\n{}", account.remains(self.input.unit.get())))),
             None => Ok(account.written),
         }
     }
@@ -179,7 +186,7 @@ impl<'a> Job<'a> {
     fn failure(&self, line: u64, fault: Fault) -> Failure {
         match self.arguments.has_record() {
             true => fault.at("the record"),
-            false => fault.at(&format!("{}, line {line}", self.input.name)),
+            false => fault.at(&format!("{}, {} {line}", self.input.name, self.input.unit.get())),
         }
     }
 

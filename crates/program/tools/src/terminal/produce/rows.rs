@@ -24,6 +24,8 @@ pub(super) struct Head {
     pub(super) line: u64,
     /// Whether an option or a known name shows that it is no row of data.
     pub(super) is_certain: bool,
+    /// Whether the first column had no name, like the labels of the rows that pandas and R write.
+    pub(super) has_index: bool,
 }
 
 /// One pass over the rows.
@@ -83,13 +85,13 @@ impl Head {
             if !arguments.columns.is_empty() {
                 let names = arguments.columns.iter().map(|name| name.trim().to_owned()).collect();
                 let is_spaced = cells.iter().skip(1).all(|cell| cell.starts_with(' '));
-                return Ok(Head { names, delimiter, is_spaced, line: 0, is_certain: true });
+                return Ok(Head { names, delimiter, is_spaced, line: 0, is_certain: true, has_index: false });
             }
             let names: Vec<String> = cells.iter().map(|name| name.trim().to_owned()).collect();
             let is_title = names.len() > 1 && names[1..].iter().all(String::is_empty);
             let is_certain = arguments.names_line.is_some() || names.iter().any(is_expected) || is_export(&names);
             let is_spaced = cells.iter().skip(1).all(|name| name.starts_with(' '));
-            let head = Head { names, delimiter, is_spaced, line: rows.lines.number, is_certain };
+            let head = Head { names, delimiter, is_spaced, line: rows.lines.number, is_certain, has_index: false };
             if (is_certain || expected.is_empty() && !is_title)
                 && heads.iter().all(|above| above.width() < head.width())
             {
@@ -110,6 +112,16 @@ impl Head {
             .into_iter()
             .next()
             .ok_or_else(|| Failure::new(format!("{} has no line with the names of columns", input.name)))
+    }
+
+    /// Names a first column that has content but no name.
+    pub(super) fn name_index(&mut self) {
+        let mut name = "index".to_owned();
+        while self.names.iter().any(|own| is_same_name(own, &name)) {
+            name.insert_str(0, "row_");
+        }
+        self.names[0] = name;
+        self.has_index = true;
     }
 
     fn width(&self) -> usize {

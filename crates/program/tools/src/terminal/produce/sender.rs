@@ -104,18 +104,18 @@ impl Account {
     }
 
     /// Returns what a run that has ended early leaves in the topic, and how to continue it.
-    pub(super) fn remains(&self) -> String {
+    pub(super) fn remains(&self, unit: &str) -> String {
         let before = match self.last_line {
             0 => "No record before that was written.".to_owned(),
             line => {
-                format!("The records up to line {line} are written; --from-line {} continues behind them.", line + 1)
+                format!("The records up to {unit} {line} are written; --from-line {} continues behind them.", line + 1)
             }
         };
         let later: Vec<String> = self.later.iter().map(|lines| format!("{}-{}", lines.start(), lines.end())).collect();
         if later.is_empty() {
             return before;
         }
-        format!("{before} These later lines are written too, so take them out first: {}", later.join(", "))
+        format!("{before} These later {unit}s are written too, so take them out first: {}", later.join(", "))
     }
 }
 
@@ -129,6 +129,6 @@ mod tests {
         let trouble = Trouble::Broken(Failure::silent());
         let mut account = Account::default();
         (1..=7).for_each(|line| account.enter(line, if line % 3 == 0 { Err(&trouble) } else { Ok(written) }));
-        assert!(account.remains().contains("--from-line 3 ") && account.remains().ends_with(": 4-5, 7-7"));
+        assert!(account.remains("line").contains("--from-line 3 ") && account.remains("line").ends_with(": 4-5, 7-7"));
     }
 }

@@ -4,6 +4,7 @@ use super::arguments::Arguments;
 use super::draft::{Draft, Fault, Taker};
 use super::encodings::Encodings;
 use super::export_rows::{ExportReader, timestamp};
+use super::headings::{assumptions, check_names, settle_index};
 use super::input::Input;
 use super::rows::{Cells, Head, Rows};
 use crate::failure::Failure;
@@ -13,7 +14,9 @@ use ottla_client::data::Part;
 use ottla_schema::value::Codec;
 use ottla_search::ChosenSchema;
 use ottla_search::export::{self, Encoding, LineError};
-use ottla_search::sheet::{Guess, Layout, Locale, Source, csv, field_names, is_export, is_same_name, is_typed_export};
+use ottla_search::sheet::{
+    DotMeaning, Guess, Layout, Locale, Source, csv, field_names, is_export, is_same_name, is_typed_export,
+};
 
 /// What the columns of a file mean.
 pub(super) struct Sheet {
@@ -45,25 +48,25 @@ impl Sheet {
     ) -> Result<Sheet, Failure> {
         let candidates = encoding.schema().map(each_message).unwrap_or_default();
         let expected: Vec<String> = candidates.iter().flat_map(field_names).chain(arguments.key.clone()).collect();
-        let head = Head::find(input, arguments, &expected)?;
+        let mut head = Head::find(input, arguments, &expected)?;
+        if head.line > 0 && head.names.len() > 1 && head.names[0].is_empty() && has_first_cells(input, &head)? {
+            head.name_index();
+        }
         let at_head = |why: String| Failure::new(format!("{}, {}: {}", input.name, head.place(), printable(&why)));
         let key = arguments.key.as_deref().map(|name| column(&head, name)).transpose()?;
-        let (has_one_column, is_typed) = (head.names.len() == 1, is_typed_export(&head.names));
-        let locale = Locale { has_one_column, is_typed, ..arguments.locale(head.delimiter) };
-        let mut sources = sources(&head);
+        let locale = locale(&head, arguments);
+        let is_typed = locale.is_typed;
         let skipped = arguments.skip_columns.iter().map(|name| column(&head, name)).collect::<Result<Vec<_>, _>>()?;
-        sources.retain(|source| !skipped.contains(&source.column));
-        for name in &arguments.text_columns {
-            let column = column(&head, name)?;
-            sources.iter_mut().filter(|source| source.column == column).for_each(|source| source.guess = Guess::TEXT);
-        }
+        let mut sources = sources(&head, &skipped, arguments)?;
         let is_open = candidates.iter().all(|schema| matches!(*schema.codec, Codec::Json(_)));
-        let remarks = guess(input, &head, &locale, &mut sources, progress)?;
-        if !head.is_certain && looks_like_data(&sources, &locale) {
-            let why = "It looks like the rows below it. Name the columns with --columns, or add --names-line";
-            return Err(at_head(format!("{why} {} if it has their names.", head.line)));
+        let mut remarks = guess(input, &head, &locale, &mut sources, progress)?;
+        remarks.retain(|_| is_open && !is_typed);
+        if !head.is_certain {
+            remarks.extend(check_names(&head, &sources, &locale).map_err(at_head)?);
         }
-        remarks.iter().filter(|_| is_open && !is_typed).for_each(|remark| progress.line(printable(remark)));
+        if head.has_index && !skipped.contains(&0) {
+            remarks.push(settle_index(&mut sources, &candidates));
+        }
         let mut encoding = encoding.clone();
         let origin = match is_typed {
             true => Origin::Export(Box::new(ExportReader::new(&sources, locale.clone()))),
@@ -79,6 +82,8 @@ impl Sheet {
             sources.retain(|source| Some(source.column) != key || is_field(source.name, &fields));
         }
         let layout = Layout::new(&sources, schema, locale).map_err(|why| at_head(why.to_string()))?;
+        remarks.extend(assumptions(&layout));
+        remarks.iter().for_each(|remark| progress.line(printable(remark)));
         Ok(Sheet { head, origin, encoding, layout, key, skipped })
     }
 
@@ -114,7 +119,9 @@ impl Sheet {
         if let Some(name) = names.iter().skip(cells.len()).find(|name| !name.is_empty()) {
             return Err(Fault::Line(format!("The row ends before the column {name}.")));
         }
-        if names.len() > 1 && names.iter().zip(cells).all(|(name, cell)| name == cell.trim()) {
+        if names.len() > 1
+            && names.iter().zip(cells).skip(self.head.has_index.into()).all(|(name, cell)| name == cell.trim())
+        {
             return Err(Fault::Line("It repeats the names of the columns. Remove it.".to_owned()));
         }
         Ok(())
@@ -138,13 +145,32 @@ impl Sheet {
     }
 }
 
+fn has_first_cells(input: &Input, head: &Head) -> Result<bool, Failure> {
+    let mut rows = Rows::behind(input, head.line, Some(head.delimiter))?;
+    Ok(rows.next()?.is_some_and(|row| !row.cells[0].trim().is_empty()))
+}
+
+fn locale(head: &Head, arguments: &Arguments) -> Locale {
+    let given = arguments.locale(head.delimiter);
+    Locale {
+        has_one_column: head.names.len() == 1,
+        is_typed: is_typed_export(&head.names),
+        dots: if is_export(&head.names) { DotMeaning::Path } else { given.dots },
+        has_na: head.has_index,
+        ..given
+    }
+}
+
 /// Returns the columns that belong to the value.
-fn sources(head: &Head) -> Vec<Source<'_>> {
+fn sources<'h>(head: &'h Head, skipped: &[usize], arguments: &Arguments) -> Result<Vec<Source<'h>>, Failure> {
+    let texts = arguments.text_columns.iter().map(|name| column(head, name)).collect::<Result<Vec<_>, _>>()?;
     let prefix = if is_export(&head.names) { "value." } else { "" };
-    let named = head.names.iter().enumerate().filter(|(_, name)| !name.is_empty());
-    named
-        .filter_map(|(column, name)| Some(Source { column, name: name.strip_prefix(prefix)?, guess: Guess::default() }))
-        .collect()
+    let named = head.names.iter().enumerate().filter(|(column, name)| !name.is_empty() && !skipped.contains(column));
+    let source = |(column, name): (usize, &'h String)| {
+        let guess = if texts.contains(&column) { Guess::text() } else { Guess::default() };
+        Some(Source { column, name: name.strip_prefix(prefix)?, guess })
+    };
+    Ok(named.filter_map(source).collect())
 }
 
 fn column(head: &Head, name: &str) -> Result<usize, Failure> {
@@ -158,18 +184,6 @@ fn column(head: &Head, name: &str) -> Result<usize, Failure> {
         ))
     };
     exact.or_else(similar).ok_or_else(unknown)
-}
-
-/// Returns whether the names may be a row of data. Whole numbers are names if they are successive years, or if a word
-/// stands above a column of another kind.
-fn looks_like_data(sources: &[Source<'_>], locale: &Locale) -> bool {
-    let (alike, others): (Vec<_>, Vec<_>) = sources.iter().partition(|it| it.guess.is_like(it.name, locale));
-    let Some(numbers) = alike.iter().map(|it| it.name.parse::<u32>().ok()).collect::<Option<Vec<_>>>() else {
-        return true;
-    };
-    let counts_on = numbers.len() > 1 && numbers.windows(2).all(|pair| pair[0].abs_diff(pair[1]) == 1);
-    let are_years = counts_on && numbers.iter().all(|number| (1800..2200).contains(number));
-    !numbers.is_empty() && !are_years && others.iter().all(|it| it.guess.is_text())
 }
 
 /// Returns a schema once for each message that its records may be.

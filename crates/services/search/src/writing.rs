@@ -1,0 +1,153 @@
+//! How a topic is written. The terminal, the console, the proxy and SQL all pass their records through [`TopicStyle::frame`].
+//!
+//! A registry knows the rules of a schema, but not where the records of a topic have its id. The newest records show that.
+
+use crate::export::OwnedHeader;
+use ottla_client::admin::{Authorized, LogOffsets, Operation};
+use ottla_client::consume::ReadRange;
+use ottla_client::data::Part;
+use ottla_client::{At, Client, Record, RequestError, Topic, TopicPartition};
+use ottla_schema::Format;
+use ottla_schema::client::{SchemaId, UnrunRules, WriteContract, id_header, read_message_path};
+use ottla_wire::ErrorCode;
+use std::ops::Range;
+use std::time::Duration;
+
+/// The offsets at the end of a partition that are read. Some may be markers or tombstones.
+const NEWEST_OFFSETS: i64 = 8;
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Where the newest key and the newest value of a topic have the id of their schema.
+#[derive(Clone, Debug, Default)]
+pub struct TopicStyle {
+    key: Option<IdPosition>,
+    value: Option<IdPosition>,
+    /// A sentence for the user if the records could not be read.
+    pub doubt: Option<String>,
+}
+
+/// Where a record has the id of a schema.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum IdPosition {
+    /// Before the payload, as Confluent's serializers write it by default.
+    Prefix,
+    /// In the header `__key_schema_id` or `__value_schema_id`.
+    Header,
+}
+
+/// Returns the value of the header in which a record names the schema of its key or value.
+pub fn id_in_header<'a>(record: &Record<'a>, part: Part) -> Option<&'a [u8]> {
+    record.headers.iter().filter(|header| header.key == id_header(part).as_bytes()).last()?.value
+}
+
+/// Returns the id that a key or a value begins with.
+pub fn id_in_prefix(mut bytes: &[u8]) -> Option<i32> {
+    if let Ok(SchemaId::Number(id @ 1..)) = SchemaId::read(&mut bytes) { Some(id) } else { None }
+}
+
+impl TopicStyle {
+    /// Reads the end of a partition. A topic that is missing or empty, or that the user may not read, shows nothing.
+    pub async fn read(client: &Client, topic: &str) -> TopicStyle {
+        let why = match client.host().within(READ_TIMEOUT, Box::pin(TopicStyle::of_newest(client, topic))).await {
+            Some(Ok(style)) => return style,
+            Some(Err(error)) if is_hidden(&error) => return TopicStyle::default(),
+            Some(Err(error)) => error.to_string(),
+            None => format!("no response within {READ_TIMEOUT:?}"),
+        };
+        let doubt =
+            format!("The newest records of {topic} were not read ({why}), so ids of schemas precede the payload.");
+        TopicStyle { doubt: Some(doubt), ..TopicStyle::default() }
+    }
+
+    /// Returns None if the newest key or value names no schema.
+    pub fn position(&self, part: Part) -> Option<IdPosition> {
+        if part == Part::Key { self.key } else { self.value }
+    }
+
+    /// Gives a key or value, which begins with the id of its schema, the form of the topic. Returns the header that it needs.
+    ///
+    /// # Errors
+    /// The schema has rules that would check or change the record.
+    pub fn frame(
+        &self,
+        part: Part,
+        contract: &WriteContract,
+        bytes: &mut Vec<u8>,
+    ) -> Result<Option<OwnedHeader>, UnrunRules> {
+        contract.check_rules()?;
+        let mut rest = bytes.as_slice();
+        if self.position(part) != Some(IdPosition::Header) || SchemaId::read(&mut rest).is_err() {
+            return Ok(None);
+        }
+        let id_end = bytes.len() - rest.len();
+        if contract.format == Format::Protobuf && read_message_path(&mut rest).is_err() {
+            return Ok(None);
+        }
+        let frame_end = bytes.len() - rest.len();
+        let mut value: Vec<u8> = bytes.drain(..frame_end).collect();
+        if let Some(guid) = contract.guid {
+            value.splice(..id_end, [1].into_iter().chain(guid.to_be_bytes()));
+        }
+        Ok(Some(OwnedHeader { name: id_header(part).into(), value: Some(value) }))
+    }
+
+    async fn of_newest(client: &Client, topic: &str) -> Result<TopicStyle, RequestError> {
+        let mut style = TopicStyle::default();
+        // Without this check, an audit log would count the fetch of a user who may only write as a denial.
+        if !client.admin().describe(Authorized::topic(topic)).await?.allows(Operation::Read) {
+            return Ok(style);
+        }
+        let Some((partition, offsets)) = newest_offsets(client, topic).await? else { return Ok(style) };
+        let range = ReadRange { offsets, bytes_max: 1 << 20, is_committed: false };
+        for batch in client.read_range(&partition, &range).await?.flatten() {
+            for record in batch.records() {
+                style.key = record.key.map_or(style.key, |key| position(&record, Part::Key, key));
+                style.value = record.value.map_or(style.value, |value| position(&record, Part::Value, value));
+            }
+        }
+        Ok(style)
+    }
+}
+
+/// Returns the last offsets of the first partition that has a leader and records.
+async fn newest_offsets(client: &Client, topic: &str) -> Result<Option<(TopicPartition, Range<i64>)>, RequestError> {
+    let admin = client.admin();
+    let led = admin.describe(Topic::named(topic)).await?.partitions.into_iter().filter(|it| it.leader.is_some());
+    let partitions: Vec<_> = led.map(|it| TopicPartition::new(topic, it.partition)).collect();
+    let starts = admin.describe(LogOffsets::of(partitions.clone(), At::Earliest)).await?;
+    let ends = admin.describe(LogOffsets::of(partitions, At::Latest)).await?;
+    let mut logs = starts.into_iter().zip(ends).filter_map(|((partition, start), (_, end))| {
+        let end = end.ok()??.offset;
+        Some((partition, start.ok()??.offset.max(end - NEWEST_OFFSETS)..end))
+    });
+    Ok(logs.find(|(_, offsets)| !offsets.is_empty()))
+}
+
+fn is_hidden(error: &RequestError) -> bool {
+    matches!(error.code(), Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION | ErrorCode::TOPIC_AUTHORIZATION_FAILED))
+}
+
+fn position(record: &Record<'_>, part: Part, bytes: &[u8]) -> Option<IdPosition> {
+    id_in_header(record, part).map(|_| IdPosition::Header).or(id_in_prefix(bytes).map(|_| IdPosition::Prefix))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Format, IdPosition, Part, TopicStyle, WriteContract};
+
+    /// Returns the header and the payload of a value whose message is the second one of schema 7.
+    fn framed(value: IdPosition, guid: Option<u128>) -> (Option<Vec<u8>>, Vec<u8>) {
+        let contract = WriteContract { format: Format::Protobuf, guid, rules: Vec::new() };
+        let mut bytes = b"\0\0\0\0\x07\x02\x02ab".to_vec();
+        let header =
+            TopicStyle { value: Some(value), ..TopicStyle::default() }.frame(Part::Value, &contract, &mut bytes);
+        (header.unwrap().and_then(|header| header.value), bytes)
+    }
+
+    #[test]
+    fn id_and_message_move_into_a_header_only_if_the_topic_has_them_there() {
+        assert_eq!(framed(IdPosition::Prefix, Some(9)), (None, b"\0\0\0\0\x07\x02\x02ab".to_vec()));
+        assert_eq!(framed(IdPosition::Header, None), (Some(b"\0\0\0\0\x07\x02\x02".to_vec()), b"ab".to_vec()));
+        assert_eq!(framed(IdPosition::Header, Some(9)).0.unwrap(), [&[1][..], &[0; 15], &[9, 2, 2]].concat());
+    }
+}

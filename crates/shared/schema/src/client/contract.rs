@@ -1,0 +1,78 @@
+//! What a registered schema demands of its writers, besides the form of the payload.
+
+use super::connection::ClientError;
+use super::stored::Version;
+use crate::Format;
+use serde_json::Value;
+
+/// The setting of Confluent's serializers that turns all rules off.
+pub const RULES_DISABLED: &str = "rule.executors._default_.disabled";
+
+/// How records name a schema, and which rules their writer has to run.
+#[derive(Clone, Debug, Default)]
+pub struct WriteContract {
+    /// The language of the schema.
+    pub format: Format,
+    /// None if the registry is older than GUIDs.
+    pub guid: Option<u128>,
+    /// The name and the type of each rule that checks or changes a record when it is written.
+    pub rules: Vec<String>,
+}
+
+/// A data contract has rules, and Ottla runs none. The caller adds how its user writes all the same.
+#[derive(Debug, thiserror::Error)]
+#[error("the schema's data contract has {0}, which only Confluent's serializers can run")]
+pub struct UnrunRules(String);
+
+impl WriteContract {
+    pub(super) fn of(version: &Version, skips_rules: bool) -> WriteContract {
+        let is_due = |rule: &&Value| !skips_rules && rule["mode"] != "READ";
+        let text = |member: &Value| member.as_str().unwrap_or_default().to_owned();
+        let named = |rule: &Value| format!("{:.100} ({:.30})", text(&rule["name"]), text(&rule["type"]));
+        WriteContract {
+            format: version.schema.format,
+            guid: version.guid.as_str().and_then(|guid| u128::from_str_radix(&guid.replace('-', ""), 16).ok()),
+            rules: enabled(&version.rule_set).filter(is_due).map(named).collect(),
+        }
+    }
+
+    /// Fails if a writer has to run rules.
+    pub fn check_rules(&self) -> Result<(), UnrunRules> {
+        match &self.rules[..] {
+            [] => Ok(()),
+            [only] => Err(UnrunRules(format!("the rule {only}"))),
+            all => Err(UnrunRules(format!("the rules {:.1000}", all.join(", ")))),
+        }
+    }
+}
+
+/// Readers cannot decrypt a field that was written in the clear, so no setting skips these rules.
+pub(super) fn refuse_encryption(subject: &str, rule_set: &Value) -> Result<(), ClientError> {
+    if enabled(rule_set).any(|rule| rule["type"].as_str().is_some_and(|of| of.starts_with("ENCRYPT"))) {
+        return Err(ClientError::Refused(format!(
+            "the subject {subject} has rules for encryption; write it with Confluent's serializers"
+        )));
+    }
+    Ok(())
+}
+
+fn enabled(rule_set: &Value) -> impl Iterator<Item = &Value> {
+    let rules = ["domainRules", "encodingRules"].into_iter().filter_map(|kind| rule_set[kind].as_array()).flatten();
+    rules.filter(|rule| rule["disabled"] != true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Version, WriteContract};
+    use serde_json::json;
+
+    #[test]
+    fn only_enabled_rules_for_writers_count() {
+        let rule_set = json!({"migrationRules": [{"name": "up", "mode": "UPGRADE"}], "domainRules": [
+            {"name": "mask", "type": "CEL_FIELD", "mode": "WRITE"}, {"name": "both", "type": "CEL"},
+            {"name": "shown", "mode": "READ"}, {"name": "off", "disabled": true}]});
+        let version = Version { rule_set, ..Version::default() };
+        assert_eq!(WriteContract::of(&version, false).rules, ["mask (CEL_FIELD)", "both (CEL)"]);
+        assert!(WriteContract::of(&version, true).check_rules().is_ok());
+    }
+}
