@@ -36,14 +36,21 @@ impl Subjects {
         Subjects { service: call.service.clone(), user: call.user.clone(), from, topic, rights: Mutex::default() }
     }
 
-    /// Returns the version to write with. Where ACLs hold, the user must be allowed to write the topic and to read the
-    /// subject, and a schema is registered only under a subject of this topic.
+    /// Returns the version to write with, for records in the form that the topic has.
     pub(crate) async fn writer(
         &self,
         part: Part,
         naming: Option<&Naming>,
         wanted: &Wanted,
     ) -> Result<Writer, RestError> {
+        let mut writer = Box::pin(self.permitted(part, naming, wanted)).await?;
+        writer.style = self.service.styles.of(&self.service.host, &self.user, &self.topic).await;
+        Ok(writer)
+    }
+
+    /// Where ACLs hold, the user must be allowed to write the topic and to read the
+    /// subject, and a schema is registered only under a subject of this topic.
+    async fn permitted(&self, part: Part, naming: Option<&Naming>, wanted: &Wanted) -> Result<Writer, RestError> {
         let known_schemas = &self.service.known_schemas;
         let place = (self.topic.as_str(), part);
         if !self.service.has_authorizer(&self.user).await? {

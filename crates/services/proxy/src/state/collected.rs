@@ -8,7 +8,9 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use ottla_client::Record;
+use ottla_client::data::Part;
 use ottla_schema::value::checked_json;
+use ottla_search::writing::id_in_header;
 use ottla_web::json::MEMORY_BYTES_MAX;
 use serde_json::Value;
 use std::future::pending;
@@ -81,16 +83,27 @@ async fn shown(service: &Service, format: Format, record: &Record<'_>) -> Result
         RestError::new(SERIALIZATION, format_args!("{topic}-{partition} at offset {offset}: {text} {}", error.message))
     };
     let mut room = None;
-    let key = part(service, format, record.key, &mut room).await.map_err(unreadable)?;
-    let value = part(service, format, record.value, &mut room).await.map_err(unreadable)?;
+    let key = part(service, format, record, Part::Key, &mut room).await.map_err(unreadable)?;
+    let value = part(service, format, record, Part::Value, &mut room).await.map_err(unreadable)?;
     let head = format!(r#"{{"topic":{},"key":"#, Value::from(*topic));
     let tail = format!(r#","partition":{partition},"offset":{offset}}}"#);
     Ok([&*head, &key, r#","value":"#, &value, &tail].concat())
 }
 
 /// Returns the JSON text of a key or a value. A large one leaves its room in `room`, because its text is large too.
-async fn part(service: &Service, format: Format, bytes: Option<&[u8]>, room: &mut Room) -> Result<String, RestError> {
-    let Some(mut bytes) = bytes else { return Ok("null".to_owned()) };
+async fn part(
+    service: &Service,
+    format: Format,
+    record: &Record<'_>,
+    part: Part,
+    room: &mut Room,
+) -> Result<String, RestError> {
+    let Some(stored) = (if part == Part::Key { record.key } else { record.value }) else {
+        return Ok("null".to_owned());
+    };
+    let id = id_in_header(record, part).filter(|_| matches!(format, Format::Registered(_)));
+    let framed = id.map(|id| [id, stored].concat());
+    let mut bytes = framed.as_deref().unwrap_or(stored);
     let codec = match format {
         Format::Binary | Format::Text => return Ok(format!("\"{}\"", BASE64_STANDARD.encode(bytes))),
         Format::Json => {

@@ -7,11 +7,12 @@ mod memory;
 mod producers;
 mod schemas;
 mod sql_lanes;
+mod styles;
 
 pub(crate) use instance::{Instance, Reading, Source};
 pub(crate) use memory::{Memory, Room, UNIT_BYTES};
 pub(crate) use ottla_schema::client::Naming;
-pub(crate) use producers::{Outgoing, Sender};
+pub(crate) use producers::{Outgoing, OutgoingHeaders, Sender};
 pub(crate) use schemas::Writer;
 pub(crate) use sql_lanes::SqlLanes;
 
@@ -32,6 +33,7 @@ use schemas::Schemas;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use styles::TopicStyles;
 use tokio::sync::OnceCell;
 
 /// Threads that parse schemas, check values and decode large ones.
@@ -47,6 +49,7 @@ pub(crate) struct Service {
     pub(crate) logins: Logins,
     pub(crate) producers: Producers,
     pub(crate) schemas: Schemas,
+    pub(crate) styles: TopicStyles,
     pub(crate) instances: Arc<Instances>,
     pub(crate) searches: Searches,
     /// Like `schemas`, but it registers nothing.
@@ -70,6 +73,7 @@ impl Service {
             logins: Logins::new(host, &config.client, &config.given, stored)?,
             producers: Producers::new(&config.producer),
             schemas: Schemas { cache: cache.clone(), keeps_nulls: config.options.keeps_nulls },
+            styles: TopicStyles::default(),
             instances: Arc::new(Instances::new(host, &config.options)),
             searches: Searches::new(host.clone(), Masks::default(), cache),
             known_schemas: known_schemas(host, config)?,

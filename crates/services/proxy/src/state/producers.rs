@@ -11,6 +11,8 @@ use tokio::sync::OnceCell;
 /// Replaces the default of a minute, which a request for a topic that does not exist would wait.
 const BLOCK_MAX_MS: u32 = 10_000;
 
+/// Names and values.
+pub(crate) type OutgoingHeaders = Vec<(String, Option<Vec<u8>>)>;
 type Slot = Arc<OnceCell<Producer>>;
 
 /// The producers of the users that are logged in.
@@ -25,7 +27,7 @@ pub(crate) struct Outgoing {
     pub(crate) partition: Option<i32>,
     pub(crate) key: Option<Vec<u8>>,
     pub(crate) value: Option<Vec<u8>>,
-    pub(crate) headers: Vec<(String, Option<Vec<u8>>)>,
+    pub(crate) headers: OutgoingHeaders,
     pub(crate) timestamp: Option<i64>,
 }
 

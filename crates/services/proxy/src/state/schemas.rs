@@ -1,9 +1,13 @@
 //! The schemas that records are written and read with, and the proxy's errors about them.
 
+use super::OutgoingHeaders;
 use crate::error::{BAD_SCHEMA, RestError, SERIALIZATION};
 use ottla_client::data::Part;
-use ottla_schema::client::{CacheError, Naming, SchemaCache, SchemaId, SubjectVersion, Wanted, write_id};
+use ottla_schema::client::{
+    CacheError, Naming, RULES_DISABLED, SchemaCache, SchemaId, SubjectVersion, Wanted, id_header, write_id,
+};
 use ottla_schema::value::Codec;
+use ottla_search::writing::TopicStyle;
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -16,6 +20,8 @@ pub(crate) struct Schemas {
 /// Writes keys or values with a version of a subject.
 pub(crate) struct Writer {
     pub(crate) schema: Arc<SubjectVersion>,
+    pub(crate) style: TopicStyle,
+    part: Part,
     keeps_nulls: bool,
 }
 
@@ -28,7 +34,7 @@ impl Schemas {
         wanted: &Wanted,
     ) -> Result<Writer, RestError> {
         let schema = self.cache()?.writer(place, naming, wanted).await?;
-        Ok(Writer { schema, keeps_nulls: self.keeps_nulls })
+        Ok(Writer { schema, style: TopicStyle::default(), part: place.1, keeps_nulls: self.keeps_nulls })
     }
 
     /// Takes the schema id from the start of a key or a value, and returns its schema.
@@ -44,17 +50,28 @@ impl Schemas {
 }
 
 impl Writer {
-    /// Returns the schema id and the payload for `data`, or None for a record without this part.
-    pub(crate) fn encode(&self, data: &Value) -> Result<Option<Vec<u8>>, RestError> {
+    /// Returns the schema id and the payload for `data`, or None for a record without this part. The id may go to `headers`.
+    pub(crate) fn encode(&self, data: &Value, headers: &mut OutgoingHeaders) -> Result<Option<Vec<u8>>, RestError> {
         if data.is_null() && self.keeps_nulls {
             return Ok(None);
         }
         let mut bytes = Vec::new();
         write_id(self.schema.id, &mut bytes);
         self.schema.codec.write(data, &mut bytes).map_err(RestError::bad)?;
-        bytes.shrink_to_fit();
         // As with Confluent's serializers, a null that the schema admits is written as no bytes at all.
-        Ok((!data.is_null()).then_some(bytes))
+        if data.is_null() {
+            return Ok(None);
+        }
+        let refused = |rules| {
+            RestError::bad(format_args!(
+                "For the {}, {rules}. With {RULES_DISABLED}=true, the proxy writes without that.",
+                self.part
+            ))
+        };
+        let header = self.style.frame(self.part, &self.schema.contract, &mut bytes).map_err(refused)?;
+        headers.extend(header.map(|header| (id_header(self.part).to_owned(), header.value)));
+        bytes.shrink_to_fit();
+        Ok(Some(bytes))
     }
 }
 

@@ -7,7 +7,7 @@ use crate::error::{
 };
 use crate::format::{Format, V2_MEDIA_TYPE};
 use crate::request::{Answer, Call, Fields, Outcome, Parsed, Subjects, media_type};
-use crate::state::{Outgoing, Room, Writer};
+use crate::state::{Outgoing, OutgoingHeaders, Room, Writer};
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
 use ottla_net::http::{StatusCode, disconnected, response};
@@ -74,13 +74,14 @@ async fn encode_all(
     let mut bytes = 0;
     for record in fields.objects("records")? {
         let partition = record.only(&["key", "value", "partition"])?.get("partition")?.or(partition);
-        let (key, value) = (keys.encode(record)?, values.encode(record)?);
+        let mut headers = Vec::new();
+        let (key, value) = (keys.encode(record, &mut headers)?, values.encode(record, &mut headers)?);
         bytes += key.iter().chain(&value).map(Vec::len).sum::<usize>();
         if bytes > ENCODED_BYTES_MAX {
             let text = format!("The encoded records have more than {} MiB.", ENCODED_BYTES_MAX >> 20);
             return Err(RestError::new(TOO_LARGE, text));
         }
-        records.push(Outgoing { partition, key, value, ..Outgoing::default() });
+        records.push(Outgoing { partition, key, value, headers, timestamp: None });
         if has_schemas {
             // The work ends here if its client has left.
             tokio::task::yield_now().await;
@@ -157,10 +158,10 @@ impl Encoder {
         self.writer.as_ref().map(|writer| writer.schema.id)
     }
 
-    fn encode(&self, record: Fields<'_>) -> Result<Option<Vec<u8>>, RestError> {
+    fn encode(&self, record: Fields<'_>, headers: &mut OutgoingHeaders) -> Result<Option<Vec<u8>>, RestError> {
         let (part, data) = (self.part, record.raw(&self.part.to_string()));
         match (&self.writer, self.format) {
-            (Some(writer), _) => writer.encode(data),
+            (Some(writer), _) => writer.encode(data, headers),
             (None, Format::Registered(_)) if !data.is_null() => {
                 let code = if part == Part::Key { NO_KEY_SCHEMA } else { NO_VALUE_SCHEMA };
                 Err(RestError::new(code, format_args!("Request includes {part}s but does not include {part} schema")))

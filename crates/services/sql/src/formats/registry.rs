@@ -5,7 +5,7 @@ use ottla_client::data::Part;
 use ottla_connector::data::BadRecord;
 use ottla_host::Host;
 use ottla_net::http::{Failover, Method, Response, StatusCode, escape, request};
-use ottla_schema::client::{ClientError, Definition, RegistryClient, SchemaId, Wanted};
+use ottla_schema::client::{ClientError, Definition, RegistryClient, SchemaId, Wanted, WriteContract};
 use ottla_schema::{Import, Schema};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -47,6 +47,11 @@ pub(crate) trait SchemaStore: Send + Sync {
     fn latest(&self, topic: &str, part: Part) -> Result<Option<i32>, CodecError>;
 
     fn register(&self, topic: &str, part: Part, definition: Definition) -> Result<i32, CodecError>;
+
+    /// Returns what a schema demands of writers.
+    fn contract(&self, _id: i32) -> Result<WriteContract, CodecError> {
+        Ok(WriteContract::default())
+    }
 
     /// Deletes a subject softly, so that old records stay readable.
     fn delete(&self, topic: &str, part: Part) -> Result<(), CodecError>;
@@ -103,6 +108,10 @@ impl SchemaStore for RemoteSchemas {
         self.wait(
             |client, host| async move { Ok(client.schema_to_write(&host, (&topic, part), &definition).await?.id) },
         )
+    }
+
+    fn contract(&self, id: i32) -> Result<WriteContract, CodecError> {
+        self.wait(|client, host| async move { Ok(client.fetch(&host, SchemaId::Number(id)).await?.contract) })
     }
 
     fn delete(&self, topic: &str, part: Part) -> Result<(), CodecError> {

@@ -139,6 +139,7 @@ impl SqlSession {
         }
         definition.entry.register_schemas(&*self.topics.schemas)?;
         let entry = &definition.entry;
+        entry.query.iter().try_for_each(|query| self.framing(&query.target, out)?.check_for_query(out))?;
         self.topics.write_catalog(snapshot, &entry.key(), Some(&entry.json()))?;
         created.has_entry = true;
         let Some(query) = &entry.query else { return Ok(()) };
@@ -350,19 +351,26 @@ impl SqlSession {
         self.check_change(&target.topic, Operation::Write)?;
         target.register_schemas(definer.schemas)?;
         let writer = RecordWriter::new(&target, definer.schemas)?;
-        let mut records = Vec::new();
+        let framing = self.framing(&target, out)?;
+        let mut framed = Vec::new();
         for row in given {
             let time = row.time;
             let (key, value) = row.record(&target).map_err(|why| first.target.span.error(why))?;
-            let written = writer.write(&key, value)?;
-            let record = NewRecord::to(&target.topic);
+            let mut written = writer.write(&key, value)?;
+            framed.push((time, framing.frame(&mut written)?, written));
+        }
+        let mut records = Vec::new();
+        for (time, headers, written) in &framed {
+            let record = headers
+                .iter()
+                .fold(NewRecord::to(&target.topic), |record, it| record.raw_header(&it.name, it.value.as_deref()));
             let record = time.or(written.timestamp).into_iter().fold(record, NewRecord::timestamp);
             let key = written.key.bytes.as_deref();
             let chosen = target
                 .partitioner
                 .zip(key)
                 .and_then(|(partitioner, key)| partitioner.partition(key, target.partitions));
-            records.push(chosen.into_iter().fold(record, NewRecord::partition).key(written.key).value(written.value));
+            records.push(chosen.into_iter().fold(record, NewRecord::partition).key(&written.key).value(&written.value));
         }
         let producer = self.topics.client.producer().start().wait().map_err(SqlError::new)?;
         producer.send_all(&records).wait().map_err(SqlError::new)?;

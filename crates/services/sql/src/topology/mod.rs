@@ -14,7 +14,7 @@ mod steps;
 pub(crate) use builder::{Execution, Surroundings, TaskTiming, bare_topology, stored_topology};
 pub(crate) use early_rows::EarlyRows;
 pub(crate) use row::SqlRow;
-pub(crate) use sink::RecordWriter;
+pub(crate) use sink::{RecordWriter, WrittenRecord};
 pub use source::ColumnMasks;
 pub(crate) use source::{RecordReader, SourceRow};
 pub(crate) use steps::record_failure;

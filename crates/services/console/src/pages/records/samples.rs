@@ -101,6 +101,7 @@ fn chosen(place: &PageAddress, count: i64) -> Page {
 fn written(place: &PageAddress) -> Page {
     let sample = serde_json::json!({"id": "", "amount": 0.0, "placed": "2026-12-23T03:00:00Z", "items": [{"sku": ""}]});
     let label = "Avro shop.Order, version 2".to_owned();
-    let value = Schema::Found { subject: "orders-value".to_owned(), label, sample: format!("{sample:#}") };
+    let value =
+        Schema::Found { subject: "orders-value".to_owned(), label, sample: format!("{sample:#}"), has_rules: false };
     form::render(place, &TopicHead::sample(), &Data { value, has_registry: true, ..Data::default() })
 }

@@ -3,9 +3,14 @@
 use super::{AUTHORIZER, USER, filled, shows, submit};
 use crate::records::stored;
 use crate::site::{Got, Site};
+use ottla_client::NewRecord;
 use ottla_client::admin::{Acl, Operation, ResourceKind};
+use ottla_net::http::{Failover, Method, request};
 use ottla_registry::Registry;
+use ottla_registry::client::RegistryClient;
 use ottla_testing::Broker;
+use serde_json::json;
+use std::time::Duration;
 
 async fn start(settings: &[(&str, &str)]) -> (Site, Registry) {
     let broker = Broker::with(settings).await;
@@ -96,6 +101,22 @@ async fn record_is_written_with_the_schemas_of_its_topic() {
     let plain = site.post("/topics/t/write", &[("value", r#"{"id":8}"#), ("value_format", "text")]).await;
     shows(&plain, 200, r#"≠ JSON{"id":8}"#);
     assert_eq!(plain.text.matches('≠').count(), 1);
+}
+
+#[tokio::test]
+async fn record_keeps_its_id_in_a_header_and_skips_rules_only_on_request() {
+    let (site, registry) = start(&[]).await;
+    filled(&site, "t", 0).await;
+    let contract = json!({"schema": ORDER, "ruleSet": {"domainRules": [{"name": "mask", "type": "CEL"}]}});
+    let client = RegistryClient::new(&[("schema.registry.url".to_owned(), registry.url().to_owned())].into()).unwrap();
+    let post = request(Method::POST, "/subjects/t-value/versions", contract.to_string()).unwrap();
+    let failover = Failover::Always(Duration::from_secs(60));
+    client.nodes().call(site.client.host(), &post, failover, |_, _| Ok(())).await.unwrap();
+    let producer = site.client.producer().start().await.unwrap();
+    producer.send(NewRecord::to("t").value("\x02").header("__value_schema_id", b"\0\0\0\0\x01")).await.unwrap();
+    shows(&site.post("/topics/t/write", &[("value", r#"{"id":7}"#)]).await, 400, "the rule mask (CEL)");
+    shows(&site.post("/topics/t/write", &[("value", r#"{"id":7}"#), ("value_format", "no-rules")]).await, 200, "Wrote");
+    assert_eq!(stored(&site, "t").await[1..], [(None, Some(vec![14]), vec!["__value_schema_id".to_owned()])]);
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use crate::error::{GONE, RestError, UNKNOWN};
 use crate::format::{Format, from_base64};
 use crate::request::{Call, Fields, Parsed, Subjects};
-use crate::state::{Naming, Outgoing, Room, Sender};
+use crate::state::{Naming, Outgoing, OutgoingHeaders, Room, Sender};
 use jiff::Timestamp;
 use ottla_client::data::Part;
 use ottla_client::{Delivery, SendError};
@@ -40,6 +40,8 @@ struct Parts {
     shown: String,
     /// The turn among the encoders, if a schema has made one of them large.
     turn: Room,
+    /// The headers that name their schemas.
+    headers: OutgoingHeaders,
 }
 
 /// A record that waits for its acknowledgement.
@@ -66,11 +68,13 @@ impl Entries {
     /// Encodes a record and hands it to the producer.
     pub(super) async fn queue(&mut self, entry: Entry) -> Result<Queued, RestError> {
         let fields = Fields::of(entry.json())?.only(&["id", "partition_id", "headers", "key", "value", "timestamp"])?;
-        let headers = fields.objects("headers")?.into_iter().map(header).collect::<Result<_, _>>()?;
+        let mut headers: OutgoingHeaders =
+            fields.objects("headers")?.into_iter().map(header).collect::<Result<_, _>>()?;
         let (partition, timestamp, mut parts) = (fields.get("partition_id")?, timestamp(fields)?, Parts::default());
         self.ended.clone().map_or(Ok(()), Err)?;
         let key = self.encode(&entry, Part::Key, &mut parts).await?;
         let value = self.encode(&entry, Part::Value, &mut parts).await?;
+        headers.append(&mut parts.headers);
         match self.sender.enqueue(&Outgoing { partition, key, value, headers, timestamp }).await {
             Ok(delivery) => Ok(Queued { delivery, parts: parts.shown }),
             Err(SendError::Topic(error)) => {
@@ -106,14 +110,16 @@ impl Entries {
                     let is_held = held.is_some();
                     let format = writer.schema.codec.format();
                     let turn = if is_held { held } else { entry.body.turn(&subjects.service.memory, format).await };
-                    let bytes = writer.encode(&entry.json()[part.to_string()]["data"])?;
+                    let mut headers = Vec::new();
+                    let bytes = writer.encode(&entry.json()[part.to_string()]["data"], &mut headers)?;
                     let is_kept = is_held || entry.body.is_outgrown_by(bytes.as_ref().map_or(0, Vec::len));
-                    Ok::<_, RestError>((writer, bytes, turn.filter(|_| is_kept)))
+                    Ok::<_, RestError>((writer, bytes, headers, turn.filter(|_| is_kept)))
                 };
                 let done =
                     self.subjects.service.parsers.run(disconnected(&self.watched), work).await.map_err(RestError::from);
                 self.ended = done.as_ref().err().filter(|error| error.code == GONE).cloned();
-                let (writer, bytes, turn) = done??;
+                let (writer, bytes, headers, turn) = done??;
+                parts.headers.extend(headers);
                 parts.turn = turn;
                 let name = Format::Registered(writer.schema.codec.format()).name();
                 let shown = json!({"type": name, "subject": writer.schema.subject, "schema_id": writer.schema.id, "schema_version": writer.schema.version});

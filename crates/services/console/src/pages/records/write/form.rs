@@ -19,6 +19,8 @@ use std::time::Duration;
 
 /// The format that demands the schema of the subject.
 pub(super) const SCHEMA: &str = "schema";
+/// The same, although its data contract has rules.
+pub(super) const NO_RULES: &str = "no-rules";
 pub(super) const NULL: &str = "null";
 const FORMATS: [(&str, &str); 8] = [
     ("text", "text"),
@@ -42,6 +44,7 @@ pub(crate) enum Schema {
         /// Its language and version.
         label: String,
         sample: String,
+        has_rules: bool,
     },
     /// The newest record has a schema, but the subject does not exist. The sentence tells so.
     Elsewhere(String),
@@ -101,6 +104,7 @@ fn found(cx: &PageContext, version: &SubjectVersion) -> Schema {
         subject: version.subject.clone(),
         label: format!("{}{name:.80}, version {}", format_label(version.codec.format()), version.version),
         sample: ottla_search::sample(&version.codec, cx.place.now.0),
+        has_rules: version.contract.check_rules().is_err(),
     }
 }
 
@@ -148,8 +152,10 @@ fn part<'a>(place: &PageAddress, part: Part, schema: &'a Schema, sent: &dyn Fn(&
         Schema::Elsewhere(_) => ((SCHEMA, "the schema of the subject"), ""),
         Schema::Unknown(_) => (("", "the topic's schema, if it has one"), ""),
     };
+    let no_rules =
+        matches!(schema, Schema::Found { has_rules: true, .. }).then_some((NO_RULES, "the schema without its rules"));
     let formats: Vec<_> =
-        [first].into_iter().chain(FORMATS.into_iter().filter(|(_, label)| *label != first.1)).collect();
+        [first].into_iter().chain(no_rules).chain(FORMATS.into_iter().filter(|(_, label)| *label != first.1)).collect();
     let text = sent(&name).unwrap_or(sample);
     let field = match part {
         Part::Key => Field::new(&name, "Key")

@@ -8,18 +8,22 @@ use crate::pages::sections::own_topics;
 use crate::parts::PageAddress;
 use crate::parts::form::{Field, Submit, post};
 use crate::visit::{Answer, Outcome, PageContext, Problem, Resource};
-use form::{NULL, SCHEMA};
+use form::{NO_RULES, NULL, SCHEMA};
 use maud::{Markup, html};
 use ottla_client::admin::Operation;
 use ottla_client::data::Part;
 use ottla_client::{NewRecord, Topic};
 use ottla_net::http::StatusCode;
 use ottla_search::display::Format;
+use ottla_search::export::OwnedHeader;
+use ottla_search::writing::TopicStyle;
 
 /// A key or value that is ready to be written.
 #[derive(Default)]
 struct Encoded {
     bytes: Option<Vec<u8>>,
+    /// The id of its schema, if the topic has those in headers.
+    header: Option<OwnedHeader>,
     /// The sentence that names its schema, or empty.
     remark: String,
 }
@@ -62,6 +66,9 @@ async fn write_to(cx: &PageContext, topic: &str) -> Outcome {
         Err(problem) => return Box::pin(form::show_again(cx, topic, problem)).await,
     };
     let mut record = NewRecord::to(topic).key(key.bytes).value(value.bytes);
+    for header in key.header.iter().chain(&value.header) {
+        record = record.raw_header(&header.name, header.value.as_deref());
+    }
     for line in cx.field("headers").lines().filter(|line| !line.trim().is_empty()) {
         let wrong = || Problem::bad(format!("The header {line} has no colon. Write name: value."));
         let (name, value) = line.split_once(':').ok_or_else(wrong)?;
@@ -90,19 +97,29 @@ async fn encoded(cx: &PageContext, topic: &str, part: Part) -> Result<Encoded, P
         return Ok(Encoded::default());
     }
     let version = match format {
-        "" | SCHEMA => Box::pin(subject::latest(cx, topic, part)).await?,
+        "" | SCHEMA | NO_RULES => Box::pin(subject::latest(cx, topic, part)).await?,
         _ => None,
     };
     let Some(version) = version else {
-        if format == SCHEMA {
+        if matches!(format, SCHEMA | NO_RULES) {
             return Err(subject::missing(cx, &subject::name(cx, topic, part)));
         }
         let bytes =
             Format::named(format)?.encode(&typed).map_err(|why| Problem::bad(format!("The {part} is wrong. {why}")))?;
-        return Ok(Encoded { bytes: Some(bytes), remark: String::new() });
+        return Ok(Encoded { bytes: Some(bytes), ..Encoded::default() });
     };
     let schema = format!("{}, version {}", version.subject, version.version);
+    let mut contract = version.contract.clone();
+    contract.rules.retain(|_| format != NO_RULES);
     let bytes = source::searches(cx)?.compose(version, part, typed).await;
-    let bytes = bytes.map_err(|why| Problem::bad(format!("The {part} does not fit {schema}: {why}")))?;
-    Ok(Encoded { bytes: Some(bytes), remark: format!(" Its {part} has the schema {schema}.") })
+    let mut bytes = bytes.map_err(|why| Problem::bad(format!("The {part} does not fit {schema}: {why}")))?;
+    let style = Box::pin(TopicStyle::read(&cx.client().await?, topic)).await;
+    let refused = |rules| {
+        Problem::bad(format!(
+            "For the {part}, {rules}. Choose the format \"the schema without its rules\" to write all the same."
+        ))
+    };
+    let header = style.frame(part, &contract, &mut bytes).map_err(refused)?;
+    let doubt = style.doubt.map(|doubt| format!(" {doubt}")).unwrap_or_default();
+    Ok(Encoded { bytes: Some(bytes), header, remark: format!(" Its {part} has the schema {schema}.{doubt}") })
 }
