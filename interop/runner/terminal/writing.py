@@ -43,7 +43,7 @@ def broken_pipe_is_continued_without_a_gap_or_a_double(user: User) -> None:
 
 def doubtful_input_is_named(user: User) -> None:
     user.create("doubtful", options="--config retention.ms=60000")
-    contains(user.refused("ottla produce doubtful", b'[\n{"a": 1}\n]'), "jq -c")
+    contains(user.refused("ottla produce doubtful --dry-run", b'[\n{"a": 1},\n{"a": 2}'), "ends inside of its list")
     contains(user.refused("ottla produce doubtful --format csv", b"a\tb\nx\t25.000\ny\t12\n"), "--decimal")
     contains(user.refused("ottla produce doubtful", b'{"key": 1, "value": 2}'), "--format records")
     contains(user.refused("ottla produce doubtful --format csv", b"partition,offset,timestamp,key,value\n0,0,,a,"), "empty or null")
@@ -73,6 +73,50 @@ def one_record_needs_no_file(user: User) -> None:
           [("a", "one", 1), ("a", None, 0), ("b", {"x": '} "', "y": [1]}, 0), ("b", {"x": 2}, 0)])
 
 
-CHECKS = [spreadsheets_give_the_records_of_a_clean_file, wrong_file_sends_nothing, broken_pipe_is_continued_without_a_gap_or_a_double,
+def list_gives_a_record_for_each_item(user: User) -> None:
+    user.create("listed")
+    for saved in b'[{"a": "],"}, {"a": [1, 2]}]', b'[\r\n  {\r\n    "a": "],"\r\n  },\r\n  {"a": [1,\r\n 2]}\r\n]\r\n', b"[ ]":
+        user.run("cat >list.json; ottla produce listed --file list.json", saved)
+    for saved, error in (b'[{"a": 1}, {"b": 1}]', "item 2: a is missing"), (b'[{"a": 1},]', "Item 2"), (b'[{"a": 1}]\n[]', "--format json"):
+        contains(user.refused("cat >list.json; ottla produce listed --file list.json --key a", saved), error)
+    equal(user.run("ottla consume listed --format raw"), b'{"a":"],"}\n{"a":[1,2]}\n' * 2)
+
+
+def text_may_begin_with_a_brace(user: User) -> None:
+    user.create("braces")
+    typed = [("", b"{\n  return 1;\n}\n"), ("--value-format text", b"{a,\nb\n"), ("", b"{a,\nb\n")]
+    for options, lines in typed:
+        user.run(f"ottla produce braces {options}", lines)
+    equal(user.run("ottla consume braces --format raw"), b"".join(lines for _, lines in typed))
+
+
+def assumptions_about_columns_are_said(user: User) -> None:
+    for number, (options, saved, note, value) in enumerate([
+        ("", b"land,1990,2000\nDE,79.4,82.2\n", "years in line 1", {"land": "DE", "1990": 79.4, "2000": 82.2}),
+        ("", b"fuel\tprice\nE5\t1.659\n", "point in price", {"fuel": "E5", "price": 1.659}),
+        ("", b",name\n0,Ada\n", "is called index", {"index": 0, "name": "Ada"}),
+        ("", b'"","n"\n"Fiat",NA\n"Opel",1\n', "is called index", {"index": "Fiat", "n": None}),
+        ("", b"pm2.5,Sepal.Length\n1,2\n", "dots in Sepal.Length make", {"pm2.5": 1, "Sepal": {"Length": 2}}),
+        ("--flat-names", b"Sepal.Length\n2\n", "Wrote", {"Sepal.Length": 2}),
+    ]):
+        user.create(f"assumed{number}")
+        contains(user.run(f"ottla produce assumed{number} --format csv {options} 2>&1", saved).decode(), note)
+        equal(user.values(f"assumed{number}")[0], value)
+    contains(user.refused("ottla produce assumed0 --format csv", b"Ada,1985,1990\nBo,1990,1995\n"), "--columns")
+    contains(user.run("ottla topics list").decode(), "assumed0")
+
+
+def topic_that_takes_no_dead_letters_is_named(user: User) -> None:
+    user.create("dlq.jobs", options="--config errors.deadletterqueue.group.enable=true")
+    user.create("dlq.plain")
+    for topic, warning in ("dlq.jbos", "does not exist"), ("jobs", "lacks the prefix"), ("dlq.plain", "takes no dead letters"), ("dlq.jobs", ""):
+        said = user.run(f"ottla configs --alter --group workers --add-config errors.deadletterqueue.topic.name={topic} 2>&1").decode()
+        contains(said, warning)
+        equal("WARN" in said, bool(warning))
+
+
+CHECKS = [topic_that_takes_no_dead_letters_is_named,
+          list_gives_a_record_for_each_item, text_may_begin_with_a_brace, assumptions_about_columns_are_said,
+          spreadsheets_give_the_records_of_a_clean_file, wrong_file_sends_nothing, broken_pipe_is_continued_without_a_gap_or_a_double,
           refusal_of_the_broker_names_its_line, column_of_mixed_kinds_is_named, doubtful_input_is_named,
           file_without_names_keeps_its_first_row, one_record_needs_no_file]

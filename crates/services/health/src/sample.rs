@@ -209,6 +209,7 @@ fn group(line: &Line<'_>) -> GroupFacts {
         is_unknown: line.text("state") == Some(UNKNOWN),
         positions: Vec::new(),
         uncommitted: Vec::new(),
+        letters_fault: line.text("letters").map(|topic| format!("The topic {topic} does not exist.")),
     }
 }
 

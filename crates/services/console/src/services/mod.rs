@@ -1,6 +1,7 @@
 //! The servers beside the brokers: Connect's workers and the schema registry. Only settings name their addresses.
 
 pub(crate) mod connect;
+mod own_command;
 pub(crate) mod registry;
 mod service;
 

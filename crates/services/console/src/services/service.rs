@@ -207,9 +207,14 @@ impl Service {
         })
     }
 
-    /// Returns the words of the `curl` command that sends the same request. It leaves the login to the user.
+    /// Returns the words of the command that sends the same request: ours if it needs no file, and else `curl`. It leaves
+    /// the login to the user.
     pub(crate) fn curl(&self, call: &Call) -> Vec<String> {
         let url = self.nodes.url().unwrap_or_default();
+        if let Some(words) = super::own_command::words(call.method.as_str(), &call.target, url) {
+            let login = self.authorization.iter().flat_map(|_| ["--command-config", "FILE"].map(str::to_owned));
+            return words.into_iter().chain(login).collect();
+        }
         let mut words = ["curl", "-X", call.method.as_str()].map(str::to_owned).to_vec();
         words.push(format!("{url}{}", call.target));
         if self.authorization.is_some() {

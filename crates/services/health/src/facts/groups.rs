@@ -41,6 +41,8 @@ pub struct GroupFacts {
     pub positions: Vec<Position>,
     /// For each topic that it reads, the partitions that have records but no committed offset.
     pub uncommitted: Vec<(Arc<str>, usize)>,
+    /// Why the topic that a share group names for dead letters gets none.
+    pub letters_fault: Option<String>,
 }
 
 /// Where a group reads in a partition.

@@ -25,6 +25,14 @@ fn about(group: &GroupFacts, kind: Kind, severity: Severity, what: &str, evidenc
         .about(Subject::Group(group.name.clone()))
 }
 
+pub(super) fn loses_letters(facts: &Facts, findings: &mut Vec<Finding>) {
+    for (group, fault) in facts.groups.iter().filter_map(|group| Some((group, group.letters_fault.as_ref()?))) {
+        let what = "gives up rejected records without a dead letter";
+        let command = format!("ottla configs --describe --group {}", quoted(&group.name));
+        findings.push(Finding { command, ..about(group, Kind::GroupLosesLetters, Severity::Warning, what, fault) });
+    }
+}
+
 fn topic_of(position: &Position) -> Vec<Affected> {
     vec![Affected::whole(&position.topic)]
 }

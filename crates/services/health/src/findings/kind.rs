@@ -105,6 +105,8 @@ kinds! {
     GroupOnePartition = "group-one-partition",
     /// Members have no partition.
     GroupIdleMembers = "group-idle-members",
+    /// A share group names a topic for dead letters that gets none.
+    GroupLosesLetters = "group-loses-letters",
     /// The connectors could not be listed.
     ConnectUnknown = "connect-unknown",
     /// The catalog of SQL has a query that Connect lacks.

@@ -49,6 +49,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     queries::lost_catalog,
     queries::expiring_results,
     queries::waiting,
+    groups::loses_letters,
     groups::beyond_end,
     groups::behind,
     timings::slow,

@@ -5,8 +5,8 @@ use crate::facts::{Facts, Server, Subject};
 use crate::jobs::{self, JobState};
 use ottla_metadata::own_names::SCHEMAS_TOPIC;
 
-const ASK_CONNECT: &str = "curl WORKER-URL/connectors";
-const ASK_REGISTRY: &str = "curl REGISTRY-URL/subjects";
+const ASK_CONNECT: &str = "ottla connectors list --connect WORKER-URL";
+const ASK_REGISTRY: &str = "ottla schemas list --registry REGISTRY-URL";
 
 pub(super) fn troubled_jobs(facts: &Facts, findings: &mut Vec<Finding>) {
     for job in jobs::all(facts) {

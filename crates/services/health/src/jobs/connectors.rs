@@ -22,7 +22,7 @@ fn job(name: &str, trouble: Option<Trouble>) -> Job {
         name: name.to_owned(),
         is_paused: false,
         troubles: Vec::from_iter(trouble),
-        command: "curl 'WORKER-URL/connectors?expand=status'".to_owned(),
+        command: "ottla connectors list --connect WORKER-URL".to_owned(),
     }
 }
 

@@ -86,6 +86,7 @@ fn new(listing: &GroupListing, before: &Facts) -> GroupFacts {
         is_unknown: false,
         positions: known.map(|known| known.positions.clone()).unwrap_or_default(),
         uncommitted: Vec::new(),
+        letters_fault: known.and_then(|known| known.letters_fault.clone()),
     }
 }
 
@@ -108,6 +109,11 @@ async fn offsets(host: &Host, admin: &Admin, groups: &mut [GroupFacts], topics: 
         }
     }
     for group in shares {
+        if let Some(Ok(fault)) =
+            host.within(RESPONSE_MAX, Box::pin(super::letters::fault_of_group(admin, &group.name))).await
+        {
+            group.letters_fault = fault;
+        }
         let offsets =
             host.within(RESPONSE_MAX, admin.describe(ShareOffsets::of(&*group.name))).await.and_then(Result::ok);
         group.is_unknown = offsets.is_none();

@@ -7,6 +7,7 @@ mod compare;
 mod connectors;
 mod controllers;
 mod groups;
+mod letters;
 mod markers;
 mod mirrors;
 mod queries;
@@ -18,6 +19,7 @@ mod topics;
 pub use brokers::has_predecessors;
 pub use connectors::StatusTopics;
 pub use groups::{Listing, listing as list_groups};
+pub use letters::{LETTERS_TOPIC, letters_fault};
 
 use crate::facts::{Facts, TopicFacts};
 use ages::{Ages, Found, MARKERS_MAX};

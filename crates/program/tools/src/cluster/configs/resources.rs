@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::output::{self, json};
 use ottla_client::admin::{Brokers, ConfigKind, ConfigResources, Configs, Setting, SettingSource, Topics};
 use ottla_client::{Admin, Groups, RequestError, Wait};
+use ottla_health::survey::{LETTERS_TOPIC, letters_fault};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -129,7 +130,12 @@ pub(super) fn alter(admin: &Admin, resource: &Resource<'_>, changes: &Changes) -
         }
     }
     let removed = changes.removed.iter().fold(configs, |configs, name| configs.unset(name));
-    Ok(admin.alter(changes.added.iter().fold(removed, |configs, (name, value)| configs.set(name, value))).wait()?)
+    admin.alter(changes.added.iter().fold(removed, |configs, (name, value)| configs.set(name, value))).wait()?;
+    let letters = changes.added.iter().find(|(name, _)| *name == LETTERS_TOPIC && resource.kind == ConfigKind::Group);
+    if let Some(fault) = letters.and_then(|(_, topic)| letters_fault(admin, topic.trim()).wait().ok()?) {
+        output::note(format_args!("WARN Rejected records get no dead letter. {fault}"));
+    }
+    Ok(())
 }
 
 fn as_json(kind: &str, name: &str, setting: &Setting) -> Value {

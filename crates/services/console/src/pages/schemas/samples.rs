@@ -63,7 +63,7 @@ fn check(place: &PageAddress) -> Page {
 }
 
 fn deletion(place: &PageAddress) -> Page {
-    let command = "curl -X DELETE http://localhost:8081/subjects/orders-value/versions/2".to_owned();
+    let command = "ottla schemas delete orders-value 2 --registry http://localhost:8081".to_owned();
     let subject = "orders-value".to_owned();
     delete::render(place, &delete::Data { subject, version: Some(2), numbers: vec![1, 2], may_write: true, command })
 }
