@@ -4,7 +4,7 @@ use super::protobuf::Field;
 use ottla_host::Host;
 use ottla_metadata::BrokerConfig;
 use ottla_net::http::header::{CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER};
-use ottla_net::http::{HeaderMap, HttpEndpoint, HttpError, Method, Response, request};
+use ottla_net::http::{HeaderMap, HttpEndpoint, HttpError, Method, Response, request, unescape};
 use parking_lot::Mutex;
 use std::time::Duration;
 
@@ -148,7 +148,9 @@ fn headers(text: &str) -> Option<HeaderMap> {
     let mut headers = HeaderMap::new();
     for pair in text.split(',').filter(|pair| !pair.trim().is_empty()) {
         let (name, value) = pair.split_once('=')?;
-        headers.try_append(HeaderName::try_from(name.trim()).ok()?, HeaderValue::try_from(value.trim()).ok()?).ok()?;
+        // OpenTelemetry has the values percent-encoded. A value with a stray percent sign is meant as it is.
+        let value = unescape(value.trim()).unwrap_or_else(|| value.trim().into());
+        headers.try_append(HeaderName::try_from(name.trim()).ok()?, HeaderValue::try_from(value).ok()?).ok()?;
     }
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
     Some(headers)
@@ -176,6 +178,7 @@ mod tests {
     #[test]
     fn headers_are_pairs_whose_values_may_have_equals_signs() {
         assert_eq!(headers("a=1, Authorization=Basic eA==").unwrap()["authorization"], "Basic eA==");
+        assert_eq!(["a=Basic%20x%2Cy", "a=5%"].map(|text| headers(text).unwrap()["a"].clone()), ["Basic x,y", "5%"]);
         assert!(headers("token").is_none() && headers("a b=1").is_none() && headers("a=1\n2").is_none());
     }
 }
