@@ -34,6 +34,8 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "no gap: a timeout in the URI keeps the majority": gaps.majority,
         "no gap: a collection that is renamed during the copy is copied whole": gaps.renamed_collection,
         "no gap: the fragments of a split event are one record": gaps.split_event,
+        "no gap: a filter that now rejects the last event survives a restart": gaps.filtered_restart,
+        "no gap: a source keeps its offset when its hosts change": gaps.changed_hosts,
         "a standalone server takes writes, and has no changes": faults.standalone,
         "logins by password and by certificate, and a user with few rights": logins.check,
         "a sharded cluster is written, copied and watched": shards.check,

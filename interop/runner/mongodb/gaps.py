@@ -101,6 +101,37 @@ def split_event(rig: Rig) -> None:
         assert keys_up_to(rig, "copied.split.items", 2) == {1, 2}
 
 
+def filtered_restart(rig: Rig) -> None:
+    orders = rig.client.paid.orders
+    orders.insert_one({"_id": 1, "state": "new"})
+    settings = rig.source("paid", "orders", DOCUMENTS | {"pipeline": '[{"$match": {"fullDocument.state": "paid"}}]'})
+    with SinkWorker(rig.node, "paid") as worker:
+        worker.configure("paid", settings)
+        wait_for_token(worker, "paid")
+        orders.update_one({"_id": 1}, {"$set": {"state": "paid"}})
+        keys_up_to(rig, "paid.orders", 1)
+        worker.stop()
+        orders.update_one({"_id": 1}, {"$set": {"state": "sent"}})
+        orders.insert_many([{"_id": 2, "state": "new"}, {"_id": 3, "state": "paid"}])
+        worker.start()
+        assert keys_up_to(rig, "paid.orders", 3) == {1, 3} and len(rig.consume("paid.orders")) == 2
+
+
+def changed_hosts(rig: Rig) -> None:
+    items = rig.client.moved.items
+    settings = rig.source("moved", "items", DOCUMENTS)
+    host = settings["connection.uri"].split("/")[2]
+    with SinkWorker(rig.node, "moved") as worker:
+        worker.configure("moved", settings)
+        wait_for_token(worker, "moved")
+        other = host.replace("127.0.0.1", "localhost")
+        worker.configure("moved", settings | {"connection.uri": f"mongodb://{other}"})
+        worker.wait_for_words("moved", "FAILED", f"offset.partition.name=mongodb://{host}/moved.items")
+        items.insert_one({"_id": 1})
+        worker.configure("moved", settings | {"connection.uri": f"mongodb://{host},{other}"})
+        assert keys_up_to(rig, "moved.items", 1) == {1}
+
+
 def keys_up_to(rig: Rig, topic: str, last: int) -> set[int]:
     """Returns the ids in a topic once `last` is among them."""
     def keys() -> set[int]:

@@ -60,6 +60,11 @@ pub trait OffsetStore: Send + Sync {
     /// Returns a cursor for each partition, after all transactions that are open in the offsets topic have ended.
     fn read<'a>(&'a self, partitions: &'a [Json]) -> BoxFuture<'a, Done<Vec<Option<Json>>>>;
 
+    /// Returns all partitions of the connector with their cursors, as of the last [`OffsetStore::read`] or later.
+    fn stored(&self) -> Vec<(Json, Json)> {
+        Vec::new()
+    }
+
     /// Returns the topic for [`OffsetStore::records`].
     fn topic(&self) -> &str;
 

@@ -19,6 +19,9 @@ pub trait Source: Sized + Send + Sync + 'static {
     /// Whether it keeps something at its server that [`Source::leave`] gives up.
     #[doc(hidden)]
     const LEAVES: bool = false;
+    /// Whether it implements [`Source::inherit`]. Other sources may have thousands of partitions to compare.
+    #[doc(hidden)]
+    const INHERITS: bool = false;
     /// Declared with [`settings!`](crate::settings).
     type Settings: Settings + Send;
     /// An independent stream, such as a file. As a JSON object, it is the key in the offsets topic.
@@ -38,6 +41,19 @@ pub trait Source: Sized + Send + Sync + 'static {
     /// Opens a reader whose first record is the one behind `from`.
     fn read(&self, partition: &Self::Partition, from: &Self::Cursor)
     -> impl Future<Output = Done<Self::Reader>> + Send;
+
+    /// Returns where a partition without a cursor begins, if one of the `stored` partitions is an earlier name of it.
+    ///
+    /// # Errors
+    /// The operator has to decide that.
+    #[doc(hidden)]
+    fn inherit(
+        &self,
+        _partition: &Self::Partition,
+        _stored: Vec<(Self::Partition, Self::Cursor)>,
+    ) -> Done<Option<Self::Cursor>> {
+        Ok(None)
+    }
 
     /// Returns false if a reader cannot go back to a cursor. `exactly.once.support=required` then refuses to run.
     fn is_exactly_once(&self) -> bool {

@@ -15,6 +15,7 @@ def checks(options: argparse.Namespace) -> Checks:
         "restarts inside snapshots and transactions repeat and skip nothing": functools.partial(handover.take_turns, ("ottla",) * 3),
         "bad input names its remedy": troubles.bad_input,
         "the names of Debezium 1 and Kafka 3 hide what they name": old_names.hide,
+        "an array with two dimensions is null only on request": troubles.deep_array,
         "TLS, with a certificate as the login": troubles.certificates,
         "a recreated or lost slot stops the task and names the ways on": troubles.slots,
         "the database restarts, and everything goes on": troubles.restart,

@@ -59,6 +59,16 @@ def _follow_remedies(node: Node, database: Postgres, worker: ChangesWorker, read
     _wait_for_error(worker, "second", "a slot.name of its own")
 
 
+def deep_array(node: Node) -> None:
+    with Postgres(node.directory) as database, ChangesWorker(node, "pg-deep") as worker:
+        database.sql("create table items (id int primary key, grid int[]); insert into items values (1, '{{1},{2}}')")
+        worker.start()
+        worker.configure("deep", config(database, "deep", QUICK))
+        _wait_for_error(worker, "deep", "public.items.grid", "only one dimension")
+        worker.configure("deep", config(database, "deep", QUICK | {"event.converting.failure.handling.mode": "warn"}))
+        _wait_for_items(node, "deep", [1])
+
+
 def certificates(node: Node) -> None:
     """The server accepts only TLS, and the client's certificate is its login."""
     authority = Certificates(node.directory / "pg-certificates")

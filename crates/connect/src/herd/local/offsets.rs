@@ -53,6 +53,10 @@ impl OffsetStore for TaskOffsets {
         })
     }
 
+    fn stored(&self) -> Vec<(Json, Json)> {
+        self.offsets.all()
+    }
+
     fn topic(&self) -> &str {
         self.offsets.topic()
     }

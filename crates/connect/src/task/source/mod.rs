@@ -62,8 +62,7 @@ pub(super) async fn run(
     let job = attempt.job;
     let partitions = partitions::select(id, task, &job.call("partitions", source.partitions()).await?)?;
     let mut writing = Writing::start(attempt, id, store).await?;
-    let cursors = job.call("reading the offsets", store.read(&partitions)).await?;
-    assert_eq!(cursors.len(), partitions.len(), "the store returns a cursor for each partition");
+    let cursors = job.call("reading the offsets", Box::pin(first_cursors(source, store, &partitions))).await?;
     // Each reader fills a room, while one is queued and one is written.
     let room_bytes = (job.limits.buffer_bytes / (partitions.len() + 2)).clamp(1, ROOM_BYTES_MAX);
     let (queue, polls) = mpsc::channel(1);
@@ -86,6 +85,21 @@ pub(super) async fn run(
     };
     job.host().within(job.shared.defaults.grace, Box::pin(writing.output.close())).await;
     result
+}
+
+/// Returns the cursor of each partition. One that has none may inherit that of its earlier name.
+async fn first_cursors(
+    source: &dyn AnySource,
+    store: &dyn OffsetStore,
+    partitions: &[Json],
+) -> Done<Vec<Option<Json>>> {
+    let mut cursors = store.read(partitions).await?;
+    assert_eq!(cursors.len(), partitions.len(), "the store returns a cursor for each partition");
+    let stored = if cursors.contains(&None) { store.stored() } else { Vec::new() };
+    for (partition, cursor) in partitions.iter().zip(&mut cursors).filter(|(_, cursor)| cursor.is_none()) {
+        *cursor = source.inherit(partition, &stored)?;
+    }
+    Ok(cursors)
 }
 
 impl<'a> Writing<'a> {

@@ -9,6 +9,7 @@ use crate::transform::Fate;
 use crate::{Done, Fault, Record};
 use ottla_client::NewRecord;
 use ottla_client::config::producer::MAX_REQUEST_SIZE;
+use ottla_connector::data::names::Naming;
 use ottla_host::{CollectTree, WallClock};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -17,6 +18,8 @@ use std::sync::Arc;
 /// The most bytes of a batch around its only record, and around each header.
 const RECORD_OVERHEAD: usize = 97;
 const HEADER_OVERHEAD: usize = 10;
+const INVALID_TOPIC: &str = "the name of a topic has at most 249 ASCII letters, digits, '.', '_' and '-'; \
+    give the record another topic, as the transform RegexRouter does";
 
 /// A place in the outbox's bytes, or null.
 type Span = Option<Range<usize>>;
@@ -85,6 +88,10 @@ impl Outbox {
     /// After an obstacle, bytes may stay behind to which no entry refers.
     fn add(&mut self, record: &Record, pipeline: &mut Pipeline<'_>) -> Result<(), Obstacle> {
         let (start, topic) = (self.bytes.len(), &record.topic);
+        // The brokers would fail the whole transaction for it, and a converter would register a subject.
+        if self.topics.last() != Some(topic) && !is_topic_name(topic) {
+            return Err(unsendable(INVALID_TOPIC.to_owned()));
+        }
         let key = pipeline.encode(Part::Key, topic, &record.key, &mut self.bytes)?;
         let value = pipeline.encode(Part::Value, topic, &record.value, &mut self.bytes)?;
         let headers = self.headers.len()..self.headers.len() + record.headers.len();
@@ -100,8 +107,7 @@ impl Outbox {
                 "the record has {size} bytes, but the producer's max.request.size is {}",
                 self.record_bytes_max
             );
-            let class = "org.apache.kafka.clients.producer.KafkaProducer";
-            return Err(Obstacle::Refused(Refusal { stage: "KAFKA_PRODUCE", class, why }));
+            return Err(unsendable(why));
         }
         if self.topics.last() != Some(topic) {
             self.topics.push(topic.clone());
@@ -133,6 +139,14 @@ impl Outbox {
             .iter()
             .fold(record, |record, (name, value)| record.raw_header(&self.bytes[name.clone()], bytes(value)))
     }
+}
+
+fn is_topic_name(name: &str) -> bool {
+    !matches!(name, "" | "." | "..") && Naming::Underscores.topic(name) == name
+}
+
+fn unsendable(why: String) -> Obstacle {
+    Obstacle::Refused(Refusal { stage: "KAFKA_PRODUCE", class: "org.apache.kafka.clients.producer.KafkaProducer", why })
 }
 
 fn tolerate(pipeline: &Pipeline<'_>, refusal: &Refusal, record: &Record) -> Done {

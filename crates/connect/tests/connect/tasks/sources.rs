@@ -110,6 +110,18 @@ async fn too_large_record_is_skipped_only_with_tolerance() {
 }
 
 #[tokio::test]
+async fn record_for_an_impossible_topic_is_skipped_only_with_tolerance() {
+    let (world, config) = (World::start().await, "Counter end=2 targets=good,b@d");
+    let (strict, news) = world.run(config);
+    news.fails_with("RegexRouter").await;
+    strict.stop().await;
+    let _tolerant = world.run(&format!("{config} errors.tolerance=all"));
+    assert_eq!(world.topics.values("good", 2).await, ["0", "1"]);
+    let is_end = |cursor: &&String| *cursor == r#"{"next":2}"#;
+    until("both cursors", async || world.topics.values("offsets", 0).await.iter().filter(is_end).count() == 2).await;
+}
+
+#[tokio::test]
 async fn record_is_encoded_again_after_a_lookup() {
     let world = World::start().await;
     let _task =

@@ -88,6 +88,11 @@ pub enum Instance {
 pub trait AnySource: Send + Sync {
     fn partitions(&self) -> BoxFuture<'_, Done<Vec<Json>>>;
     fn read<'a>(&'a self, partition: &'a Json, from: Option<&'a Json>) -> BoxFuture<'a, Done<Box<dyn AnyReader>>>;
+
+    /// Calls [`crate::Source::inherit`].
+    fn inherit(&self, _partition: &Json, _stored: &[(Json, Json)]) -> Done<Option<Json>> {
+        Ok(None)
+    }
 }
 
 /// A [`crate::Reader`] together with its cursor.

@@ -98,6 +98,13 @@ impl<S: Source> AnySource for S {
             Ok(Box::new(Reading::<S> { reader, last: to_value(&cursor)?, cursor }) as _)
         })
     }
+
+    fn inherit(&self, partition: &Json, stored: &[(Json, Json)]) -> Done<Option<Json>> {
+        let typed =
+            |(partition, cursor): &(Json, Json)| parse("partition", partition).ok().zip(parse("offset", cursor).ok());
+        let stored = stored.iter().take_while(|_| S::INHERITS).filter_map(typed).collect();
+        Ok(Source::inherit(self, &parse("partition", partition)?, stored)?.map(to_value).transpose()?)
+    }
 }
 
 impl<S: Source> AnyReader for Reading<S> {

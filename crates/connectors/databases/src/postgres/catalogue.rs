@@ -204,11 +204,17 @@ impl Shape {
         }
         let (table, Column { name, type_name, .. }) = (&self.table.id, &self.table.columns[at]);
         let problem = format!("the schema of {table}.{name} cannot express a value of its type {type_name}");
-        let remedy = "NaN and Infinity need decimal.handling.mode=string or double; arrays need one dimension";
+        let (remedy, on_failure) = match form.is_deep_array(text) {
+            true => (
+                "An array may have only one dimension; column.exclude.list leaves the column out",
+                server.common.on_deep_array,
+            ),
+            false => ("NaN and Infinity need decimal.handling.mode=string or double", server.common.on_bad_value),
+        };
         if self.table.key.contains(&at) {
             return Err(Fault::Stuck(format!("{problem}, and null would become the key of another row. {remedy}")));
         }
-        match server.common.on_bad_value {
+        match on_failure {
             OnFailure::Fail => {
                 let skip = "To write null instead, set event.converting.failure.handling.mode=warn";
                 return Err(Fault::Stuck(format!("{problem}. {remedy}. {skip}")));

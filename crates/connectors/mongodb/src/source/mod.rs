@@ -8,6 +8,7 @@
 mod avro;
 mod fragments;
 mod infer;
+mod moved_hosts;
 mod originals;
 mod plan;
 mod position;
@@ -57,6 +58,7 @@ impl Source for MongoSource {
     };
     const JAVA_TASK: Option<&'static str> = Some("com.mongodb.kafka.connect.source.MongoSourceTask");
     const OLD_NAMES: &'static [OldName] = settings::OLD_NAMES;
+    const INHERITS: bool = true;
     type Settings = Configured<SourceSettings>;
     type Partition = Partition;
     type Cursor = Cursor;
@@ -83,8 +85,7 @@ impl Source for MongoSource {
         let position = Position::read(from, self.plan.copies)?;
         if position.token.is_none() {
             tracing::info!(
-                "the source has no offset under the name {}, and begins by its startup.mode. To go on from an offset that \
-                 it had with other hosts, set offset.partition.name to that offset's ns",
+                "the source has no offset under the name {}, and begins by its startup.mode",
                 partition_name(rows, &self.uri)
             );
         }
@@ -97,6 +98,14 @@ impl Source for MongoSource {
             );
         }
         Ok(Watcher::new(self.server.clone(), self.plan.clone(), Records::new(rows, given)?, position, rows))
+    }
+
+    fn inherit(&self, partition: &Partition, stored: Vec<(Partition, Cursor)>) -> Done<Option<Cursor>> {
+        if self.settings.rows.partition.is_empty() {
+            moved_hosts::former_cursor(&partition.ns, stored)
+        } else {
+            Ok(None)
+        }
     }
 
     fn check_offset(_: &Configured<SourceSettings>, _: &Json, cursor: Option<&Json>) -> Done {

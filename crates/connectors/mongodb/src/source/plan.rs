@@ -82,6 +82,24 @@ impl Plan {
 
     /// The first response has no events, only the token at which the stream begins.
     pub(super) fn watch(&self, after: Option<&RawDocument>) -> Request {
+        self.watch_with(after, &self.pipeline)
+    }
+
+    /// Like [`Plan::watch`], but the pipeline passes the event of the token, which the server demands and does not send.
+    /// A filter on a looked-up document may reject that event by now. The server cannot apply these filters to its oplog.
+    pub(super) fn watch_leniently(&self, after: &RawDocument) -> Request {
+        let data = after.get_str("_data").unwrap_or_default();
+        let lenient = |stage: &RawDocumentBuf| match (get(stage, "$match"), get(stage, "$redact")) {
+            (Some(filter), _) => rawdoc! { "$match": { "$or": [{ "_id._data": data }, RawBson::from(filter)] } },
+            (None, Some(rule)) => {
+                rawdoc! { "$redact": { "$cond": [{ "$eq": ["$$ROOT._id._data", data] }, "$$KEEP", RawBson::from(rule)] } }
+            }
+            (None, None) => stage.clone(),
+        };
+        self.watch_with(Some(after), &Vec::from_iter(self.pipeline.iter().map(lenient)))
+    }
+
+    fn watch_with(&self, after: Option<&RawDocument>, pipeline: &[RawDocumentBuf]) -> Request {
         let mut options = self.stream.clone();
         match (after, self.start_time) {
             // Unlike `resumeAfter`, it also goes on behind the drop or the renaming of the collection.
@@ -89,7 +107,7 @@ impl Plan {
             (None, Some(time)) => options.append(cstr!("startAtOperationTime"), RawBsonRef::Timestamp(time)),
             (None, None) => {}
         }
-        self.stream_request(options, self.pipeline.iter().chain(&self.trim).chain(&self.split))
+        self.stream_request(options, pipeline.iter().chain(&self.trim).chain(&self.split))
     }
 
     /// Like [`Plan::watch`], for the renamings of collections only.

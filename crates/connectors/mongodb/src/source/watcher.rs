@@ -1,7 +1,7 @@
 //! Reads the first copy and then the change stream.
 
 use super::fragments::Fragments;
-use super::plan::{Original, Plan};
+use super::plan::{Original, Plan, time_of};
 use super::position::{Copied, Cursor, Position};
 use super::query::{Query, Response};
 use super::records::Records;
@@ -53,6 +53,9 @@ pub(crate) struct Watcher {
     /// What the searches have found. None before the first.
     renamed: Option<Vec<Original>>,
     fragments: Fragments,
+    /// The token with which the stream was opened, and the last one whose event the server has not found.
+    opened_at: Option<RawDocumentBuf>,
+    unfound: Option<RawDocumentBuf>,
     query: Option<Query>,
     response: Option<Response>,
     /// When the query was begun, or last asked for a response.
@@ -117,6 +120,8 @@ impl Watcher {
             search: None,
             renamed: None,
             fragments: Fragments::default(),
+            opened_at: None,
+            unfound: None,
             query: None,
             response: None,
             asked: None,
@@ -150,6 +155,11 @@ impl Watcher {
                 return self.note_silence(host.clock.monotonic() - asked);
             };
             self.asked = None;
+            if next.as_ref().is_err_and(is_token_unfound) && self.unfound != self.opened_at {
+                self.unfound.clone_from(&self.opened_at);
+                self.query = None;
+                continue;
+            }
             self.response = next.map_err(|error| self.setback(&error))?;
             if self.response.is_some() {
                 self.patience.end();
@@ -194,7 +204,12 @@ impl Watcher {
             self.search = None;
             self.take_renamed(found?);
         }
-        Ok(Some(Query::begin(&self.server, self.plan.watch(self.position.token.as_deref()))))
+        self.opened_at.clone_from(&self.position.token);
+        let request = match &self.opened_at {
+            Some(token) if self.unfound == self.opened_at => self.plan.watch_leniently(token),
+            token => self.plan.watch(token.as_deref()),
+        };
+        Ok(Some(Query::begin(&self.server, request)))
     }
 
     /// Adds renamed collections to the copy, or ends it. After the first search, only those count that were renamed again.
@@ -281,10 +296,15 @@ impl Watcher {
             Setback::Stuck(why) => why,
             later @ Setback::Later(_) => return later,
         };
-        let is_lost = |code| HISTORY_LOST.contains(&code) || code == STREAM_FATAL && why.contains("was not found");
         Setback::Stuck(match code_of(error) {
             Some(NO_REPLICA_SET) => NEEDS_REPLICA_SET.to_owned(),
-            Some(code) if is_lost(code) => format!(
+            Some(_) if is_token_unfound(error) => format!(
+                "{why}. The oplog lacks the event of the connector's offset, as after a restore or in another deployment. \
+                 Set a new offset.partition.name, with startup.mode=timestamp and the start time {} for the changes that \
+                 the oplog has since then, or with startup.mode=copy_existing",
+                self.opened_at.as_deref().and_then(time_of).map_or(0, |time| time.time)
+            ),
+            Some(code) if HISTORY_LOST.contains(&code) => format!(
                 "{why}. The changes since the connector's offset or start time are no longer available. To go on without \
                  them, delete its offsets or set a new offset.partition.name; startup.mode=copy_existing then copies anew"
             ),
@@ -297,6 +317,10 @@ impl Watcher {
             _ => why,
         })
     }
+}
+
+fn is_token_unfound(error: &Error) -> bool {
+    code_of(error) == Some(STREAM_FATAL) && error.kind.to_string().contains("was not found")
 }
 
 impl Heartbeats {

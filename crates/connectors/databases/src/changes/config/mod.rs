@@ -18,7 +18,7 @@ use ottla_connector::data::names::Naming;
 use ottla_connector::data::{Field, Type};
 use ottla_connector::{Data, Done, Fault, Properties, Schema, Settings, Value};
 use patterns::{Filter, Patterns};
-use rows::{OnFailure, Rows};
+use rows::{ON_BAD_VALUE, OnFailure, Rows};
 use std::sync::Arc;
 
 const SNAPSHOT_MARKS: &str = "true,first,first_in_data_collection,last_in_data_collection,last,false,incremental";
@@ -33,6 +33,8 @@ pub(crate) struct Common {
     pub(crate) on_failure: OnFailure,
     /// What happens to a value that cannot be converted. Unless the task fails, the value is null.
     pub(crate) on_bad_value: OnFailure,
+    /// An array with several dimensions is ordinary data, so it becomes null only if the operator has chosen that.
+    pub(crate) on_deep_array: OnFailure,
     /// The whole config.
     pub(crate) given: Properties,
     /// The headers `__debezium.context.*`, if records have them.
@@ -63,6 +65,7 @@ impl Common {
             has_transaction_metadata: rows.has_transactions,
             on_failure: rows.on_failure,
             on_bad_value: rows.on_bad_value,
+            on_deep_array: if given.contains_key(ON_BAD_VALUE) { rows.on_bad_value } else { OnFailure::Fail },
             headers: if rows.has_headers { headers(&rows.prefix, flavor.connector, run) } else { Vec::new() },
             rules: Rules::read(&given)?,
             naming: Naming::of_class(&rows.naming).ok_or_else(|| Fault::stuck(unknown))?,

@@ -29,6 +29,8 @@ choices! {
 
 choices! { Guardrail { Warn = "warn", Fail = "fail", } }
 
+pub(super) const ON_BAD_VALUE: &str = "event.converting.failure.handling.mode";
+
 const fn text(name: &'static str) -> Setting {
     Setting::new(name, Kind::String, "").null()
 }
@@ -74,8 +76,8 @@ settings! { pub(crate) struct Rows {
     pub(crate) binary: BinaryMode = choice("binary.handling.mode", "bytes", BinaryMode::NAMES).doc("Form of bytes."),
     pub(crate) on_failure: OnFailure = choice("event.processing.failure.handling.mode", "fail", OnFailure::NAMES)
         .doc("What happens to an event that cannot be read."),
-    pub(crate) on_bad_value: OnFailure = choice("event.converting.failure.handling.mode", "warn", OnFailure::NAMES)
-        .doc("Whether a value that cannot be converted stops the task or becomes null."),
+    pub(crate) on_bad_value: OnFailure = choice(ON_BAD_VALUE, "warn", OnFailure::NAMES)
+        .doc("Whether a value that cannot be converted stops the task or becomes null. An array with several dimensions stops it unless this is set."),
     pub(crate) has_transactions: bool = flag("provide.transaction.metadata", "false")
         .doc("Whether the begin and end of transactions are records, and changes name their transaction."),
     pub(crate) transaction_topic: String = Setting::new("topic.transaction", Kind::String, "transaction")

@@ -109,6 +109,11 @@ impl Form {
         }
     }
 
+    /// Returns whether a value is an array with several dimensions. An item that begins with a brace has quotes.
+    pub(crate) fn is_deep_array(&self, text: &str) -> bool {
+        matches!(self, Form::Array { .. }) && text.split_once('{').is_some_and(|(_, items)| items.starts_with('{'))
+    }
+
     /// Converts a value. Returns None if the schema cannot express it.
     pub(crate) fn value(&self, text: &str, styles: &Styles) -> Option<Value> {
         let Modes { decimal, time, binary } = styles.modes;

@@ -84,6 +84,12 @@ fn values_that_a_schema_cannot_express_are_not_guessed() {
 }
 
 #[test]
+fn only_nested_braces_are_a_further_dimension() {
+    let texts = ["{{1},{2}}", "[0:0][1:1]={{a}}", r#"{"{a}"}"#, "{}"];
+    assert_eq!(texts.map(|text| form("text[]").is_deep_array(text)), [true, true, false, false]);
+}
+
+#[test]
 fn defaults_are_literals_or_zeros() {
     let table = r#"
         int8        | nextval('t_id_seq'::regclass)   | 0
