@@ -10,6 +10,7 @@ from . import apache, counts, figures, growth, lost, stored, tiered
 
 PARTS: dict[str, Callable[[pathlib.Path, int], dict[str, Callable[[], None]]]] = {
     "rehearsal": lost.rehearsal,
+    "look": lost.after_a_look,
     "tiered": tiered.story,
     "stored": stored.story,
     "lost": lost.three_nodes,

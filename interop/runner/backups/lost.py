@@ -23,6 +23,8 @@ class Story:
         self.old, self.new = (Platform(folder / name, nodes, {"ottla.backup.location": self.location}) for name in ("old", "new"))
         self.file = self.old.nodes[0].directory / "lines.txt"
         self.kills = kills
+        # A request starts the worker, which creates its topics before the restore.
+        self.looks_first = False
         self.promised: list[list[str]] = []
         self.ends: dict[str, list[int]] = {}
         self.table: dict[bytes, bytes] = {}
@@ -84,9 +86,11 @@ class Story:
         new = self.new
         new.start()
         equal(call("GET", f"{new.registry}/subjects"), [])
+        if self.looks_first:
+            equal(call("GET", f"{new.worker}/connectors"), [])
         contains(new.tool("restore", "--from", self.location, "--dry-run"), "Nothing was changed")
         assert "mixed" not in new.tool("topics", "--list")
-        contains(new.tool("restore", "--from", self.location), "The connector lines is stopped")
+        contains(new.tool("restore", "--from", self.location), "`ottla connectors resume lines`. It is a source")
         new.cluster.wait_until_whole()
         equal({topic: new.ends(topic) for topic in self.ends}, self.ends)
         for topic, ends in self.ends.items():
@@ -156,6 +160,14 @@ def rehearsal(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None
     for site in (story.old, story.new):
         site.nodes[0].add_settings({"ottla.backup.interval.ms": 1000})
     return story.checks() | {"the console restores a deleted topic": story.console}
+
+
+def after_a_look(folder: pathlib.Path, _rounds: int) -> dict[str, Callable[[], None]]:
+    """Like the rehearsal, into a cluster whose operator has listed its connectors."""
+    story = Story(folder, 1, 0)
+    story.looks_first = True
+    story.old.nodes[0].add_settings({"ottla.backup.interval.ms": 1000})
+    return story.checks()
 
 
 def three_nodes(folder: pathlib.Path, rounds: int) -> dict[str, Callable[[], None]]:

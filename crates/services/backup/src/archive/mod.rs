@@ -6,6 +6,8 @@ mod folder;
 pub(crate) mod owner;
 pub(crate) mod packs;
 pub(crate) mod states;
+#[cfg(test)]
+mod tests;
 pub(crate) mod witness;
 
 pub use folder::{Archive, Backups};

@@ -240,9 +240,9 @@ impl Restore {
                     unreadable.push(name.clone());
                 }
                 entries => {
-                    let connectors = entries::connectors(&entries?);
-                    topic.additions = connectors.iter().map(|connector| entries::stop(connector)).collect();
-                    self.notes.extend(connectors.iter().map(|it| super::workers::stopped(it)));
+                    let entries = entries?;
+                    topic.additions = entries::connectors(&entries).iter().map(|it| entries::stop(it)).collect();
+                    self.notes.extend(super::workers::connector_notes(&entries));
                 }
             }
         }

@@ -6,11 +6,13 @@ use crate::archive::entries::{self, Entry};
 use crate::error::BackupError;
 use crate::format::role::Role;
 use ottla_client::NewRecord;
+use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// The ends of the names that Connect's three topics usually have.
 const CONFIG_ENDS: [&str; 2] = ["configs", "config"];
 const OTHER_ENDS: [&str; 3] = ["offsets", "status", "statuses"];
+const SOURCE_REPEATS: &str = " It is a source, so it may then write records again that it wrote since it last stored its offsets before the point.";
 
 impl Restore {
     /// Finds the topics of such workers. After an earlier run of the restore, a worker may have the connectors from that run.
@@ -46,7 +48,7 @@ impl Restore {
             saved.retain(|entry| entry.value.is_some());
             if topic.role == Role::Connectors {
                 let connectors = entries::connectors(&saved);
-                self.notes.extend(connectors.iter().map(|connector| stopped(connector)));
+                self.notes.extend(connector_notes(&saved));
                 // The stop comes first, so that the connector never runs.
                 wanted.extend(connectors.iter().map(|connector| entries::stop(connector)));
                 saved.retain(|entry| entry.key.starts_with(b"connector-"));
@@ -76,11 +78,41 @@ impl Restore {
     }
 }
 
-/// Returns the note on a restored connector.
-pub(super) fn stopped(connector: &str) -> String {
-    format!("The connector {connector} is stopped, until PUT /connectors/{connector}/resume.")
+/// Returns a note on each connector in Connect's config topic.
+pub(super) fn connector_notes(entries: &[Entry]) -> Vec<String> {
+    let note = |name: String| {
+        let key = format!("connector-{name}");
+        let config = entries.iter().find(|entry| entry.key == key.as_bytes()).and_then(|entry| entry.value.as_deref());
+        let config: Value = config.and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default();
+        let repeats = if is_source(&config["properties"]) { SOURCE_REPEATS } else { "" };
+        format!("The connector {name} is stopped, until `ottla connectors resume {name}`.{repeats}")
+    };
+    entries::connectors(entries).into_iter().map(note).collect()
+}
+
+/// A sink has to name its topics. A stored query has its offsets in a group, and repeats nothing.
+fn is_source(config: &Value) -> bool {
+    let has = |name: &str| config[name].as_str().is_some_and(|text| !text.trim().is_empty());
+    let class = config["connector.class"].as_str().unwrap_or_default();
+    class.contains("Source") || !has("topics") && !has("topics.regex") && class != "SqlQuery"
 }
 
 fn unusable(topic: &str, why: &dyn std::fmt::Display) -> BackupError {
     BackupError::Refused(format!("the connectors cannot be restored, which needs Read and Write on {topic}: {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Entry, connector_notes};
+
+    #[test]
+    fn only_sources_are_said_to_repeat_records() {
+        let configs = [r#""connector.class":"Postgres""#, r#""topics":"t""#, r#""connector.class":"SqlQuery""#];
+        let entry = |(at, config)| Entry {
+            key: format!("connector-{at}").into(),
+            value: Some(format!(r#"{{"properties":{{{config}}}}}"#).into()),
+        };
+        let notes = connector_notes(&Vec::from_iter(configs.into_iter().enumerate().map(entry)));
+        assert_eq!(Vec::from_iter(notes.iter().map(|note| note.contains("write records again"))), [true, false, false]);
+    }
 }

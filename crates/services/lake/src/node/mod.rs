@@ -35,6 +35,8 @@ pub struct LakeTopic {
     pub is_named: bool,
     /// Whether a mirror fills it.
     pub is_copy: bool,
+    /// Whether it has come back from a backup, under a new id.
+    pub is_restored: bool,
     /// Its `delete.retention.ms`, if `cleanup.policy` has `compact`.
     pub tombstone_ms: Option<i64>,
     /// Its `retention.ms`; negative for no limit.

@@ -218,13 +218,14 @@ impl Supervisor {
             let settings = obstacle.clone().map_or(settings, Err);
             let writers = settings.as_ref().map_or(1, |settings| settings.writers.min(topic.partitions));
             for writer in (0..writers).filter(|writer| group::owner(roster, &topic.name, *writer) == Some(name)) {
-                let LakeTopic { partitions, is_named, is_copy, tombstone_ms, .. } = *topic;
+                let LakeTopic { partitions, is_named, is_copy, is_restored, tombstone_ms, .. } = *topic;
                 let job = |settings| Job {
                     topic: topic.name.clone(),
                     topic_id: topic.id.to_string(),
                     partitions,
                     is_named,
                     is_copy,
+                    is_restored,
                     tombstone_ms,
                     settings,
                     writer,

@@ -4,6 +4,7 @@ mod deletes;
 mod garbage;
 mod index;
 mod reader;
+mod recreated;
 mod retype;
 mod rewrite;
 mod staging;
@@ -54,6 +55,8 @@ pub(crate) struct Job {
     pub(crate) is_named: bool,
     /// Whether a mirror fills the topic.
     pub(crate) is_copy: bool,
+    /// Whether the topic has come back from a backup, under a new id.
+    pub(crate) is_restored: bool,
     /// `delete.retention.ms`, if the topic is compacted.
     pub(crate) tombstone_ms: Option<i64>,
     pub(crate) settings: TableSettings,

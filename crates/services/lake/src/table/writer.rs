@@ -5,6 +5,7 @@ mod errors;
 use super::deletes::Deletes;
 use super::garbage::Garbage;
 use super::index::{Index, Origin};
+use super::recreated::check_new_topic;
 use super::staging::Staging;
 use super::state::{Identity, Table};
 use super::tidy;
@@ -79,13 +80,7 @@ impl<'a> Writer<'a> {
         let table = Table::open(context, identity).await?;
         caches.uuid = Some(table.metadata().table_uuid.clone());
         let choice = Choice::stored(&table.metadata().properties, &job.settings)?;
-        if !table.progress.partitions.is_empty() && table.progress.topic_id != job.topic_id {
-            tracing::warn!(
-                "the topic {} was created anew; the table {} keeps its rows and goes on at the start",
-                job.topic,
-                table.name
-            );
-        }
+        check_new_topic(&table, job, choice)?;
         let late = job.is_copy.then_some(&caches.late_schemas);
         let decoder = Decoder::new(&context.host, &job.topic, context.registry.as_ref(), late)?;
         let mut writer = Writer {

@@ -176,6 +176,7 @@ fn lake_topic(topic: TopicDescription, settings: &[Setting], file: &File) -> Lak
         partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
         is_named: false,
         is_copy: value(mirror::STATE).and_then(mirror::State::parse).is_some_and(mirror::State::is_copy),
+        is_restored: value(mirror::NAME).is_some_and(|name| name.starts_with(mirror::RESTORE_PREFIX)),
         tombstone_ms: policy
             .contains("compact")
             .then(|| value("delete.retention.ms").and_then(|text| text.parse().ok()).unwrap_or(0)),

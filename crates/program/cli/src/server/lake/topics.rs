@@ -1,7 +1,7 @@
 //! The topics that have tables, kept up to date with a broker's metadata.
 
 use ottla_lake::{LakeTopic, Wanted};
-use ottla_metadata::mirror::MirrorTopic;
+use ottla_metadata::mirror::{MirrorTopic, NAME, RESTORE_PREFIX};
 use ottla_metadata::settings::broker::lake::{ENABLE, effective, has_table};
 use ottla_metadata::settings::describe::Configs;
 use ottla_metadata::settings::{Layers, TopicConfig};
@@ -70,6 +70,10 @@ impl TableTopics {
             partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
             is_named: layers.topic.is_some_and(|configs| configs.contains_key(ENABLE)),
             is_copy: MirrorTopic::state_of(&self.image, name).is_copy(),
+            is_restored: layers
+                .topic
+                .and_then(|configs| configs.get(NAME))
+                .is_some_and(|it| it.starts_with(RESTORE_PREFIX)),
             tombstone_ms: log.compact.then_some(log.delete_retention_ms),
             retention_ms: if log.delete { log.retention_ms } else { -1 },
             settings: effective(&layers),

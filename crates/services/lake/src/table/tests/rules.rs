@@ -287,3 +287,18 @@ fn settings_of_a_worker_become_rows_only_if_the_topic_itself_asks() {
         });
     }
 }
+
+#[test]
+fn restored_topic_appends_no_row_twice_and_still_fills_an_upsert_table() {
+    for (mode, is_refused) in [("mode=append", true), ("mode=upsert", false)] {
+        Sim::run(0, async |sim| {
+            let mut world = World::new(&sim, mode);
+            world.send(0, Some("a"), Some(r#"{"text":"1"}"#));
+            world.catch_up(&mut Caches::default()).await;
+            world.job.topic_id = "other".into();
+            world.job.is_restored = true;
+            let error = Writer::open(&world.plain_context(), &world.job, &mut Caches::default()).await.err();
+            assert_eq!(matches!(error, Some(TableError::Refused(why)) if why.contains("a second time")), is_refused);
+        });
+    }
+}

@@ -62,6 +62,7 @@ impl World {
                 partitions: PARTITIONS as i32,
                 is_named: false,
                 is_copy: false,
+                is_restored: false,
                 tombstone_ms: None,
                 settings,
                 writer: 0,
