@@ -92,13 +92,17 @@ def copy_takes_a_newer_schema_that_keeps_its_values(user: User) -> None:
     equal(user.values("newer"), [{"zip": "12", "n": 3, "more": 7}])
 
 
+def _insert(topic: str) -> str:
+    return f"""ottla sql "CREATE STREAM {topic} WITH (KAFKA_TOPIC='{topic}', VALUE_FORMAT='AVRO'); INSERT INTO {topic} VALUES ('12', 3)" """
+
+
 def rules_are_skipped_only_on_request(user: User) -> None:
     user.create("ruled")
     rule = {"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "'X'"}
     user.run("cat >request.json; ottla schemas register ruled-value request.json", json.dumps({"schema": AVRO, "ruleSet": {"domainRules": [rule]}}).encode())
     equal(json.loads(user.run("ottla schemas show ruled-value --json"))["type"], "AVRO")
     script = f"kafka-avro-console-producer --profile lane --topic ruled --property value.schema='{AVRO}'"
-    for command in "ottla produce ruled", script, """ottla sql "INSERT INTO ruled (zip, n) VALUES ('12', 3)" """:
+    for command in "ottla produce ruled", script, _insert("ruled"):
         contains(user.refused(command, ORDER), "the rule mask")
     user.run(f"ottla produce ruled --literal-key a --tombstone; {script} --property rule.executors._default_.disabled=true", ORDER)
     user.run("ottla produce ruled --skip-rules", ORDER)
@@ -111,7 +115,7 @@ def ids_stay_in_headers(user: User) -> None:
     producer = kafka().Producer({"bootstrap.servers": user.brokers})
     producer.produce("headed", b"\x0412\x06", headers={"__value_schema_id": number.to_bytes(5, "big")})
     equal(producer.flush(60), 0)
-    user.run("""ottla produce headed; ottla sql "INSERT INTO headed (zip, n) VALUES ('12', 3)" """, ORDER)
+    user.run(f"ottla produce headed; {_insert('headed')}", ORDER)
     equal(user.run("ottla consume headed --format raw"), b"\x0412\x06\n" * 3)
     equal(user.values("headed"), [{"zip": "12", "n": 3}] * 3)
 
