@@ -87,6 +87,7 @@ def copy_takes_a_newer_schema_that_keeps_its_values(user: User) -> None:
     user.create("older", "newer")
     user.register("older-value", "AVRO", AVRO)
     user.register("newer-value", "AVRO", AVRO.replace('"int"}', '"long"}, {"name": "more", "type": "int", "default": 7}'))
+    contains(user.refused("ottla produce older --format csv", b",zip,n\n4711,12,3\n"), "--skip-columns index")
     user.run("ottla produce older --format csv", b",zip,n\n0,12,3\n")
     user.run("ottla consume older | ottla produce newer")
     equal(user.values("newer"), [{"zip": "12", "n": 3, "more": 7}])

@@ -95,7 +95,7 @@ def assumptions_about_columns_are_said(user: User) -> None:
         ("", b"land,1990,2000\nDE,79.4,82.2\n", "years in line 1", {"land": "DE", "1990": 79.4, "2000": 82.2}),
         ("", b"fuel\tprice\nE5\t1.659\n", "point in price", {"fuel": "E5", "price": 1.659}),
         ("", b",name\n0,Ada\n", "is called index", {"index": 0, "name": "Ada"}),
-        ("", b'"","n"\n"Fiat",NA\n"Opel",1\n', "is called index", {"index": "Fiat", "n": None}),
+        ("", b'"","n.a","s"\n"Fiat",NA,"NA"\n"Opel",1,NA\n', "is called index", {"index": "Fiat", "n.a": None, "s": "NA"}),
         ("", b"pm2.5,Sepal.Length\n1,2\n", "dots in Sepal.Length make", {"pm2.5": 1, "Sepal": {"Length": 2}}),
         ("--flat-names", b"Sepal.Length\n2\n", "Wrote", {"Sepal.Length": 2}),
     ]):

@@ -36,8 +36,6 @@ pub struct Locale {
     pub is_typed: bool,
     /// What a dot in the name of a column means where no schema decides it.
     pub dots: DotMeaning,
-    /// Whether `NA` is an empty cell in a column that has no text, as in the files of R.
-    pub has_na: bool,
 }
 
 /// What a dot in the name of a column means.
@@ -127,7 +125,7 @@ impl Guess {
             self.has_open_point |= point && comma && word.contains('.');
             self.has_open_zero |= point && comma && word.ends_with('0');
         }
-        if word.is_empty() || self.is_final || locale.is_missing(word) {
+        if word.is_empty() || self.is_final {
             return false;
         }
         self.has_integer |= word.bytes().all(|byte| byte.is_ascii_digit());
@@ -203,10 +201,6 @@ impl Locale {
             Kind::Any => as_number()?.or_else(|| truth(word).map(Tree::from)),
         };
         Ok(read.unwrap_or_else(|| cell.into()))
-    }
-
-    pub(super) fn is_missing(&self, word: &str) -> bool {
-        self.has_na && word == "NA"
     }
 
     fn is_time(&self, word: &str) -> bool {

@@ -176,7 +176,7 @@ impl Node {
 
 impl Cell {
     fn text<'c>(&self, cells: &'c [String], locale: &Locale) -> Option<&'c str> {
-        let text = cells.get(self.column).filter(|text| self.kind == Kind::Text || !locale.is_missing(text))?.as_str();
+        let text = cells.get(self.column)?.as_str();
         (!if self.kind == Kind::Text || locale.is_typed { text } else { text.trim() }.is_empty()).then_some(text)
     }
 }
@@ -194,6 +194,13 @@ fn path(root: &Type<'_>, steps: &[String], dots: DotMeaning) -> (Vec<String>, bo
     let mut is_guessed = false;
     while !rest.is_empty() {
         let field = |count: usize| Some((count, declared(&of, &rest[..count].join("."))?.1));
+        // R has dots where other programs have underscores.
+        if let Some((name, _)) = declared(&of, &rest.join("_"))
+            .filter(|_| dots == DotMeaning::Letter && (1..=rest.len()).all(|count| field(count).is_none()))
+        {
+            path.push(name);
+            break;
+        }
         let longest = if dots == DotMeaning::Path { 1 } else { rest.len() };
         let known = (1..=longest).rev().find_map(field).or_else(|| Some((1, of.entry()?)));
         let count = match (&known, dots) {

@@ -7,6 +7,8 @@ pub struct Row {
     pub cells: Vec<String>,
     /// The cell whose quotes were open at the end of the last line.
     open: Option<String>,
+    /// What stands for an empty cell unless it has quotes.
+    missing: Option<&'static str>,
 }
 
 /// Text follows the closing quote of the cell with this number, from 1.
@@ -15,6 +17,11 @@ pub struct Row {
 pub struct StrayQuote(usize);
 
 impl Row {
+    /// Returns a row in which `missing` is an empty cell unless it has quotes, as `NA` is in the files of R.
+    pub fn with_missing(missing: Option<&'static str>) -> Row {
+        Row { missing, ..Row::default() }
+    }
+
     /// Adds a line without its end, and returns whether the row is complete.
     pub fn add(&mut self, line: &str, delimiter: char) -> Result<bool, StrayQuote> {
         let mut rest = line;
@@ -29,7 +36,7 @@ impl Row {
                 self.cells.extend(self.open.take());
             } else {
                 let (cell, behind) = rest.split_at(rest.find(delimiter).unwrap_or(rest.len()));
-                self.cells.push(cell.to_owned());
+                self.cells.push(if self.missing == Some(cell) { String::new() } else { cell.to_owned() });
                 rest = behind;
             }
             if rest.is_empty() {

@@ -34,14 +34,14 @@ pub(super) fn check_names(head: &Head, sources: &[Source<'_>], locale: &Locale) 
 }
 
 /// Leaves out the numbers of the rows if the schema has no field for them. Returns what happens to the first column.
-pub(super) fn settle_index(sources: &mut Vec<Source<'_>>, schemas: &[ChosenSchema]) -> String {
-    let Source { name, guess, .. } = sources[0];
+pub(super) fn settle_index(sources: &mut Vec<Source<'_>>, schemas: &[ChosenSchema], counts_rows: bool) -> String {
+    let name = sources[0].name;
     let is_declared = schemas.iter().flat_map(field_names).any(|field| is_same_name(name, &field));
-    if schemas.is_empty() || is_declared || guess.is_text() {
+    if schemas.is_empty() || is_declared || !counts_rows {
         return format!("The first column has no name, and is called {name}. --skip-columns {name} leaves it out.");
     }
     sources.remove(0);
-    "The first column has no name and only numbers, and the schema has no field for it, so it is left out.".to_owned()
+    "The first column only counts the rows, and the schema has no field for it, so it is left out.".to_owned()
 }
 
 /// Returns a sentence for each assumption of a layout.

@@ -26,6 +26,8 @@ pub(super) struct Head {
     pub(super) is_certain: bool,
     /// Whether the first column had no name, like the labels of the rows that pandas and R write.
     pub(super) has_index: bool,
+    /// Whether the names begin with two quotes, as those that R writes.
+    pub(super) is_of_r: bool,
 }
 
 /// One pass over the rows.
@@ -33,6 +35,8 @@ pub(super) struct Rows<'i> {
     lines: Lines<'i>,
     /// None while each line is split by the delimiter that it seems to have.
     delimiter: Option<char>,
+    /// What stands for an empty cell unless it has quotes.
+    missing: Option<&'static str>,
 }
 
 /// A row that has some content.
@@ -85,13 +89,23 @@ impl Head {
             if !arguments.columns.is_empty() {
                 let names = arguments.columns.iter().map(|name| name.trim().to_owned()).collect();
                 let is_spaced = cells.iter().skip(1).all(|cell| cell.starts_with(' '));
-                return Ok(Head { names, delimiter, is_spaced, line: 0, is_certain: true, has_index: false });
+                return Ok(Head {
+                    names,
+                    delimiter,
+                    is_spaced,
+                    line: 0,
+                    is_certain: true,
+                    has_index: false,
+                    is_of_r: false,
+                });
             }
             let names: Vec<String> = cells.iter().map(|name| name.trim().to_owned()).collect();
             let is_title = names.len() > 1 && names[1..].iter().all(String::is_empty);
             let is_certain = arguments.names_line.is_some() || names.iter().any(is_expected) || is_export(&names);
             let is_spaced = cells.iter().skip(1).all(|name| name.starts_with(' '));
-            let head = Head { names, delimiter, is_spaced, line: rows.lines.number, is_certain, has_index: false };
+            let is_of_r = names[0].is_empty() && rows.lines.line.starts_with(b"\"\"");
+            let head =
+                Head { names, delimiter, is_spaced, line: rows.lines.number, is_certain, has_index: false, is_of_r };
             if (is_certain || expected.is_empty() && !is_title)
                 && heads.iter().all(|above| above.width() < head.width())
             {
@@ -136,10 +150,15 @@ impl Head {
 
 impl<'i> Rows<'i> {
     /// Begins behind a line.
-    pub(super) fn behind(input: &'i Input, line: u64, delimiter: Option<char>) -> Result<Rows<'i>, Failure> {
+    fn behind(input: &'i Input, line: u64, delimiter: Option<char>) -> Result<Rows<'i>, Failure> {
         let mut lines = input.lines()?;
         while lines.number < line && lines.advance()? {}
-        Ok(Rows { lines, delimiter })
+        Ok(Rows { lines, delimiter, missing: None })
+    }
+
+    /// Begins behind the names.
+    pub(super) fn below(input: &'i Input, head: &Head) -> Result<Rows<'i>, Failure> {
+        Ok(Rows { missing: head.is_of_r.then_some("NA"), ..Rows::behind(input, head.line, Some(head.delimiter))? })
     }
 
     /// Returns the next row that is not empty. A wrong quote ends the pass, because the rows behind it are unknown.
@@ -162,7 +181,7 @@ impl<'i> Rows<'i> {
 
     fn split(&mut self, delimiter: char) -> Result<Vec<String>, Failure> {
         let first = self.lines.number;
-        let mut row = Row::default();
+        let mut row = Row::with_missing(self.missing);
         let mut bytes = 0;
         let why = loop {
             bytes += self.lines.line.len() + 1;

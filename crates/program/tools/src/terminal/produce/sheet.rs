@@ -65,7 +65,7 @@ impl Sheet {
             remarks.extend(check_names(&head, &sources, &locale).map_err(at_head)?);
         }
         if head.has_index && !skipped.contains(&0) {
-            remarks.push(settle_index(&mut sources, &candidates));
+            remarks.push(settle_index(&mut sources, &candidates, counts_rows(input, &head)?));
         }
         let mut encoding = encoding.clone();
         let origin = match is_typed {
@@ -146,8 +146,21 @@ impl Sheet {
 }
 
 fn has_first_cells(input: &Input, head: &Head) -> Result<bool, Failure> {
-    let mut rows = Rows::behind(input, head.line, Some(head.delimiter))?;
+    let mut rows = Rows::below(input, head)?;
     Ok(rows.next()?.is_some_and(|row| !row.cells[0].trim().is_empty()))
+}
+
+/// Returns whether the first column only counts the rows, from 0 or 1.
+fn counts_rows(input: &Input, head: &Head) -> Result<bool, Failure> {
+    let mut rows = Rows::below(input, head)?;
+    let mut expected = 0..=1;
+    while let Some(row) = rows.next()? {
+        let Some(number) = row.cells[0].parse::<u64>().ok().filter(|it| expected.contains(it)) else {
+            return Ok(false);
+        };
+        expected = number + 1..=number + 1;
+    }
+    Ok(true)
 }
 
 fn locale(head: &Head, arguments: &Arguments) -> Locale {
@@ -155,8 +168,13 @@ fn locale(head: &Head, arguments: &Arguments) -> Locale {
     Locale {
         has_one_column: head.names.len() == 1,
         is_typed: is_typed_export(&head.names),
-        dots: if is_export(&head.names) { DotMeaning::Path } else { given.dots },
-        has_na: head.has_index,
+        dots: if is_export(&head.names) {
+            DotMeaning::Path
+        } else if head.is_of_r {
+            DotMeaning::Letter
+        } else {
+            given.dots
+        },
         ..given
     }
 }
@@ -245,7 +263,7 @@ fn for_each_row(
     take: &mut dyn FnMut(&Cells) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let is_untyped_export = is_export(&head.names) && !is_typed_export(&head.names);
-    let mut rows = Rows::behind(input, head.line, Some(head.delimiter))?;
+    let mut rows = Rows::below(input, head)?;
     while let Some(mut row) = rows.next()? {
         for cell in row.cells.iter_mut().skip(1).filter(|cell| head.is_spaced && cell.starts_with(' ')) {
             cell.remove(0);
