@@ -7,6 +7,7 @@ mod compare;
 mod connectors;
 mod controllers;
 mod groups;
+mod letters;
 mod markers;
 mod mirrors;
 mod queries;
@@ -19,6 +20,7 @@ mod transactions;
 pub use brokers::has_predecessors;
 pub use connectors::StatusTopics;
 pub use groups::{Listing, listing as list_groups};
+pub use letters::{LETTERS_TOPIC, letters_fault};
 
 use crate::facts::{Facts, TopicFacts};
 use ages::{Ages, Found, MARKERS_MAX};

@@ -16,7 +16,7 @@ pub(crate) use builder::{Execution, Surroundings, TaskTiming, bare_topology, sto
 pub(crate) use early_rows::EarlyRows;
 pub(crate) use history::history_store;
 pub(crate) use row::SqlRow;
-pub(crate) use sink::RecordWriter;
+pub(crate) use sink::{RecordWriter, WrittenRecord};
 pub use source::ColumnMasks;
 pub(crate) use source::{RecordReader, SourceRow};
 pub(crate) use steps::record_failure;
