@@ -131,6 +131,8 @@ def console_shows_the_history_of_a_topic_a_group_and_a_user(world: World) -> Non
                                 ("/access/history?name=User:dana", "log in", "olga")]:
         words = browser.get(path).words
         assert shown in words and absent not in words, (path, words)
+    # These pages have waited for a survey, which checks whether the registry demands a login.
+    equal(world.log_lines("audit of registry: GET /config", "denied"), [])
 
 
 def authorizer_logger_has_kafkas_lines(world: World) -> None:

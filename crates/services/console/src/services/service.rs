@@ -3,6 +3,7 @@
 use ottla_host::Host;
 use ottla_net::http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use ottla_net::http::{Failover, Method, Nodes, NodesError, Response, StatusCode, basic, escape, request};
+use ottla_web::audit::LOGIN_CHECKED;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -177,9 +178,17 @@ impl Service {
 
     /// Returns whether it serves a request without a login, or None if it does not respond.
     pub(crate) async fn is_open(&self, host: &Host) -> Option<bool> {
-        let request = request(Method::GET, self.kind.probe, "")?;
-        let read = |_: &str, response: &Response| Ok(response.status().is_success());
-        self.nodes.call(host, &request, Failover::Always(PROBE_TIMEOUT), read).await.ok()
+        let has_checked = |response: &Response| response.headers().contains_key(LOGIN_CHECKED);
+        if self.authorization.is_some() && self.probe(host, self.authorization.clone(), has_checked).await? {
+            return Some(false);
+        }
+        self.probe(host, None, |response| response.status().is_success()).await
+    }
+
+    async fn probe(&self, host: &Host, login: Option<HeaderValue>, test: fn(&Response) -> bool) -> Option<bool> {
+        let mut request = request(Method::GET, self.kind.probe, "")?;
+        request.headers_mut().extend(login.map(|value| (AUTHORIZATION, value)));
+        self.nodes.call(host, &request, Failover::Always(PROBE_TIMEOUT), |_, response| Ok(test(response))).await.ok()
     }
 
     fn read(&self, url: &str, response: &Response) -> Result<Value, ServiceError> {

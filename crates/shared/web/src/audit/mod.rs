@@ -12,11 +12,16 @@ use leaders::AsClient;
 use ottla_client::audit::Writer;
 use ottla_host::Host;
 use ottla_host::setting::{Kind, Setting};
+use ottla_net::http::header::{HeaderName, HeaderValue};
 use ottla_net::http::{Extensions, Handler, Head, HeaderMap, Method, Peer, Request, Response, StatusCode};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+
+/// Marks the response to a request whose login was checked. A console learns from it that the server demands a login,
+/// without a request that the audit would record as a denial.
+pub const LOGIN_CHECKED: HeaderName = HeaderName::from_static("ottla-login-checked");
 
 /// The setting by which a server in a process of its own writes the audit topic.
 pub const AUDIT_TOPIC: Setting = Setting::new("ottla.audit.enable", Kind::Boolean, "false").doc(
@@ -218,7 +223,10 @@ impl<H: Intents> Handler for Audited<H> {
         let intent = self.inner.intent(&request).unwrap_or_else(Intent::without_route);
         let is_recorded = intent.is_recorded;
         let event = self.audit.event(&request, intent);
-        let response = self.inner.respond(request).await;
+        let mut response = self.inner.respond(request).await;
+        if !event.actor.user.is_empty() {
+            response.headers_mut().insert(LOGIN_CHECKED, HeaderValue::from_static("true"));
+        }
         let status = response.status();
         if is_denial(status) || (is_recorded && response.extensions().get::<Unchanged>().is_none()) {
             self.audit.trail().record(Event { outcome: outcome_of(status, status.to_string()), ..event });

@@ -1,14 +1,16 @@
 //! Connects to the brokers as a user.
 
+use super::mechanisms::MechanismOrder;
 use super::secrets::random_text;
 use super::settings::CLIENT_PREFIX;
 use super::user::{LoginError, OwnedToken};
 use ottla_auth::identity::groups::as_renewer;
-use ottla_client::admin::{AclFilter, NewToken, Token};
+use ottla_client::admin::{AclFilter, Authorized, NewToken, Operation, Token, Users};
 use ottla_client::{Client, Config, ConnectError, RequestError};
 use ottla_host::Host;
 use ottla_wire::ErrorCode;
 use ottla_wire::sasl::client::Login;
+use ottla_wire::sasl::scram::ScramMechanism;
 use ottla_wire::sasl::{Mechanism, Secret};
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -17,6 +19,8 @@ use tokio::sync::OnceCell;
 
 /// Longest wait for one step of a login.
 const STEP_MAX: Duration = Duration::from_secs(20);
+/// Longest wait for the list of a user's SCRAM credentials, without which a login still works.
+const LOOKUP_MAX: Duration = Duration::from_secs(3);
 /// Pauses between the logins with a new token, which reaches the brokers a moment after the controller has made it.
 const TOKEN_PAUSES_MS: [u64; 7] = [0, 50, 100, 250, 500, 1000, 3000];
 /// A client with one of these settings has a certificate.
@@ -39,7 +43,7 @@ pub(super) enum Entry {
 pub(super) struct Brokers {
     host: Host,
     pub(super) entry: Entry,
-    mechanisms: Vec<Mechanism>,
+    mechanisms: MechanismOrder,
     own_settings: Settings,
     /// They have no `sasl.*`, so a user's client cannot fall back to the server's login.
     user_settings: Settings,
@@ -68,7 +72,7 @@ impl Brokers {
         Ok(Brokers {
             host: host.clone(),
             entry: entry(&user_settings)?,
-            mechanisms: mechanisms.iter().filter_map(|name| Mechanism::of_name(name)).collect(),
+            mechanisms: MechanismOrder::new(mechanisms, own.get("sasl.mechanism").map(String::as_str)),
             own_settings: own.clone(),
             user_settings,
             own: OnceCell::new(),
@@ -95,18 +99,34 @@ impl Brokers {
 
     /// Tries a password with each mechanism. Returns None if all refuse it.
     pub(super) async fn with_password(&self, user: &str, password: &Secret) -> Result<Option<Client>, LoginError> {
-        for mechanism in &self.mechanisms {
+        let stored = self.host.within(LOOKUP_MAX, Box::pin(self.scram_mechanisms(user))).await.flatten();
+        for mechanism in self.mechanisms.for_password(stored.as_deref()) {
             let (user, password) = (user.to_owned(), password.clone());
-            let login = match *mechanism {
+            let login = match mechanism {
                 Mechanism::Scram(mechanism) => Login::Scram { mechanism, user, password, is_token: false },
                 Mechanism::Plain => Login::Plain { user, password },
                 Mechanism::OauthBearer | Mechanism::Gssapi => continue,
             };
             if let Some(client) = self.connect(login).await? {
+                self.mechanisms.note_success(mechanism);
                 return Ok(Some(client));
             }
         }
         Ok(None)
+    }
+
+    /// Returns the mechanisms for which a user has SCRAM credentials. Returns None if that is unknown or decides nothing.
+    async fn scram_mechanisms(&self, user: &str) -> Option<Vec<ScramMechanism>> {
+        if !self.mechanisms.has_choice() {
+            return None;
+        }
+        let admin = self.own.get_or_try_init(|| self.config(&self.own_settings).connect()).await.ok()?.admin();
+        // Without this right, the request for the credentials would itself be audited as a denial.
+        admin.describe(Authorized::cluster()).await.ok().filter(|rights| rights.allows(Operation::Describe))?;
+        match admin.list(Users::all().named(user)).await.ok()?.remove(user)? {
+            Ok(credentials) => Some(credentials.iter().filter_map(|credential| credential.mechanism).collect()),
+            Err(error) => (error.code() == Some(ErrorCode::RESOURCE_NOT_FOUND)).then(Vec::new),
+        }
     }
 
     /// Returns whether an ACL denies something to a group. Returns false with a warning if the server's own
@@ -150,11 +170,12 @@ impl Brokers {
         }
         for pause_ms in TOKEN_PAUSES_MS {
             self.host.sleep(Duration::from_millis(pause_ms)).await;
-            for mechanism in &self.mechanisms {
-                let Mechanism::Scram(mechanism) = *mechanism else { continue };
+            for mechanism in self.mechanisms.for_token() {
+                let Mechanism::Scram(mechanism) = mechanism else { continue };
                 let login =
                     Login::Scram { mechanism, user: token.id.clone(), password: token.hmac.password(), is_token: true };
                 if let Some(client) = self.connect(login).await? {
+                    self.mechanisms.note_success(Mechanism::Scram(mechanism));
                     return Ok((client, owned));
                 }
             }

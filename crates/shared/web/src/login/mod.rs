@@ -4,6 +4,7 @@
 mod attempts;
 mod brokers;
 mod headers;
+mod mechanisms;
 mod person;
 mod provider;
 mod requirement;

@@ -17,7 +17,7 @@ ottla_host::settings! {
         pub(super) mechanisms: Vec<String> =
             Setting::new("ottla.console.login.mechanisms", Kind::List, "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN")
                 .valid(Valid::Several(&["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"]))
-                .doc("The SASL mechanisms with which a password is tried at the brokers, in this order."),
+                .doc("The SASL mechanisms with which a password is tried at the brokers. Those for which the user has SCRAM credentials come first, and then PLAIN. If the server may not describe the cluster, they are tried in this order."),
         pub(super) has_password_form: bool = Setting::new("ottla.console.login.form", Kind::Boolean, "true")
             .doc("Whether the login page takes a name and a password. With `false`, people log in at the identity provider."),
         pub(super) check_interval: Duration = Setting::new("ottla.console.login.check.interval.ms", Kind::Long, "60000")

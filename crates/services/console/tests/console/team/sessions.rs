@@ -2,7 +2,9 @@
 
 use super::browser::Browser;
 use super::world::{PASSWORD, World, logged_in, until};
+use ottla_client::TopicPartition;
 use ottla_client::admin::User;
+use ottla_client::consume::ReadRange;
 use ottla_wire::sasl::scram::ScramMechanism::Sha256;
 
 #[tokio::test]
@@ -32,6 +34,30 @@ async fn wrong_name_looks_like_a_wrong_password_and_guessing_stops() {
     until("guessing is stopped", async || browser.log_in("alice", "wrong").await.status == 429).await;
     assert!(browser.cookies.is_empty());
     assert_eq!(browser.log_in("bob", PASSWORD).await.status, 303);
+}
+
+/// Returns the first event of the audit that is a denial.
+async fn first_denial(world: &World) -> Option<String> {
+    let range = ReadRange { offsets: 0..i64::MAX, bytes_max: 1 << 20, is_committed: false };
+    let mut batches = world.client.read_range(&TopicPartition::new("__ottla_audit", 0), &range).await.ok()?;
+    batches.find_map(|batch| {
+        let batch = batch.unwrap();
+        let mut events = batch.records().map(|record| String::from_utf8_lossy(record.value.unwrap()).into_owned());
+        events.find(|event| event.contains(r#""status_code":"denied""#))
+    })
+}
+
+#[tokio::test]
+async fn right_password_is_no_denial_in_the_audit() {
+    let world = World::with(&[("ottla.audit.enable", "true")]).await;
+    let console = world.console(&[("login.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN")]).await;
+
+    assert_eq!(logged_in(&console, "alice").await.get("/").await.status, 200);
+    Browser::at(console.url()).log_in("nobody", "wrong").await;
+
+    until("the audit has a denial", async || first_denial(&world).await.is_some()).await;
+    let first = first_denial(&world).await.unwrap();
+    assert!(first.contains("nobody"), "{first}");
 }
 
 #[tokio::test]

@@ -27,10 +27,15 @@ pub(super) struct World {
 impl World {
     /// Starts a broker with the topic `orders`, which alice may read.
     pub(super) async fn start() -> World {
+        World::with(&[]).await
+    }
+
+    /// Like [`World::start`], with further settings of the broker.
+    pub(super) async fn with(settings: &[(&str, &str)]) -> World {
         let port = TcpListener::bind("127.0.0.1:0").unwrap();
         let sasl = format!("127.0.0.2:{}", port.local_addr().unwrap().port());
         let users = ["admin", "alice", "bob", "nobody"].map(|name| format!("user_{name}=\"{PASSWORD}\""));
-        let broker = Broker::with(&[
+        let own: &[(&str, &str)] = &[
             ("listeners", &format!("PLAINTEXT://127.0.0.1:0,USERS://{sasl},CONTROLLER://127.0.0.1:0")),
             ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"),
             ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256"),
@@ -40,8 +45,8 @@ impl World {
             ("super.users", "User:ANONYMOUS;User:admin"),
             ("delegation.token.secret.key", "a long text"),
             ("connection.failed.authentication.delay.ms", "0"),
-        ])
-        .await;
+        ];
+        let broker = Broker::with(&[own, settings].concat()).await;
         let client = Client::connect(broker.address()).await.unwrap();
         let admin = client.admin();
         admin.create(Topic::named("orders").partitions(1)).await.unwrap();
