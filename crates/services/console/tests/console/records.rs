@@ -292,6 +292,20 @@ async fn dead_letters_go_back_to_their_topics_with_their_bytes() {
 }
 
 #[tokio::test]
+async fn letter_of_springs_retry_topics_goes_to_its_first_topic_without_its_attempts() {
+    let site = Site::start().await;
+    create(&site, "pay-dlt", 1).await;
+    let letter = record("pay-dlt", b"5").header("kafka_original-topic", "pay").header("trace", "1");
+    write(&site, letter.header("retry_topic-attempts", "4").header("kafka_original-topic", "pay-retry")).await;
+
+    let form = site.get("/topics/pay-dlt/send-again?partition=0&offset=0").await;
+
+    assert_eq!(attribute(&form, "name=\"to\" value=\"").unwrap(), "pay");
+    let is_left_out = |header| form.text.contains(&format!("value=\"{header}\" checked"));
+    assert_eq!(["kafka_original-topic", "retry_topic-attempts", "trace"].map(is_left_out), [true, true, false]);
+}
+
+#[tokio::test]
 async fn records_of_several_partitions_are_sent_oldest_first_and_in_the_order_of_each_log() {
     let site = Site::start().await;
     create(&site, "from", 2).await;
