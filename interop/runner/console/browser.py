@@ -23,6 +23,9 @@ FONT_CONFIG = """<fontconfig><dir>{fonts}</dir><cachedir>{cache}</cachedir>
 <alias binding="same"><family>sans-serif</family><prefer><family>DejaVu Sans</family></prefer></alias></fontconfig>"""
 AXE_RUN = """async rules => (await axe.run(document, {runOnly: rules, resultTypes: ["violations"]})).violations
     .map(fault => `${fault.id} (${fault.help}): ${fault.nodes.slice(0, 3).map(node => node.html.slice(0, 200)).join(" | ")}`)"""
+# The meaning of a setting is an excerpt, whose link leads to the whole text.
+CUT_COLUMNS = """() => [...document.querySelectorAll("html, .table:not(.result), th, td:not(.meaning)")]
+    .filter(box => box.scrollWidth > box.clientWidth + 1).map(box => `${box.nodeName} ${box.innerText.slice(0, 80)}`)"""
 WCAG = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa"]
 
 
@@ -60,6 +63,12 @@ def check_accessibility(page: Any, rules: list[str] | None = None) -> None:
         page.evaluate(_axe() + ";0")
     faults = page.evaluate(AXE_RUN, rules or WCAG)
     assert not faults, f"{page.url} is not accessible:\n     " + "\n     ".join(faults)
+
+
+def check_columns(page: Any) -> None:
+    """Fails if a cell cuts its text, or if a table or the page is wider than the window."""
+    cut = page.evaluate(CUT_COLUMNS)
+    assert not cut, f"{page.url} cuts {cut[:3]}"
 
 
 @functools.cache

@@ -13,7 +13,7 @@ from typing import Any
 from .. import cache
 from ..programs import REPOSITORY
 from ..tally import Tally
-from .browser import check_accessibility
+from .browser import check_accessibility, check_columns
 from .mock import serving
 
 PILLOW = "pillow==13.0.0"
@@ -83,6 +83,7 @@ def _take(tab: Any, page: str, folder: pathlib.Path) -> list[tuple[str, Any]]:
             picture = tab.screenshot(path=folder / f"{name}.png", animations="disabled")
             taken.append((name, Image.open(io.BytesIO(picture)).convert("RGB").reduce(2)))
             if size == "wide":
+                check_columns(tab)
                 check_accessibility(tab, ["color-contrast"] if scheme == "dark" else None)
     return taken
 

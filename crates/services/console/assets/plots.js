@@ -4,13 +4,16 @@
   /** For each plot that shows a value, the index of its point. */
   const chosen = new Map()
   const values = frame => frame.dataset.values.split("|")
+  /** Returns the place of each point on the axis, from 0 to 1. Without `data-shares`, the points are one step of time apart. */
+  const shares = frame => frame.dataset.shares?.split("|").map(Number) ?? values(frame).map((_, at, all) => at / (all.length - 1))
 
   function show(frame, index) {
-    const all = values(frame), at = Math.max(0, Math.min(all.length - 1, index)), share = at / (all.length - 1)
-    const { now, step } = frame.dataset, back = all.length - 1 - at
+    const all = values(frame), at = Math.max(0, Math.min(all.length - 1, index)), share = shares(frame)[at]
+    const { now, step, times } = frame.dataset, back = all.length - 1 - at
     const time = document.createElement("span"), value = document.createElement("b"), text = document.createElement("span")
+    if (times) time.textContent = times.split("|")[at]
     // A point stands for one step of time, and is named after its start.
-    Object.assign(time.dataset, { ms: (Math.floor(now / step) - back) * step, format: step < 60000 ? "%H:%M:%S" : "%-d %b %H:%M" })
+    else Object.assign(time.dataset, { ms: (Math.floor(now / step) - back) * step, format: step < 60000 ? "%H:%M:%S" : "%-d %b %H:%M" })
     value.textContent = all[at] || "unknown"
     text.append(time, " ", value)
     dispatchEvent(new CustomEvent("ottla:markup", { detail: text }))
@@ -35,7 +38,8 @@
 
   function point(frame, { clientX }) {
     const { left, width } = frame.getBoundingClientRect()
-    show(frame, Math.round((clientX - left) / width * (values(frame).length - 1)))
+    const distances = shares(frame).map(share => Math.abs(share - (clientX - left) / width))
+    show(frame, distances.indexOf(Math.min(...distances)))
   }
 
   on("pointerdown", point)

@@ -2,6 +2,7 @@
 
 use crate::services::{Neighbour, Service, Services};
 use ottla_client::config::Given;
+use ottla_health::facts::StateTopics;
 use ottla_host::setting::{Kind, Setting, Settings, nearest};
 use ottla_net::http::Origin;
 use ottla_search::display::Masks;
@@ -144,6 +145,12 @@ impl ConsoleConfig {
     /// Returns the declarations of all settings.
     pub fn rows() -> impl Iterator<Item = &'static Setting> {
         Options::ROWS.iter().chain(LoginOptions::ROWS)
+    }
+}
+
+impl Options {
+    pub(crate) fn state_topics(&self) -> StateTopics {
+        StateTopics { registry: self.registry_topic.clone(), connect: self.connect_topic.clone() }
     }
 }
 

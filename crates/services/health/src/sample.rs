@@ -106,6 +106,7 @@ pub(crate) fn facts(text: &str) -> Facts {
         }
     }
     assert!(facts.topics.is_sorted_by_key(|topic| &topic.name) && facts.groups.is_sorted_by_key(|group| &group.name));
+    facts.name_query_groups();
     facts
 }
 
@@ -201,6 +202,7 @@ fn group(line: &Line<'_>) -> GroupFacts {
     let members = line.number("members").unwrap_or(0) as usize;
     GroupFacts {
         name: line.0[1].into(),
+        query_title: None,
         kind: GroupKind::of(line.text("kind").unwrap_or_default()),
         protocol: line.text("protocol").unwrap_or("consumer").to_owned(),
         state: line.text("state").unwrap_or(if members == 0 { "empty" } else { "stable" }).to_owned(),
@@ -225,6 +227,7 @@ fn position(line: &Line<'_>, facts: &Facts) -> Position {
         behind_ms,
         rate,
         is_left: line.has("left"),
+        committed_at: line.number("committed").map(|ms| WallClock(NOW.0 - ms)),
         ..Position::default()
     }
 }
@@ -243,7 +246,7 @@ fn connector(line: &Line<'_>) -> ConnectorFacts {
 fn query(line: &Line<'_>) -> QueryFacts {
     let ago = |key| line.number(key).map(|ms| WallClock(NOW.0 - ms));
     let (name, result_topic) = (line.0[1].to_owned(), line.0[2].to_owned());
-    QueryFacts { name, result_topic, created_at: ago("age"), last_result_at: ago("last") }
+    QueryFacts { name, title: result_topic.clone(), result_topic, created_at: ago("age"), last_result_at: ago("last") }
 }
 
 fn table(line: &Line<'_>) -> TableState {

@@ -203,6 +203,7 @@ fn reduce(facts: &Facts, names: &Names) -> Facts {
         without_login: facts.without_login.iter().copied().filter(|_| names.describes_cluster).collect(),
         connect: Some(&facts.connect).filter(|_| names.sees_connectors).cloned().unwrap_or_default(),
         queries: facts.queries.clone().filter(|_| names.sees_connectors),
+        state_topics: facts.state_topics.clone(),
         mirrors: Vec::new(),
         backups: Vec::new(),
         tables: facts.tables.clone(),

@@ -58,10 +58,11 @@ impl TopicHead {
             Some(topic) => TopicHead::of(&view, topic, rights),
             None => TopicHead { name: name.to_owned(), rights, summary: String::new(), obstacles: Vec::new() },
         };
-        if let Some(content) = own_topics::content(cx, name) {
+        if let Some(content) = view.state_in(name) {
             head.summary = format!("Holds {content}. {}", head.summary);
-            head.obstacles
-                .extend(["/write", "/grow", "/empty", "/delete"].map(|path| (path, own_topics::reason(content))));
+        }
+        if let Some(reason) = own_topics::protection(cx.options(), name) {
+            head.obstacles.extend(["/write", "/grow", "/empty", "/delete"].map(|path| (path, reason.clone())));
         }
         Ok(head)
     }
@@ -107,7 +108,10 @@ impl GroupHead {
     pub(crate) fn of(group: &GroupFacts, rights: Rights) -> GroupHead {
         let members = group.members.map(|members| format!("{}, ", counted(members, "member"))).unwrap_or_default();
         let state = if group.has_coordinator() { &group.state } else { "state unknown" };
-        let summary = format!("{} group, {members}{state}", group.kind_name());
+        let summary = match &group.query_title {
+            Some(title) => format!("group of the query {title}, {members}{state}"),
+            None => format!("{} group, {members}{state}", group.kind_name()),
+        };
         let buttons = menus::offered(menus::GROUP_BUTTONS, |path| obstacles::is_open_to(group, path));
         GroupHead { name: group.name.to_string(), kind: group.kind, rights, summary, buttons }
     }

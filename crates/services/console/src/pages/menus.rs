@@ -41,6 +41,7 @@ pub(crate) const SECTIONS: &[Section] = &[
 /// A link to a topic leads to the first of these.
 pub(crate) const TOPIC_TABS: &[Item] = &[
     Item { label: "Records", path: "/records", needs: Some(Operation::Read) },
+    Item { label: "Query with SQL", path: "/sql", needs: Some(Operation::Read) },
     Item { label: "Partitions", path: "/partitions", needs: None },
     Item { label: "Flow", path: "/flow", needs: None },
     Item { label: "Groups", path: "/groups", needs: None },

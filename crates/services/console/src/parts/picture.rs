@@ -71,7 +71,7 @@ impl Scale {
 }
 
 /// Returns the next number that has one digit other than zero.
-fn round_up(value: f64) -> f64 {
+pub(crate) fn round_up(value: f64) -> f64 {
     let unit = 10_f64.powi(value.log10().floor() as i32);
     (value / unit).ceil() * unit
 }

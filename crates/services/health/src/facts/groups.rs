@@ -1,6 +1,7 @@
 //! Groups, and how far they have read.
 
 use super::{Pace, Total};
+use ottla_host::WallClock;
 use std::sync::Arc;
 
 /// The state of a group whose coordinator does not respond.
@@ -25,6 +26,8 @@ pub enum GroupKind {
 pub struct GroupFacts {
     /// Its name.
     pub name: Arc<str>,
+    /// The title of the stored query that reads with this group.
+    pub query_title: Option<Arc<str>>,
     /// Its protocol.
     pub kind: GroupKind,
     /// What the members of a classic group are: `consumer`, `connect`, or nothing.
@@ -62,6 +65,8 @@ pub struct Position {
     pub rate: Option<f32>,
     /// The readings behind its rate.
     pub pace: Pace,
+    /// When a round has last seen it advance while its group had no members. Such a reader assigns its partitions itself.
+    pub committed_at: Option<WallClock>,
 }
 
 /// How far a group has read in some partitions.
@@ -74,6 +79,11 @@ pub struct Progress<'a> {
 }
 
 impl GroupFacts {
+    /// Returns the name by which people know it.
+    pub fn title(&self) -> &str {
+        self.query_title.as_deref().unwrap_or(&self.name)
+    }
+
     /// Returns its progress in all topics.
     pub fn progress(&self) -> Progress<'_> {
         Progress { positions: &self.positions, is_partial: !self.uncommitted.is_empty() }
@@ -104,6 +114,7 @@ impl GroupFacts {
     /// Returns what a list calls its kind: the protocol stands for a classic group of others than consumers.
     pub fn kind_name(&self) -> &str {
         match self.kind {
+            _ if self.query_title.is_some() => "query",
             GroupKind::Classic if !matches!(self.protocol.as_str(), "" | "consumer") => &self.protocol,
             GroupKind::Classic => "classic",
             GroupKind::Consumer => "consumer",

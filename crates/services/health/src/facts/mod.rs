@@ -1,6 +1,7 @@
 //! What one round of the survey has learned about a cluster. Facts never change.
 
 mod groups;
+mod owners;
 mod queries;
 mod services;
 mod topics;
@@ -8,6 +9,7 @@ mod total;
 
 pub use groups::{GroupFacts, GroupKind, Position, Progress, UNKNOWN};
 pub use ottla_metadata::condition::BrokerCondition;
+pub use owners::{StateTopics, TopicOwner, applications};
 pub use queries::{CATALOG_TOPIC, QueryFacts, is_query_name, wait_note};
 pub use services::{ConnectFacts, ConnectorFacts, Server};
 pub use topics::{Extent, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
@@ -50,6 +52,8 @@ pub struct Facts {
     pub connect: ConnectFacts,
     /// The stored queries. None if the catalog of SQL may exist and was not read.
     pub queries: Option<Vec<QueryFacts>>,
+    /// The topics that the caller knows to hold the state of a server.
+    pub state_topics: StateTopics,
     /// Empty without the right to see all names and the settings of the cluster.
     pub mirrors: Vec<MirrorView>,
     /// The reports of the writers of backups, sorted by location.

@@ -21,7 +21,8 @@ fn about(group: &GroupFacts, kind: Kind, severity: Severity, what: &str, evidenc
         GroupKind::Streams => "streams-groups",
     };
     let command = format!("ottla {tool} --describe --group {}", quoted(&group.name));
-    Finding::new(kind, severity, &format!("{} {what}", group.name), evidence, &command)
+    let noun = if group.query_title.is_some() { "The query " } else { "" };
+    Finding::new(kind, severity, &format!("{noun}{} {what}", group.title()), evidence, &command)
         .about(Subject::Group(group.name.clone()))
 }
 
@@ -31,10 +32,16 @@ fn topic_of(position: &Position) -> Vec<Affected> {
 
 /// Returns whether the verdict on a group depends on its pace, which only a second round shows.
 pub fn needs_rates(facts: &Facts) -> bool {
-    facts.groups.iter().filter(|group| group.members != Some(0)).any(|group| {
+    facts.groups.iter().filter(|group| may_be_reading(facts, group)).any(|group| {
         current(group).any(|position| position.behind_ms >= Some(BEHIND_MS))
             || loses_by_time(facts, group).or_else(|| loses_by_size(facts, group)).is_some()
     })
+}
+
+/// A group that no member has ever joined has no protocol. The writer of a table is such a reader, and reports as a job.
+fn may_be_reading(facts: &Facts, group: &GroupFacts) -> bool {
+    let is_of_table = group.name.strip_prefix(GROUP_PREFIX).is_some_and(|topic| facts.tables.contains_key(topic));
+    group.members != Some(0) || (group.protocol.is_empty() && !is_of_table)
 }
 
 /// Each run of the console consumer leaves a group behind that never reads again.
@@ -159,12 +166,23 @@ fn loses_by_size(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
     })
 }
 
-/// A group without members is left out: it may be a job that runs once a day, and the rules above cover its loss.
+/// Returns the positions that are far behind in the topics that the group is reading.
+///
+/// A group without members reads while its commits advance, and its lag counts as it was at the latest commit. Without such
+/// commits it may be a job that runs once a day, and the rules above cover its loss.
+fn far_behind<'a>(facts: &'a Facts, group: &'a GroupFacts) -> impl Iterator<Item = &'a Position> {
+    group.by_topic().flat_map(move |positions| {
+        let commits = positions.iter().filter(|it| it.rate > Some(0.0)).filter_map(|it| it.committed_at);
+        let judged_at = if group.members == Some(0) { commits.max() } else { Some(facts.at) };
+        let least_ms = judged_at.map(|at| BEHIND_MS + facts.at.0 - at.0);
+        positions.iter().filter(move |it| !it.is_left && least_ms.is_some() && it.behind_ms >= least_ms)
+    })
+}
+
 fn falls_behind(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    let slow = current(group).filter(|_| group.members != Some(0)).filter_map(|position| {
+    let slow = far_behind(facts, group).filter_map(|position| {
         let (written, read) = (facts.partition(&position.topic, position.partition)?.rate?, position.rate?);
-        (position.behind_ms? >= BEHIND_MS && (read == 0.0 || read < written * KEEPING_UP))
-            .then_some((position, read, written))
+        (read == 0.0 || read < written * KEEPING_UP).then_some((position, read, written))
     });
     let (position, read, written) = slow.max_by_key(|(position, ..)| position.behind_ms)?;
     let (Position { topic, partition, .. }, behind) = (position, span_ms(position.behind_ms?));
@@ -203,14 +221,17 @@ pub(super) fn one_partition(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
+/// Spare members are normal, as standbys or because one concurrency serves all topics of an application. They matter only if
+/// no member works, or if the working ones cannot keep up.
 pub(super) fn idle_members(facts: &Facts, findings: &mut Vec<Finding>) {
     for group in facts.groups.iter().filter(|group| group.idle_members > 0) {
         let what = format!("has {} without a partition", counted(group.idle_members, "member"));
         let working = group.members.unwrap_or(0).saturating_sub(group.idle_members);
         let evidence = match working {
             0 => "No member has an assignment. The topics that they subscribe to may not exist.".to_owned(),
+            _ if falls_behind(facts, group).is_none() => continue,
             _ => format!(
-                "All partitions are assigned to {}. Add partitions, or run fewer members.",
+                "All partitions are assigned to {}, and the group is behind. Add partitions, so that all members work.",
                 counted(working, "member")
             ),
         };

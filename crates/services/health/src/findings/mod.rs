@@ -108,6 +108,16 @@ mod tests {
     }
 
     #[test]
+    fn lagging_group_is_watched_if_it_has_members_or_never_had_any() {
+        let is_watched = |group| {
+            super::needs_rates(&facts(&format!(
+                "topic t\npartition log=0..9\ngroup g {group}\nat t 0 next=1 behind=1h"
+            )))
+        };
+        assert_eq!(["members=1", "protocol=", "protocol=consumer"].map(is_watched), [true, true, false]);
+    }
+
+    #[test]
     fn full_disk_names_a_topic_only_above_a_quarter_of_its_replicas() {
         let names = |size| {
             let text = format!("broker 1\ndisk /a total=9GB free=0 used=8GB\ntopic a\npartition full=1 bytes={size}");

@@ -12,7 +12,7 @@ pub(super) fn missing(facts: &Facts, findings: &mut Vec<Finding>) {
     let is_known = facts.connect.is_listed && !facts.gaps.contains(&Gap::Connectors);
     let is_missing = |query: &&QueryFacts| facts.connect.connectors.iter().all(|it| it.name != query.name);
     for query in facts.queries.iter().flatten().filter(|_| is_known).filter(is_missing) {
-        let sentence = format!("Connect does not have the query {}", query.name);
+        let sentence = format!("Connect does not have the query {}", query.title);
         let evidence = format!(
             "The catalog has it, but nothing writes its results to {}. Unless a session is creating or dropping it now, repeat \
              its statement, or DROP it.",
@@ -50,7 +50,7 @@ pub(super) fn waiting(facts: &Facts, findings: &mut Vec<Finding>) {
         let group = facts.group(&format!("connect-{}", connector.name));
         let mut positions = group.iter().flat_map(|group| &group.positions);
         if others.any(|other| note.contains(&other.name)) || positions.any(|it| it.behind_ms >= Some(WAIT_MAX_MS)) {
-            let sentence = format!("The query {} holds its results back", connector.name);
+            let sentence = format!("The query {} holds its results back", facts.query_title(&connector.name));
             let finding = Finding::new(Kind::QueryWaiting, Severity::Warning, &sentence, note, SHOW_QUERIES);
             findings.push(Finding { object: Object::Job(connector.name.clone()), ..finding });
         }
@@ -67,7 +67,7 @@ pub(super) fn expiring_results(facts: &Facts, findings: &mut Vec<Finding>) {
         let evidence = format!(
             "The query {} gives them times that are older than the retention of {}. Raise the retention. To get deleted results \
              back, create the query anew WITH (RETENTION_MS=-1).",
-            query.name,
+            query.title,
             span_ms(retention_ms)
         );
         let command = format!("ottla configs --alter --topic {} --add-config retention.ms=-1", topic.name);

@@ -1,9 +1,8 @@
 //! Rules about jobs, and about the servers beside the brokers.
 
 use super::{Affected, Finding, Kind, Object, Severity};
-use crate::facts::{Facts, Server, Subject};
+use crate::facts::{Facts, Server, StateTopics, Subject, TopicOwner};
 use crate::jobs::{self, JobState};
-use ottla_metadata::own_names::SCHEMAS_TOPIC;
 
 const ASK_CONNECT: &str = "curl WORKER-URL/connectors";
 const ASK_REGISTRY: &str = "curl REGISTRY-URL/subjects";
@@ -45,7 +44,8 @@ pub(super) fn silent(facts: &Facts, findings: &mut Vec<Finding>) {
 
 /// A topic that was deleted comes back on demand, with the default policy.
 pub(super) fn expiring_state(facts: &Facts, findings: &mut Vec<Finding>) {
-    let has_state = |name: &str| name == SCHEMAS_TOPIC || name.starts_with("__ottla_connect_");
+    let has_state =
+        |name| matches!(StateTopics::default().owner(name), Some(TopicOwner::Registry | TopicOwner::Connect));
     for topic in facts.topics.iter().filter(|it| has_state(&it.name) && it.settings.is_some_and(|it| it.deletes)) {
         let sentence = format!("Retention deletes the state in {}", topic.name);
         let evidence = "Its server does not start with this cleanup.policy. If the topic was deleted, save what the running \

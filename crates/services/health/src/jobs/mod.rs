@@ -84,7 +84,7 @@ pub fn all(facts: &Facts) -> Vec<Job> {
     jobs.extend(facts.mirrors.iter().filter_map(backups::restore));
     jobs.extend(facts.backups.chunk_by(|one, other| one.location == other.location).map(|it| backup_job(it, facts.at)));
     jobs.extend(facts.tables.iter().map(|(topic, table)| tables::job(topic, table, facts.at)));
-    jobs.extend(connectors::jobs(&facts.connect));
+    jobs.extend(connectors::jobs(facts));
     jobs
 }
 

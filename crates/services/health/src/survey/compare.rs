@@ -1,8 +1,8 @@
 //! What follows from two rounds: rates, lag, and the list of changes.
 
-use crate::facts::{BrokerFacts, Change, Facts, Gap, GroupFacts, GroupKind, Pace, Subject, TopicFacts};
+use crate::facts::{BrokerFacts, Change, Facts, Gap, GroupFacts, GroupKind, Pace, Position, Subject, TopicFacts};
 use crate::words::counted;
-use ottla_host::CollectTree;
+use ottla_host::{CollectTree, WallClock};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -12,6 +12,8 @@ const RATE_MS: i64 = 15_000;
 const FILL_MS: i64 = 900_000;
 /// Rounds that are closer, as after an action, give no new rate.
 const APART_MS: i64 = 2000;
+/// The longest time between two commits of a reader without membership. Flink gives a checkpoint 10 min.
+const COMMIT_GAP_MAX_MS: i64 = 900_000;
 const CHANGES_MAX: usize = 100;
 
 /// Fills in what `facts` has by comparison with the round before.
@@ -52,10 +54,27 @@ fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) 
         let known = known.and_then(|known| known.position(&position.topic, position.partition));
         (position.pace, position.rate) =
             Pace::next(known.map(|known| known.pace), (facts.at.0, position.next), RATE_MS);
+        if let Some(known) = known.filter(|_| group.members == Some(0)) {
+            follow_commits(known, position, facts.at);
+        }
         let log = facts.partition(&position.topic, position.partition).and_then(|partition| partition.log);
         let unread = log.map(|log| log.end - position.next.clamp(log.start, log.end));
         // The coordinator of a share group knows the finished records behind its start.
         position.lag = position.lag.filter(|_| group.kind == GroupKind::Share).or(unread).min(unread);
+    }
+}
+
+/// A reader without membership may commit minutes apart, so its rate is measured from commit to commit.
+fn follow_commits(known: &Position, position: &mut Position, now: WallClock) {
+    if position.next > known.next {
+        position.committed_at = Some(now);
+    } else if position.next == known.next
+        && let Some(at) = known.committed_at.filter(|at| now.0 - at.0 <= COMMIT_GAP_MAX_MS)
+    {
+        let is_overdue = now.0 - at.0 > 2 * (at.0 - known.pace.older.0 + RATE_MS);
+        position.rate = if is_overdue { Some(0.0) } else { known.rate };
+        position.pace = known.pace;
+        position.committed_at = Some(at);
     }
 }
 
@@ -120,7 +139,7 @@ fn changes(before: &Facts, facts: &Facts) -> Vec<Change> {
     for broker in before.brokers.iter().filter(|broker| facts.broker(broker.id).is_none()) {
         add(Subject::Broker(broker.id), Some("left the cluster".to_owned()));
     }
-    for topic in facts.topics.iter().filter(|topic| !topic.is_internal) {
+    for topic in facts.user_topics() {
         add(Subject::Topic(topic.name.clone()), topic_change(before.topic(&topic.name).map(|known| &**known), topic));
     }
     for topic in before.topics.iter().filter(|topic| facts.topic(&topic.name).is_none()) {
@@ -199,6 +218,16 @@ mod tests {
             (facts.topics[0].rate(), position.rate, position.lag),
             (Total::Exactly(100.0), Some(20.0), Some(1300))
         );
+    }
+
+    #[test]
+    fn rate_of_a_reader_without_membership_lasts_from_commit_to_commit() {
+        let rate_at = |last: i64| {
+            let next = |second: i64| 100 + 180 * (second / 180).min(3);
+            let texts = Vec::from_iter((0..=last).step_by(20).map(|second| (second, reading(9000, next(second)))));
+            rounds(&Vec::from_iter(texts.iter().map(|(second, text)| (*second, &**text)))).groups[0].positions[0].rate
+        };
+        assert_eq!([360, 520, 540, 900, 960].map(rate_at), [1.0, 1.0, 1.0, 1.0, 0.0].map(Some));
     }
 
     #[test]

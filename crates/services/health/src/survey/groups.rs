@@ -78,6 +78,7 @@ fn new(listing: &GroupListing, before: &Facts) -> GroupFacts {
     };
     GroupFacts {
         name: known.map_or_else(|| listing.name.as_str().into(), |known| known.name.clone()),
+        query_title: None,
         kind: GroupKind::of(&listing.kind),
         protocol: listing.protocol.clone(),
         members: (state == "empty").then_some(0),

@@ -19,7 +19,7 @@ pub use brokers::has_predecessors;
 pub use connectors::StatusTopics;
 pub use groups::{Listing, listing as list_groups};
 
-use crate::facts::{Facts, TopicFacts};
+use crate::facts::{Facts, StateTopics, TopicFacts};
 use ages::{Ages, Found, MARKERS_MAX};
 use ottla_client::admin::ClusterId;
 use ottla_client::consume::ReadRange;
@@ -47,6 +47,8 @@ const FETCHES_PER_SECOND: usize = 200;
 pub struct Rounds {
     /// Where the states of connectors are.
     pub status_topics: StatusTopics,
+    /// The topics of the servers that the caller is configured with.
+    pub state_topics: StateTopics,
     /// Further time for fetches, for a caller that makes no later rounds.
     pub extra_fetching: Duration,
     ages: Ages,
@@ -89,6 +91,7 @@ impl Rounds {
     async fn round(&mut self, host: &Host, client: &Client, before: &Facts) -> Result<Facts, RequestError> {
         let admin = client.admin();
         let mut facts = Facts { cluster_id: admin.describe(ClusterId).await?, ..Facts::default() };
+        facts.state_topics = self.state_topics.clone();
         let mut topics = self.replicas(host, client, before, &mut facts).await?;
         // The ends are read after the groups, so that no group is ahead of an end.
         Box::pin(groups::fill(host, client, &topics, before, &mut facts)).await;

@@ -35,6 +35,7 @@ impl CatalogReader {
         // A result that is not read in time is read in a later round.
         host.within(RESPONSE_MAX, Box::pin(read_results(client, facts, &mut queries))).await;
         facts.queries = Some(queries);
+        facts.name_query_groups();
     }
 
     async fn read(&mut self, client: &Client, topic: &TopicFacts) -> Option<()> {
@@ -65,10 +66,12 @@ fn query(entry: &[u8], defined_at: WallClock) -> Option<QueryFacts> {
     let entry: Value = serde_json::from_slice(entry).ok()?;
     let name = entry["query"]["name"].as_str()?.to_owned();
     let statements: Vec<String> = serde_json::from_str(entry["query"]["sql.statements"].as_str()?).unwrap_or_default();
-    let topic =
-        statements.iter().nth_back(1).and_then(|target| target.rsplit_once("KAFKA_TOPIC='")?.1.split('\'').next());
+    let target = statements.iter().nth_back(1);
+    let topic = target.and_then(|target| target.rsplit_once("KAFKA_TOPIC='")?.1.split('\'').next());
+    let title = target.and_then(|target| Some(target.split_once('`')?.1.split_once("` (")?.0.replace("``", "`")));
     let is_replaced = entry["statement"].as_str().is_some_and(|text| text.to_uppercase().contains("OR REPLACE"));
     Some(QueryFacts {
+        title: title.unwrap_or_else(|| name.clone()),
         name,
         result_topic: topic.unwrap_or_default().to_owned(),
         created_at: (entry["definition"].is_string() && !is_replaced).then_some(defined_at),
@@ -99,11 +102,12 @@ mod tests {
 
     #[test]
     fn result_is_the_last_definition_of_the_query() {
-        let statements = r#"["CREATE STREAM A WITH (KAFKA_TOPIC='a')", "CREATE STREAM B WITH (KAFKA_TOPIC='b', PARTITIONS=1)", "SELECT"]"#;
+        let statements = r#"["CREATE STREAM A WITH (KAFKA_TOPIC='a')", "CREATE STREAM `B``s` (`N` INTEGER) WITH (KAFKA_TOPIC='b', PARTITIONS=1)", "SELECT"]"#;
         let entry =
             serde_json::json!({"definition": "", "query": {"name": "sql-b-00000001", "sql.statements": statements}});
         let found = query(entry.to_string().as_bytes(), WallClock(5)).unwrap();
         assert_eq!((&*found.name, &*found.result_topic, found.created_at), ("sql-b-00000001", "b", Some(WallClock(5))));
+        assert_eq!(found.title, "B`s");
         assert!(query(br#"{"definition": "", "query": null}"#, WallClock(5)).is_none());
     }
 }

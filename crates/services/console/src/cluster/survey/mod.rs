@@ -108,6 +108,7 @@ impl Survey {
         if config.services.connect.is_some() {
             memory.rounds.status_topics = StatusTopics::Named(Vec::new());
         }
+        memory.rounds.state_topics = config.options.state_topics();
         let mut open = logins::WithoutLogin::default();
         loop {
             let begun = host.clock.monotonic();

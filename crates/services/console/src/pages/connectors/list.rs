@@ -1,6 +1,7 @@
 //! All connectors, failed ones first.
 
 use super::page::{link, state};
+use crate::cluster::facts::QueryFacts;
 use crate::pages::sections::guard;
 use crate::parts::PageAddress;
 use crate::parts::number::counted;
@@ -17,6 +18,8 @@ const SORT: &str = "state";
 pub(super) struct Data {
     pub(super) connectors: Vec<Connector>,
     pub(super) may_write: bool,
+    /// The stored queries, which some of the connectors run.
+    pub(super) queries: Vec<QueryFacts>,
 }
 
 impl Row for &Connector {
@@ -39,8 +42,9 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
         return Ok(guard::unconfigured("Connectors", "Connect worker", setting).into());
     }
     let workers = guard::workers(cx).await?;
-    Ok(render(&cx.place, &Data { connectors: workers.service.connectors().await?, may_write: workers.may_write })
-        .into())
+    let connectors = workers.service.connectors().await?;
+    let queries = cx.view().await.ok().and_then(|view| view.queries.clone()).unwrap_or_default();
+    Ok(render(&cx.place, &Data { connectors, may_write: workers.may_write, queries }).into())
 }
 
 pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
@@ -56,11 +60,12 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
         @for connector in &cut.rows {
             @let failed = connector.tasks().filter(|task| task.has_failed()).count();
             @let workers: BTreeSet<&str> = connector.jobs.iter().map(|job| job.worker.as_str()).collect_tree();
+            @let query = data.queries.iter().find(|query| query.name == connector.name);
             tr {
-                td.name { a href=(link(place, &connector.name)) { (visible(&connector.name)) } }
+                td.name { a href=(link(place, &connector.name)) { (visible(query.map_or(&connector.name, |query| &query.title))) } }
                 td { (state(&connector.state())) }
                 td { @if failed > 0 { span.bad { (failed) " of " (connector.tasks().count()) " failed" } } @else { (connector.tasks().count()) } }
-                td.wide { (visible(&connector.kind)) }
+                td.wide { @if query.is_some() { "query" } @else { (visible(&connector.kind)) } }
                 td.wide.wrap { (visible(&Vec::from_iter(workers).join(", "))) }
             }
         }

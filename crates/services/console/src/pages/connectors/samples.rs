@@ -38,7 +38,7 @@ fn all_connectors(place: &PageAddress) -> Page {
         connector("shop-db", "source", &["RUNNING"; 2]),
         warehouse(),
     ];
-    list::render(place, &list::Data { connectors, may_write: true })
+    list::render(place, &list::Data { connectors, may_write: true, queries: Vec::new() })
 }
 
 fn one_connector(place: &PageAddress) -> Page {

@@ -85,7 +85,7 @@ impl ClientRow<'_> {
                 td.names.wide { (visible(&name.software)) }
                 td.names.wide { (visible(&name.version)) }
                 td.wide { (visible(address)) }
-                td.names.wide { (cells::names(&topics, &|topic| place.topic(topic) + "/flow")) }
+                td.names.wide { (cells::names(&topics, &|topic| html! { a href={ (place.topic(topic)) "/flow" } { (visible(topic)) } })) }
                 td.n.wide.quiet[*connections == 0] { (cells::total(Total::Exactly(i64::from(*connections)).partial_if(is_partial), exact)) }
                 @for rate in [self.rates.bytes_written, self.rates.bytes_read].map(Option::unwrap_or_default) {
                     td.n.quiet[rate < 1.0] { (cells::total(Total::Exactly(rate).partial_if(is_partial), |rate| Scale::BytesPerSecond.figure(rate))) }

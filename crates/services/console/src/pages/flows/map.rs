@@ -3,6 +3,7 @@
 use crate::cluster::facts::{GroupFacts, GroupKind, Subject, TopicFacts};
 use crate::cluster::{Total, View};
 use crate::pages::sections::cells;
+use crate::pages::sql::query_link;
 use crate::parts::{PageAddress, segment};
 use ottla_balance::tables::GROUP_PREFIX;
 use ottla_health::findings::{Finding, Kind, Object};
@@ -59,9 +60,7 @@ struct Parties<'v>(BTreeMap<Party<'v>, Flows>);
 pub(super) fn by_importance(view: &View) -> Vec<&TopicFacts> {
     let affected: BTreeSet<&str> =
         view.findings().iter().flat_map(|finding| &finding.affected).map(|it| &*it.topic).collect();
-    let is_inner = |name: &str| name.starts_with('_') || name.ends_with("-changelog") || name.ends_with("-repartition");
-    let mut topics: Vec<&TopicFacts> =
-        view.topics.iter().map(|topic| &**topic).filter(|topic| !is_inner(&topic.name)).collect();
+    let mut topics: Vec<&TopicFacts> = view.user_topics().collect();
     topics.sort_by_cached_key(|topic| Reverse((affected.contains(&*topic.name), cells::rate_key(topic.rate()))));
     topics
 }
@@ -178,7 +177,10 @@ impl<'v> Party<'v> {
         match self {
             Party::Client("") => station("no client id", "client", place.link("/~clients?sort=id")),
             Party::Client(id) => station(id, "client", place.link(&format!("/~clients?find={}", escape(id)))),
-            Party::Connector(name) => station(name, "connector", place.link(&format!("/connectors/{}", segment(name)))),
+            Party::Connector(name) => match view.query(name) {
+                Some(query) => station(&query.title, "query", query_link(place, name)),
+                None => station(name, "connector", place.link(&format!("/connectors/{}", segment(name)))),
+            },
             Party::Group(name) => {
                 station(name, view.group(name).map_or("group", |group| noun(group)), place.group(name))
             }
@@ -238,6 +240,17 @@ mod tests {
         let names: Vec<_> = map.readers.stations.iter().map(|station| station.name).collect();
         assert_eq!(names.join(" "), "g22 g23 g24 g25 g26 g27 g28 g29 lost");
         assert_eq!(map.readers.others, 21 - NEIGHBOURS_MAX);
+    }
+
+    #[test]
+    fn query_is_drawn_under_its_own_name_and_without_its_state() {
+        let view = view_of(facts(
+            "topic connect-sql-sums-0000000a-groups-changelog\ntopic t\npartition log=0..9
+            group connect-sql-sums-0000000a\nat t 0 next=9\nconnector sql-sums-0000000a\nquery sql-sums-0000000a SUMS",
+        ));
+        let map = FlowMap::of(&PageAddress::sample("/"), &view, &by_importance(&view));
+        let drawn = Vec::from_iter(map.topics.iter().chain(&map.readers.stations).map(|it| (it.name, it.kind)));
+        assert_eq!(drawn, [("t", "topic"), ("SUMS", "query")]);
     }
 
     #[test]

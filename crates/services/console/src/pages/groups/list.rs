@@ -61,14 +61,14 @@ pub(crate) fn row(place: &PageAddress, view: &View, group: &GroupFacts) -> Marku
     let topics: Vec<&str> = group.by_topic().map(|positions| &*positions[0].topic).collect();
     html! {
         tr {
-            td.name { a href=(place.group(&group.name)) { @if group.name.is_empty() { i { "no name" } } (visible(&group.name)) } }
+            td.name { a href=(place.group(&group.name)) { @if group.name.is_empty() { i { "no name" } } (visible(group.title())) } }
             td.wide { (visible(group.kind_name())) }
             td.quiet[group.state == "stable"].warn[!group.has_coordinator()] { (visible(&group.state)) }
             td.n.wide { (known(group.members.map(|members| members as i64), exact)) }
             (cells::behind(group.progress().behind_ms(), tone))
             (cells::lag(group.progress().lag()))
             td.wide { @if !topics.is_empty() { (spark(&view.past(Some(Subject::Group(group.name.clone())), BEHIND, past::SPARK), tone)) } }
-            td.names.wide { (cells::names(&topics, &|name| place.topic(name))) }
+            td.names.wide { (cells::names(&topics, &|name| cells::topic(place, name))) }
         }
     }
 }
@@ -90,11 +90,13 @@ impl Row for &GroupFacts {
                 1
             })),
             "records" => Key::Number(self.progress().lag().bound().unwrap_or(-1)),
-            _ => Key::Text(&self.name),
+            _ => Key::Text(self.title()),
         }
     }
 
     fn matches(&self, find: &str) -> bool {
-        has(&self.name, find) || self.by_topic().any(|positions| has(&positions[0].topic, find))
+        has(&self.name, find)
+            || has(self.title(), find)
+            || self.by_topic().any(|positions| has(&positions[0].topic, find))
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     if welcome::is_due(view) {
         return welcome::render(place, rights);
     }
-    let topics = view.topics.iter().filter(|topic| !topic.is_internal).count();
+    let topics = view.user_topics().count();
     let shown = if place.query.flag("all") { FINDINGS_MAX } else { FINDINGS_SHOWN };
     let (unchecked, findings): (Vec<&Finding>, Vec<_>) =
         view.findings().iter().partition(|it| it.kind == Kind::NotChecked);
@@ -121,7 +121,8 @@ fn changes(place: &PageAddress, view: &View) -> Markup {
                         a href=(subject.as_ref().map_or_else(|| place.link("/brokers"), |it| cells::link(place, it))) { b { @match subject {
                             None => "The quorum",
                             Some(Subject::Broker(id)) => { "Broker " (id) },
-                            Some(Subject::Topic(name) | Subject::Group(name)) => (visible(name)),
+                            Some(Subject::Topic(name)) => (visible(name)),
+                            Some(Subject::Group(name)) => (visible(view.group_title(name))),
                         } } }
                         " " (what)
                     }

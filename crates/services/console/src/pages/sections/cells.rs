@@ -60,10 +60,19 @@ pub(crate) fn link(place: &PageAddress, subject: &Subject) -> String {
     }
 }
 
+/// Renders the link to a group. The group of a stored query appears under the name of that query.
+pub(crate) fn group(place: &PageAddress, facts: &Facts, name: &str) -> Markup {
+    html! { a href=(place.group(name)) { (visible(facts.group_title(name))) } }
+}
+
+pub(crate) fn topic(place: &PageAddress, name: &str) -> Markup {
+    html! { a href=(place.topic(name)) { (visible(name)) } }
+}
+
 /// Renders the first of some names as links, and the number of the others.
-pub(crate) fn names(names: &[&str], link: &dyn Fn(&str) -> String) -> Markup {
+pub(crate) fn names(names: &[&str], link: &dyn Fn(&str) -> Markup) -> Markup {
     html! {
-        @for (index, name) in names.iter().take(NAMES_MAX).enumerate() { @if index > 0 { small { ", " } } a href=(link(name)) { (visible(name)) } }
+        @for (index, name) in names.iter().take(NAMES_MAX).enumerate() { @if index > 0 { small { ", " } } (link(name)) }
         @if names.len() > NAMES_MAX { small { " and " (counted(names.len() - NAMES_MAX, "other")) } }
     }
 }

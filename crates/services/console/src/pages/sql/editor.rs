@@ -1,15 +1,16 @@
 //! The editor. Statements that only read run at once, and their page has a link of its own. Others run after a confirmation.
 
-use super::SECTION;
-use super::results::{OutputPart, PageSink};
-use super::session::with_session;
+use super::results::OutputPart;
+use super::session::run_script;
+use super::sources::TopicList;
+use super::{SECTION, download};
 use crate::pages::sections::guard;
 use crate::parts::PageAddress;
 use crate::parts::form::{self, Field, Submit};
 use crate::parts::text::lines;
 use crate::visit::{Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
-use ottla_net::http::StatusCode;
+use ottla_net::http::{StatusCode, escape};
 use ottla_sql::{Statement, parse};
 
 const TEXT: &str = "text";
@@ -22,10 +23,11 @@ pub(super) struct EditorData {
     /// The statements that wait for a confirmation.
     pub(super) changes: Vec<String>,
     pub(super) command: String,
+    pub(super) topics: TopicList,
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
-    Ok(render(&cx.place, &EditorData { text: cx.query(TEXT).to_owned(), ..EditorData::default() }).into())
+    Ok(with_topics(cx, EditorData { text: cx.query(TEXT).to_owned(), ..EditorData::default() }).await.into())
 }
 
 pub(super) async fn read(cx: &PageContext) -> Outcome {
@@ -36,7 +38,7 @@ pub(super) async fn read(cx: &PageContext) -> Outcome {
         return run(cx, data).await;
     }
     cx.audit("not carried out before a confirmation");
-    Ok(render(&cx.place, &data).into())
+    Ok(with_topics(cx, data).await.into())
 }
 
 pub(super) async fn change(cx: &PageContext) -> Outcome {
@@ -51,26 +53,34 @@ pub(super) async fn change(cx: &PageContext) -> Outcome {
     run(cx, data).await
 }
 
-fn typed(cx: &PageContext, text: &str) -> EditorData {
+/// Returns the script of a request, and adds it to the audit.
+pub(super) fn typed_script(cx: &PageContext, text: &str) -> String {
     // Browsers send a line break as CR LF.
     let text = text.replace("\r\n", "\n");
     cx.audit(text.trim());
+    text
+}
+
+fn typed(cx: &PageContext, text: &str) -> EditorData {
+    let text = typed_script(cx, text);
     EditorData { command: cx.shell("sql", &[&text]), text, ..EditorData::default() }
 }
 
 async fn run(cx: &PageContext, mut data: EditorData) -> Outcome {
-    let (text, host) = (data.text.clone(), cx.host.clone());
-    let work = move |mut session: ottla_sql::SqlSession| {
-        let mut sink = PageSink::new(host);
-        session.stop_when(sink.stop_check());
-        let execute = |all: Vec<Statement<'_>>| all.iter().try_for_each(|it| session.execute(it, &mut sink));
-        let error = parse(&text).and_then(execute).err();
-        sink.shown.extend(error.map(|error| OutputPart::Error(error.in_script(&text).to_string())));
-        sink.shown
-    };
-    data.shown = with_session(cx, work).await?;
+    data.shown = run_script(cx, data.text.clone()).await?;
     let has_failed = matches!(data.shown.last(), Some(OutputPart::Error(_)));
-    Ok(render(&cx.place, &data).status(if has_failed { StatusCode::BAD_REQUEST } else { StatusCode::OK }).into())
+    Ok(with_topics(cx, data).await.status(if has_failed { StatusCode::BAD_REQUEST } else { StatusCode::OK }).into())
+}
+
+/// The editor also works without the list of topics.
+async fn with_topics(cx: &PageContext, data: EditorData) -> Page {
+    let topics = cx.view().await.map(|view| TopicList::of(&view)).unwrap_or_default();
+    render(&cx.place, &EditorData { topics, ..data })
+}
+
+/// Returns the link that runs a script.
+pub(super) fn result_link(place: &PageAddress, script: &str) -> String {
+    format!("{}?{TEXT}={}", place.link("/~sql/result"), escape(script))
 }
 
 /// Renders the heading of the section with its tabs.
@@ -87,12 +97,20 @@ pub(super) fn heading(place: &PageAddress) -> Markup {
 }
 
 pub(super) fn render(place: &PageAddress, data: &EditorData) -> Page {
-    let hint = "SHOW TOPICS, SHOW FUNCTIONS and DESCRIBE name what there is. Ctrl+Enter runs the statements.";
     let body = html! {
         (heading(place))
+        div.workbench { div { (statements(place, data)) } (data.topics.render(place)) }
+    };
+    Page::new("SQL", body).section(SECTION).still()
+}
+
+fn statements(place: &PageAddress, data: &EditorData) -> Markup {
+    let hint = "Ctrl+Enter runs the statements. A result with a time and numbers is drawn. SHOW FUNCTIONS lists the functions.";
+    let has_rows = data.shown.iter().any(|part| matches!(part, OutputPart::Rows(_)));
+    html! {
         form.fields.sql action=(place.link("/~sql/result")) {
             (Field::new(TEXT, "Statements").value(&data.text).placeholder(EXAMPLE).hint(hint).required().area())
-            div { button.go { "Run" } }
+            div.buttons { button.go { "Run" } @if has_rows { (download::links(place, &data.text)) } }
         }
         @if !data.changes.is_empty() { section.action {
             h2 { "These statements change the cluster" }
@@ -105,6 +123,5 @@ pub(super) fn render(place: &PageAddress, data: &EditorData) -> Page {
         } }
         @for part in &data.shown { (part.render()) }
         @if !data.command.is_empty() { (form::shell(&data.command)) }
-    };
-    Page::new("SQL", body).section(SECTION).still()
+    }
 }

@@ -40,8 +40,9 @@ pub(super) async fn picture(cx: &PageContext) -> Outcome {
     )))
 }
 
-fn link(place: &PageAddress, query: &QueryStatus) -> String {
-    place.link(&format!("/~sql/queries/{}", segment(&query.name)))
+/// Returns the link to the query that a connector runs.
+pub(crate) fn link(place: &PageAddress, connector: &str) -> String {
+    place.link(&format!("/~sql/queries/{}", segment(connector)))
 }
 
 fn lag(query: &QueryStatus) -> Markup {
@@ -58,7 +59,7 @@ pub(super) fn render_all(place: &PageAddress, queries: &[QueryStatus]) -> Page {
     ];
     let rows = html! {
         @for query in queries { tr {
-            td.name { a href=(link(place, query)) { (visible(&query.name)) } }
+            td.name { a href=(link(place, &query.name)) { (visible(&query.target)) } }
             td { a.link href=(place.topic(&query.topic)) { (visible(&query.topic)) } }
             td { (state(&query.state)) }
             td.n { (lag(query)) }
@@ -96,7 +97,7 @@ pub(super) fn render_one(place: &PageAddress, query: &QueryStatus) -> Page {
         pre.text { (lines(&query.statement)) }
         h2 { "Operators" }
         div.topology role="group" aria-label="Operators" tabindex="0" {
-            img src={ (link(place, query)) "/picture" } alt="The operators and stores of the query, which EXPLAIN lists as text";
+            img src={ (link(place, &query.name)) "/picture" } alt="The operators and stores of the query, which EXPLAIN lists as text";
         }
     };
     Page::new(&query.target, body).section(SECTION)

@@ -1,5 +1,6 @@
 //! Collects what statements return, within the limits of a page, and renders it.
 
+use super::chart::TimeChart;
 use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
 use maud::{Markup, html};
@@ -9,20 +10,33 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 const ROWS_MAX: usize = 500;
+/// The rows that are read if the first ones make a chart.
+const CHART_ROWS_MAX: usize = 5000;
 /// The most characters of a cell, and the most bytes of all cells of a page.
 const CELL_CHARS_MAX: usize = 2000;
 const BYTES_MAX: usize = 2 << 20;
 const TIME_MAX: Duration = Duration::from_secs(10);
-const USE_COMMAND: &str = "The shell command below has no such limit.";
+pub(super) const USE_COMMAND: &str = "The shell command below has no such limit.";
 
 /// A part of the output.
 pub(super) enum OutputPart {
-    /// The cells of `NULL` are None. The flag of a row says that it was deleted.
-    Rows(Vec<ResultColumn>, Vec<(Vec<Option<String>>, bool)>),
+    Rows(ResultRows),
     Done(String),
     Warning(String),
     /// With the line of the statement, and with marks under the place.
     Error(String),
+}
+
+/// The cells of a row, with None for `NULL`, and whether the row was deleted.
+pub(super) type ResultRow = (Vec<Option<String>>, bool);
+
+#[derive(Default)]
+pub(super) struct ResultRows {
+    pub(super) columns: Vec<ResultColumn>,
+    pub(super) rows: Vec<ResultRow>,
+    pub(super) may_delete: bool,
+    /// Whether a limit or an error may have ended it early.
+    pub(super) is_partial: bool,
 }
 
 pub(super) struct PageSink {
@@ -44,27 +58,39 @@ impl PageSink {
         std::sync::Arc::new(move || (host.clock.monotonic() >= limit).then(why))
     }
 
+    pub(super) fn fail(&mut self, error: String) {
+        self.mark_partial();
+        self.shown.push(OutputPart::Error(error));
+    }
+
+    fn mark_partial(&mut self) {
+        if let Some(result) = last_result(&mut self.shown) {
+            result.is_partial = true;
+        }
+    }
+
     fn stop(&mut self, why: &str) -> ControlFlow<()> {
+        self.mark_partial();
         self.warn(&format!("{why} {USE_COMMAND}"));
         ControlFlow::Break(())
     }
 
     fn add(&mut self, row: &[Value], is_deleted: bool) -> ControlFlow<()> {
-        let last = self
-            .shown
-            .iter_mut()
-            .rev()
-            .find_map(|it| if let OutputPart::Rows(columns, rows) = it { Some((columns, rows)) } else { None });
-        let Some((columns, rows)) = last else { return ControlFlow::Continue(()) };
-        if rows.len() == ROWS_MAX || self.bytes > BYTES_MAX {
+        let Some(result) = last_result(&mut self.shown) else { return ControlFlow::Continue(()) };
+        let count = result.rows.len();
+        if (count == ROWS_MAX && result.chart().is_none()) || count == CHART_ROWS_MAX || self.bytes > BYTES_MAX {
             return self.stop("The result has more rows than this page shows.");
         }
         let cells: Vec<_> =
-            columns.iter().zip(row).map(|(column, value)| column.of.cell(value).map(shortened)).collect();
+            result.columns.iter().zip(row).map(|(column, value)| column.of.cell(value).map(shortened)).collect();
         self.bytes += cells.iter().map(|cell| size_of_val(cell) + cell.as_ref().map_or(0, String::len)).sum::<usize>();
-        rows.push((cells, is_deleted));
+        result.rows.push((cells, is_deleted));
         ControlFlow::Continue(())
     }
+}
+
+fn last_result(parts: &mut [OutputPart]) -> Option<&mut ResultRows> {
+    parts.iter_mut().rev().find_map(|part| if let OutputPart::Rows(result) = part { Some(result) } else { None })
 }
 
 fn shortened(text: String) -> String {
@@ -72,8 +98,8 @@ fn shortened(text: String) -> String {
 }
 
 impl ResultSink for PageSink {
-    fn columns(&mut self, columns: Vec<ResultColumn>, _: bool) {
-        self.shown.push(OutputPart::Rows(columns, Vec::new()));
+    fn columns(&mut self, columns: Vec<ResultColumn>, may_delete: bool) {
+        self.shown.push(OutputPart::Rows(ResultRows { columns, may_delete, ..ResultRows::default() }));
     }
 
     fn row(&mut self, row: &[Value]) -> ControlFlow<()> {
@@ -111,17 +137,33 @@ impl OutputPart {
                 OutputPart::Done(text) => p role="status" { (visible(text)) },
                 OutputPart::Warning(text) => p.warn role="status" { (visible(text)) },
                 OutputPart::Error(text) => pre.text.bad role="alert" { (lines(text)) },
-                OutputPart::Rows(columns, rows) => {
-                    div.table tabindex="0" role="group" aria-label="Result" { table {
-                        thead { tr { @for column in columns { th.n[column.of.is_number()] title=(column.of) { (visible(&column.name)) } } } }
-                        tbody { @for (cells, is_deleted) in rows { tr { @for (column, cell) in columns.iter().zip(cells) {
-                            @let content = html! { @match cell { Some(text) => (visible(text)), None => span.quiet { "NULL" } } };
-                            td.n[column.of.is_number()] { @if *is_deleted { del { (content) } } @else { (content) } }
-                        } } } }
-                    } }
-                    p.quiet { (counted(rows.len(), "row")) }
-                },
+                OutputPart::Rows(result) => (result.render()),
             }
+        }
+    }
+}
+
+impl ResultRows {
+    /// The rows of `EMIT CHANGES` on a table replace each other, so they are no series.
+    fn chart(&self) -> Option<TimeChart<'_>> {
+        TimeChart::of(&self.columns, &self.rows).filter(|_| !self.may_delete)
+    }
+
+    fn render(&self) -> Markup {
+        let ResultRows { columns, rows, .. } = self;
+        html! {
+            @if let Some(chart) = self.chart() {
+                @if self.is_partial { p.warn { "The chart has only " (counted(rows.len(), "row")) " of a result that is incomplete." } }
+                (chart.render())
+            }
+            div.table.result tabindex="0" role="group" aria-label="Result" { table {
+                thead { tr { @for column in columns { th.n[column.of.is_number()] title=(column.of) { (visible(&column.name)) } } } }
+                tbody { @for (cells, is_deleted) in rows.iter().take(ROWS_MAX) { tr { @for (column, cell) in columns.iter().zip(cells) {
+                    @let content = html! { @match cell { Some(text) => (visible(text)), None => span.quiet { "NULL" } } };
+                    td.n[column.of.is_number()] { @if *is_deleted { del { (content) } } @else { (content) } }
+                } } } }
+            } }
+            p.quiet { (counted(rows.len(), "row")) @if rows.len() > ROWS_MAX { ", of which the table shows the first " (ROWS_MAX) } }
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use super::editor::{self, EditorData};
 use super::queries;
-use super::results::OutputPart;
+use super::results::{OutputPart, ResultRows};
+use super::sources::TopicList;
 use crate::pages::gallery::Sample;
 use ottla_sql::{QueryStatus, ResultColumn, SqlType};
 
@@ -13,15 +14,17 @@ pub(in crate::pages) const SAMPLES: &[Sample] = &[
 ];
 
 fn result() -> EditorData {
-    let columns = [("country", SqlType::String), ("cents", SqlType::BigInt)];
-    let row = |country: &str, cents: Option<&str>| (vec![Some(country.to_owned()), cents.map(str::to_owned)], false);
-    let rows = vec![row("DE", Some("182450")), row("FR", Some("97310")), row("JP", None)];
+    let columns = [("hour", SqlType::Timestamp), ("country", SqlType::String), ("cents", SqlType::BigInt)];
+    let row = |at: usize| {
+        let cents = (at != 7).then(|| (40_000 + at * at * 7919 % 50_000).to_string());
+        let hour = format!("2026-12-22T{:02}:00:00.000", 12 + at / 2);
+        (vec![Some(hour), Some(["DE", "FR"][at % 2].to_owned()), cents], false)
+    };
+    let columns = columns.map(|(name, of)| ResultColumn { name: name.to_owned(), of }).into();
     EditorData {
-        text: "SELECT country, MAX(cents) AS cents FROM orders GROUP BY country".to_owned(),
-        shown: vec![OutputPart::Rows(
-            columns.map(|(name, of)| ResultColumn { name: name.to_owned(), of }).into(),
-            rows,
-        )],
+        text: "SELECT date_trunc('hour', placed) AS hour, country, MAX(cents) AS cents\nFROM orders GROUP BY 1, 2 ORDER BY 1, 2".to_owned(),
+        shown: vec![OutputPart::Rows(ResultRows { columns, rows: (0..16).map(row).collect(), ..ResultRows::default() })],
+        topics: TopicList::of(&crate::cluster::sample::view()),
         ..EditorData::default()
     }
 }

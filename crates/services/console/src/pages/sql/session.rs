@@ -1,5 +1,6 @@
 //! Runs SQL as the user: with that user's client, with the console's masks, and with its rules for Connect and the registry.
 
+use super::results::{OutputPart, PageSink};
 use crate::cluster::Cluster;
 use crate::pages::sections::{guard, own_topics};
 use crate::services::{Call, ServiceError};
@@ -8,7 +9,7 @@ use ottla_host::Host;
 use ottla_net::http::{Method, StatusCode};
 use ottla_schema::client::RegistryClient;
 use ottla_search::display::Masks;
-use ottla_sql::{ConnectApi, SqlEndpoints, SqlSession};
+use ottla_sql::{ConnectApi, ResultSink, SqlEndpoints, SqlSession, Statement, parse};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
@@ -50,6 +51,26 @@ impl ConnectApi for GuardedWorkers {
     }
 }
 
+/// Runs statements within the limits of a page, and returns what they show.
+pub(super) async fn run_script(cx: &PageContext, script: String) -> Result<Vec<OutputPart>, Problem> {
+    let host = cx.host.clone();
+    let work = move |mut session: SqlSession| {
+        let mut sink = PageSink::new(host);
+        session.stop_when(sink.stop_check());
+        if let Some(error) = execute(&mut session, &script, &mut sink) {
+            sink.fail(error);
+        }
+        sink.shown
+    };
+    with_session(cx, work).await
+}
+
+/// Runs statements up to the first error, and returns that error with its place in the script.
+pub(super) fn execute(session: &mut SqlSession, script: &str, out: &mut dyn ResultSink) -> Option<String> {
+    let execute = |all: Vec<Statement<'_>>| all.iter().try_for_each(|it| session.execute(it, out));
+    parse(script).and_then(execute).err().map(|error| error.in_script(script).to_string())
+}
+
 /// Runs work that blocks on a thread, with a new session.
 pub(super) async fn with_session<T: Send + 'static>(
     cx: &PageContext,
@@ -71,7 +92,7 @@ async fn session(cx: &PageContext) -> Result<SqlSession, Problem> {
     let registry = decoding.map(RegistryClient::new).transpose().map_err(|fault| Problem::bad(fault.0))?;
     let masks = Masks::parse(&cx.options().masks)?;
     let cluster = cx.cluster.clone();
-    let protection = move |topic: &str| own_topics::content_of(&cluster.config.options, topic).map(own_topics::reason);
+    let protection = move |topic: &str| own_topics::protection(&cluster.config.options, topic);
     Ok(SqlSession::new(SqlEndpoints {
         client: cx.client().await?,
         registry: registry.map(Arc::new),

@@ -89,7 +89,7 @@ fn applications(place: &PageAddress, listed: Vec<Listed<'_>>) -> Markup {
     let rows = html! {
         @for Listed { group, topics, bytes: size } in &cut.rows {
             tr {
-                td.name { a href=(page::link(place, &group.name)) { (visible(&group.name)) } }
+                td.name { a href=(page::link(place, &group.name)) { (visible(group.title())) } }
                 td { (visible(&group.state)) }
                 td.wide { @if group.kind == GroupKind::Streams { "streams" } @else { "classic" } }
                 (cells::lag(group.progress().lag()))

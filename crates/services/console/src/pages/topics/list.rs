@@ -59,8 +59,8 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     }
     // A search for a name that begins like an internal one finds those too.
     let is_shown = |topic: &TopicFacts| {
-        !topic.is_internal
-            || with_internal
+        with_internal
+            || !view.is_plumbing(topic)
             || place.parameter("find").starts_with('_')
             || State::of_topic(topic) > State::OutOfSync
     };
@@ -120,7 +120,7 @@ impl TopicRow<'_> {
         let tone = view.readers(&topic.name).map(|(_, progress)| cells::tone(view, progress.positions)).max();
         html! {
             tr {
-                td.name { a href=(place.topic(&topic.name)) { (visible(&topic.name)) } }
+                td.name { a href=(place.topic(&topic.name)) { (visible(&topic.name)) } @if let Some(content) = view.state_in(&topic.name) { " " i { (visible(&content)) } } }
                 td.wide { (State::of_topic(topic).render()) }
                 td.n.wide { (exact(topic.partitions.len() as i64)) }
                 td.n.wide { (topic.replicas()) }
@@ -130,7 +130,7 @@ impl TopicRow<'_> {
                 td.n.quiet[topic.rate().exact() == Some(0.0)] { (cells::per_second(topic.rate())) }
                 td.wide { (spark(&view.past(Some(Subject::Topic(topic.name.clone())), WRITTEN, past::SPARK), Tone::Calm)) }
                 (cells::behind(self.behind_ms(), tone.unwrap_or(Tone::Calm)))
-                td.names.wide { (cells::names(&readers, &|name| place.group(name))) }
+                td.names.wide { (cells::names(&readers, &|name| cells::group(place, view, name))) }
             }
         }
     }

@@ -210,7 +210,7 @@ impl ReaderRow<'_> {
         let slowest = slowest.filter(|it| it.lag != Some(0) || progress.lag().exact().is_some());
         html! {
             tr {
-                td.name { a href=(place.group(&group.name)) { (visible(&group.name)) } }
+                td.name { (cells::group(place, view, &group.name)) }
                 td.wide { (visible(group.kind_name())) }
                 td.wide.quiet[group.state == "stable"] { (visible(&group.state)) }
                 td.fill.wide { (cells::strip(view, slowest, tone)) }

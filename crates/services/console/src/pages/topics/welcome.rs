@@ -10,7 +10,7 @@ use ottla_health::findings::Kind;
 
 /// Returns whether there is nothing else to show.
 pub(crate) fn is_due(view: &View) -> bool {
-    view.topics.iter().all(|topic| topic.is_internal) && view.findings().iter().all(|it| it.kind == Kind::NotChecked)
+    view.user_topics().next().is_none() && view.findings().iter().all(|it| it.kind == Kind::NotChecked)
 }
 
 pub(crate) fn render(place: &PageAddress, rights: Rights) -> Page {

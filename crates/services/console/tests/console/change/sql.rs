@@ -105,3 +105,66 @@ async fn topics_of_the_platform_are_not_written() {
         );
     }
 }
+
+async fn download(site: &Site, format: &str, text: &str) -> Got {
+    site.get(&format!("/~sql/download?as={format}&text={}", escape(text))).await
+}
+
+#[tokio::test]
+async fn topic_links_to_a_query_beside_the_topics_of_users_and_their_columns() {
+    let site = start(&[]).await;
+    site.client.admin().create(Topic::named("_schemas")).await.expect("the topic is new");
+
+    let page = site.get("/topics/payments/sql").await;
+
+    shows(&page, 200, "2 rows");
+    shows(&page, 200, "Topics payments Insert its name");
+    assert!(!page.text.contains("_schemas"));
+    shows(&site.get("/~sql/columns?topic=payments").await, 200, "who STRING card STRUCT");
+    shows(&site.get("/~sql/columns?topic=%60%3BSHOW%20TOPICS").await, 200, "there is no stream or table `;SHOW TOPICS");
+}
+
+#[tokio::test]
+async fn download_has_all_rows_with_their_masks() {
+    let site = start(&[("ottla.console.mask", "payments:value.card.number")]).await;
+
+    let csv = download(&site, "csv", "SELECT '=1+1' AS f, EXPLODE(GENERATE_SERIES(1, 999)) AS n FROM payments").await;
+    let json = download(&site, "jsonl", "SELECT who, card FROM payments").await;
+
+    assert!(csv.text.starts_with("\u{feff}\"f\",\"n\"\r\n\"'=1+1\",1\r\n"), "{}", &csv.text[..40]);
+    assert_eq!(csv.text.lines().count(), 1999);
+    assert!(json.text.starts_with(r#"{"who":"<img>","card":"#) && !json.text.contains("4111"), "{}", json.text);
+}
+
+#[tokio::test]
+async fn result_that_is_cut_short_or_lacks_records_is_no_file() {
+    let site = start(&[]).await;
+    let fails_later = "SELECT 1 / (1 - ROWOFFSET) AS n FROM payments";
+    let skips = format!("SET 'errors.tolerance' = 'all'; {fails_later}");
+    let large = "SELECT LPAD('', 50000, 'x') AS x FROM GENERATE_SERIES(1, 700)";
+
+    for (text, status, why) in [
+        (fails_later, 400, "zero"),
+        (large, 400, "larger than 32 MiB"),
+        (&skips, 409, "Records that failed were skipped: 1"),
+        ("SELECT * FROM payments EMIT CHANGES", 400, "come to an end"),
+        (DECLARE, 400, "Only statements that read"),
+    ] {
+        let got = download(&site, "csv", text).await;
+        shows(&got, status, why);
+        assert_eq!(got.header("content-disposition"), "");
+    }
+    assert_eq!(download(&site, "jsonl&warned=true", &skips).await.text, "{\"n\":1}\n");
+}
+
+#[tokio::test]
+async fn chart_reaches_beyond_the_table_and_says_if_it_is_incomplete() {
+    let site = start(&[]).await;
+    let series = |rows| format!("SELECT FROM_UNIXTIME(n * 1000) AS t, n FROM GENERATE_SERIES(1, {rows}) AS n");
+
+    let whole = read(&site, &series(1440)).await;
+
+    shows(&whole, 200, "1,440 rows, of which the table shows the first 500");
+    assert!(whole.text.contains("|1439|1440\"") && !whole.text.contains("incomplete"));
+    shows(&read(&site, &series(5001)).await, 200, "The chart has only 5,000 rows of a result that is incomplete.");
+}

@@ -148,3 +148,18 @@ async fn topic_with_the_state_of_a_server_is_marked_and_kept() {
         }
     }
 }
+
+#[tokio::test]
+async fn topics_with_state_are_hidden_named_and_guarded() {
+    let site = Site::with(&[], &[("ottla.console.schema.registry.topic", "avro")]).await;
+    let of_query = "connect-sql-sums-0000000a-groups-changelog";
+    for topic in ["avro", of_query, "orders"] {
+        filled(&site, topic, 0).await;
+    }
+
+    let list = site.until("/topics", "orders").await;
+
+    assert!(!list.text.contains("avro") && !list.text.contains(of_query));
+    shows(&site.get("/topics?internal=true").await, 200, "avro all schemas of the schema registry");
+    shows(&site.post(&format!("/topics/{of_query}/delete"), &[("confirm", of_query)]).await, 400, "of a stored query");
+}
