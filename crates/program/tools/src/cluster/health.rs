@@ -76,7 +76,7 @@ fn headline(facts: &Facts, findings: &[Finding]) -> String {
     match findings.iter().filter(|finding| finding.severity != Severity::Unknown).count() {
         0 if findings.is_empty() => format!(
             "Nothing needs you in {}, {} and {}.",
-            counted(facts.topics.iter().filter(|topic| !topic.is_internal).count(), "topic"),
+            counted(facts.user_topics().count(), "topic"),
             counted(facts.groups.len(), "group"),
             counted(facts.brokers.len(), "broker")
         ),
