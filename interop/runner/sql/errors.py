@@ -87,13 +87,12 @@ class ErrorStory:
 
     def bad_record(self) -> None:
         site = self.site
-        name = site.queries()["SALES"]["QUERY"]
         contains(site.tool("health"), "Nothing needs you")
         site.produce("orders", [{"key": "3", "value": "no JSON"}, {"key": "4", "value": json.dumps({"customer": "Ada", "amount": 100})}])
         site.until_state("FAILED", "SALES")
         for part in ("orders", "offset 2", "errors.deadletterqueue.topic.name"):
             contains(site.queries()["SALES"]["NOTE"], part)
-        contains(site.tool("health", code=1), f"{name} has failed")
+        contains(site.tool("health", code=1), "The query SALES has failed")
         equal(site.rows(SALES), [("Ada", 15)])
         site.sql("SET 'errors.deadletterqueue.topic.name'='dead';" + SHOP.splitlines()[-1].replace("CREATE", "CREATE OR REPLACE"))
         site.until_rows(SALES, [("Ada", 115)])
