@@ -11,8 +11,8 @@ import signal
 import tempfile
 import traceback
 
-from . import (answers, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange, figures,
-               groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
+from . import (answers, applications, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
+               figures, groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
                quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
 from .audit import run as run_audit
@@ -268,6 +268,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "network": cuts.run,
     "outages": outages.run,
     "growing": growing,
+    "applications": applications.run,
     "hand-overs": hand_overs,
     "zones": zones.run,
     "mixed": _mixed_lane,
