@@ -73,6 +73,16 @@ impl SqlError {
         SqlError { message, is_unknown_name: false, ..self }
     }
 
+    /// Adds to an error about a name that the columns of some topics are unknown.
+    pub(crate) fn with_unsampled(self, topics: &[String]) -> SqlError {
+        let Some(topic) = topics.first().filter(|_| self.is_unknown_name) else { return self };
+        let message = format!(
+            "{} (the topic {topic} has no schema and no value to show its columns; declare them with CREATE STREAM)",
+            self.message
+        );
+        SqlError { message, ..self }
+    }
+
     pub(crate) fn of_unknown_name(self) -> SqlError {
         SqlError { is_unknown_name: true, ..self }
     }

@@ -41,9 +41,9 @@ pub(crate) const MEMORY: Setting = Setting::new("select.memory.max.bytes", Kind:
 pub(crate) const NULLS: Setting = Setting::new("null.semantics", Kind::String, "standard")
     .valid(Valid::OneOf(&["standard", "ksqldb"]))
     .doc("With `ksqldb`, a comparison with `NULL` is false, `||` skips `NULL`, and the sum and the mean of no values are 0.");
-pub(crate) const DISTINCT_STATE: Setting = Setting::new("count.distinct.state", Kind::String, "rows")
-    .valid(Valid::OneOf(&["rows", "array"]))
-    .doc("Whether `COUNT_DISTINCT` in a stored query keeps a row for each value, or one array for each group, which suits only small groups.");
+pub(crate) const DISTINCT_STATE: Setting = Setting::new("count.distinct.state", Kind::String, "all_rows")
+    .valid(Valid::OneOf(&["all_rows", "rows", "array"]))
+    .doc("`COUNT_DISTINCT` in a stored query keeps a row for each value. With `array` it keeps an array for each group, which is faster for a few values and slow for many. `rows` does that only in hopping windows and sessions.");
 pub(crate) const KEY_FORMAT: Setting = Setting::new("ksql.persistence.default.format.key", Kind::String, "KAFKA")
     .valid(FORMATS)
     .doc("Key format of a declaration that names none.");

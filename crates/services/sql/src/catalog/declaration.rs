@@ -6,7 +6,7 @@ use crate::error::{Checked, Span};
 use crate::formats::{PartEncoding, PartLayout, RecordFormat, SchemaStore, sql_type, subject};
 use crate::settings::{KEY_FORMAT, QuerySettings, VALUE_FORMAT, WRAP_SINGLE};
 use crate::syntax::tree::{ColumnRole, CreateRelation, RelationKind};
-use crate::types::{NamedTypes, SqlType};
+use crate::types::{NamedTypes, SqlType, names_json};
 use ottla_client::data::Part;
 use std::collections::BTreeSet;
 
@@ -38,6 +38,7 @@ pub(crate) fn declared(
         key: layout(Part::Key)?,
         value: layout(Part::Value)?,
         headers: Vec::new(),
+        json_columns: Vec::new(),
         is_key_implicit: options.flag("IMPLICIT_KEY")?.unwrap_or(false),
         window: options.window()?,
         time: None,
@@ -62,7 +63,10 @@ fn add_columns(relation: &mut Relation, create: &CreateRelation, types: &NamedTy
         let (name, of) = (column.name.name(), SqlType::resolve(&column.of, types)?);
         match &column.role {
             ColumnRole::Key => relation.key.columns.push((name, of)),
-            ColumnRole::Value => relation.value.columns.push((name, of)),
+            ColumnRole::Value => {
+                relation.json_columns.extend(names_json(&column.of, types).then(|| name.clone()));
+                relation.value.columns.push((name, of));
+            }
             ColumnRole::Header(header) => {
                 let header = HeaderColumn { name, header: header.clone() };
                 if of != header.of() {

@@ -19,6 +19,8 @@ pub(crate) struct Relation {
     pub(crate) key: PartLayout,
     pub(crate) value: PartLayout,
     pub(crate) headers: Vec<HeaderColumn>,
+    /// The names of the value columns whose texts are JSON.
+    pub(crate) json_columns: Vec<String>,
     /// Whether `*` leaves the key out, and a result keeps it unasked. That holds for a topic that was not declared.
     pub(crate) is_key_implicit: bool,
     pub(crate) window: Option<KeyWindow>,
@@ -134,7 +136,10 @@ impl Relation {
 
     /// Returns a statement that declares exactly this relation, whatever the settings and the registry have later.
     pub(crate) fn definition(&self) -> String {
-        let column = |(name, of, place): (&str, SqlType, String)| format!("{} {of} {place}", quoted_name(name));
+        let column = |(name, of, place): (&str, SqlType, String)| {
+            let of = if self.json_columns.iter().any(|own| own == name) { "JSON".to_owned() } else { of.to_string() };
+            format!("{} {of} {place}", quoted_name(name))
+        };
         let columns: Vec<String> =
             self.described_columns().into_iter().map(|it| column(it).trim_end().to_owned()).collect();
         let mut options =

@@ -40,6 +40,7 @@ pub(super) fn derived(
         key: layout(Part::Key, &plan.keys, source, options, settings)?,
         value: layout(Part::Value, &values, source, options, settings)?,
         headers: Vec::new(),
+        json_columns: Vec::new(),
         is_key_implicit: source.is_key_implicit && plan.keeps_source_key(),
         window: plan.window(),
         time: None,

@@ -16,14 +16,14 @@ const VALUES_MIN: [(&str, i32); 3] = [("SUM", 1), ("AVG", 1), ("STDDEV_SAMPLE", 
 const WITH_NULLS: [&str; 3] = ["COLLECT_LIST", "COLLECT_SET", "ARRAY_AGG"];
 
 impl Binder<'_> {
-    /// `MIN`, `MAX`, `MIN_BY` and `MAX_BY` of texts that may be times choose by the time.
+    /// `MIN`, `MAX`, `MIN_BY` and `MAX_BY` of texts that may be times choose by the time, and `COUNT_DISTINCT` counts times.
     pub(super) fn applied_aggregate(
         &self,
         function: &'static SqlFunction,
         mut arguments: Vec<Expression>,
         span: Span,
     ) -> Checked<Expression> {
-        if let ("MIN_BY" | "MAX_BY", [_, key]) = (function.name, &mut arguments[..]) {
+        if let ("MIN_BY" | "MAX_BY", [_, key]) | ("COUNT_DISTINCT", [key]) = (function.name, &mut arguments[..]) {
             *key = self.sortable(key.clone());
         }
         if let ("MIN" | "MAX", [only]) = (function.name, &arguments[..])
@@ -33,6 +33,12 @@ impl Binder<'_> {
             return self.built_in(&format!("{}_BY", function.name), vec![only.clone(), key], span);
         }
         self.applied(function, arguments, span)
+    }
+
+    /// Returns the aggregate that shows a key of `GROUP BY` as the first row of its group has it.
+    pub(crate) fn first_spelling(&self, key: Expression) -> Checked<Expression> {
+        let span = key.span;
+        self.built_in("EARLIEST_BY_OFFSET", vec![key], span)
     }
 
     /// Guards an aggregate by the count of its values. The state of a sum cannot tell whether all rows of a table have left it.
@@ -119,9 +125,9 @@ impl Binder<'_> {
         }
         let (clause, terms) = clause.completed(&term.operands[1..], self.windows)?;
         let mut keys = Vec::new();
-        for (at, key) in terms.iter().enumerate() {
+        for key in &terms {
             let key = self.bind(key)?;
-            keys.push(if at < clause.partition_keys { key } else { self.sortable(key) });
+            keys.push(self.sortable(key));
         }
         bound.replace(&mut |part| {
             let operator = Operator::Over(part.site()?.clone(), clause.clone().into());

@@ -4,7 +4,7 @@ use super::coercions::{comparable, compared, listed, ordered, text_literal, unif
 use super::{ColumnScope, Expression, Operator, SubqueryPlanner};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::{Arithmetic, Comparison, Identifier, NamedWindow, Term, TermForm};
-use crate::types::{NamedTypes, SqlType, arithmetic_type, can_cast, first_repeated};
+use crate::types::{NamedTypes, SqlType, arithmetic_type, can_cast, first_repeated, names_json};
 use ottla_connector::Value;
 
 /// What the meaning of a term depends on, beside the names in it.
@@ -56,6 +56,9 @@ impl<'a> Binder<'a> {
             TermForm::Arithmetic(operator) => self.arithmetic(*operator, term)?,
             TermForm::Concatenation => self.concatenation(term)?,
             TermForm::Member(is_text) => self.member(*is_text, term)?,
+            TermForm::Cast(syntax) | TermForm::RoundingCast(syntax) if names_json(syntax, self.types) => {
+                self.json_cast(term)?
+            }
             TermForm::RoundingCast(syntax) => self.rounding_cast(syntax, term)?,
             TermForm::Lambda(_) => return Err(term.span.error("only TRANSFORM, FILTER and REDUCE take a lambda")),
             _ => {

@@ -11,9 +11,6 @@ use crate::types::{SqlType, as_double};
 use ottla_connector::Value;
 use std::sync::Arc;
 
-/// The functions whose text is JSON, which another object takes as it is.
-const RETURNING_JSON: [&str; 4] = ["JSON_BUILD_OBJECT", "JSON_CONCAT", "JSON_EXTRACT_PATH", "TO_JSON_STRING"];
-
 impl Binder<'_> {
     pub(super) fn call(&mut self, name: &Identifier, terms: &[Term], span: Span) -> Checked<Expression> {
         let function = SqlFunction::named(name)?;
@@ -27,6 +24,10 @@ impl Binder<'_> {
             FunctionBody::Strict(_) | FunctionBody::Lenient(_) | FunctionBody::Rows(_) => match self.rules.now_ms {
                 Some(ms) if function.name == "NOW" && terms.is_empty() => {
                     Ok(Expression::leaf(Operator::Constant(Value::Timestamp(ms)), SqlType::Timestamp, span))
+                }
+                _ if name.name() == "TO_JSON" && terms.len() == 1 => {
+                    let value = self.bind(&terms[0])?;
+                    self.json_of(value)
                 }
                 _ => {
                     let arguments = self.arguments(function, terms)?;
@@ -57,19 +58,6 @@ impl Binder<'_> {
             }
         }
         if function.name == "JSON_BUILD_OBJECT" { self.json_members(arguments) } else { Ok(arguments) }
-    }
-
-    /// Turns pairs of a name and a value into texts, of which the second is JSON.
-    fn json_members(&self, arguments: Vec<Expression>) -> Checked<Vec<Expression>> {
-        if let Some(last) = arguments.last().filter(|_| !arguments.len().is_multiple_of(2)) {
-            return Err(last.span.error("this name has no value behind it"));
-        }
-        let text = |(at, argument): (usize, Expression)| match argument.site() {
-            _ if at.is_multiple_of(2) => cast(&argument, SqlType::String).map(|of| argument.cast_to(&of)),
-            Some(site) if RETURNING_JSON.contains(&site.function.name) => Ok(argument),
-            _ => self.built_in("TO_JSON_STRING", vec![argument.clone()], argument.span),
-        };
-        arguments.into_iter().enumerate().map(text).collect()
     }
 
     /// Returns the call of a built-in function for which the statement has another spelling.

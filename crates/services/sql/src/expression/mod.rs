@@ -5,6 +5,7 @@ mod binder;
 mod calls;
 mod coercions;
 mod evaluate;
+mod json_texts;
 mod like;
 mod scope;
 mod spellings;

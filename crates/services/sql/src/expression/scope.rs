@@ -27,6 +27,8 @@ pub(crate) struct ColumnScope {
     pub(crate) width: usize,
     /// Whether the columns of a source were inferred from plain JSON, which has its times in texts.
     pub(crate) has_times_in_texts: bool,
+    /// The positions whose texts are JSON.
+    pub(crate) json_positions: Vec<usize>,
 }
 
 impl ColumnScope {

@@ -118,6 +118,7 @@ impl Binder<'_> {
             let function = if operand.of == SqlType::Double { "ROUND_EVEN" } else { "ROUND_AWAY" };
             operand = self.built_in(function, vec![operand], term.span)?;
         }
-        Ok(operand.cast_to(&to))
+        // JSON that is cast to a text is no longer JSON, although its type stays.
+        Ok(if self.scope.is_json(&operand) { operand.within(Operator::Cast, to) } else { operand.cast_to(&to) })
     }
 }

@@ -23,12 +23,14 @@ pub(crate) struct SubqueryResult {
     pub(crate) span: Span,
     /// For `IN`, what the left side is compared with in each row.
     pub(crate) member: OnceLock<Expression>,
+    /// Whether its only column has JSON.
+    pub(crate) is_json: OnceLock<bool>,
     pub(crate) rows: OnceLock<HashSet<RowKey>>,
 }
 
 pub(crate) trait SubqueryPlanner {
-    /// Plans a query whose rows will be put into `result`, and returns the types of its columns and whether its texts may be times.
-    fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<(Vec<SqlType>, bool)>;
+    /// Plans a query whose rows will be put into `result`, and returns the types of its columns.
+    fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<Vec<SqlType>>;
 }
 
 /// The operands of two uses are compared by their expressions.
@@ -67,9 +69,14 @@ impl<'a> Binder<'a> {
             TermForm::InQuery(_) => SubqueryUse::In,
             _ => SubqueryUse::Scalar,
         };
-        let result =
-            Arc::new(SubqueryResult { usage, span: select.span, member: OnceLock::new(), rows: OnceLock::new() });
-        let (types, has_times_in_texts) = planner.subquery(select, result.clone())?;
+        let result = Arc::new(SubqueryResult {
+            usage,
+            span: select.span,
+            member: OnceLock::new(),
+            is_json: OnceLock::new(),
+            rows: OnceLock::new(),
+        });
+        let types = planner.subquery(select, result.clone())?;
         let operator = Operator::Subquery(result.clone());
         match (usage, &types[..]) {
             (SubqueryUse::Exists, _) => Ok(Expression::leaf(operator, SqlType::Boolean, term.span)),
@@ -79,9 +86,8 @@ impl<'a> Binder<'a> {
                 let mut member = Expression::leaf(Operator::Column(0), of.clone(), select.span);
                 comparable(&mut wanted, &mut member)?;
                 let common = wanted.of.common(&member.of).unwrap_or(member.of.clone());
-                let by_time = has_times_in_texts || self.scope.has_times_in_texts;
-                result.member.get_or_init(|| member.cast_to(&common).by_time_if(by_time));
-                Ok(wanted.cast_to(&common).by_time_if(by_time).within(operator, SqlType::Boolean))
+                result.member.get_or_init(|| self.sortable(member.cast_to(&common)));
+                Ok(self.sortable(wanted.cast_to(&common)).within(operator, SqlType::Boolean))
             }
             (SubqueryUse::Scalar | SubqueryUse::In, _) => Err(select.span.error("this subquery must have one column")),
         }

@@ -13,13 +13,15 @@ pub(crate) struct FiniteStatement {
     /// The subqueries of its expressions. Each stands behind those that it needs.
     pub(super) subqueries: Vec<(FiniteQuery, Arc<SubqueryResult>)>,
     pub(crate) query: FiniteQuery,
+    pub(super) has_times_in_texts: bool,
 }
 
 pub(crate) struct FiniteQuery {
     pub(crate) columns: Vec<ResultColumn>,
     /// The names by which a query around it knows its columns.
     pub(super) plain_names: Vec<String>,
-    pub(super) has_times_in_texts: bool,
+    /// For each column, whether its texts are JSON.
+    pub(super) json_columns: Vec<bool>,
     pub(super) rows: RowOperator,
     /// The levels of `rows`.
     pub(super) depth: usize,

@@ -58,6 +58,26 @@ pub(crate) static COUNT: Aggregator = Aggregator {
     ..SUM
 };
 
+/// `COUNT_DISTINCT` behind operators that keep its values. Its argument is `TRUE` for a new value, or the change of the count.
+///
+/// In hopping windows, argument and state are maps in the order of their keys. An entry changes the count of each window that starts
+/// at its key or later. [`count_in_window`] makes a number of such a state.
+pub(crate) static MEMBER_COUNT: Aggregator = Aggregator {
+    of_row: |_, values, _| if values[0] == Value::Boolean(true) { Value::Int64(1) } else { values[0].clone() },
+    merge: |site, state, more| match more {
+        Value::Map(_) => count_each(state, more, 1, usize::MAX),
+        _ => (SUM.merge)(site, state, more),
+    },
+    remove: None,
+    ..SUM
+};
+
+/// Returns the count of the window with a start, from the entries of a state of [`MEMBER_COUNT`].
+pub(crate) fn count_in_window(changes: &[(Value, Value)], start: &Value) -> Value {
+    let earlier = changes.iter().take_while(|(from, _)| compare(from, start).is_le());
+    Value::Int64(earlier.filter_map(|(_, change)| change.as_i64()).sum())
+}
+
 const SUM: Aggregator = Aggregator {
     of_row: |_, values, _| values[0].clone(),
     merge: |site, sum, more| *sum = widened(site, Arithmetic::Add, sum, &more),
@@ -144,18 +164,18 @@ static LATEST: Aggregator = Aggregator {
 
 const TOP: Aggregator = Aggregator {
     of_row: |_, values, _| if values[0] == Value::Null { Value::Null } else { Value::Array(values.to_vec()) },
-    merge: |site, state, more| insert_descending(state, more, |_, _| true).truncate(site.wanted().unwrap_or(0)),
+    merge: |site, state, more| insert_descending(site, state, more, |_, _| true).truncate(site.wanted().unwrap_or(0)),
     remove: None,
     result: |site, state| Ok(Value::Array(items(state).iter().take(site.wanted().unwrap_or(0)).cloned().collect())),
     needs_order: false,
 };
 
 static TOP_DISTINCT: Aggregator =
-    Aggregator { merge: |site, state, more| distinct(state, more).truncate(site.wanted().unwrap_or(0)), ..TOP };
+    Aggregator { merge: |site, state, more| distinct(site, state, more).truncate(site.wanted().unwrap_or(0)), ..TOP };
 
 /// The state is an array of all values. The operators replace it by `COUNT` where they can keep the values themselves.
 static COUNT_DISTINCT: Aggregator = Aggregator {
-    merge: |_, state, more| _ = distinct(state, more),
+    merge: |site, state, more| _ = distinct(site, state, more),
     result: |_, state| Ok(Value::Int64(items(state).len() as i64)),
     ..TOP
 };
@@ -176,10 +196,10 @@ pub(super) const LIST: Aggregator = Aggregator {
 };
 
 static SET: Aggregator = Aggregator {
-    merge: |_, state, more| {
+    merge: |site, state, more| {
         let all = appended(state, Value::Null);
         for item in items(&more) {
-            if all.len() <= COLLECTED_MAX && !all.iter().any(|known| is_same(known, item)) {
+            if all.len() <= COLLECTED_MAX && !all.iter().any(|known| site.is_same(known, item)) {
                 all.push(item.clone());
             }
         }
@@ -195,8 +215,8 @@ static HISTOGRAM: Aggregator = Aggregator {
         Value::Null => Value::Null,
         text => Value::Map(vec![(text.clone(), Value::Int64(1))]),
     },
-    merge: |_, state, more| count_each(state, more, 1),
-    remove: Some(|_, state, less| count_each(state, less, -1)),
+    merge: |_, state, more| count_each(state, more, 1, COLLECTED_MAX),
+    remove: Some(|_, state, less| count_each(state, less, -1, COLLECTED_MAX)),
     result: |_, state| match state {
         Value::Map(counts) => within_count(counts, COLLECTED_MAX).map(|all| Value::Map(all.to_vec())),
         _ => Ok(Value::Map(Vec::new())),
@@ -280,10 +300,15 @@ fn by_offset(state: &mut Value, more: Value) -> &mut Vec<Value> {
 }
 
 /// Inserts the items of another state that `is_new` admits beside their predecessor, and returns all items.
-fn insert_descending(state: &mut Value, more: Value, is_new: fn(&Value, &Value) -> bool) -> &mut Vec<Value> {
+fn insert_descending<'a>(
+    site: &CallSite,
+    state: &'a mut Value,
+    more: Value,
+    is_new: impl Fn(&Value, &Value) -> bool,
+) -> &'a mut Vec<Value> {
     let all = appended(state, Value::Null);
     for item in if let Value::Array(more) = more { more } else { Vec::new() } {
-        let at = all.partition_point(|known| compare(known, &item).is_ge());
+        let at = all.partition_point(|known| site.compare(known, &item).is_ge());
         if all[..at].last().is_none_or(|before| is_new(before, &item)) {
             all.insert(at, item);
         }
@@ -291,14 +316,14 @@ fn insert_descending(state: &mut Value, more: Value, is_new: fn(&Value, &Value) 
     all
 }
 
-fn distinct(state: &mut Value, more: Value) -> &mut Vec<Value> {
-    insert_descending(state, more, |before, item| !is_same(before, item))
+fn distinct<'a>(site: &CallSite, state: &'a mut Value, more: Value) -> &'a mut Vec<Value> {
+    insert_descending(site, state, more, |before, item| !site.is_same(before, item))
 }
 
-fn count_each(state: &mut Value, other: Value, sign: i64) {
+fn count_each(state: &mut Value, other: Value, sign: i64, keys_max: usize) {
     let (Value::Map(counts), Value::Map(others)) = (state, other) else { return };
     for (text, count) in others {
-        if counts.len() > COLLECTED_MAX {
+        if counts.len() > keys_max {
             return;
         }
         let change = sign * count.as_i64().unwrap_or(0);

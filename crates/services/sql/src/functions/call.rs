@@ -2,8 +2,7 @@
 
 use super::SqlFunction;
 use crate::syntax::tree::SortOrder;
-use crate::types::time::sortable_time;
-use crate::types::{Computed, SqlType, as_double, compare};
+use crate::types::{Computed, GroupKey, SqlType, as_double, compare, compare_by_time};
 use ottla_connector::Value;
 use parking_lot::Mutex;
 use std::any::Any;
@@ -65,18 +64,15 @@ impl CallSite {
 
     /// Orders two values as the comparisons of its query do.
     pub(super) fn compare(&self, left: &Value, right: &Value) -> Ordering {
-        match (left, right) {
-            (Value::String(left), Value::String(right)) if self.has_times_in_texts => {
-                let [own, other] = [left, right].map(|text| sortable_time(text));
-                own.as_ref().unwrap_or(left).cmp(other.as_ref().unwrap_or(right))
-            }
-            _ => compare(left, right),
-        }
+        if self.has_times_in_texts { compare_by_time(left, right) } else { compare(left, right) }
     }
 
-    /// Like [`CallSite::compare`], but two spellings of one time differ, so that equal texts become neighbours.
-    pub(super) fn sort_order(&self, left: &Value, right: &Value) -> Ordering {
-        self.compare(left, right).then_with(|| compare(left, right))
+    pub(super) fn is_same(&self, left: &Value, right: &Value) -> bool {
+        self.compare(left, right).is_eq()
+    }
+
+    pub(crate) fn group_key(&self, values: Vec<Value>) -> GroupKey {
+        GroupKey { values, has_times_in_texts: self.has_times_in_texts }
     }
 
     /// Returns the number of values or parts that the call asks for.

@@ -15,7 +15,7 @@ functions! {
     "IFNULL" "T, T -> T" "Returns the first argument, or the second if the first is null." "IFNULL(NULL, 0)" => "0",
         Lenient(first_present);
     "NULLIF" "T, T -> T" "Returns null if the arguments are equal, and otherwise the first." "NULLIF(0, 0)" => "null",
-        Lenient(|it| Ok(if it.site.compare(it.value(0), it.value(1)).is_eq() { Value::Null } else { it.value(0).clone() }));
+        Lenient(|it| Ok(if it.site.is_same(it.value(0), it.value(1)) { Value::Null } else { it.value(0).clone() }));
     "AS_VALUE" "T -> T" "Returns its argument. It copies a key column into the value of a stored result." "AS_VALUE(1)" => "1",
         Lenient(first_present);
     "EXPLODE" "ARRAY<T> -> T"
@@ -37,24 +37,24 @@ functions! {
     "EQUALS_ANY" "T, ARRAY<T> -> BOOLEAN" "Is `= ANY (array)`: like `IN`, with the items of an array." "EQUALS_ANY(6, ARRAY[5, 6])" => "true",
         Lenient(equals_any);
     "ARRAY_POSITION" "ARRAY<T>, T -> INT" "Returns the position of the first such item, or null." "ARRAY_POSITION(ARRAY[5, 6], 6)" => "2",
-        Lenient(|it| Ok(it.items(0).iter().position(|item| is_same(item, it.value(1))).map_or(Value::Null, |at| count(at + 1))));
+        Lenient(|it| Ok(it.items(0).iter().position(|item| it.site.is_same(item, it.value(1))).map_or(Value::Null, |at| count(at + 1))));
     "ARRAY_TO_STRING" "ARRAY<C>, STRING -> STRING" "Like `ARRAY_JOIN`, without the nulls." "ARRAY_TO_STRING(ARRAY[1, NULL, 2], '+')" => r#""1+2""#,
         Strict(|it| joined(it, |item| *item != Value::Null));
     "ARRAY_CONTAINS" "ARRAY<T>, T -> BOOLEAN" "Returns whether an array has an item." "ARRAY_CONTAINS(ARRAY[5, 6], 6)" => "true",
-        Lenient(|it| Ok(Value::Boolean(has(it.items(0), it.value(1)))));
+        Lenient(|it| Ok(Value::Boolean(it.items(0).iter().any(|item| it.site.is_same(item, it.value(1))))));
     "ARRAY_MIN" "ARRAY<C> -> C" "Returns the smallest item that is not null." "ARRAY_MIN(ARRAY[5, NULL, 6])" => "5",
-        Strict(|it| Ok(present(it).min_by(|a, b| compare(a, b)).cloned().unwrap_or_default()));
+        Strict(|it| Ok(present(it).min_by(|a, b| it.site.compare(a, b)).cloned().unwrap_or_default()));
     "ARRAY_MAX" "ARRAY<C> -> C" "Returns the largest item that is not null." "ARRAY_MAX(ARRAY[5, NULL, 6])" => "6",
-        Strict(|it| Ok(present(it).max_by(|a, b| compare(a, b)).cloned().unwrap_or_default()));
+        Strict(|it| Ok(present(it).max_by(|a, b| it.site.compare(a, b)).cloned().unwrap_or_default()));
     "ARRAY_SORT" "ARRAY<C>, [STRING] -> ARRAY<C>" "Sorts in the order `'ASC'` (the default) or `'DESC'`. Nulls come last."
         "ARRAY_SORT(ARRAY[5, NULL, 6], 'DESC')" => "[6,5,null]", Strict(sorted);
     "ARRAY_DISTINCT" "ARRAY<T> -> ARRAY<T>" "Keeps the first of equal items." "ARRAY_DISTINCT(ARRAY[6, 5, 6])" => "[6,5]",
-        Strict(|it| Ok(distinct(it.items(0).iter())));
+        Strict(|it| Ok(distinct(it, it.items(0).iter())));
     "ARRAY_CONCAT" "ARRAY<T>, ARRAY<T> -> ARRAY<T>" "Joins two arrays. One of them may be null."
         "ARRAY_CONCAT(ARRAY[1], ARRAY[1, 2])" => "[1,1,2]",
         Lenient(|it| Ok(it.present(0).next().map_or(Value::Null, |_| Value::Array([it.items(0), it.items(1)].concat()))));
     "ARRAY_UNION" "ARRAY<T>, ARRAY<T> -> ARRAY<T>" "Returns the distinct items of both arrays."
-        "ARRAY_UNION(ARRAY[1, 2], ARRAY[2, 3])" => "[1,2,3]", Strict(|it| Ok(distinct(it.items(0).iter().chain(it.items(1)))));
+        "ARRAY_UNION(ARRAY[1, 2], ARRAY[2, 3])" => "[1,2,3]", Strict(|it| Ok(distinct(it, it.items(0).iter().chain(it.items(1)))));
     "ARRAY_INTERSECT" "ARRAY<T>, ARRAY<T> -> ARRAY<T>" "Returns the distinct items that both arrays have."
         "ARRAY_INTERSECT(ARRAY[1, 2], ARRAY[2, 3])" => "[2]",
         Strict(|it| Ok(by_membership(it, Result::is_ok)));
@@ -101,16 +101,20 @@ pub(crate) fn map_of(entries: impl IntoIterator<Item = (Value, Value)>) -> Value
     Value::Map(numbered.into_iter().map(|(_, entry)| entry).collect())
 }
 
-fn distinct<'a>(items: impl Iterator<Item = &'a Value>) -> Value {
-    let Value::Map(entries) = map_of(items.map(|item| (item.clone(), Value::Null))) else { return Value::Null };
-    Value::Array(entries.into_iter().map(|(item, _)| item).collect())
+fn distinct<'a>(arguments: &Arguments<'_>, items: impl Iterator<Item = &'a Value>) -> Value {
+    let mut sorted: Vec<(usize, &Value)> = items.enumerate().collect();
+    sorted.sort_by(|(_, left), (_, right)| arguments.site.compare(left, right));
+    sorted.dedup_by(|(_, later), (_, kept)| arguments.site.is_same(later, kept));
+    sorted.sort_by_key(|(at, _)| *at);
+    Value::Array(sorted.into_iter().map(|(_, item)| item.clone()).collect())
 }
 
 /// Returns the distinct items of the first array whose search in the second one ends as wanted.
 fn by_membership(arguments: &Arguments<'_>, is_wanted: fn(&Result<usize, usize>) -> bool) -> Value {
     let mut others: Vec<&Value> = arguments.items(1).iter().collect();
-    others.sort_by(|left, right| compare(left, right));
-    distinct(arguments.items(0).iter().filter(|item| is_wanted(&others.binary_search_by(|other| compare(other, item)))))
+    others.sort_by(|left, right| arguments.site.compare(left, right));
+    let search = |item| others.binary_search_by(|other| arguments.site.compare(other, item));
+    distinct(arguments, arguments.items(0).iter().filter(|item| is_wanted(&search(item))))
 }
 
 fn length(arguments: &Arguments<'_>) -> Computed<Value> {
@@ -123,13 +127,10 @@ fn length(arguments: &Arguments<'_>) -> Computed<Value> {
 
 fn equals_any(arguments: &Arguments<'_>) -> Computed<Value> {
     let (wanted, items) = (arguments.value(0), arguments.items(1));
-    let is_found = *wanted != Value::Null && items.iter().any(|item| arguments.site.compare(item, wanted).is_eq());
-    let is_unknown = arguments.is_null(1) || has(items, &Value::Null) || *wanted == Value::Null && !items.is_empty();
+    let is_found = *wanted != Value::Null && items.iter().any(|item| arguments.site.is_same(item, wanted));
+    let is_unknown =
+        arguments.is_null(1) || items.contains(&Value::Null) || *wanted == Value::Null && !items.is_empty();
     Ok(if is_unknown && !is_found { Value::Null } else { Value::Boolean(is_found) })
-}
-
-fn has(items: &[Value], wanted: &Value) -> bool {
-    items.iter().any(|item| is_same(item, wanted))
 }
 
 fn present<'a>(arguments: &Arguments<'a>) -> impl Iterator<Item = &'a Value> {
@@ -160,8 +161,8 @@ fn cube(arguments: &Arguments<'_>) -> Computed<Value> {
 fn sorted(arguments: &Arguments<'_>) -> Computed<Value> {
     let mut items: Vec<Value> = present(arguments).cloned().collect();
     match arguments.text(1).to_uppercase().as_str() {
-        "" | "ASC" | "ASCENDING" => items.sort_by(compare),
-        "DESC" | "DESCENDING" => items.sort_by(|left, right| compare(right, left)),
+        "" | "ASC" | "ASCENDING" => items.sort_by(|left, right| arguments.site.compare(left, right)),
+        "DESC" | "DESCENDING" => items.sort_by(|left, right| arguments.site.compare(right, left)),
         _ => return Err(bad("the order is 'ASC' or 'DESC'")),
     }
     items.resize(arguments.items(0).len(), Value::Null);
@@ -169,7 +170,7 @@ fn sorted(arguments: &Arguments<'_>) -> Computed<Value> {
 }
 
 fn without(arguments: &Arguments<'_>) -> Computed<Value> {
-    let kept = arguments.items(0).iter().filter(|item| !is_same(item, arguments.value(1)));
+    let kept = arguments.items(0).iter().filter(|item| !arguments.site.is_same(item, arguments.value(1)));
     Ok(if arguments.is_null(0) { Value::Null } else { Value::Array(kept.cloned().collect()) })
 }
 

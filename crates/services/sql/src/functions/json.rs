@@ -14,7 +14,7 @@ functions! {
     "EXTRACTJSONFIELD" "STRING, STRING -> STRING"
         "Returns the part at a path such as `$.a.b[0]`: a string without its quotes, and anything else as JSON."
         r#"EXTRACTJSONFIELD('{"a": {"b": [7]}}', '$.a.b[0]')"# => r#""7""#, Strict(extracted);
-    "JSON_EXTRACT_PATH" "STRING, STRING... -> STRING" "Returns the JSON behind some names or positions from 0, as the operator `->` does."
+    "JSON_EXTRACT_PATH" "STRING, [STRING...] -> STRING" "Returns the JSON behind some names or positions from 0, as the operator `->` does."
         r#"JSON_EXTRACT_PATH('{"a": ["x"]}', 'a', '0')"# => r#""\"x\"""#, Strict(|it| Ok(at_steps(it)?.map_or(Value::Null, string)));
     "JSON_EXTRACT_PATH_TEXT" "STRING, STRING... -> STRING" "Like `JSON_EXTRACT_PATH`, with a string as its text and JSON's null as `NULL`, as the operator `->>` does."
         r#"JSON_EXTRACT_PATH_TEXT('{"a": "x"}', 'a')"# => r#""x""#,
@@ -23,7 +23,9 @@ functions! {
         Lenient(|it| Ok(Value::Boolean(checked(it.text(0)).is_ok())));
     "TO_JSON_STRING" "ANY -> STRING" "Returns any value as JSON." "TO_JSON_STRING(ARRAY[1, 2])" => r#""[1,2]""#,
         Lenient(|it| Ok(string(it.site.types[0].json(it.value(0)))));
-    "JSON_BUILD_OBJECT" "[ANY...] -> STRING" "Returns an object from pairs of a name and a value. A text becomes a string, unless a function of JSON returns it right there."
+    "JSON_EMBED" "STRING -> STRING | ARRAY<STRING> -> STRING" "Like `TO_JSON_STRING`, but a text that is JSON stays as it is."
+        "JSON_EMBED(ARRAY['[1]', 'a'])" => r#""[[1],\"a\"]""#, Strict(|it| Ok(string(embedded(it.value(0)))));
+    "JSON_BUILD_OBJECT" "[ANY...] -> STRING" "Returns an object from pairs of a name and a value. A text becomes a string, unless it is JSON by its column, by `::json` or by a function."
         "JSON_BUILD_OBJECT('a', 1)" => r#""{\"a\" : 1}""#, Lenient(object);
     "JSON_ARRAY_LENGTH" "STRING -> INT" "Returns the number of items, or null for JSON that is no array."
         "JSON_ARRAY_LENGTH('[1, [2, 3]]')" => "2", Strict(|it| Ok(items(checked(it.text(0))?).map_or(Value::Null, |all| count(all.len()))));
@@ -60,6 +62,16 @@ fn object(arguments: &Arguments<'_>) -> Computed<Value> {
     };
     let all = (0..arguments.values.len()).step_by(2).map(member).collect::<Computed<Vec<String>>>()?;
     Ok(string(format!("{{{}}}", all.join(", "))))
+}
+
+fn embedded(value: &Value) -> String {
+    match value {
+        Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(embedded)).join(",")),
+        single => single
+            .as_str()
+            .and_then(|text| checked(text).ok())
+            .map_or_else(|| SqlType::String.json(single), str::to_owned),
+    }
 }
 
 fn checked(text: &str) -> Computed<&str> {

@@ -31,7 +31,7 @@ mod time_pattern;
 mod times;
 mod urls;
 
-pub(crate) use aggregates::{Aggregator, COUNT};
+pub(crate) use aggregates::{Aggregator, COUNT, MEMBER_COUNT, count_in_window};
 pub(crate) use calendar::is_whole_field;
 pub(crate) use call::{Arguments, CallSite};
 pub(crate) use collections::map_of;

@@ -4,7 +4,7 @@ use super::FunctionBody::Aggregate;
 use super::aggregates::{DEVIATION, LIST, MIN, doubles, items, within_limit};
 use super::call::limited;
 use super::{Aggregator, CallSite};
-use crate::types::{Computed, as_double, compare, is_same};
+use crate::types::{Computed, as_double, compare};
 use ottla_connector::Value;
 
 functions! {
@@ -71,7 +71,7 @@ static DISCRETE: Aggregator = Aggregator {
 static MODE: Aggregator = Aggregator {
     result: |site, state| {
         let all = ascending(site, state)?;
-        let longest = all.chunk_by(|left, right| is_same(left, right)).rev().max_by_key(|run| run.len());
+        let longest = all.chunk_by(|left, right| site.is_same(left, right)).rev().max_by_key(|run| run.len());
         Ok(longest.map_or(Value::Null, |run| run[0].clone()))
     },
     needs_order: false,
@@ -116,6 +116,6 @@ fn fraction(site: &CallSite) -> f64 {
 
 fn ascending<'a>(site: &CallSite, state: &'a Value) -> Computed<Vec<&'a Value>> {
     let mut all: Vec<&Value> = within_limit(site, items(state))?.iter().collect();
-    all.sort_by(|left, right| site.sort_order(left, right));
+    all.sort_by(|left, right| site.compare(left, right));
     Ok(all)
 }

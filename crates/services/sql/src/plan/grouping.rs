@@ -2,7 +2,7 @@
 
 use crate::error::Checked;
 use crate::expression::{Binder, Expression, Operator};
-use crate::functions::{Aggregator, COUNT, CallSite, FunctionBody};
+use crate::functions::{Aggregator, CallSite, FunctionBody, MEMBER_COUNT};
 use crate::syntax::tree::{Select, SelectItem, Term, TermForm, WindowClause, WindowShape};
 use crate::types::SqlType;
 use crate::types::time::DAY_MS;
@@ -73,7 +73,9 @@ impl Grouping {
     /// Returns each aggregate with its code.
     pub(crate) fn aggregators(&self) -> impl Iterator<Item = (&CallSite, &'static Aggregator)> {
         self.aggregates.iter().filter_map(Expression::site).filter_map(|site| match site.function.body {
-            FunctionBody::Aggregate(_) if self.has_member_rows && site.counts_members() => Some((&**site, &COUNT)),
+            FunctionBody::Aggregate(_) if self.has_member_rows && site.counts_members() => {
+                Some((&**site, &MEMBER_COUNT))
+            }
             FunctionBody::Aggregate(aggregator) => Some((&**site, aggregator)),
             _ => None,
         })

@@ -12,6 +12,7 @@ mod joins;
 mod outputs;
 mod planner;
 mod sources;
+mod time_texts;
 
 pub(crate) use grouping::{Grouping, group_keys};
 pub(crate) use joins::{JoinMethod, JoinSide, KeyPlacement, PlannedJoin};

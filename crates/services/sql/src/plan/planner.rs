@@ -28,6 +28,8 @@ pub(crate) struct QueryPlan {
     pub(crate) keys: Vec<(String, SqlType)>,
     /// The value columns of a stored result, or all columns of a bare one.
     pub(crate) outputs: Vec<OutputColumn>,
+    /// For each item of `SELECT`, whether its texts are JSON.
+    pub(crate) json_outputs: Vec<bool>,
     /// Whether the rows before `GROUP BY` are those of a stream or of a table.
     pub(crate) input_kind: RelationKind,
 }
@@ -57,11 +59,7 @@ pub(crate) fn plan(
     let has_aggregates = projector.outputs.iter().any(|it| it.value.find(&Expression::is_aggregate).is_some());
     if has_aggregates || !select.group_by.is_empty() {
         let mut grouping = grouping(select, &mut binder, purpose)?;
-        // A row of a hopping window or a session has no single group in which its value could be looked up beforehand.
-        let is_in_one_group = select
-            .window
-            .is_none_or(|it| matches!(it.shape, WindowShape::Fixed { size_ms, advance_ms } if size_ms == advance_ms));
-        grouping.has_member_rows = is_in_one_group && settings.is(&DISTINCT_STATE, "rows");
+        grouping.has_member_rows = has_member_rows(select, purpose, settings);
         // The rows of a group are in one partition if its key includes the topic's, and if each record is where its key belongs.
         let source = &mut plan.sources[0];
         let is_keyed = matches!(&records.keys[..], [equal] if equal.iter().any(|key| grouping.keys.contains(key)));
@@ -72,11 +70,16 @@ pub(crate) fn plan(
         plan.grouping = Some(grouping);
     }
     plan.new_key = new_key(select, &mut binder, &mut projector, &records)?;
+    plan.json_outputs = projector.outputs.iter().map(|output| scope.is_json(&output.value)).collect();
     plan.outputs = projector.outputs;
     if purpose == Purpose::Stored {
         plan.take_keys(select, records)?;
     }
     plan.check(select, purpose)?;
+    if scope.has_times_in_texts && purpose == Purpose::Bare {
+        plan.join_texts_by_time();
+        plan.group_texts_by_time(&binder)?;
+    }
     plan.drop_unused_fields(purpose);
     plan.extract_calls()?;
     if let Some(grouping) = &mut plan.grouping {
@@ -133,6 +136,9 @@ impl QueryPlan {
         let (mut plan, _) =
             QueryPlan::of_sources(select, relations, types, BindingRules { finite: None, ..rules }, &mut scope)?;
         plan.of_input_rows().try_for_each(|expression| check_single_row(expression))?;
+        if scope.has_times_in_texts {
+            plan.join_texts_by_time();
+        }
         Ok((plan, scope))
     }
 
@@ -182,6 +188,7 @@ impl QueryPlan {
             having: None,
             keys: Vec::new(),
             outputs: Vec::new(),
+            json_outputs: Vec::new(),
             input_kind: records.kind,
         };
         add_join_key(scope, &plan, &mut records);
@@ -353,6 +360,18 @@ fn grouping(select: &Select, binder: &mut Binder<'_>, purpose: Purpose) -> Check
         }
     }
     Ok(grouping)
+}
+
+fn has_member_rows(select: &Select, purpose: Purpose, settings: &QuerySettings) -> bool {
+    match select.window.map(|window| window.shape) {
+        // Without stamps, a closed session can be merged again, after its rows of values have been deleted.
+        Some(WindowShape::Session { .. }) if purpose == Purpose::Bare && select.emit.is_some() => false,
+        Some(WindowShape::Fixed { size_ms, advance_ms }) if size_ms == advance_ms => {
+            !settings.is(&DISTINCT_STATE, "array")
+        }
+        Some(WindowShape::Fixed { .. } | WindowShape::Session { .. }) => settings.is(&DISTINCT_STATE, "all_rows"),
+        None => !settings.is(&DISTINCT_STATE, "array"),
+    }
 }
 
 /// Binds `PARTITION BY`. A star then includes the new key, and has the columns of the old key last.

@@ -65,6 +65,8 @@ impl PlannedSource {
                 SourceField::Value(_) | SourceField::Header(_) => true,
                 _ => false,
             };
+            let is_raw_json = field == SourceField::ValueText && relation.value.encoding.format == RecordFormat::Json;
+            scope.json_positions.extend((is_raw_json || relation.json_columns.contains(&name)).then_some(scope.width));
             let column = ScopeColumn { source, name, value: scope.next_position(of), is_listed };
             let is_fallback = matches!(field, SourceField::ValueText | SourceField::HeaderTexts);
             if is_fallback { &mut scope.fallbacks } else { &mut scope.columns }.push(column);

@@ -62,6 +62,7 @@ impl SqlSession {
             schemas,
             masks,
             statement: RefCell::default(),
+            unsampled: RefCell::default(),
             stop: None,
         };
         SqlSession { topics, connect, registry_url, settings: QuerySettings::default(), protection, memory_max_bytes }
@@ -78,11 +79,14 @@ impl SqlSession {
             return self.settings.set(name, value.as_deref()).map_err(|error| error.or_at(statement.span));
         }
         self.topics.statement.replace(statement.text().to_owned());
+        self.topics.unsampled.take();
         let mut snapshot = self.snapshot(statement, out)?;
         let catalog = &snapshot.catalog;
         let definer = self.definer(catalog);
         match &statement.tree {
-            StatementTree::Select(select) => self.select(definer, select, out),
+            StatementTree::Select(select) => {
+                self.select(definer, select, out).map_err(|error| error.with_unsampled(&self.topics.unsampled.take()))
+            }
             StatementTree::Create(create) => self.define(definer.create(statement, create)?, &mut snapshot, out),
             StatementTree::InsertSelect { target, select } => {
                 self.define(definer.insert_select(statement, target, select)?, &mut snapshot, out)

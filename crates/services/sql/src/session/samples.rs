@@ -190,6 +190,19 @@ fn json_object(bytes: &[u8]) -> Option<Json> {
     serde_json::from_slice(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)).ok().filter(Json::is_object)
 }
 
+/// Returns the columns of plain JSON that are texts, although a sample has an object or an array there.
+fn mixed_columns(layout: &PartLayout, samples: &[&[u8]]) -> Vec<String> {
+    let objects =
+        samples.iter().filter(|_| layout.encoding.format == RecordFormat::Json).copied().filter_map(json_object);
+    let mut nested = BTreeSet::new();
+    for object in objects {
+        let members = object.as_object().into_iter().flatten();
+        nested.extend(members.filter(|(_, value)| value.is_object() || value.is_array()).map(|(name, _)| name.clone()));
+    }
+    let texts = layout.columns.iter().filter(|(name, of)| *of == SqlType::String && nested.contains(name));
+    texts.map(|(name, _)| name.clone()).collect()
+}
+
 fn has_text(value: &Value) -> bool {
     match value {
         Value::Array(all) | Value::Struct(all) => all.iter().any(has_text),
@@ -239,7 +252,8 @@ impl TopicCatalog for ClusterTopics {
         };
         let value = match self.registered(&topic.name, Part::Value, &values)?.or_else(enveloped) {
             Some(layout) => layout,
-            None if purpose == Purpose::Bare && !values.is_empty() => {
+            None if purpose == Purpose::Bare => {
+                self.unsampled.borrow_mut().extend(values.is_empty().then(|| topic.name.clone()));
                 self.without_hidden_names(&topic.name, self.of_samples(&topic, &values)?)
             }
             None => {
@@ -257,6 +271,7 @@ impl TopicCatalog for ClusterTopics {
             partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
             topic: topic.name,
             key: key.unwrap_or_else(|| single(RecordFormat::Kafka, "ROWKEY", key_type(&keys, purpose))),
+            json_columns: mixed_columns(&value, &values),
             value,
             headers: Vec::new(),
             is_key_implicit: true,

@@ -28,6 +28,8 @@ pub(super) struct ClusterTopics {
     pub(super) masks: Option<crate::topology::ColumnMasks>,
     /// The text of the present statement. The fields that it names are worth a search for their types.
     pub(super) statement: RefCell<String>,
+    /// The topics of the present statement that have no value from which columns could be inferred.
+    pub(super) unsampled: RefCell<Vec<String>>,
     pub(super) stop: Option<crate::budget::StopCheck>,
 }
 

@@ -101,7 +101,7 @@ fn query_that_names_no_rules_keeps_its_nulls_its_stores_and_its_config() {
     let mut config = stored_query(&bench).config();
     let statements = config.get_mut("sql.statements").unwrap();
     *statements =
-        statements.replace(r#""SET 'count.distinct.state' = 'rows'","SET 'null.semantics' = 'standard'","#, "");
+        statements.replace(r#""SET 'count.distinct.state' = 'all_rows'","SET 'null.semantics' = 'standard'","#, "");
 
     let query = StoredQuery::of_config(&config).unwrap();
 

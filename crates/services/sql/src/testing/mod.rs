@@ -8,6 +8,8 @@ mod ksqldb;
 #[cfg(test)]
 mod limits;
 #[cfg(test)]
+mod members;
+#[cfg(test)]
 mod model;
 #[cfg(test)]
 mod queries;

@@ -126,7 +126,7 @@ fn times_in_inferred_json_are_compared_and_sorted_as_times() {
 }
 
 #[test]
-fn each_comparison_of_inferred_texts_follows_the_time_and_groups_follow_the_text() {
+fn each_comparison_of_inferred_texts_follows_the_time() {
     let record = r#"{"a": "2020-01-01T12:00:00+02:00", "b": "2020-01-01T10:00:00Z", "later": "2020-01-01T11:00:00Z"}"#;
     let bench = plain_json("`a` STRING, `b` STRING, `later` STRING", &[record]);
     let all = "(SELECT a AS x FROM t UNION ALL SELECT b FROM t UNION ALL SELECT later FROM t)";
@@ -141,7 +141,65 @@ fn each_comparison_of_inferred_texts_follows_the_time_and_groups_follow_the_text
         bench.shown(&format!("SELECT MAX_BY(x, x), PERCENTILE_DISC(x, 1.0) FROM {all}")),
         "2020-01-01T11:00:00Z|2020-01-01T11:00:00Z"
     );
-    assert_eq!(bench.shown(&format!("SELECT COUNT(DISTINCT x), COUNT(DISTINCT x::timestamp) FROM {all}")), "3|2");
+    assert_eq!(bench.shown(&format!("SELECT COUNT(DISTINCT x), COUNT(DISTINCT x::timestamp) FROM {all}")), "2|2");
+}
+
+/// Three records, of which the first two have one time. As a text, the first is the largest.
+fn spelled_times() -> TestBench {
+    let times = ["12:00:00+02:00", "10:00:00Z", "11:00:00Z"].map(|time| format!(r#"{{"at": "2020-01-01T{time}"}}"#));
+    plain_json("`at` STRING", &times.each_ref().map(String::as_str))
+}
+
+#[test]
+fn inferred_time_stays_one_in_each_part_of_a_statement() {
+    let bench = spelled_times();
+    for select in [
+        "SELECT (SELECT at FROM t LIMIT 1) < (SELECT MAX(at) FROM t)",
+        "SELECT (SELECT MAX(at) FROM t) - (SELECT MIN(at) FROM t) = INTERVAL '1 hour'",
+        "WITH first AS (SELECT (SELECT at FROM t LIMIT 1) AS x) SELECT x < '2020-01-01T10:30:00Z' FROM first",
+        "SELECT MAX(x) = '2020-01-01 11:00:00' FROM UNNEST((SELECT ARRAY_AGG(at) FROM t)) u(x)",
+        "SELECT '2020-01-01T10:00:00Z' = x FROM (SELECT '' AS x WHERE false UNION ALL SELECT (SELECT at FROM t LIMIT 1)) u",
+    ] {
+        assert_eq!(bench.shown(select), "true", "{select}");
+    }
+}
+
+#[test]
+fn spellings_of_one_inferred_time_are_one_value_wherever_values_are_collected() {
+    let bench = spelled_times();
+    for (select, rows) in [
+        ("SELECT at, COUNT(*) FROM t GROUP BY at", "2020-01-01T11:00:00Z|1, 2020-01-01T12:00:00+02:00|2"),
+        (
+            "SELECT at, COUNT(*) FROM t WINDOW TUMBLING (SIZE 1 DAY) GROUP BY at",
+            "2020-01-01T12:00:00+02:00|2, 2020-01-01T11:00:00Z|1",
+        ),
+        ("SELECT COUNT_DISTINCT(at) FROM t WINDOW TUMBLING (SIZE 1 DAY)", "2"),
+        ("SELECT COUNT(*) FROM (SELECT DISTINCT at FROM t) u", "2"),
+        ("SELECT at FROM t EXCEPT SELECT '2020-01-01 10:00:00'", "2020-01-01T11:00:00Z"),
+        ("SELECT COUNT(*) OVER (PARTITION BY at) FROM t", "2, 2, 1"),
+        ("SELECT MODE(at), TOPK(at, 1)[1] FROM t", "2020-01-01T12:00:00+02:00|2020-01-01T11:00:00Z"),
+        (
+            "SELECT ARRAY_MAX(ARRAY_AGG(at)), CARDINALITY(ARRAY_DISTINCT(ARRAY_AGG(at))) FROM t",
+            "2020-01-01T11:00:00Z|2",
+        ),
+    ] {
+        assert_eq!(bench.shown(select), rows, "{select}");
+    }
+}
+
+#[test]
+fn join_by_time_finds_each_spelling_of_an_inferred_time() {
+    let mut bench = spelled_times();
+    bench.run_all("CREATE STREAM u (at STRING) WITH (FORMAT='JSON'); INSERT INTO u VALUES ('2020-01-01 10:00:00')");
+
+    assert_eq!(bench.shown("SELECT COUNT(*) FROM t JOIN u WITHIN 1 HOUR ON t.at = u.at"), "2");
+}
+
+#[test]
+fn raw_value_is_no_string_within_an_object() {
+    let bench = plain_json("`n` BIGINT", &[r#"{"n": 1}"#, "no JSON"]);
+
+    assert_eq!(bench.shown("SELECT JSON_BUILD_OBJECT('v', ROWVAL) FROM t"), r#"{"v" : {"n": 1}}, {"v" : "no JSON"}"#);
 }
 
 #[test]

@@ -48,7 +48,7 @@ pub(crate) struct TaskTiming {
 }
 
 pub(super) struct QueryBuilder<'a> {
-    streams: StreamsBuilder,
+    pub(super) streams: StreamsBuilder,
     surroundings: &'a Surroundings,
     pub(super) evaluator: Evaluator,
     pub(super) execution: Execution,

@@ -6,7 +6,7 @@ use super::builder::{Execution, QueryBuilder};
 use super::joins::duration;
 use super::row::SqlRow;
 use super::steps::{Evaluator, RowFlow, RowStream, RowTable, changes, recomputed, step, without_failed};
-use crate::functions::{Aggregator, CallSite};
+use crate::functions::{Aggregator, CallSite, count_in_window};
 use crate::plan::Grouping;
 use crate::syntax::tree::{RelationKind, WindowClause, WindowShape};
 use crate::types::{Computed, bad};
@@ -107,11 +107,21 @@ impl QueryBuilder<'_> {
     }
 
     fn closing<K: Data + Closes>(&self, table: KTable<K, SqlRow>, window: WindowClause) -> KTable<K, SqlRow> {
-        let mut table = table.named(STORE);
-        if let Some(retention_ms) = window.retention_ms.filter(|_| self.execution == Execution::Stored) {
-            table = table.retention(duration(retention_ms.saturating_add(self.added_grace_ms(usize::MAX))));
-        }
+        let table = self.retained(table.named(STORE), window);
         if self.evaluator.grouping().is_final { table.emit_final() } else { table }
+    }
+
+    pub(super) fn retained<K: Data + Closes>(
+        &self,
+        table: KTable<K, SqlRow>,
+        window: WindowClause,
+    ) -> KTable<K, SqlRow> {
+        match window.retention_ms.filter(|_| self.execution == Execution::Stored) {
+            Some(retention_ms) => {
+                table.retention(duration(retention_ms.saturating_add(self.added_grace_ms(usize::MAX))))
+            }
+            None => table,
+        }
     }
 
     /// Applies `HAVING` and the list of `SELECT` to the groups.
@@ -196,7 +206,10 @@ impl Evaluator {
     fn result(&self, key: &[Value], states: &[Value]) -> Computed<Option<SqlRow>> {
         let mut row = key.to_vec();
         for (at, (site, aggregator)) in self.grouping().aggregators().enumerate() {
-            let result = (aggregator.result)(site, states.get(at).unwrap_or(&Value::Null));
+            let result = match (states.get(at).unwrap_or(&Value::Null), key.get(self.grouping().keys.len())) {
+                (Value::Map(changes), Some(start)) if site.counts_members() => Ok(count_in_window(changes, start)),
+                (state, _) => (aggregator.result)(site, state),
+            };
             row.push(self.tolerated(result).map_err(|why| bad(format!("{}: {why}", site.function.name)))?);
         }
         self.holds(self.plan.having.as_ref(), &row)?.then(|| self.outputs(&row)).transpose()

@@ -45,6 +45,14 @@ impl SqlRow {
     }
 }
 
+/// Returns the bytes with which each row begins that has so many values, and these first ones.
+pub(super) fn row_prefix(width: usize, first: &[Value]) -> Vec<u8> {
+    let mut out = vec![VALUES];
+    write_long(width as i64, &mut out);
+    first.iter().for_each(|value| write(value, &mut out));
+    out
+}
+
 impl Encode for SqlRow {
     fn encode(&self, _: &Place<'_>, out: &mut Vec<u8>) -> Result<Encoded, DataError> {
         match self {

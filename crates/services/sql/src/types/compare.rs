@@ -44,3 +44,10 @@ fn sorted(entries: &[(Value, Value)]) -> Vec<Value> {
     entries.sort_by(|(left, _), (right, _)| compare(left, right));
     entries.into_iter().flat_map(<[Value; 2]>::from).collect()
 }
+
+/// Like [`compare`], but texts that are times of ISO 8601 have the order of those times.
+pub(crate) fn compare_by_time(left: &Value, right: &Value) -> Ordering {
+    let (Value::String(left), Value::String(right)) = (left, right) else { return compare(left, right) };
+    let [own, other] = [left, right].map(|text| super::time::sortable_time(text));
+    own.as_ref().unwrap_or(left).cmp(other.as_ref().unwrap_or(right))
+}

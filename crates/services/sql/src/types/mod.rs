@@ -11,10 +11,10 @@ pub(crate) mod time;
 
 pub(crate) use arithmetic::{arithmetic_type, as_double, calculate, negate};
 pub(crate) use cast::{can_cast, cast, parse_as};
-pub(crate) use compare::{compare, compare_rows, is_same};
-pub(crate) use row_key::{RowKey, compare_sorted, row_bytes};
+pub(crate) use compare::{compare, compare_by_time, compare_rows, is_same};
+pub(crate) use row_key::{GroupKey, RowKey, compare_sorted, row_bytes};
 pub use sql_type::SqlType;
-pub(crate) use sql_type::{NamedTypes, first_repeated};
+pub(crate) use sql_type::{NamedTypes, first_repeated, names_json};
 
 use ottla_connector::data::BadRecord;
 

@@ -1,6 +1,7 @@
 //! Rows as the keys of maps and in the order of `ORDER BY`.
 
-use super::{as_double, compare, compare_rows};
+use super::time::sortable_time;
+use super::{as_double, compare, compare_by_time, compare_rows, is_same};
 use crate::syntax::tree::SortOrder;
 use ottla_connector::Value;
 use std::cmp::Ordering;
@@ -12,6 +13,13 @@ const ROW_BYTES: usize = 96;
 /// Values with the order and the equality of SQL, in which two nulls are equal. All keys of a map must have the same types.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RowKey(pub(crate) Vec<Value>);
+
+/// Values by which rows are collected. They are equal where `=` finds them so, and two nulls are equal.
+pub(crate) struct GroupKey {
+    pub(crate) values: Vec<Value>,
+    /// Whether all spellings of one time are equal.
+    pub(crate) has_times_in_texts: bool,
+}
 
 /// Estimates the memory of a row that is kept.
 pub(crate) fn row_bytes(row: &[Value]) -> usize {
@@ -68,3 +76,24 @@ impl PartialEq for RowKey {
 }
 
 impl Eq for RowKey {}
+
+impl Hash for GroupKey {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        for value in &self.values {
+            match value.as_str().filter(|_| self.has_times_in_texts).and_then(sortable_time) {
+                Some(time) => time.hash(state),
+                None => hash_value(value, state),
+            }
+        }
+    }
+}
+
+impl PartialEq for GroupKey {
+    fn eq(&self, other: &GroupKey) -> bool {
+        let is_equal =
+            |(own, other)| is_same(own, other) || self.has_times_in_texts && compare_by_time(own, other).is_eq();
+        self.values.len() == other.values.len() && self.values.iter().zip(&other.values).all(is_equal)
+    }
+}
+
+impl Eq for GroupKey {}

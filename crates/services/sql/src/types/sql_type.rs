@@ -202,6 +202,12 @@ impl SqlType {
     }
 }
 
+/// Returns whether a type is PostgreSQL's `JSON` or `JSONB`, which is a `STRING` here.
+pub(crate) fn names_json(syntax: &TypeSyntax, named: &NamedTypes) -> bool {
+    let TypeSyntax::Named(name, numbers) = syntax else { return false };
+    matches!(&*name.name(), "JSON" | "JSONB") && numbers.is_empty() && !named.contains_key(&name.name())
+}
+
 /// Returns the first name that comes a second time.
 pub(crate) fn first_repeated<'a>(names: impl IntoIterator<Item = &'a Identifier>) -> Option<&'a Identifier> {
     let mut seen = BTreeSet::new();

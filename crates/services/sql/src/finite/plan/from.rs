@@ -15,10 +15,11 @@ use std::rc::Rc;
 
 impl FinitePlanner<'_> {
     pub(super) fn from(&self, select: &Select) -> Checked<(FromClause, ColumnScope)> {
-        if let Some(joined) = self.joined_by_time(select)? {
-            return Ok(joined);
+        let has_times_in_texts = self.has_times_in_texts();
+        if let Some((from, scope)) = self.joined_by_time(select)? {
+            return Ok((from, ColumnScope { has_times_in_texts, ..scope }));
         }
-        let mut scope = ColumnScope::default();
+        let mut scope = ColumnScope { has_times_in_texts, ..ColumnScope::default() };
         if matches!(select.from.rows, SourceRows::Unnest(_)) {
             let mut from =
                 FromClause { inputs: vec![(FromInput::One, 0..0)], joins: vec![(JoinKind::Inner, Vec::new())] };
@@ -131,11 +132,11 @@ fn of_query(query: Rc<FiniteQuery>, source: &SourceName, scope: &mut ColumnScope
     for (ResultColumn { name: unique, of }, plain) in query.columns.iter().zip(&query.plain_names) {
         let is_shared = query.plain_names.iter().filter(|other| *other == plain).count() > 1;
         let name = if is_shared { unique } else { plain }.clone();
+        scope.json_positions.extend(query.json_columns[values.len()].then_some(scope.width));
         values.push(Expression::leaf(Operator::Column(values.len()), of.clone(), source.name.span));
         let value = scope.next_position(of.clone());
         scope.columns.push(ScopeColumn { source: own, name, value, is_listed: true });
     }
-    scope.has_times_in_texts |= query.has_times_in_texts;
     Ok(FromInput::Query(query, values))
 }
 
@@ -148,6 +149,7 @@ fn unnested(array: Expression, source: &SourceName, scope: &mut ColumnScope) -> 
         names.into_iter().flatten().map(|it| it.typed.clone()).find(|it| !it.is_empty()).unwrap_or("unnest".to_owned());
     // Without a name for its column, the alias stands for the item, so that `item.price` is a field.
     let own = source.alias.as_ref().filter(|_| !source.name.typed.is_empty()).map(Identifier::name).unwrap_or_default();
+    scope.json_positions.extend(scope.is_json(&array).then_some(scope.width));
     let column = ScopeColumn {
         source: Some(scope.add_source(own, array.span)?),
         name,
@@ -178,7 +180,7 @@ fn of_topic(relation: Relation, source: &SourceName, scope: &mut ColumnScope) ->
     let query = FiniteQuery {
         columns: fields.iter().map(|(name, of)| ResultColumn { name: name.clone(), of: of.clone() }).collect(),
         plain_names: fields.iter().map(|(name, _)| name.clone()).collect(),
-        has_times_in_texts: relation.is_inferred(),
+        json_columns: vec![false; fields.len()],
         depth: rows.depth(),
         rows,
     };

@@ -43,12 +43,24 @@ impl<'a> FinitePlanner<'a> {
     }
 
     pub(crate) fn statement(&self, select: &Select) -> Checked<FiniteStatement> {
-        let query = self.query(select)?;
+        let was_known = self.has_times_in_texts();
+        let mut query = self.query(select);
+        // A part that was planned before the first inferred topic may get texts from it.
+        if self.has_times_in_texts() && !was_known {
+            self.subqueries.take();
+            query = self.query(select);
+        }
+        let query = query?;
         let mut names = std::collections::BTreeSet::new();
         if let Some(column) = query.columns.iter().find(|column| !names.insert(&column.name)) {
             return Err(select.span.error(format!("there are two columns {}; rename one with AS", column.name)));
         }
-        Ok(FiniteStatement { query, subqueries: self.subqueries.take() })
+        Ok(FiniteStatement { query, subqueries: self.subqueries.take(), has_times_in_texts: self.has_times_in_texts() })
+    }
+
+    /// Returns whether the statement reads plain JSON with inferred columns. All its parts then compare texts by their times.
+    pub(super) fn has_times_in_texts(&self) -> bool {
+        self.relations.borrow().values().any(Relation::is_inferred)
     }
 
     /// Gives an undeclared topic other columns in all later plans.
@@ -121,7 +133,7 @@ impl<'a> FinitePlanner<'a> {
             }
             parts.push((*operator, query));
         }
-        let has_times_in_texts = parts.iter().any(|(_, query)| query.has_times_in_texts);
+        let json_columns = (0..columns.len()).map(|at| parts.iter().any(|(_, part)| part.json_columns[at])).collect();
         let widened = |(operator, query): (SetOperator, FiniteQuery)| {
             let own = query
                 .columns
@@ -131,16 +143,16 @@ impl<'a> FinitePlanner<'a> {
             (operator, query.rows.with_values(own.zip(&columns).map(|(value, column)| value.cast_to(&column.of))))
         };
         let rows = RowOperator::Combine(parts.into_iter().map(widened).collect());
-        Ok(FiniteQuery { columns, plain_names, has_times_in_texts, depth: rows.depth(), rows })
+        Ok(FiniteQuery { columns, plain_names, json_columns, depth: rows.depth(), rows })
     }
 }
 
 impl SubqueryPlanner for FinitePlanner<'_> {
-    fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<(Vec<SqlType>, bool)> {
+    fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<Vec<SqlType>> {
         let query = self.query(select).map_err(crate::error::SqlError::in_subquery)?;
         let types = query.columns.iter().map(|column| column.of.clone()).collect();
-        let has_times_in_texts = query.has_times_in_texts;
+        result.is_json.get_or_init(|| query.json_columns == [true]);
         self.subqueries.borrow_mut().push((query, result));
-        Ok((types, has_times_in_texts))
+        Ok(types)
     }
 }

@@ -9,7 +9,7 @@ use crate::finite::operators::{RecordBounds, RowOperator, RowStep};
 use crate::plan::OutputColumn;
 use crate::settings::TOLERANCE;
 use crate::topology::Surroundings;
-use crate::types::{Computed, bad, row_bytes};
+use crate::types::{Computed, GroupKey, bad, row_bytes};
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
 use ottla_streams::RawRecord;
@@ -66,6 +66,7 @@ pub(super) struct RowExecutor<'a> {
     pub(super) budget: &'a Arc<QueryBudget>,
     /// `errors.tolerance=all`.
     pub(super) skips: bool,
+    pub(super) has_times_in_texts: bool,
     pub(super) out: RefCell<&'a mut dyn ResultSink>,
     /// Whether the sink has got the columns, so that the statement cannot begin anew.
     pub(super) has_begun: Cell<bool>,
@@ -192,6 +193,10 @@ impl RowExecutor<'_> {
         result.or_else(|why| {
             if self.surroundings.is_lenient { Ok(Value::Null) } else { Err(bad(format!("{function}: {why}"))) }
         })
+    }
+
+    pub(super) fn group_key(&self, values: Vec<Value>) -> GroupKey {
+        GroupKey { values, has_times_in_texts: self.has_times_in_texts }
     }
 
     pub(super) fn memory(&self) -> HeldMemory<'_> {

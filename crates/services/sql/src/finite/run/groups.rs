@@ -4,7 +4,7 @@ use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker};
 use crate::finite::operators::RowOperator;
 use crate::functions::{Aggregator, COUNT, CallSite};
 use crate::plan::Grouping;
-use crate::types::{Computed, RowKey, compare_sorted, row_bytes};
+use crate::types::{Computed, GroupKey, compare_rows, compare_sorted, row_bytes};
 use ottla_connector::Value;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
@@ -20,7 +20,7 @@ struct AggregateColumn<'a> {
     /// With `ORDER BY`, a state is an array of the rows so far, each with its keys before its arguments.
     states: Vec<Value>,
     /// With `DISTINCT`, the arguments so far, each with the number of its group behind them.
-    seen: Option<HashSet<RowKey>>,
+    seen: Option<HashSet<GroupKey>>,
 }
 
 impl RowExecutor<'_> {
@@ -37,8 +37,8 @@ impl RowExecutor<'_> {
         let levels = rollup_levels(grouping, rollup);
         let nulls = vec![Value::Null; grouping.keys.len()];
         let total = subtotal_keys(&nulls, &levels).next().unwrap_or_default();
-        let mut numbers: HashMap<RowKey, usize> =
-            (rollup.len() == nulls.len()).then_some((total, 0)).into_iter().collect();
+        let mut numbers: HashMap<GroupKey, usize> =
+            (rollup.len() == nulls.len()).then_some((self.group_key(total), 0)).into_iter().collect();
         let mut arguments = Vec::new();
         self.run(input, &mut |row| {
             // No state changes before all expressions are computed, so a row that is skipped leaves no trace.
@@ -47,12 +47,12 @@ impl RowExecutor<'_> {
             for operand in grouping.aggregates.iter().flat_map(|call| &call.operands) {
                 arguments.push(self.value(operand, &row)?);
             }
-            for key in Vec::from_iter(subtotal_keys(&key, &levels)).into_iter().chain([RowKey(key)]) {
+            for key in Vec::from_iter(subtotal_keys(&key, &levels)).into_iter().chain([key]) {
                 let next = numbers.len();
-                let number = match numbers.entry(key) {
+                let number = match numbers.entry(self.group_key(key)) {
                     Entry::Occupied(known) => *known.get(),
                     Entry::Vacant(new) => held
-                        .add(row_bytes(&new.key().0) + columns.len() * size_of::<Value>())
+                        .add(row_bytes(&new.key().values) + columns.len() * size_of::<Value>())
                         .map(|()| *new.insert(next))?,
                 };
                 let mut rest = &arguments[..];
@@ -67,14 +67,14 @@ impl RowExecutor<'_> {
 
     fn group_rows(
         &self,
-        numbers: HashMap<RowKey, usize>,
+        numbers: HashMap<GroupKey, usize>,
         columns: &mut [AggregateColumn<'_>],
         keys: usize,
         take: RowTaker<'_>,
     ) -> Flow {
         let mut groups = Vec::from_iter(numbers);
-        groups.sort_unstable();
-        for (RowKey(mut row), number) in groups {
+        groups.sort_unstable_by(|(left, _), (right, _)| compare_rows(&left.values, &right.values));
+        for (GroupKey { values: mut row, .. }, number) in groups {
             row.truncate(keys);
             let results =
                 columns.iter_mut().map(|column| self.tolerated(column.site.function.name, column.result(number)));
@@ -97,10 +97,10 @@ fn rollup_levels(grouping: &Grouping, rollup: &Range<usize>) -> Vec<Vec<bool>> {
 }
 
 /// Returns the keys of the subtotals of a row. Each ends with its level, which tells it from a group whose key is null.
-fn subtotal_keys(key: &[Value], levels: &[Vec<bool>]) -> impl Iterator<Item = RowKey> {
+fn subtotal_keys(key: &[Value], levels: &[Vec<bool>]) -> impl Iterator<Item = Vec<Value>> {
     levels.iter().zip(0..).map(move |(kept, level)| {
         let values = key.iter().zip(kept).map(|(value, is_kept)| if *is_kept { value.clone() } else { Value::Null });
-        RowKey(values.chain([Value::Int32(level)]).collect())
+        values.chain([Value::Int32(level)]).collect()
     })
 }
 
@@ -118,7 +118,7 @@ impl<'a> AggregateColumn<'a> {
     fn add(&mut self, group: usize, operands: &[Value], held: &mut HeldMemory<'_>) -> Flow {
         let (arguments, keys) = operands.split_at(operands.len() - self.site.modifiers.order.len());
         if let Some(seen) = &mut self.seen {
-            if !seen.insert(RowKey([arguments, &[Value::Int64(group as i64)]].concat())) {
+            if !seen.insert(self.site.group_key([arguments, &[Value::Int64(group as i64)]].concat())) {
                 return Ok(());
             }
             held.add(row_bytes(arguments))?;

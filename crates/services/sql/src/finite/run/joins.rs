@@ -3,7 +3,7 @@
 use super::executor::{EarlyEnd, Flow, HeldMemory, RowExecutor, RowTaker};
 use crate::finite::operators::{HashJoin, RowOperator};
 use crate::syntax::tree::{JoinKind, SetOperator};
-use crate::types::{RowKey, row_bytes};
+use crate::types::{GroupKey, RowKey, row_bytes};
 use ottla_connector::Value;
 use std::collections::HashMap;
 use std::iter::repeat_n;
@@ -65,12 +65,13 @@ impl RowExecutor<'_> {
         for (operator, part) in &parts[..collected] {
             let mut shared = HashMap::new();
             self.run(part, &mut |row| {
+                let row = self.group_key(row);
                 match operator {
                     SetOperator::UnionAll | SetOperator::Union => {
                         add_member(&mut set, row, arrivals.next(), &mut held)?
                     }
-                    SetOperator::Intersect => shared.extend(set.remove_entry(&RowKey(row))),
-                    SetOperator::Except => _ = set.remove(&RowKey(row)),
+                    SetOperator::Intersect => shared.extend(set.remove_entry(&row)),
+                    SetOperator::Except => _ = set.remove(&row),
                 }
                 Ok(())
             })?;
@@ -80,20 +81,20 @@ impl RowExecutor<'_> {
         }
         let mut rows = Vec::from_iter(set);
         rows.sort_unstable_by_key(|(_, arrival)| *arrival);
-        rows.into_iter().try_for_each(|(row, _)| self.settle(take(row.0)))?;
+        rows.into_iter().try_for_each(|(row, _)| self.settle(take(row.values)))?;
         drop(held);
         parts[collected..].iter().try_for_each(|(_, part)| self.run(part, take))
     }
 }
 
 fn add_member(
-    set: &mut HashMap<RowKey, Option<u64>>,
-    row: Vec<Value>,
+    set: &mut HashMap<GroupKey, Option<u64>>,
+    row: GroupKey,
     arrival: Option<u64>,
     held: &mut HeldMemory<'_>,
 ) -> Flow {
-    if let std::collections::hash_map::Entry::Vacant(new) = set.entry(RowKey(row)) {
-        held.add(row_bytes(&new.key().0))?;
+    if let std::collections::hash_map::Entry::Vacant(new) = set.entry(row) {
+        held.add(row_bytes(&new.key().values))?;
         new.insert(arrival);
     }
     Ok(())

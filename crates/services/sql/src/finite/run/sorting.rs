@@ -3,7 +3,7 @@
 use super::executor::{Flow, RowExecutor, RowTaker};
 use crate::finite::operators::RowOperator;
 use crate::syntax::tree::SortOrder;
-use crate::types::{RowKey, compare_sorted, row_bytes};
+use crate::types::{compare_sorted, row_bytes};
 use ottla_connector::Value;
 use std::collections::HashSet;
 use std::ops::Range;
@@ -41,7 +41,7 @@ impl RowExecutor<'_> {
         let mut seen = HashSet::new();
         self.run(input, &mut |row| {
             let key = &row[positions.clone()];
-            if !seen.insert(RowKey(key.to_vec())) {
+            if !seen.insert(self.group_key(key.to_vec())) {
                 return Ok(());
             }
             held.add(row_bytes(key))?;

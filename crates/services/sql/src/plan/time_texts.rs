@@ -1,0 +1,42 @@
+//! Lets the groups and the joins of a topology go by the times in inferred texts. Its stores compare keys by their bytes.
+
+use super::joins::JoinMethod;
+use super::planner::QueryPlan;
+use crate::error::Checked;
+use crate::expression::Binder;
+use crate::syntax::tree::RelationKind;
+use crate::types::SqlType;
+
+impl QueryPlan {
+    /// Only a bare query has inferred texts, so no join depends on the partition of a key. A table keeps the key of its records.
+    pub(super) fn join_texts_by_time(&mut self) {
+        for join in self.joins.iter_mut().filter(|_| self.input_kind == RelationKind::Stream) {
+            join.left.has_key = false;
+            if matches!(join.method, JoinMethod::Streams(_)) {
+                join.right.has_key = false;
+                join.left
+                    .keys
+                    .iter_mut()
+                    .chain(&mut join.right.keys)
+                    .for_each(|key| *key = key.clone().by_time_if(true));
+            }
+        }
+    }
+
+    pub(super) fn group_texts_by_time(&mut self, binder: &Binder<'_>) -> Checked<()> {
+        let Some(grouping) = &mut self.grouping else { return Ok(()) };
+        let mut shown = Vec::new();
+        for key in &mut grouping.keys {
+            let is_text = key.of == SqlType::String;
+            shown.push((key.clone(), if is_text { binder.first_spelling(key.clone())? } else { key.clone() }));
+            *key = binder.sortable(key.clone());
+        }
+        for expression in self.outputs.iter_mut().map(|output| &mut output.value).chain(&mut self.having) {
+            expression.replace(&mut |part| {
+                let of_key = shown.iter().find(|(key, _)| key == part).map(|(_, value)| value);
+                of_key.or(part.is_aggregate().then_some(part)).cloned()
+            });
+        }
+        Ok(())
+    }
+}
