@@ -122,8 +122,9 @@ impl JoinedRecords {
             .map(|on| key_pair(clause, on, binder, first_right))
             .collect::<Checked<Vec<_>>>()?;
         pairs.sort_by_key(|(_, key)| right.keys.iter().position(|equal| equal.contains(key)));
-        if pairs.len() > 1 && clause.kind == JoinKind::Outer {
-            return Err(span.unsupported("a FULL join on several columns"));
+        // Both tables could have a key with a null part. Those rows are no partners, but the result has one row for each key.
+        if pairs.len() > 1 && clause.kind == JoinKind::Outer && self.kind == RelationKind::Table {
+            return Err(span.unsupported("a FULL join of tables on several columns"));
         }
         let (left_key, right_key): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
         let method = self.method(clause, &right, [&left_key, &right_key])?;
@@ -259,8 +260,8 @@ impl PlannedJoin {
         }
     }
 
-    /// Returns the key of its results as an expression, if it has one column.
-    pub(super) fn either_key(&self) -> Expression {
-        self.left.keys[0].clone().or_else(self.right.keys[0].clone())
+    /// Returns a column of the key of its results as an expression.
+    pub(super) fn either_key(&self, at: usize) -> Expression {
+        self.left.keys[at].clone().or_else(self.right.keys[at].clone())
     }
 }

@@ -209,7 +209,10 @@ impl QueryPlan {
             None if self.joins.is_empty() => {
                 format!("the key {}", source.key.columns.iter().map(|it| &*it.0).collect::<Vec<_>>().join(", "))
             }
-            None if records.keys.len() > 1 => "each expression by which the last join is made".to_owned(),
+            None if records.keys.len() > 1 => {
+                "each expression by which the last join is made, or ROWKEY, ROWKEY_1 and so on after a FULL join"
+                    .to_owned()
+            }
             None => {
                 "a column by which the last join is made, or ROWKEY after a FULL join or one on expressions".to_owned()
             }
@@ -322,17 +325,20 @@ pub(crate) fn check_single_row(expression: &Expression) -> Checked<()> {
     }
 }
 
-/// Only plain columns can name the key of a join. If there is none, it gets a column of its own.
+/// Only plain columns can name the single key of a join. Each part of a key that nothing names gets a column of its own.
 fn add_join_key(scope: &mut ColumnScope, plan: &QueryPlan, records: &mut JoinedRecords) {
     let last = plan.joins.iter().rfind(|join| join.method != JoinMethod::ForeignKey);
-    let (Some(last), [equal]) = (last, &mut records.keys[..]) else { return };
-    equal.retain(|key| scope.columns.iter().any(|column| column.value == *key));
-    if equal.is_empty() {
+    let Some(last) = last else { return };
+    if let [equal] = &mut records.keys[..] {
+        equal.retain(|key| scope.columns.iter().any(|column| column.value == *key));
+    }
+    let unnamed = records.keys.iter_mut().enumerate().filter(|(_, equal)| equal.is_empty());
+    for (position, (at, equal)) in unnamed.enumerate() {
         let is_free = |name: &String| scope.columns.iter().all(|column| !column.is_listed || column.name != *name);
         let names = ["ROWKEY".to_owned()].into_iter().chain((1..).map(|number| format!("ROWKEY_{number}")));
         let name = names.into_iter().find(is_free).unwrap_or_default();
-        equal.push(last.either_key());
-        scope.columns.insert(0, ScopeColumn { source: None, name, value: last.either_key(), is_listed: true });
+        equal.push(last.either_key(at));
+        scope.columns.insert(position, ScopeColumn { source: None, name, value: last.either_key(at), is_listed: true });
     }
 }
 

@@ -1,6 +1,7 @@
 //! The operators of joins.
 
 use super::builder::{Execution, QueryBuilder};
+use super::null_parts::{marked, unmarked};
 use super::row::SqlRow;
 use super::steps::{RowFlow, RowSink, RowStream, RowTable, recomputed, step, without_failed};
 use crate::catalog::Partitioner;
@@ -85,7 +86,7 @@ impl QueryBuilder<'_> {
                     self.windows(window, self.added_grace_ms(at - 1)),
                     widths,
                 );
-                RowFlow::Records(joined.named(&name).store_named(&name))
+                RowFlow::Records(unmarked(joined.named(&name).store_named(&name), join))
             }
             JoinMethod::StreamTable => {
                 RowFlow::Records(self.join_table(at, [left.records(), right.records()], widths, &right_name))
@@ -239,7 +240,8 @@ fn without_null_parts([left, right]: [RowFlow; 2], join: &PlannedJoin) -> [RowFl
     match join.kind {
         _ if join.left.keys.len() == 1 => [left, right],
         JoinKind::Right => [filtered(left), right],
-        JoinKind::Inner | JoinKind::Left | JoinKind::Outer => [left, filtered(right)],
+        JoinKind::Inner | JoinKind::Left => [left, filtered(right)],
+        JoinKind::Outer => [left, RowFlow::Records(marked(&right.records()))],
     }
 }
 

@@ -6,6 +6,7 @@ mod groups;
 mod joins;
 mod masks;
 mod members;
+mod null_parts;
 mod row;
 mod sink;
 mod source;
