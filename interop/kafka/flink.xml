@@ -33,6 +33,11 @@
     <dependency>
       <groupId>org.apache.flink</groupId><artifactId>flink-json</artifactId><version>${flink.version}</version>
     </dependency>
+    <!-- This jar includes Confluent's client of the registry, which Maven Central lacks. -->
+    <dependency>
+      <groupId>org.apache.flink</groupId><artifactId>flink-sql-avro-confluent-registry</artifactId><version>2.2.0</version>
+      <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
+    </dependency>
     <dependency>
       <groupId>org.apache.flink</groupId><artifactId>flink-connector-kafka</artifactId><version>5.0.0-2.2</version>
     </dependency>
