@@ -28,7 +28,7 @@ pub(super) fn task(job: &Job, id: u32) -> Done<ApplicationTask> {
         group: job.shared.sink_group(job.config()),
         clients: Role::ALL.into_iter().flat_map(prefixed).collect_tree(),
         registry: job.shared.converter_settings("value", job.config()),
-        state_dir: job.shared.state_root().of_task(name, id).map_err(unusable)?,
+        state_dir: job.shared.state_root().of_task(name, id).map_err(unusable)?.display().to_string(),
         memory_bytes: job.shared.defaults.state_memory_bytes.unwrap_or(of_process),
     })
 }

@@ -3,7 +3,6 @@
 use crate::{Done, Properties};
 use ottla_host::BoxFuture;
 use serde_json::Value as Json;
-use std::path::PathBuf;
 use std::sync::Weak;
 
 /// An open connector whose tasks have their own clients.
@@ -22,7 +21,7 @@ pub struct ApplicationTask {
     /// The settings of the value converter, which may name a schema registry and its login.
     pub registry: Properties,
     /// A directory that only this task uses. It outlasts the task, until the connector is deleted or the task has long been elsewhere.
-    pub state_dir: PathBuf,
+    pub state_dir: String,
     /// The memory that all such tasks of the worker share.
     pub memory_bytes: usize,
 }
@@ -53,8 +52,8 @@ pub trait TaskObserver: Send + Sync {
     /// Adds to the metrics of the task.
     fn count(&self, counts: RecordCounts);
 
-    /// Serves the locations of keys for as long as the locator exists.
-    fn serve(&self, locator: Weak<dyn KeyLocator>);
+    /// Serves the locations of keys for as long as the locator exists. By default, it serves none, and readers scan the topic.
+    fn serve(&self, _locator: Weak<dyn KeyLocator>) {}
 
     /// Ends when the task should commit and return.
     fn stopping(&self) -> BoxFuture<'_, ()>;

@@ -61,7 +61,7 @@ pub(super) fn start_index(
     let indexer = Arc::new(TableIndexer {
         table: table.clone(),
         host: host(),
-        directory: task.state_dir.join("keys"),
+        directory: std::path::Path::new(&task.state_dir).join("keys"),
         memory_bytes: task.memory_bytes,
         client_settings: task.clients.iter().filter_map(own).collect(),
         index: Mutex::default(),

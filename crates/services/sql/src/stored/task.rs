@@ -156,7 +156,7 @@ impl QueryApplication {
             // After a kill, the same name takes the partitions over at once. Another one would wait for the end of the session.
             .set("group.instance.id", format!("task-{}", task.id))
             .set("allow.auto.create.topics", false)
-            .set("state.dir", task.state_dir.display())
+            .set("state.dir", &task.state_dir)
             .set("ottla.state.memory.bytes", task.memory_bytes)
             .set("ottla.topics.check", if settings.is(&TOLERANCE, "all") { "topics" } else { "records" })
             .set("isolation.level", "read_committed")
