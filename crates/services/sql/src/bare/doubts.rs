@@ -5,7 +5,6 @@ use crate::formats::{RecordFormat, has_unknown_field};
 use crate::plan::{PlannedSource, SourceField};
 use crate::types::SqlType;
 use ottla_connector::data::json::split::members;
-use ottla_streams::RawRecord;
 
 #[derive(Default)]
 pub(crate) struct RecordDoubts {
@@ -19,11 +18,19 @@ pub(crate) struct RecordDoubts {
 }
 
 impl RecordDoubts {
-    pub(crate) fn check(&mut self, source: &PlannedSource, record: &RawRecord) {
-        if let Some(key) = record.key.as_deref() {
+    /// Returns false if [`RecordDoubts::check`] finds nothing in any record of a source.
+    pub(crate) fn can_arise(source: &PlannedSource) -> bool {
+        source.fields.iter().any(|field| match field {
+            SourceField::Value(at) => source.relation.value.columns[*at].1.is_nested(),
+            other => matches!(other, SourceField::Key(_) | SourceField::KeyText),
+        })
+    }
+
+    pub(crate) fn check(&mut self, source: &PlannedSource, key: Option<&[u8]>, value: Option<&[u8]>) {
+        if let Some(key) = key {
             self.check_key(source, key);
         }
-        if let Some(value) = record.value.as_deref().filter(|_| source.relation.is_inferred()) {
+        if let Some(value) = value.filter(|_| source.relation.is_inferred()) {
             self.check_fields(source, value);
         }
     }

@@ -7,4 +7,4 @@ mod query;
 pub(crate) use doubts::RecordDoubts;
 pub use output::{ResultColumn, ResultSink};
 pub(crate) use output::{list, text};
-pub(crate) use query::BareQuery;
+pub(crate) use query::{BareQuery, FetchedRecord};

@@ -10,7 +10,7 @@ use crate::syntax::tree::{RelationKind, Select};
 use crate::topology::{EarlyRows, Execution, SqlRow, Surroundings, bare_topology, record_failure};
 use crate::types::{RowKey, row_bytes};
 use ottla_connector::Value;
-use ottla_streams::{Decision, InProcess, ProcessError, RawRecord, TestSettings};
+use ottla_streams::{Decision, InProcess, ProcessError, RawRecord, Record, TestSettings};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -18,6 +18,9 @@ use std::sync::Arc;
 
 /// Records between two flushes of the caches.
 const FLUSH_RECORDS: u64 = 50_000;
+
+/// A record whose bytes are still in their batch.
+pub(crate) type FetchedRecord<'a> = Record<'a, Option<&'a [u8]>, Option<&'a [u8]>>;
 
 type Flow = Checked<ControlFlow<()>>;
 
@@ -109,16 +112,16 @@ impl BareQuery {
         }
     }
 
-    pub(crate) fn process(&mut self, record: RawRecord, out: &mut dyn ResultSink) -> Flow {
+    pub(crate) fn process(&mut self, record: FetchedRecord<'_>, out: &mut dyn ResultSink) -> Flow {
         self.budget.next_row()?;
-        for source in self.plan.sources.iter().filter(|source| source.relation.topic == *record.topic) {
-            self.budget.admit(source.row_bytes_max(record.value.as_deref()))?;
-            self.doubts.check(source, &record);
+        for source in self.plan.sources.iter().filter(|source| source.relation.topic == record.topic) {
+            self.budget.admit(source.row_estimate()(*record.value))?;
+            self.doubts.check(source, *record.key, *record.value);
         }
         if self.execution == Execution::Following {
             self.doubts.report(out);
         }
-        self.run(|operators| operators.process(record))?;
+        self.run(|operators| operators.process(owned(record)))?;
         self.records += 1;
         if self.records.is_multiple_of(FLUSH_RECORDS) {
             self.run(InProcess::flush)?;
@@ -215,6 +218,12 @@ impl Drop for BareQuery {
     fn drop(&mut self) {
         self.budget.release(self.held_bytes);
     }
+}
+
+fn owned(record: FetchedRecord<'_>) -> RawRecord {
+    let Record { topic, partition, offset, timestamp, headers, .. } = record;
+    let [key, value] = [record.key, record.value].map(|bytes| bytes.map(bytes::Bytes::copy_from_slice));
+    RawRecord { topic: topic.into(), partition, offset, timestamp, key, value, headers: headers.clone() }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is an argument of map_err")]

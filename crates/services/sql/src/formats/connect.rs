@@ -107,15 +107,21 @@ pub(super) fn connect_schema(of: &SqlType, name: Option<&str>) -> Schema {
 
 /// Returns the position of the field that a column reads: the one with its name, or else one whose capitals are its name.
 pub(super) fn field_of<'a>(column: &str, mut names: impl Iterator<Item = &'a str> + Clone) -> Option<usize> {
-    let is_ascii = column.is_ascii();
-    let is_capitalized = |name: &str| match is_ascii {
-        true => {
-            name.len() == column.len()
-                && name.bytes().zip(column.bytes()).all(|(own, wanted)| own.to_ascii_uppercase() == wanted)
+    names.clone().position(|name| name == column).or_else(|| names.position(|name| has_capitals(name, column)))
+}
+
+/// Returns whether a column has the capitals of a name. Only the capitals of ASCII count for a column of ASCII.
+pub(super) fn has_capitals(name: &str, column: &str) -> bool {
+    match column.as_bytes() {
+        // Most comparisons end at the first letter.
+        [first @ 0..0x80, ..]
+            if name.as_bytes().first().is_none_or(|own| own.is_ascii() && own.to_ascii_uppercase() != *first) =>
+        {
+            false
         }
-        false => name.to_uppercase() == column,
-    };
-    names.clone().position(|name| name == column).or_else(|| names.position(is_capitalized))
+        wanted if wanted.is_ascii() => name.bytes().map(|own| own.to_ascii_uppercase()).eq(wanted.iter().copied()),
+        _ => name.to_uppercase() == column,
+    }
 }
 
 /// Converts a value that follows `schema` to a type. A struct without a schema has the fields of that type already.

@@ -1,13 +1,13 @@
 //! Reads plain JSON as the types of columns direct. No error shows a part of the record.
 
-use super::connect::{field_of, of_integer};
+use super::connect::{has_capitals, of_integer};
 use crate::functions::{compact, map_of};
 use crate::types::{Computed, SqlType, bad, decimal, parse_as};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_connector::Value;
 use ottla_connector::data::Decimal;
 use ottla_connector::data::json::in_field;
-use ottla_connector::data::json::split::{items, members};
+use ottla_connector::data::json::split::{each_member, items, members};
 use std::borrow::Cow;
 
 /// Reads one JSON value without spaces around it. Members that the type does not name are not converted.
@@ -19,13 +19,11 @@ pub(crate) fn read_json(json: &str, to: &SqlType) -> Computed<Value> {
     }
     match to {
         SqlType::Struct(fields) => {
-            let members = members(json).ok_or_else(misfit)?;
-            let field = |(name, to): &(String, SqlType)| {
-                let at = field_of(name, members.iter().rev().map(|(name, _)| &**name));
-                let json = at.map_or("null", |at| members[members.len() - 1 - at].1);
-                read_json(json, to).map_err(|why| in_field(name, &why))
-            };
-            fields.iter().map(field).collect::<Computed<_>>().map(Value::Struct)
+            let mut values = Vec::with_capacity(fields.len());
+            for ((name, to), (json, _)) in fields.iter().zip(field_texts(json, fields).ok_or_else(misfit)?) {
+                values.push(read_json(json, to).map_err(|why| in_field(name, &why))?);
+            }
+            Ok(Value::Struct(values))
         }
         SqlType::Array(to) => items(json)
             .ok_or_else(misfit)?
@@ -36,6 +34,21 @@ pub(crate) fn read_json(json: &str, to: &SqlType) -> Computed<Value> {
         SqlType::Map(keys, values) => entries(json, keys, values)?.ok_or_else(misfit),
         _ => single(json, to)?.ok_or_else(misfit),
     }
+}
+
+/// Returns the JSON of each field, with whether a member has exactly its name. Of several members, the last one counts.
+fn field_texts<'a>(json: &'a str, fields: &[(String, SqlType)]) -> Option<Vec<(&'a str, bool)>> {
+    let mut texts = vec![("null", false); fields.len()];
+    each_member(json, |member, json| {
+        for ((name, _), (text, is_exact)) in fields.iter().zip(&mut texts) {
+            if *name == *member {
+                (*text, *is_exact) = (json, true);
+            } else if !*is_exact && has_capitals(&member, name) {
+                *text = json;
+            }
+        }
+    })?;
+    Some(texts)
 }
 
 /// Returns whether JSON has a value in a field that its type lacks, at any depth.
@@ -78,7 +91,7 @@ fn entries(json: &str, keys: &SqlType, values: &SqlType) -> Computed<Option<Valu
 
 fn single(json: &str, to: &SqlType) -> Computed<Option<Value>> {
     let text: Option<Cow<'_, str>> = match json.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-        Some(plain) if !plain.contains(['\\', '"']) => Some(plain.into()),
+        Some(plain) if !plain.bytes().any(|byte| matches!(byte, b'\\' | b'"')) => Some(plain.into()),
         Some(_) => Some(serde_json::from_str::<String>(json).map_err(|_| bad("a JSON string is not valid"))?.into()),
         None => None,
     };
@@ -86,6 +99,7 @@ fn single(json: &str, to: &SqlType) -> Computed<Option<Value>> {
     let exact = || number.parse::<Decimal>().ok();
     Ok(match (to, &text) {
         (SqlType::String, _) => Some(Value::String(text.map_or_else(|| compact(json), Cow::into_owned))),
+        (SqlType::BigInt, None) if let Ok(number) = json.parse() => Some(Value::Int64(number)),
         (SqlType::Boolean, _) => number.parse().ok().map(Value::Boolean),
         (SqlType::Bytes, _) => text.and_then(|text| BASE64_STANDARD.decode(&*text).ok()).map(Value::Bytes),
         (SqlType::Double, _) => number.parse().ok().map(Value::Float64),

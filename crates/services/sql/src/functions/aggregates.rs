@@ -227,6 +227,12 @@ static HISTOGRAM: Aggregator = Aggregator {
 fn widened(site: &CallSite, operator: Arithmetic, sum: &Value, other: &Value) -> Value {
     let exact = |scale| calculate(operator, sum, other, &SqlType::decimal(0, scale)).unwrap_or_default();
     match (&site.result, sum, other) {
+        (SqlType::BigInt, Value::Int64(sum), Value::Int64(more))
+            if operator == Arithmetic::Add
+                && let Some(sum) = sum.checked_add(*more) =>
+        {
+            Value::Int64(sum)
+        }
         (SqlType::Decimal { scale, .. }, ..) => exact(*scale),
         (SqlType::Double, ..) => calculate(operator, sum, other, &SqlType::Double).unwrap_or_default(),
         (_, Value::Decimal(_), _) | (_, _, Value::Decimal(_)) => exact(0),

@@ -95,13 +95,16 @@ impl PlannedSource {
         }
     }
 
-    /// Estimates the memory of a record's row before it is decoded. In JSON, each `{}` in an array becomes a whole struct.
-    pub(crate) fn row_bytes_max(&self, value: Option<&[u8]>) -> usize {
+    /// Returns what estimates the memory of a value's row before it is decoded. In JSON, each `{}` in an array becomes a whole struct.
+    pub(crate) fn row_estimate(&self) -> impl Fn(Option<&[u8]>) -> usize {
         let used =
             self.fields.iter().filter_map(|field| if let SourceField::Value(at) = field { Some(*at) } else { None });
         let widest = used.map(|at| self.relation.value.columns[at].1.repeated_fields_max()).max().unwrap_or(0);
-        let json = value.filter(|_| widest > 0 && self.relation.value.encoding.format == RecordFormat::Json);
-        json.unwrap_or_default().iter().filter(|byte| **byte == b'{').count() * widest * size_of::<Value>()
+        let can_grow = widest > 0 && self.relation.value.encoding.format == RecordFormat::Json;
+        move |value| {
+            let json = value.filter(|_| can_grow).unwrap_or_default();
+            json.iter().filter(|byte| **byte == b'{').count() * widest * size_of::<Value>()
+        }
     }
 
     /// Keeps the fields at some positions, and decides what has to be read for them.

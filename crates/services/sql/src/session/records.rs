@@ -2,17 +2,17 @@
 
 use super::by_key::KeyRead;
 use super::topics::{ClusterTopics, unreadable};
+use crate::bare::FetchedRecord;
 use crate::error::Checked;
 use crate::finite::{Flow, ReadEvent, RecordBounds, SelectedKey, TopicRecords};
 use ottla_client::Record;
 use ottla_client::admin::TopicDescription;
 use ottla_search::ordered::{Merge, Step};
 use ottla_search::{Cursor, Start};
-use ottla_streams::{Header, RawRecord};
+use ottla_streams::Header;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
-use std::sync::Arc;
 
 type KeyReader<'a> = &'a dyn Fn(&SelectedKey) -> Checked<Option<KeyRead>>;
 
@@ -85,17 +85,16 @@ impl<'a> ClusterRecords<'a> {
 }
 
 impl TopicRecords for ClusterRecords<'_> {
-    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent) -> Flow) -> Flow {
+    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent<'_>) -> Flow) -> Flow {
         let cursors = topics.iter().map(|topic| self.offsets_within(topic, bounds)).collect::<Checked<Vec<_>>>()?;
         self.warnings.iter().flat_map(RefCell::take).try_for_each(|warning| take(ReadEvent::Warning(warning)))?;
         let total: i64 =
             cursors.iter().flat_map(|cursor| &cursor.0).map(|(_, offsets)| offsets.end - offsets.start).sum();
-        let names: Vec<Arc<str>> = topics.iter().map(|name| Arc::from(*name)).collect();
         let offsets: Vec<(&str, &Cursor)> = topics.iter().copied().zip(&cursors).collect();
         let by_key = bounds.key.as_ref().zip(self.by_key).map(|(key, read)| read(key)).transpose()?.flatten();
         let mut take_step = |step: Step<'_>| {
             let flow = match &step {
-                Step::Record(record) => take(ReadEvent::Record(raw(record, &names))),
+                Step::Record(record) => as_fetched(record, |record| take(ReadEvent::Record(record))),
                 Step::Fetching { offsets_left } => {
                     take(ReadEvent::Fetching(1.0 - *offsets_left as f64 / total.max(1) as f64))
                 }
@@ -111,20 +110,19 @@ impl TopicRecords for ClusterRecords<'_> {
     }
 }
 
-/// The library drops a record without a timestamp, so such a record gets the time 0.
-pub(super) fn raw(record: &Record<'_>, topics: &[Arc<str>]) -> RawRecord {
-    let copy = |bytes: Option<&[u8]>| bytes.map(bytes::Bytes::copy_from_slice);
+/// Passes a record to `take`. The library drops a record without a timestamp, so such a record gets the time 0.
+pub(super) fn as_fetched<T>(record: &Record<'_>, take: impl FnOnce(FetchedRecord<'_>) -> T) -> T {
     let header = |it: ottla_wire::batch::Header<'_>| Header {
         name: String::from_utf8_lossy(it.key).into(),
-        value: copy(it.value),
+        value: it.value.map(bytes::Bytes::copy_from_slice),
     };
-    RawRecord {
-        topic: topics.iter().find(|name| ***name == *record.topic).map_or_else(|| record.topic.into(), Arc::clone),
+    take(FetchedRecord {
+        topic: record.topic,
         partition: record.partition,
         offset: record.offset,
         timestamp: record.timestamp.max(0),
-        key: copy(record.key),
-        value: copy(record.value),
-        headers: record.headers.iter().map(header).collect(),
-    }
+        key: &record.key,
+        value: &record.value,
+        headers: &record.headers.iter().map(header).collect(),
+    })
 }

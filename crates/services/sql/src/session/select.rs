@@ -1,7 +1,7 @@
 //! A bare `SELECT`. It reads its topics without a group, and runs its operators in this thread.
 
 use super::dispatch::SqlSession;
-use super::records::{ClusterRecords, raw};
+use super::records::{ClusterRecords, as_fetched};
 use crate::bare::{BareQuery, ResultSink, list, text};
 use crate::define::Definer;
 use crate::error::{Checked, SqlError};
@@ -119,7 +119,6 @@ impl SqlSession {
     /// Processes new records, also those of new partitions, until the sink has enough.
     fn follow(&self, topics: &[SelectedTopic], query: &mut BareQuery, out: &mut dyn ResultSink) -> Checked<()> {
         let mut tail = TailReader::start(&self.topics.client, true).map_err(SqlError::new)?;
-        let names: Vec<Arc<str>> = topics.iter().map(|topic| topic.description.name.as_str().into()).collect();
         while query.pause(true, out)?.is_continue() {
             let assigned = tail.0.assignment();
             for SelectedTopic { description: TopicDescription { name, id, .. }, offsets } in topics {
@@ -142,7 +141,7 @@ impl SqlSession {
                 return Err(SqlError::new(format!("the result would be incomplete: {sentence}")));
             }
             for record in in_order(&batches) {
-                if query.process(raw(&record, &names), out)?.is_break() {
+                if as_fetched(&record, |record| query.process(record, out))?.is_break() {
                     return Ok(());
                 }
             }

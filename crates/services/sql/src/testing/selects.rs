@@ -10,6 +10,7 @@ use crate::syntax::parse;
 use crate::syntax::tree::StatementTree;
 use crate::topology::Surroundings;
 use ottla_connector::Value;
+use ottla_streams::{RawRecord, Record};
 use std::ops::ControlFlow;
 
 /// `NOW()` is 2026-12-23T12:00.
@@ -50,12 +51,23 @@ impl ResultSink for CollectedRows {
 
 /// It returns as few records as the bounds allow, so that bounds which are too narrow lose rows.
 impl TopicRecords for TestTopics {
-    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent) -> Flow) -> Flow {
+    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent<'_>) -> Flow) -> Flow {
         let mut wanted = self.log.iter().filter(|it| {
             let is_placed = bounds.partitions.contains(&it.partition.into()) && bounds.offsets.contains(&it.offset);
             topics.contains(&&*it.topic) && is_placed && bounds.times.contains(&it.timestamp)
         });
-        wanted.try_for_each(|record| take(ReadEvent::Record(record.clone())))
+        wanted.try_for_each(|RawRecord { topic, partition, offset, timestamp, key, value, headers }| {
+            let (key, value) = (&key.as_deref(), &value.as_deref());
+            take(ReadEvent::Record(Record {
+                topic,
+                partition: *partition,
+                offset: *offset,
+                timestamp: *timestamp,
+                key,
+                value,
+                headers,
+            }))
+        })
     }
 }
 

@@ -35,6 +35,8 @@ pub(crate) struct RecordReader {
     values: MaskedReader,
     /// The value columns that are decoded. Those of the row come first.
     wanted: Vec<usize>,
+    /// Whether the row has only value columns.
+    has_only_values: bool,
     time: Option<(SourceField, Option<TimePattern>)>,
     mask: Mask,
 }
@@ -60,7 +62,8 @@ impl RecordReader {
         let all_keys = (0..relation.key.columns.len()).collect();
         let keys = MaskedReader::new(&relation.key, all_keys, schemas, (&mask, Part::Key), relation.window.is_some());
         let values = MaskedReader::new(&relation.value, wanted.clone(), schemas, (&mask, Part::Value), false);
-        RecordReader { keys, source, values, wanted, time, mask }
+        let has_only_values = source.fields.iter().all(|field| matches!(field, SourceField::Value(_)));
+        RecordReader { keys, source, values, wanted, has_only_values, time, mask }
     }
 
     /// Returns a reader of all key and value columns, and of the bounds of the window.
@@ -94,6 +97,9 @@ impl RecordReader {
             return Ok(SourceRow { key, row: SqlRow::Null, timestamp: record.timestamp });
         };
         let timestamp = self.time_of(&key, &values)?.unwrap_or(record.timestamp);
+        if self.has_only_values && values.len() == self.source.fields.len() {
+            return Ok(SourceRow { key, row: SqlRow::Values(values), timestamp });
+        }
         let mut values = values.into_iter();
         let field = |field: &SourceField| match field {
             SourceField::Value(_) => values.next().unwrap_or_default(),

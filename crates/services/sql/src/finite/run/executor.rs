@@ -1,6 +1,6 @@
 //! What all operators share, and those that handle one row at a time.
 
-use crate::bare::{RecordDoubts, ResultSink};
+use crate::bare::{FetchedRecord, RecordDoubts, ResultSink};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
 use crate::error::SqlError;
@@ -12,8 +12,8 @@ use crate::topology::Surroundings;
 use crate::types::{Computed, GroupKey, bad, row_bytes};
 use ottla_connector::Value;
 use ottla_connector::data::BadRecord;
-use ottla_streams::RawRecord;
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -37,8 +37,8 @@ pub(crate) type Flow = Result<(), EarlyEnd>;
 
 pub(super) type RowTaker<'a> = &'a mut dyn FnMut(Vec<Value>) -> Flow;
 
-pub(crate) enum ReadEvent {
-    Record(RawRecord),
+pub(crate) enum ReadEvent<'a> {
+    Record(FetchedRecord<'a>),
     /// The next record may take a while. So large a share of the offsets was fetched.
     Fetching(f64),
     Warning(String),
@@ -47,7 +47,7 @@ pub(crate) enum ReadEvent {
 /// The committed records that the topics had when a statement first read them.
 pub(crate) trait TopicRecords {
     /// Reads topics in the order of their records' times. At the same time, an earlier topic comes first.
-    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent) -> Flow) -> Flow;
+    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(ReadEvent<'_>) -> Flow) -> Flow;
 }
 
 /// What a result lacks.
@@ -78,6 +78,20 @@ pub(super) struct RowExecutor<'a> {
 pub(super) struct HeldMemory<'a> {
     budget: &'a QueryBudget,
     bytes: usize,
+}
+
+/// An expression, with its position if it is a column that no later expression reads. Such a value needs no copy.
+pub(super) type LastUse<'a> = (&'a Expression, Option<usize>);
+
+pub(super) fn last_uses<'a>(expressions: impl DoubleEndedIterator<Item = &'a Expression>) -> Vec<LastUse<'a>> {
+    let mut later = BTreeSet::new();
+    let mut uses = Vec::new();
+    for expression in expressions.rev() {
+        uses.push((expression, expression.column().filter(|at| !later.contains(at))));
+        later.extend(expression.columns());
+    }
+    uses.reverse();
+    uses
 }
 
 impl From<SqlError> for EarlyEnd {
@@ -128,7 +142,7 @@ impl RowExecutor<'_> {
             RowStep::Filter(condition) => {
                 self.run(input, &mut |row| if self.holds(condition, &row)? { take(row) } else { Ok(()) })
             }
-            RowStep::Project(outputs) => self.run(input, &mut |row| take(self.outputs(outputs, &row)?)),
+            RowStep::Project(outputs) => self.project(input, outputs, take),
             RowStep::Strip(count) => self.run(input, &mut |mut row| take(row.split_off(*count))),
             RowStep::Explode(arrays) => self.run(input, &mut |row| self.explode(arrays, &row, take)),
             RowStep::Limit(wanted) => self.limit(input, wanted, take),
@@ -170,9 +184,23 @@ impl RowExecutor<'_> {
         Ok(())
     }
 
-    fn outputs(&self, outputs: &[OutputColumn], row: &[Value]) -> Computed<Vec<Value>> {
+    fn project(&self, input: &RowOperator, outputs: &[OutputColumn], take: RowTaker<'_>) -> Flow {
         let named = |name: &str, why| if name.is_empty() { why } else { bad(format!("the column {name}: {why}")) };
-        outputs.iter().map(|output| self.value(&output.value, row).map_err(|why| named(&output.name, why))).collect()
+        let uses = last_uses(outputs.iter().map(|output| &output.value));
+        self.run(input, &mut |mut row| {
+            let mut values = Vec::with_capacity(outputs.len());
+            for (output, own) in outputs.iter().zip(&uses) {
+                values.push(self.take_value(own, &mut row).map_err(|why| named(&output.name, why))?);
+            }
+            take(values)
+        })
+    }
+
+    pub(super) fn take_value(&self, (expression, moved): &LastUse<'_>, row: &mut [Value]) -> Computed<Value> {
+        match moved.and_then(|at| row.get_mut(at)) {
+            Some(value) => Ok(std::mem::take(value)),
+            None => self.value(expression, row),
+        }
     }
 
     pub(super) fn value(&self, expression: &Expression, row: &[Value]) -> Computed<Value> {

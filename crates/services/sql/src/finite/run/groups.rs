@@ -1,6 +1,6 @@
 //! `GROUP BY`, with the states of all groups in memory.
 
-use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker};
+use super::executor::{Flow, HeldMemory, RowExecutor, RowTaker, last_uses};
 use crate::finite::operators::RowOperator;
 use crate::functions::{Aggregator, COUNT, CallSite};
 use crate::plan::Grouping;
@@ -39,14 +39,15 @@ impl RowExecutor<'_> {
         let total = subtotal_keys(&nulls, &levels).next().unwrap_or_default();
         let mut numbers: HashMap<GroupKey, usize> =
             (rollup.len() == nulls.len()).then_some((self.group_key(total), 0)).into_iter().collect();
+        let uses = last_uses(grouping.keys.iter().chain(grouping.aggregates.iter().flat_map(|call| &call.operands)));
         let mut arguments = Vec::new();
-        self.run(input, &mut |row| {
+        self.run(input, &mut |mut row| {
             // No state changes before all expressions are computed, so a row that is skipped leaves no trace.
-            let key = self.values(&grouping.keys, &row)?;
             arguments.clear();
-            for operand in grouping.aggregates.iter().flat_map(|call| &call.operands) {
-                arguments.push(self.value(operand, &row)?);
+            for own in &uses {
+                arguments.push(self.take_value(own, &mut row)?);
             }
+            let key = Vec::from_iter(arguments.drain(..nulls.len()));
             for key in Vec::from_iter(subtotal_keys(&key, &levels)).into_iter().chain([key]) {
                 let next = numbers.len();
                 let number = match numbers.entry(self.group_key(key)) {
@@ -123,7 +124,9 @@ impl<'a> AggregateColumn<'a> {
             }
             held.add(row_bytes(arguments))?;
         }
-        self.states.resize(self.states.len().max(group + 1), Value::Null);
+        if self.states.len() <= group {
+            self.states.resize(group + 1, Value::Null);
+        }
         let state = &mut self.states[group];
         if !keys.is_empty() {
             match state {
@@ -133,6 +136,11 @@ impl<'a> AggregateColumn<'a> {
             return held.add(row_bytes(operands));
         }
         let more = (self.aggregator.of_row)(self.site, arguments, 0);
+        // A number takes the memory that its group was charged for.
+        if matches!(more, Value::Null | Value::Int64(_) | Value::Float64(_)) {
+            self.aggregator.add(self.site, state, more);
+            return Ok(());
+        }
         let (items, more_bytes) = (item_count(state), more.size());
         let before = (items <= MEASURED_ITEMS_MAX).then(|| state.size());
         self.aggregator.add(self.site, state, more);

@@ -1,7 +1,7 @@
 //! The operators that read topics.
 
 use super::executor::{EarlyEnd, Flow, ReadEvent, RowExecutor, RowTaker};
-use crate::bare::{BareQuery, ResultColumn, ResultSink};
+use crate::bare::{BareQuery, FetchedRecord, RecordDoubts, ResultColumn, ResultSink};
 use crate::catalog::Relation;
 use crate::error::SqlError;
 use crate::finite::operators::{RecordBounds, TopicScan};
@@ -11,7 +11,6 @@ use crate::syntax::tree::{RelationKind, Select};
 use crate::topology::{RecordReader, SourceRow, SqlRow};
 use crate::types::{RowKey, bad, row_bytes};
 use ottla_connector::Value;
-use ottla_streams::{RawRecord, Record};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
@@ -66,20 +65,23 @@ impl RowExecutor<'_> {
         let relation = &scan.source.relation;
         let mask = self.surroundings.masks.as_ref().map(|masks| masks(&relation.topic)).unwrap_or_default();
         let mut reader = RecordReader::new(&scan.source, &self.surroundings.schemas, mask);
-        self.read(&[&relation.topic], &scan.bounds, &mut |raw| {
-            let RawRecord { topic, partition, offset, timestamp, key, value, headers } = &raw;
-            self.budget.admit(scan.source.row_bytes_max(value.as_deref()))?;
-            self.left_out.borrow_mut().doubts.check(&scan.source, &raw);
-            let record =
-                Record { key, value, timestamp: *timestamp, headers, topic, partition: *partition, offset: *offset };
-            let flow = reader.read(record).map_err(|error| self.unreadable(relation, &raw, error)).and_then(&mut *take);
+        let row_bytes_max = scan.source.row_estimate();
+        let has_doubts = RecordDoubts::can_arise(&scan.source);
+        self.read(&[&relation.topic], &scan.bounds, &mut |record| {
+            let FetchedRecord { topic, partition, offset, key, value, .. } = record;
+            self.budget.admit(row_bytes_max(*value))?;
+            if has_doubts {
+                self.left_out.borrow_mut().doubts.check(&scan.source, *key, *value);
+            }
+            let flow =
+                reader.read(record).map_err(|error| self.unreadable(relation, *value, error)).and_then(&mut *take);
             self.settle_of(flow, || format!("the record at offset {offset} of {topic}-{partition}"))
         })
     }
 
-    fn unreadable(&self, relation: &Relation, record: &RawRecord, error: CodecError) -> EarlyEnd {
+    fn unreadable(&self, relation: &Relation, value: Option<&[u8]>, error: CodecError) -> EarlyEnd {
         let CodecError::Bad(why) = error else { return SqlError::new(error).into() };
-        let value = record.value.as_deref().filter(|_| relation.is_inferred() && !self.has_begun.get());
+        let value = value.filter(|_| relation.is_inferred() && !self.has_begun.get());
         let Some(columns) = value.and_then(|json| widened_columns(&relation.value.columns, json)) else {
             return why.into();
         };
@@ -88,7 +90,7 @@ impl RowExecutor<'_> {
         EarlyEnd::Widened(wider.into())
     }
 
-    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(RawRecord) -> Flow) -> Flow {
+    fn read(&self, topics: &[&str], bounds: &RecordBounds, take: &mut dyn FnMut(FetchedRecord<'_>) -> Flow) -> Flow {
         self.records.read(topics, bounds, &mut |event| match event {
             ReadEvent::Record(record) => take(record),
             ReadEvent::Fetching(share) => {
