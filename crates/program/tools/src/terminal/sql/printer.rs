@@ -7,8 +7,11 @@ use crate::terminal::rest::printable_lines;
 use ottla_search::display::with_codes;
 use ottla_search::sheet::csv;
 use ottla_sql::{ResultColumn, ResultSink, SqlType, Value};
+use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal, Write, stderr, stdout};
 use std::ops::ControlFlow;
+use std::os::fd::AsFd;
+use std::os::unix::fs::FileTypeExt;
 use std::time::{Duration, Instant};
 use unicode_width::UnicodeWidthStr;
 
@@ -107,7 +110,7 @@ impl ResultPrinter {
         result.bytes += result.text.len() - before;
         result.has_rows = true;
         if result.bytes >= BUFFER_BYTES {
-            self.flush();
+            self.write_lines();
         }
         self.flow()
     }
@@ -121,15 +124,34 @@ impl ResultPrinter {
         }
     }
 
+    /// Erases the progress and writes the waiting lines, so that a message can follow.
     fn flush(&mut self) {
+        self.erase_progress();
+        self.write_lines();
+    }
+
+    fn erase_progress(&mut self) {
         if std::mem::take(&mut self.result.shows_progress) {
             _ = write!(stderr(), "\r\x1b[K");
         }
+    }
+
+    fn write_lines(&mut self) {
         let text = self.result.take_lines();
         if !text.is_empty() && self.failure.is_none() {
+            if self.result.shows_progress && (stdout().is_terminal() || is_piped()) {
+                self.erase_progress();
+            }
             self.failure = stdout().write_all(text.as_bytes()).and_then(|()| stdout().flush()).err();
         }
     }
+}
+
+/// Returns whether another process reads standard output.
+fn is_piped() -> bool {
+    let kind =
+        stdout().as_fd().try_clone_to_owned().and_then(|own| File::from(own).metadata()).map(|it| it.file_type());
+    kind.is_ok_and(|kind| kind.is_fifo() || kind.is_socket())
 }
 
 impl PrintedResult {
@@ -183,7 +205,7 @@ impl ResultSink for ResultPrinter {
     fn pause(&mut self, is_waiting: bool) -> ControlFlow<()> {
         // The line of names waits for the first rows, whose widths it needs.
         if self.result.has_rows || is_waiting {
-            self.flush();
+            self.write_lines();
         }
         self.result.is_following |= is_waiting;
         if is_waiting && output::is_unread() { ControlFlow::Break(()) } else { self.flow() }
@@ -191,12 +213,13 @@ impl ResultSink for ResultPrinter {
 
     fn progress(&mut self, share: f64) {
         let result = &mut self.result;
-        if !result.has_rows
-            && result.progress_time.get_or_insert_with(Instant::now).elapsed() >= PROGRESS_INTERVAL
-            && stderr().is_terminal()
-        {
+        if result.progress_time.get_or_insert_with(Instant::now).elapsed() < PROGRESS_INTERVAL {
+            return;
+        }
+        result.progress_time = Some(Instant::now());
+        // The reader of a pipe may be writing the rows to the same terminal.
+        if stderr().is_terminal() && !(result.has_rows && is_piped()) {
             _ = write!(stderr(), "\r{:.0} % read\x1b[K", (100.0 * share).floor());
-            result.progress_time = Some(Instant::now());
             result.shows_progress = true;
         }
     }

@@ -1,0 +1,71 @@
+"""A `SELECT` of topics that nobody has declared, as a user types it."""
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import re
+import select
+import time
+from collections.abc import Callable
+
+from ..expect import contains, equal
+from ..processes import Process
+from ..waiting import PATIENCE_S
+from .site import single_node
+
+LONG_RECORDS = 2000
+# `ottla sql` shows the progress after a second.
+PROGRESS_AFTER_S = 1.1
+PROGRESS = r"\r\d+ % read\x1b\[K"
+ERASED = r"\r\x1b\[K"
+
+
+class TopicStory:
+    """One node without a worker."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        self.node, self.site = single_node(folder)
+
+    def empty(self) -> None:
+        site = self.site
+        self.node.start_new("ottla")
+        site.create_topic("empty", 2)
+        equal(site.sql("SELECT COUNT(*) AS n, MAX(ROWTIME) AS last FROM empty; SELECT * FROM empty"), [{"n": 0, "last": None}])
+        contains(site.refused("SELECT SUM(cents) FROM empty"), "the topic empty has no schema and no value to show its columns")
+        site.produce("empty", [{"key": "deleted"}])
+        equal(site.sql("SELECT ROWKEY, ROWVAL FROM empty"), [{"ROWKEY": "deleted", "ROWVAL": None}])
+
+    def mixed(self) -> None:
+        records = [{"detail": {"code": 7}, "zip": "123"}, {"detail": "none", "zip": "[4]"}]
+        self.site.create_topic("mixed")
+        self.site.produce("mixed", [{"value": json.dumps(record)} for record in records])
+        rows = self.site.sql("SELECT JSON_BUILD_OBJECT('detail', detail, 'zip', zip) AS v FROM mixed")
+        equal([json.loads(row["v"]) for row in rows], records)
+
+    def progress(self) -> None:
+        """The terminal is not read for a while, which holds the scan up at its first rows."""
+        site = self.site
+        site.create_topic("long")
+        site.produce("long", [{"value": json.dumps({"n": n, "text": "x" * 200})} for n in range(LONG_RECORDS)], {"batch.num.messages": 100})
+        ours, theirs = pty.openpty()
+        with open(ours, "rb", buffering=0) as terminal, Process(site.command("sql", "--json", "SELECT * FROM long"), stdout=theirs, stderr=theirs) as command:
+            os.close(theirs)
+            assert select.select([terminal], [], [], PATIENCE_S)[0], "the terminal gets no row"
+            time.sleep(PROGRESS_AFTER_S)
+            shown = b""
+            # Linux ends a terminal with an error.
+            with contextlib.suppress(OSError):
+                while part := terminal.read(1 << 16):
+                    shown += part
+            equal(command.wait(), 0)
+        rows, lines_of_progress = re.subn(f"(?:{PROGRESS})+{ERASED}", "", shown.decode())
+        assert lines_of_progress, "the terminal shows no progress"
+        equal([json.loads(line)["n"] for line in rows.splitlines()], list(range(LONG_RECORDS)))
+
+
+def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
+    story = TopicStory(folder)
+    return {"an empty topic has no rows, and says why it lacks a column": story.empty,
+            "a column of mixed JSON is not quoted within an object": story.mixed,
+            "a terminal shows the progress of a scan, and keeps only the rows": story.progress}
