@@ -1,4 +1,5 @@
 """The lane `promises`: the names that programs rely on may be added to, but none in `interop/promises` may be lost."""
+import argparse
 import functools
 import pathlib
 import re
@@ -6,15 +7,19 @@ from collections.abc import Callable, Iterator
 
 from . import cache, processes, rust_items
 from .programs import REPOSITORY, ottla_binary
+from .sql import promised as sql_promised
 from .tally import Tally
 
 PROMISED = cache.INTEROP / "promises"
 CRATES = REPOSITORY / "crates"
 
 
-def run(tally: Tally) -> bool:
-    """Compares each list with the product; true when nothing is lost."""
-    return all([tally.check(f"nothing of promises/{name}.txt is lost", functools.partial(_check, name)) for name in LISTS])
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """Compares each list with the product, and continues stored queries; true when nothing is lost."""
+    if options.renew:
+        return tally.check(f"{sql_promised.ARCHIVE.name} is written anew", lambda: sql_promised.record(folder))
+    names_are_kept = all([tally.check(f"nothing of promises/{name}.txt is lost", functools.partial(_check, name)) for name in LISTS])
+    return all(tally.check(name, check) for name, check in sql_promised.checks(folder).items()) and names_are_kept
 
 
 def extend() -> None:
@@ -110,6 +115,15 @@ def _path_pattern(path: str) -> str:
     return re.sub(r"\{\w+\}", "*", path)
 
 
+def _sql_names() -> set[str]:
+    page = (REPOSITORY / "docs/reference/sql.md").read_text()
+    options = "".join(re.findall(r"^\| (.*?) \|", page.partition("## Options")[2].partition("\n## ")[0], re.M))
+    names = {"function": re.findall(r"^\| `(\w+)\(", _generated("reference/sql.md", "functions"), re.M),
+             "setting": re.findall(r"^\| `(.*?)`", _generated("reference/sql.md", "settings"), re.M),
+             "option": re.findall(r"`(\w+)`", options)}
+    return {f"{kind} {name}" for kind, found in names.items() for name in found}
+
+
 def _api_versions() -> set[str]:
     rows = re.findall(r"^\| \d+ \| (\w+) \| (\d+)-(\d+)", _generated("reference/apis.md", "APIs"), re.M)
     return {f"{name} {version}" for name, first, last in rows for version in range(int(first), int(last) + 1)}
@@ -125,5 +139,6 @@ LISTS: dict[str, Callable[[], set[str]]] = {
     "settings": _settings,
     "metrics": _metrics,
     "routes": _routes,
+    "sql": _sql_names,
     "api-versions": _api_versions,
 }
