@@ -32,6 +32,7 @@ from .peer import command as peer_command
 from .peer import use as use_peer
 from .packages import temporary
 from .programs import BUILDS, bench, prebuilt
+from .select_figures import run as select_figures
 from .servers import Node
 from .sql import stored as sql_stored
 from .tally import Tally
@@ -51,6 +52,9 @@ def main(arguments):
     if options.classpath:
         classpath = cache.classes(options.sources, options.classpath) if options.sources else cache.jars(options.classpath)
         print("\n".join(peer_command(classpath, ["-Xmx1g"])) if options.peer_jvm else classpath)
+        return 0
+    if options.list:
+        print("\n".join(LANES))
         return 0
     if options.promise:
         promises.extend()
@@ -208,7 +212,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "temporary": temporary.run,
     "temporary-short": temporary.run_short,
     "temporary-figures": temporary.run_figures,
-    "promises": lambda _options, _folder, tally: promises.run(tally),
+    "promises": promises.run,
     "streams-groups": streams_groups.run,
     "streams-groups-figures": streams_groups.run_figures,
     "streams-judge": lambda _options, folder, tally: (
@@ -235,6 +239,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "rest-short": _part(rest.run, "scripts"),
     "share": share.run,
     "sql-figures": sql_figures.run,
+    "select-figures": select_figures,
     "share-figures": share.run_figures,
     "tier": tier.run,
     "tier-short": tier.run_short,
@@ -292,6 +297,7 @@ def _parse(arguments):
     parser = argparse.ArgumentParser(prog="interop/run", description=__doc__)
     parser.add_argument("lane", nargs="*", help=f"any of {', '.join(LANES)}; all but {', '.join(SEARCHES)} without one")
     parser.add_argument("--gate", action="store_true", help=f"run the lanes of .ci/run: {', '.join(GATE)}")
+    parser.add_argument("--list", action="store_true", help="only print the names of all lanes")
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
@@ -299,6 +305,8 @@ def _parse(arguments):
     parser.add_argument("--seed", type=int, default=1, help="of the lanes drill and sql, the first seed (default 1)")
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
+    parser.add_argument("--records", type=int, help="of the lanes select-figures and sql-figures, the records of a topic (default 2000000)")
+    parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")
     parser.add_argument("--without-transactions", action="store_true", help="in the lane cluster, leave out the transactional copier")
@@ -318,7 +326,7 @@ def _parse(arguments):
                         help="in the lanes that measure, the limit for the warm-up of a JVM with one workload (default 600)")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
-    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, Kafka's verdicts; of sql, write interop/stored/sql.tar.xz")
+    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, Kafka's verdicts; of sql and promises, write their archive of stored queries")
     parser.add_argument("--reuse", action="store_true", help="of the lane outages, take Apache Kafka's results from its last run")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)

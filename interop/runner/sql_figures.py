@@ -1,4 +1,4 @@
-"""Figures of continuous SQL: CPU beside the same topologies written by hand, the cost of idle queries, and the time to a first row."""
+"""Figures of continuous SQL: CPU beside Flink SQL and the same topologies written by hand, the cost of idle queries, and the time to a first row."""
 import argparse
 import contextlib
 import csv
@@ -18,6 +18,7 @@ from .processes import Process, cpu_s, memory_mib
 from .programs import REPOSITORY, built, ottla_binary, prebuilt
 from .registry import BROKER, call
 from .servers import Node, free_ports
+from .sql_flink import FlinkScript
 from .sql_state_figures import StateBench
 from .tally import Tally
 
@@ -28,6 +29,8 @@ PARTITIONS = 4
 IDLE_QUERIES = 10
 IDLE_S = 10
 FORMATS = ["json", "avro"]
+# The names of `--peers`.
+PEERS = {"library": "ottla-streams", "streams": "Kafka Streams", "flink": "Flink SQL"}
 RECORDS = {
     "Bid": {"bidder": "long", "price": "long", "channel": "string", "url": "string"},
     "Auction": {"item": "string", "seller": "long", "category": "long"},
@@ -48,13 +51,15 @@ QUERIES = {
 
 # Key, timestamp and the values of the fields.
 Row = tuple[int, int, list[int | str]]
-# Runs a query over a format, and writes to a topic. Yields the process, its CPU time before the start, and its group.
-Runner = Callable[[str, str, str], contextlib.AbstractContextManager[tuple[Process, float, str]]]
+# Runs a query over a format, and writes to a topic. Yields the process, its CPU time before the start, and its group unless it has finished.
+Runner = Callable[[str, str, str], contextlib.AbstractContextManager[tuple[Process, float, str | None]]]
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """Runs the checks whose names hold `--only`."""
-    bench = Bench(folder, options.rounds * BIDS_PER_ROUND)
+    peers = options.peers.split(",") if options.peers else list(PEERS)
+    assert set(peers) <= set(PEERS), f"--peers takes {', '.join(PEERS)}"
+    bench = Bench(folder, options.records or options.rounds * BIDS_PER_ROUND, [PEERS[name] for name in peers])
     checks = {f"first row, {form}": functools.partial(bench.first_row, form) for form in FORMATS}
     checks |= {f"{query} over {form}: equal results": functools.partial(bench.compare, query, form) for query in QUERIES for form in FORMATS}
     checks |= {f"idle queries: {query}": functools.partial(bench.idle, query) for query in QUERIES}
@@ -66,8 +71,10 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 class Bench:
     """A broker with a registry, and the bids and auctions in both formats."""
 
-    def __init__(self, folder: pathlib.Path, bids: int) -> None:
+    def __init__(self, folder: pathlib.Path, bids: int, peers: list[str]) -> None:
         self.bids = bids
+        self.peers = peers
+        self.written: set[str] = set()
         self.kafka = cache.python_module("confluent_kafka", *cache.PYTHON_CLIENTS["librdkafka"])
         self.numbers = itertools.count(1)
         [self.registry_port] = free_ports(1)
@@ -77,12 +84,10 @@ class Bench:
         self.node.running().until("the registry responds", lambda: call(self.registry_port, "/subjects")[0] == 200)
         self.worker = Worker(self.node, "sql", {"heartbeat.interval.ms": "3000", "ottla.state.dir": str(folder / "sql")})
         self.worker.start()
-        start_ms = int(time.time() * 1000) - bids // BIDS_PER_MS
-        for form in FORMATS:
-            self._write(f"auctions_{form}", form, "Auction", _auctions(start_ms - 1))
-            self._write(f"bids_{form}", form, "Bid", _bids(start_ms, bids))
 
     def first_row(self, form: str) -> None:
+        self._fill(form)
+
         def seconds(output: str) -> float:
             began = time.monotonic()
             with Process(self._sql("--format", output, f"SELECT * FROM bids_{form}"), stdout=PIPE) as select:
@@ -94,23 +99,25 @@ class Bench:
             print(f"     --format {output}: the first of {self.bids} rows after {statistics.median(seconds(output) for _ in range(5)):.3f} s")
 
     def compare(self, query: str, form: str) -> None:
-        runners: dict[str, Runner] = {"SQL": self._stored, "ottla-streams": self._rust, "Kafka Streams": self._java}
+        self._fill(form)
+        runners: dict[str, Runner] = {"SQL": self._stored, "ottla-streams": self._rust, "Kafka Streams": self._java, "Flink SQL": self._flink}
         results: dict[str, tuple[int, int]] = {}
 
         def once(side: str) -> float:
             topic = f"RESULT_{next(self.numbers)}"
             self._topics("--create", "--topic", topic, "--partitions", str(PARTITIONS))
             with runners[side](query, form, topic) as (process, before_s, group):
-                self._wait_for_commits(process, group, form)
+                if group:
+                    self._wait_for_commits(process, group, form)
                 used_s = cpu_s(process.pid) - before_s
             if side not in results:
                 results[side] = self._digest(query, topic)
             self._topics("--delete", "--topic", topic)
             return used_s * 1e6 / self.bids
 
-        costs = {side: peer.warm(side if side == "Kafka Streams" else "ottla", query, functools.partial(once, side)) for side in runners}
-        print(f"     CPU s per million bids: {', '.join(f'{side} {cost:.2f}' for side, cost in costs.items())}; "
-              f"SQL needs {costs['SQL'] / costs['ottla-streams']:.2f} and {costs['SQL'] / costs['Kafka Streams']:.2f} times as much; {results['SQL'][0]} rows")
+        costs = {side: peer.warm("ottla" if side in ("SQL", "ottla-streams") else side, query, functools.partial(once, side)) for side in ["SQL", *self.peers]}
+        others = ", ".join(f"{side} {costs[side]:.2f} ({costs[side] / costs['SQL']:.2f} times as much)" for side in self.peers)
+        print(f"     CPU s per million bids: SQL {costs['SQL']:.2f}, {others}; {results['SQL'][0]} rows")
         assert len(set(results.values())) == 1 and results["SQL"][0], results
 
     def idle(self, query: str) -> None:
@@ -121,6 +128,7 @@ class Bench:
             time.sleep(IDLE_S)
             return memory_mib(pid, "VmRSS"), memory_mib(pid, "RssAnon"), (cpu_s(pid) - before_s) / IDLE_S
 
+        self._fill("json")
         self.worker.stop()
         self.worker.start()
         pid = self.worker.running().pid
@@ -136,7 +144,7 @@ class Bench:
     def _stored(self, query: str, form: str, topic: str, start: str = "earliest") -> Iterator[tuple[Process, float, str]]:
         kind, _, select = QUERIES[query]
         before_s = cpu_s(self.worker.running().pid)
-        create = f"SET 'auto.offset.reset'='{start}'; CREATE {kind} {topic} AS {select.format(form)}"
+        create = f"SET 'auto.offset.reset'='{start}'; SET 'commit.interval.ms'='100'; CREATE {kind} {topic} AS {select.format(form)}"
         processes.output(self._sql(DECLARATIONS.format(form) + create))
         [connector] = (name for name in self.worker.call("GET", "/connectors").body if f"_{topic}_" in name.upper().replace("-", "_"))
         yield self.worker.running(), before_s, f"connect-{connector}"
@@ -163,6 +171,31 @@ class Bench:
     def _jvm(self) -> Process:
         classpath = cache.classes(REPOSITORY / "bench" / "clients" / "nexmark", "streams")
         return Process([*peer.command(classpath, ["-Xmx1g"]), "Nexmark"], self.node.directory / "java.log", stdin=PIPE, stdout=PIPE)
+
+    @contextlib.contextmanager
+    def _flink(self, query: str, form: str, topic: str) -> Iterator[tuple[Process, float, None]]:
+        """Planning the job and starting its cluster do not count."""
+        statements = FlinkScript(self.node.address, self.registry, form, RECORDS).statements(query, QUERIES[query][1], topic)
+        jvm = self._flink_jvm
+        jvm.write("\t".join([(self.node.directory / "flink").as_uri(), *statements]) + "\n")
+        while jvm.read_line() != "started":
+            pass
+        before_s = cpu_s(jvm.pid)
+        while jvm.read_line() != "finished":
+            pass
+        yield jvm, before_s, None
+
+    @functools.cached_property
+    def _flink_jvm(self) -> Process:
+        classpath = cache.classes(REPOSITORY / "bench" / "clients" / "flink", "flink")
+        return Process([*peer.command(classpath, ["-Xmx2g"]), "FlinkStatements"], self.node.directory / "flink.log", stdin=PIPE, stdout=PIPE)
+
+    def _fill(self, form: str) -> None:
+        if form not in self.written:
+            self.written.add(form)
+            start_ms = int(time.time() * 1000) - self.bids // BIDS_PER_MS
+            self._write(f"auctions_{form}", form, "Auction", _auctions(start_ms - 1))
+            self._write(f"bids_{form}", form, "Bid", _bids(start_ms, self.bids))
 
     def _wait_for_commits(self, process: Process, group: str, form: str) -> None:
         partitions = [self.kafka.TopicPartition(f"bids_{form}", number) for number in range(PARTITIONS)]
