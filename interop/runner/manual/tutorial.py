@@ -14,7 +14,8 @@ from ..tally import Tally
 from ..waiting import until
 from .terminal import Terminal, expect, missing_lines, terminal
 
-PAGES = [REPOSITORY / "docs" / name for name in ("start/tutorial.md", "start/concepts.md", "develop/terminal.md", "develop/sql.md")]
+PAGES = [REPOSITORY / "docs" / name for name in ("start/tutorial.md", "start/concepts.md", "develop/terminal.md", "develop/sql.md",
+                                                  "reference/sql-examples.md")]
 # A block of commands or a link to a search, and the block of output that may follow.
 STEP = re.compile(r"(?:```sh\n(?P<commands>.*?)```|<(?P<link>http://\S+\?\S+)>[^\n]*)(?:\n\n```text\n(?P<output>.*?)```)?", re.DOTALL)
 
