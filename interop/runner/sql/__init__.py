@@ -5,12 +5,13 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import chains, errors, failover, judge, kills, order, query_files, state, stored, topics
+from . import chains, distinct, errors, failover, judge, kills, order, query_files, state, stored, topics
 
 Checks = dict[str, Callable[[], None]]
 
 PARTS: dict[str, Callable[[pathlib.Path, argparse.Namespace], Checks]] = {
     "errors": lambda folder, _options: errors.checks(folder),
+    "distinct": lambda folder, _options: distinct.checks(folder),
     "topics": lambda folder, _options: topics.checks(folder),
     "order": lambda folder, _options: order.checks(folder),
     "chains": lambda folder, options: chains.checks(folder, range(options.seed, options.seed + options.rounds)),
@@ -33,7 +34,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `sql-short`, which always has the same seeds."""
-    rounds = {"errors": 0, "topics": 0, "order": 0, "state": 0, "chains": 1, "files": 0, "duckdb": 2}
+    rounds = {"errors": 0, "topics": 0, "distinct": 0, "order": 0, "state": 0, "chains": 1, "files": 0, "duckdb": 2}
     return all(_tell(part, argparse.Namespace(seed=1, rounds=count), folder, tally) for part, count in rounds.items())
 
 

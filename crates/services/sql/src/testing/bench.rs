@@ -185,12 +185,6 @@ impl TestBench {
         Err(SqlError::new("the queries feed each other without end"))
     }
 
-    /// Returns the bytes of all stores.
-    #[cfg(test)]
-    pub(super) fn memory(&self) -> usize {
-        self.running.values().map(InProcess::memory).sum()
-    }
-
     /// Returns the first record of a relation that no assertion has looked at.
     pub(super) fn next_record(&mut self, topic: &str) -> Option<RawRecord> {
         let next = self.asserted.entry(topic.to_owned()).or_default();

@@ -74,22 +74,6 @@ fn state_of_a_hopping_window_or_a_session_only_counts() {
 }
 
 #[test]
-fn values_of_a_closed_session_are_deleted() {
-    let mut bench = bench_with(
-        "all_rows",
-        "SELECT k, COUNT_DISTINCT(a) AS x FROM s WINDOW SESSION (1 SECOND, GRACE PERIOD 0 SECONDS) GROUP BY k",
-    );
-    let mut memory_behind = |sessions: std::ops::Range<i64>| {
-        for session in sessions {
-            (1..20).for_each(|value| insert(&mut bench, (session * 10_000, 1, value, 0)));
-        }
-        bench.memory()
-    };
-
-    assert!(memory_behind(0..5) * 2 > memory_behind(5..40));
-}
-
-#[test]
 fn query_that_was_stored_with_rows_keeps_arrays_in_hopping_windows_and_sessions() {
     for (window, has_rows) in [
         ("TUMBLING (SIZE 1 HOUR)", true),
