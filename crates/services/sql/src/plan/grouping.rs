@@ -1,8 +1,10 @@
 //! Plans `GROUP BY`. The row of a group has its keys, the bounds of its window, and the results of its aggregates.
 
+use super::sources::Purpose;
 use crate::error::Checked;
 use crate::expression::{Binder, Expression, Operator};
 use crate::functions::{Aggregator, CallSite, FunctionBody, MEMBER_COUNT};
+use crate::settings::{DISTINCT_STATE, QuerySettings};
 use crate::syntax::tree::{Select, SelectItem, Term, TermForm, WindowClause, WindowShape};
 use crate::types::SqlType;
 use crate::types::time::DAY_MS;
@@ -42,6 +44,19 @@ pub(crate) fn group_keys(select: &Select, binder: &mut Binder<'_>) -> Checked<Ve
         }
     }
     Ok(keys)
+}
+
+/// Returns whether `COUNT_DISTINCT` would keep a row for each value.
+pub(super) fn has_member_rows(select: &Select, purpose: Purpose, settings: &QuerySettings) -> bool {
+    match select.window.map(|window| window.shape) {
+        // Without stamps, a closed session can be merged again, after its rows of values have been deleted.
+        Some(WindowShape::Session { .. }) if purpose == Purpose::Bare && select.emit.is_some() => false,
+        Some(WindowShape::Fixed { size_ms, advance_ms }) if size_ms == advance_ms => {
+            !settings.is(&DISTINCT_STATE, "array")
+        }
+        Some(WindowShape::Fixed { .. } | WindowShape::Session { .. }) => settings.is(&DISTINCT_STATE, "all_rows"),
+        None => !settings.is(&DISTINCT_STATE, "array"),
+    }
 }
 
 /// Returns the item of `SELECT` whose alias a term is.

@@ -1,13 +1,13 @@
 //! Puts the clauses of a `SELECT` together.
 
-use super::grouping::{Grouping, group_keys};
+use super::grouping::{Grouping, group_keys, has_member_rows};
 use super::joins::{JoinMethod, JoinedRecords, KeyPlacement, PlannedJoin};
 use super::outputs::{OutputColumn, Projector};
 use super::sources::{PlannedSource, Purpose};
 use crate::catalog::{KeyWindow, Relation};
 use crate::error::{Checked, Span, SqlError};
 use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
-use crate::settings::{DISTINCT_STATE, NULLS, QuerySettings};
+use crate::settings::{NULLS, QuerySettings};
 use crate::syntax::tree::{Emit, RelationKind, Select, TermForm, WindowShape};
 use crate::types::{NamedTypes, SqlType};
 use ottla_connector::Value;
@@ -366,18 +366,6 @@ fn grouping(select: &Select, binder: &mut Binder<'_>, purpose: Purpose) -> Check
         }
     }
     Ok(grouping)
-}
-
-fn has_member_rows(select: &Select, purpose: Purpose, settings: &QuerySettings) -> bool {
-    match select.window.map(|window| window.shape) {
-        // Without stamps, a closed session can be merged again, after its rows of values have been deleted.
-        Some(WindowShape::Session { .. }) if purpose == Purpose::Bare && select.emit.is_some() => false,
-        Some(WindowShape::Fixed { size_ms, advance_ms }) if size_ms == advance_ms => {
-            !settings.is(&DISTINCT_STATE, "array")
-        }
-        Some(WindowShape::Fixed { .. } | WindowShape::Session { .. }) => settings.is(&DISTINCT_STATE, "all_rows"),
-        None => !settings.is(&DISTINCT_STATE, "array"),
-    }
 }
 
 /// Binds `PARTITION BY`. A star then includes the new key, and has the columns of the old key last.
