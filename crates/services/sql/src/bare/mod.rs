@@ -9,4 +9,4 @@ pub(crate) use doubts::RecordDoubts;
 pub(crate) use order::ColumnTimes;
 pub use output::{ResultColumn, ResultSink};
 pub(crate) use output::{list, text};
-pub(crate) use query::BareQuery;
+pub(crate) use query::{BareQuery, FetchedRecord};

@@ -8,6 +8,7 @@ use crate::topology::{RecordReader, Surroundings};
 use ottla_streams::{RawRecord, Record};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Deref;
 use std::sync::Arc;
 
 /// Reads the column that `TIMESTAMP` names, for each topic that has one.
@@ -33,12 +34,11 @@ impl ColumnTimes {
     }
 
     /// Returns None for a deletion. An unreadable record gets the time 0, and fails when it is processed.
-    pub(crate) fn time(&self, raw: &RawRecord) -> Option<i64> {
-        let RawRecord { topic, partition, offset, timestamp, key, value, headers } = raw;
-        let Some((_, reader)) = self.0.iter().find(|(own, _)| **own == **topic) else { return Some(*timestamp) };
-        let record =
-            Record { key, value, timestamp: *timestamp, headers, topic, partition: *partition, offset: *offset };
-        value.as_ref().map(|_| reader.borrow_mut().read(record).map_or(0, |row| row.timestamp))
+    pub(crate) fn time<B: Deref<Target = [u8]>>(&self, record: Record<'_, Option<B>, Option<B>>) -> Option<i64> {
+        let Some((_, reader)) = self.0.iter().find(|(own, _)| own == record.topic) else {
+            return Some(record.timestamp);
+        };
+        record.value.is_some().then(|| reader.borrow_mut().read(record).map_or(0, |row| row.timestamp))
     }
 }
 
@@ -52,8 +52,10 @@ impl DeferredDeletions {
         if self.partitions.is_empty() && record.value.is_some() {
             return vec![record];
         }
-        let own = (record.topic.clone(), record.partition);
-        let Some(time) = times.time(&record) else {
+        let RawRecord { topic, partition, offset, timestamp, key, value, headers } = &record;
+        let own = (topic.clone(), *partition);
+        let read = Record { key, value, timestamp: *timestamp, headers, topic, partition: *partition, offset: *offset };
+        let Some(time) = times.time(read) else {
             self.bytes += bytes_of(&record);
             self.partitions.entry(own).or_default().push_back(record);
             return Vec::new();

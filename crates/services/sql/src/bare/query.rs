@@ -11,7 +11,7 @@ use crate::syntax::tree::{RelationKind, Select};
 use crate::topology::{EarlyRows, Execution, SqlRow, Surroundings, bare_topology, record_failure};
 use crate::types::{RowKey, row_bytes};
 use ottla_connector::Value;
-use ottla_streams::{Decision, InProcess, ProcessError, RawRecord, TestSettings};
+use ottla_streams::{Decision, InProcess, ProcessError, RawRecord, Record, TestSettings};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -20,6 +20,9 @@ use std::sync::Arc;
 
 /// Records between two flushes of the caches.
 const FLUSH_RECORDS: u64 = 50_000;
+
+/// A record whose bytes are still in their batch.
+pub(crate) type FetchedRecord<'a> = Record<'a, Option<&'a [u8]>, Option<&'a [u8]>>;
 
 type Flow = Checked<ControlFlow<()>>;
 
@@ -116,18 +119,18 @@ impl BareQuery {
         }
     }
 
-    pub(crate) fn process(&mut self, record: RawRecord, out: &mut dyn ResultSink) -> Flow {
+    pub(crate) fn process(&mut self, record: FetchedRecord<'_>, out: &mut dyn ResultSink) -> Flow {
         self.budget.next_row()?;
-        for source in self.plan.sources.iter().filter(|source| source.relation.topic == *record.topic) {
-            self.budget.admit(source.row_bytes_max(record.value.as_deref()))?;
-            self.doubts.check(source, &record);
+        for source in self.plan.sources.iter().filter(|source| source.relation.topic == record.topic) {
+            self.budget.admit(source.row_estimate()(*record.value))?;
+            self.doubts.check(source, *record.key, *record.value);
         }
         if self.execution == Execution::Following {
             self.doubts.report(out);
         }
         match &self.times {
-            Some(times) => self.deletions.admit(record, times).into_iter().try_for_each(|due| self.pass(due))?,
-            None => self.pass(record)?,
+            Some(times) => self.deletions.admit(owned(record), times).into_iter().try_for_each(|due| self.pass(due))?,
+            None => self.pass(owned(record))?,
         }
         self.records += 1;
         if self.records.is_multiple_of(FLUSH_RECORDS) {
@@ -233,6 +236,12 @@ impl Drop for BareQuery {
     fn drop(&mut self) {
         self.budget.release(self.held_bytes);
     }
+}
+
+fn owned(record: FetchedRecord<'_>) -> RawRecord {
+    let Record { topic, partition, offset, timestamp, headers, .. } = record;
+    let [key, value] = [record.key, record.value].map(|bytes| bytes.map(bytes::Bytes::copy_from_slice));
+    RawRecord { topic: topic.into(), partition, offset, timestamp, key, value, headers: headers.clone() }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is an argument of map_err")]

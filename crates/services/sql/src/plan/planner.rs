@@ -1,13 +1,13 @@
 //! Puts the clauses of a `SELECT` together.
 
-use super::grouping::{Grouping, group_keys};
+use super::grouping::{Grouping, group_keys, has_member_rows};
 use super::joins::{JoinMethod, JoinedRecords, KeyPlacement, PlannedJoin};
 use super::outputs::{OutputColumn, Projector};
 use super::sources::{PlannedSource, Purpose};
 use crate::catalog::{KeyWindow, Relation};
 use crate::error::{Checked, Span, SqlError};
 use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
-use crate::settings::{DISTINCT_STATE, NULLS, QuerySettings};
+use crate::settings::{NULLS, QuerySettings};
 use crate::syntax::tree::{Emit, RelationKind, Select, TermForm, WindowShape};
 use crate::types::{NamedTypes, SqlType};
 use ottla_connector::Value;
@@ -28,6 +28,8 @@ pub(crate) struct QueryPlan {
     pub(crate) keys: Vec<(String, SqlType)>,
     /// The value columns of a stored result, or all columns of a bare one.
     pub(crate) outputs: Vec<OutputColumn>,
+    /// For each item of `SELECT`, whether its texts are JSON.
+    pub(crate) json_outputs: Vec<bool>,
     /// Whether the rows before `GROUP BY` are those of a stream or of a table.
     pub(crate) input_kind: RelationKind,
 }
@@ -57,11 +59,7 @@ pub(crate) fn plan(
     let has_aggregates = projector.outputs.iter().any(|it| it.value.find(&Expression::is_aggregate).is_some());
     if has_aggregates || !select.group_by.is_empty() {
         let mut grouping = grouping(select, &mut binder, purpose)?;
-        // A row of a hopping window or a session has no single group in which its value could be looked up beforehand.
-        let is_in_one_group = select
-            .window
-            .is_none_or(|it| matches!(it.shape, WindowShape::Fixed { size_ms, advance_ms } if size_ms == advance_ms));
-        grouping.has_member_rows = is_in_one_group && settings.is(&DISTINCT_STATE, "rows");
+        grouping.has_member_rows = has_member_rows(select, purpose, settings);
         // The rows of a group are in one partition if its key includes the topic's, and if each record is where its key belongs.
         let source = &mut plan.sources[0];
         let is_keyed = matches!(&records.keys[..], [equal] if equal.iter().any(|key| grouping.keys.contains(key)));
@@ -72,11 +70,16 @@ pub(crate) fn plan(
         plan.grouping = Some(grouping);
     }
     plan.new_key = new_key(select, &mut binder, &mut projector, &records)?;
+    plan.json_outputs = projector.outputs.iter().map(|output| scope.is_json(&output.value)).collect();
     plan.outputs = projector.outputs;
     if purpose == Purpose::Stored {
         plan.take_keys(select, records)?;
     }
     plan.check(select, purpose)?;
+    if scope.has_times_in_texts && purpose == Purpose::Bare {
+        plan.join_texts_by_time();
+        plan.group_texts_by_time(&binder)?;
+    }
     plan.drop_unused_fields(purpose);
     plan.extract_calls()?;
     if let Some(grouping) = &mut plan.grouping {
@@ -133,6 +136,9 @@ impl QueryPlan {
         let (mut plan, _) =
             QueryPlan::of_sources(select, relations, types, BindingRules { finite: None, ..rules }, &mut scope)?;
         plan.of_input_rows().try_for_each(|expression| check_single_row(expression))?;
+        if scope.has_times_in_texts {
+            plan.join_texts_by_time();
+        }
         Ok((plan, scope))
     }
 
@@ -182,6 +188,7 @@ impl QueryPlan {
             having: None,
             keys: Vec::new(),
             outputs: Vec::new(),
+            json_outputs: Vec::new(),
             input_kind: records.kind,
         };
         add_join_key(scope, &plan, &mut records);
@@ -202,7 +209,10 @@ impl QueryPlan {
             None if self.joins.is_empty() => {
                 format!("the key {}", source.key.columns.iter().map(|it| &*it.0).collect::<Vec<_>>().join(", "))
             }
-            None if records.keys.len() > 1 => "each expression by which the last join is made".to_owned(),
+            None if records.keys.len() > 1 => {
+                "each expression by which the last join is made, or ROWKEY, ROWKEY_1 and so on after a FULL join"
+                    .to_owned()
+            }
             None => {
                 "a column by which the last join is made, or ROWKEY after a FULL join or one on expressions".to_owned()
             }
@@ -315,17 +325,20 @@ pub(crate) fn check_single_row(expression: &Expression) -> Checked<()> {
     }
 }
 
-/// Only plain columns can name the key of a join. If there is none, it gets a column of its own.
+/// Only plain columns can name the single key of a join. Each part of a key that nothing names gets a column of its own.
 fn add_join_key(scope: &mut ColumnScope, plan: &QueryPlan, records: &mut JoinedRecords) {
     let last = plan.joins.iter().rfind(|join| join.method != JoinMethod::ForeignKey);
-    let (Some(last), [equal]) = (last, &mut records.keys[..]) else { return };
-    equal.retain(|key| scope.columns.iter().any(|column| column.value == *key));
-    if equal.is_empty() {
+    let Some(last) = last else { return };
+    if let [equal] = &mut records.keys[..] {
+        equal.retain(|key| scope.columns.iter().any(|column| column.value == *key));
+    }
+    let unnamed = records.keys.iter_mut().enumerate().filter(|(_, equal)| equal.is_empty());
+    for (position, (at, equal)) in unnamed.enumerate() {
         let is_free = |name: &String| scope.columns.iter().all(|column| !column.is_listed || column.name != *name);
         let names = ["ROWKEY".to_owned()].into_iter().chain((1..).map(|number| format!("ROWKEY_{number}")));
         let name = names.into_iter().find(is_free).unwrap_or_default();
-        equal.push(last.either_key());
-        scope.columns.insert(0, ScopeColumn { source: None, name, value: last.either_key(), is_listed: true });
+        equal.push(last.either_key(at));
+        scope.columns.insert(position, ScopeColumn { source: None, name, value: last.either_key(at), is_listed: true });
     }
 }
 

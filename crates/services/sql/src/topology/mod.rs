@@ -7,6 +7,7 @@ mod history;
 mod joins;
 mod masks;
 mod members;
+mod null_parts;
 mod row;
 mod sink;
 mod source;

@@ -10,6 +10,7 @@ pub(crate) fn compare(left: &Value, right: &Value) -> Ordering {
     match (left, right) {
         (Value::Null, _) | (_, Value::Null) => matches!(right, Value::Null).cmp(&matches!(left, Value::Null)),
         (Value::String(left), Value::String(right)) => left.cmp(right),
+        (Value::Int64(left), Value::Int64(right)) => left.cmp(right),
         (Value::Bytes(left), Value::Bytes(right)) => left.cmp(right),
         (Value::Boolean(left), Value::Boolean(right)) => left.cmp(right),
         (Value::Array(left), Value::Array(right)) | (Value::Struct(left), Value::Struct(right)) => {
@@ -43,4 +44,11 @@ fn sorted(entries: &[(Value, Value)]) -> Vec<Value> {
     let mut entries = entries.to_vec();
     entries.sort_by(|(left, _), (right, _)| compare(left, right));
     entries.into_iter().flat_map(<[Value; 2]>::from).collect()
+}
+
+/// Like [`compare`], but texts that are times of ISO 8601 have the order of those times.
+pub(crate) fn compare_by_time(left: &Value, right: &Value) -> Ordering {
+    let (Value::String(left), Value::String(right)) = (left, right) else { return compare(left, right) };
+    let [own, other] = [left, right].map(|text| super::time::sortable_time(text));
+    own.as_ref().unwrap_or(left).cmp(other.as_ref().unwrap_or(right))
 }
