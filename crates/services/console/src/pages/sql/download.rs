@@ -93,7 +93,7 @@ fn instead_of(cx: &PageContext, file: &ResultFile, script: &str) -> Page {
             @if file.failure.is_none() { a.button.go href=(cx.place.with(&[(WARNED, "true")])) { "Download all the same" } }
             a.button href=(result_link(&cx.place, script)) { "Back to the editor" }
         }
-        (form::shell(&cx.shell("sql", &["--format", if file.format == FileFormat::Csv { "csv" } else { "json" }, script])))
+        (form::shell(cx.shell("sql", &["--format", if file.format == FileFormat::Csv { "csv" } else { "json" }, script])))
     };
     let status = if file.failure.is_some() { StatusCode::BAD_REQUEST } else { StatusCode::CONFLICT };
     Page::new("SQL", body).section(SECTION).still().status(status)
