@@ -5,6 +5,8 @@ use ottla_search::sheet::csv;
 
 /// How the list begins in the markup.
 const LIST: &str = "<table data-list>";
+/// How a remark begins that follows the value of a cell.
+const REMARK: &str = "<small class=\"remark\">";
 
 /// Returns None if the page has no list. A column is left out if it has no heading, or only pictures.
 pub(crate) fn list_as_csv(page: &Markup) -> Option<String> {
@@ -38,6 +40,7 @@ fn is_end_of_cell(markup: &str) -> bool {
 
 /// Returns the exact number or time if the cell shows only a rounded one, and else its text.
 fn value(cell: &str) -> String {
+    let cell = cell.split_once(REMARK).map_or(cell, |(value, _)| value);
     let shown = text(cell);
     let exact = |tag: &str, attribute: &str| {
         let element = cell.split_once(&format!("<{tag} "))?.1.split_once(&format!("</{tag}>"))?.0;
@@ -69,7 +72,7 @@ mod tests {
             ["Name", "Records", "Size", "Offset", "Rate", "Past", ""].map(|label| Column::text(label).sorted(label));
         let row = html! {
             tr {
-                td { a href="/x" { "=</td>&amp;" } } td.n { (count(8_734_112)) } td.n { (bytes(3_600_000_001)) }
+                td { a href="/x" { "=</td>&amp;" } " " small.remark { "a note" } } td.n { (count(8_734_112)) } td.n { (bytes(3_600_000_001)) }
                 td.n { (exact(1_203_311)) } td.n { (bytes(2000).per_second()) } td { svg {} } td { button { "Delete" } }
             }
         };

@@ -58,7 +58,8 @@ pub(super) fn render(place: &PageAddress, view: &View) -> Page {
 
 pub(crate) fn row(place: &PageAddress, view: &View, group: &GroupFacts) -> Markup {
     let tone = cells::tone(view, &group.positions);
-    let topics: Vec<&str> = group.by_topic().map(|positions| &*positions[0].topic).collect();
+    let read = group.by_topic().map(|positions| &*positions[0].topic);
+    let topics: Vec<&str> = read.filter(|topic| view.application_of(topic) != Some(&*group.name)).collect();
     html! {
         tr {
             td.name { a href=(place.group(&group.name)) { @if group.name.is_empty() { i { "no name" } } (visible(group.title())) } }
@@ -67,7 +68,7 @@ pub(crate) fn row(place: &PageAddress, view: &View, group: &GroupFacts) -> Marku
             td.n.wide { (known(group.members.map(|members| members as i64), exact)) }
             (cells::behind(group.progress().behind_ms(), tone))
             (cells::lag(group.progress().lag()))
-            td.wide { @if !topics.is_empty() { (spark(&view.past(Some(Subject::Group(group.name.clone())), BEHIND, past::SPARK), tone)) } }
+            td.wide { @if !group.positions.is_empty() { (spark(&view.past(Some(Subject::Group(group.name.clone())), BEHIND, past::SPARK), tone)) } }
             td.names.wide { (cells::names(&topics, &|name| cells::topic(place, name))) }
         }
     }

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 const PLOTS_MAX: usize = 12;
+const PLOTS_IN_A_ROW: usize = 3;
 /// A plot with more points has no dots.
 const DOTS_MAX: usize = 60;
 /// Beyond these sizes, the round end of an axis would be no number.
@@ -84,6 +85,11 @@ impl<'a> TimeChart<'a> {
         has_lines.then_some(TimeChart { columns, numbers, label, series, first_ms, last_ms, zeros })
     }
 
+    /// Returns whether its plots would fill a screen although they may be incidental, as those of `SELECT *` are.
+    pub(super) fn is_crowded(&self) -> bool {
+        self.numbers.len() > 1 && self.numbers.len() * self.series.len() > PLOTS_IN_A_ROW
+    }
+
     /// All plots have the same axis of time, and those of one column have the same axis of values.
     pub(super) fn render(&self) -> Markup {
         let plots = self.numbers.iter().flat_map(|column| self.series.keys().map(|label| (*column, *label)));
@@ -112,18 +118,19 @@ impl<'a> TimeChart<'a> {
         text.strip_suffix(self.zeros).unwrap_or(&text).to_owned()
     }
 
-    /// Returns the line and the dots of a series. `NULL` is a gap in the line.
+    /// Returns the line and the dots of a series. `NULL` is a gap in the line. Several rows at one time make no line.
     fn paths(&self, points: &[(i64, &ResultRow)], column: usize, range: ValueRange) -> [String; 2] {
         let [mut line, mut dots] = [String::new(), String::new()];
+        let has_line = points.windows(2).all(|pair| pair[0].0 < pair[1].0);
         let mut is_joined = false;
         for (ms, row) in points {
             let value = number(row, column);
             if let Some((value, _)) = value {
                 let at = format!("{:.1},{:.1}", 400.0 * self.share(*ms), range.depth(value));
                 _ = if is_joined { write!(line, "L{at}") } else { write!(line, "M{at}h0") };
-                dots.extend((points.len() <= DOTS_MAX).then(|| format!("M{at}h0")));
+                dots.extend((points.len() <= DOTS_MAX || !has_line).then(|| format!("M{at}h0")));
             }
-            is_joined = value.is_some();
+            is_joined = has_line && value.is_some();
         }
         [line, dots]
     }
@@ -197,6 +204,12 @@ mod tests {
     fn each_label_has_a_plot_on_the_same_axes() {
         let chart = drawn("ROWTIME,who,n", "0,<b>,1 1000,<b>,2 2000,a,4").unwrap();
         assert!(chart.contains("M0.0,75.0h0L200.0,50.0") && chart.contains("M400.0,0.0h0") && !chart.contains("<b>"));
+    }
+
+    #[test]
+    fn rows_at_the_same_time_are_dots_without_a_line() {
+        let chart = drawn("ROWTIME,n", "0,1 0,2 1000,4").unwrap();
+        assert!(chart.contains(r#"class="value" d="M0.0,75.0h0M0.0,50.0h0M400.0,0.0h0""#), "{chart}");
     }
 
     #[test]

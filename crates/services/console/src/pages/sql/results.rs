@@ -150,12 +150,18 @@ impl ResultRows {
     }
 
     fn render(&self) -> Markup {
+        let Some(chart) = self.chart() else { return self.table() };
+        html! {
+            @if chart.is_crowded() { (self.table()) }
+            @if self.is_partial { p.warn { "The chart has only " (counted(self.rows.len(), "row")) " of a result that is incomplete." } }
+            (chart.render())
+            @if !chart.is_crowded() { (self.table()) }
+        }
+    }
+
+    fn table(&self) -> Markup {
         let ResultRows { columns, rows, .. } = self;
         html! {
-            @if let Some(chart) = self.chart() {
-                @if self.is_partial { p.warn { "The chart has only " (counted(rows.len(), "row")) " of a result that is incomplete." } }
-                (chart.render())
-            }
             div.table.result tabindex="0" role="group" aria-label="Result" { table {
                 thead { tr { @for column in columns { th.n[column.of.is_number()] title=(column.of) { (visible(&column.name)) } } } }
                 tbody { @for (cells, is_deleted) in rows.iter().take(ROWS_MAX) { tr { @for (column, cell) in columns.iter().zip(cells) {

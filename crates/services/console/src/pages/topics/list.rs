@@ -120,7 +120,7 @@ impl TopicRow<'_> {
         let tone = view.readers(&topic.name).map(|(_, progress)| cells::tone(view, progress.positions)).max();
         html! {
             tr {
-                td.name { a href=(place.topic(&topic.name)) { (visible(&topic.name)) } @if let Some(content) = view.state_in(&topic.name) { " " i { (visible(&content)) } } }
+                td.name { a href=(place.topic(&topic.name)) { (visible(&topic.name)) } @if let Some(content) = view.state_in(&topic.name) { " " small.remark { (visible(&content)) } } }
                 td.wide { (State::of_topic(topic).render()) }
                 td.n.wide { (exact(topic.partitions.len() as i64)) }
                 td.n.wide { (topic.replicas()) }
