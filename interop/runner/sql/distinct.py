@@ -26,7 +26,8 @@ Visit = tuple[int, str, int]
 def _visits(start_ms: int) -> list[Visit]:
     """A third of them is up to three minutes out of order, which merges sessions."""
     dice = random.Random(1)
-    return [(start_ms + 4000 * number - dice.choice([0, 0, dice.randrange(3 * MINUTE_MS)]), dice.choice("abc"), dice.randrange(40)) for number in range(RECORDS)]
+    return [(start_ms + 4000 * number - dice.choice([0, 0, dice.randrange(3 * MINUTE_MS)]), dice.choice("abc"), dice.randrange(40))
+            for number in range(RECORDS)]
 
 
 def _counts(visits: list[Visit]) -> dict[str, list[tuple[str, int, int]]]:

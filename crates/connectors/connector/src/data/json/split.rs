@@ -134,7 +134,7 @@ mod tests {
 
     /// Every text of up to four of these pieces is tried.
     const PIECES: [&str; 16] =
-        ["\"", "\"a\"", "\"seven é", "\\", "\n", " ", ",", "0", "12", "-", ".", "e", "true", "nul", "[1]", ":"];
+        ["\"", "\"a\"", "\"seven é", "\\", "\n", " ", ",", "0", "7", "-", ".", "e", "true", "nul", "[1]", ":"];
 
     fn texts() -> impl Iterator<Item = String> {
         (1..=4).flat_map(|count| {
