@@ -25,22 +25,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          cache: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 20
-      - uses: mamba-org/setup-micromamba@v2
-      - name: Install Java, Maven, Python and the linters
-        run: |
-          apt-get update -q
-          apt-get install -qy maven openjdk-17-jdk-headless
-          micromamba create -qy -p /opt/python -c conda-forge python=3.11 pip
-          echo /opt/python/bin >> "$GITHUB_PATH"
-          rustup component add clippy rustfmt
-          git config --global --add safe.directory "$PWD"
+      - uses: ./.github/actions/lane-tools
       - run: .ci/run
 
   dependencies:

@@ -17,7 +17,8 @@ cargo xtask test-packages [--binary PATH] [--out DIRECTORY]
                                   only the wheel and the npm packages
 cargo xtask image [--java] [--binary PATH] [--out DIRECTORY]
                                   the container image, or its variant with Java, in target/package
-cargo xtask soak                  the heavy suites in full size, kept in target/soak.md";
+cargo xtask soak [--hours N] [SUITE...]
+                                  these suites, or all without a result for this commit; see docs/internals/results.md";
 
 /// Runs the tests that check the generated parts of `docs/`, and has them write those parts instead.
 fn docs(root: &Path) -> Result<String, String> {
@@ -27,6 +28,7 @@ fn docs(root: &Path) -> Result<String, String> {
     if !ended.map_err(|error| error.to_string())?.success() {
         return Err("the reference is not written".to_owned());
     }
+    soak::write_page(root)?;
     Ok("the reference is written".to_owned())
 }
 
@@ -48,7 +50,7 @@ fn main() -> ExitCode {
         ["image", options @ ..] => image::image(root, options),
         ["package", options @ ..] => package::package(root, options),
         ["test-packages", options @ ..] => package::test_packages(root, options),
-        ["soak"] => soak::soak(root).map(|count| format!("{count} suites passed, kept in target/soak.md")),
+        ["soak", words @ ..] => soak::soak(root, words),
         _ => Err(USAGE.to_owned()),
     };
     match done {

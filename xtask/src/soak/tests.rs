@@ -1,0 +1,101 @@
+use super::*;
+use std::path::PathBuf;
+
+/// A working tree that is removed at the end of a test.
+struct ScratchTree(PathBuf);
+
+impl ScratchTree {
+    fn new(test: &str) -> ScratchTree {
+        let root = std::env::temp_dir().join(format!("ottla-soak-{test}-{}", std::process::id()));
+        ["xtask", "docs/internals"].iter().for_each(|folder| fs::create_dir_all(root.join(folder)).unwrap());
+        ScratchTree(root)
+    }
+
+    /// Runs the first due suites as a new process would, and returns their names with the summary.
+    fn soak(&self, commit: &str, count: usize) -> (String, Result<String, String>) {
+        let suite =
+            |(name, command): (&str, &str)| SoakSuite { name: name.into(), command: command.into(), judge: None };
+        let commands = [("a", "false"), ("b", "echo 3 passed, 0 failed"), ("c", "true"), ("d", "exit 77")];
+        let mut record = SoakRecord::open(&self.0, commands.map(suite).into()).unwrap();
+        let due = Vec::from_iter(record.chosen(&[], commit).unwrap().into_iter().take(count));
+        record.run(&due, commit, Duration::MAX).unwrap();
+        (due.into_iter().map(|suite| suite.name).collect(), record.summary(commit))
+    }
+}
+
+impl Drop for ScratchTree {
+    fn drop(&mut self) {
+        _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+#[test]
+fn soak_goes_on_after_a_failure_and_resumes_after_an_interruption() {
+    let tree = ScratchTree::new("resumes");
+
+    assert_eq!(tree.soak("one", 2).0, "ab");
+    let (resumed, summary) = tree.soak("one", 9);
+
+    assert_eq!(resumed, "cd");
+    assert!(summary.unwrap_err().starts_with("at one, 2 passed, 1 failed, and 1 have not run"));
+}
+
+#[test]
+fn new_commit_begins_with_the_suites_that_have_no_result() {
+    let tree = ScratchTree::new("order");
+    _ = tree.soak("one", 2);
+
+    assert_eq!(tree.soak("two", 9).0, "cdab");
+}
+
+#[test]
+fn page_has_each_result_with_its_commit_and_says_what_has_not_run() {
+    let tree = ScratchTree::new("page");
+    _ = tree.soak("one", 2);
+
+    let page = fs::read_to_string(tree.0.join(PAGE)).unwrap();
+
+    for line in [
+        "1 passed, 1 failed, and 2 have not run",
+        "`a` | **failed** | one |",
+        "`b` | passed (3 of 3) | one |",
+        "`c` | not run |",
+    ] {
+        assert!(page.contains(line), "{line} is not in {page}");
+    }
+}
+
+#[test]
+fn suite_that_finds_no_test_fails() {
+    let tree = ScratchTree::new("empty");
+    let command = "echo 'test result: ok. 0 passed; 0 failed; 9 filtered out'".to_owned();
+
+    let result = run_suite(&tree.0, &SoakSuite { name: "a".into(), command, judge: None }, "one");
+
+    assert!(!result.unwrap().unwrap().has_passed);
+}
+
+#[test]
+fn each_lane_is_a_suite_and_judges_from_outside_come_first() {
+    let suites = all_suites(&["a-new-lane", "drill", "java", "readme-picture"]);
+    let commands = |name: &str| Vec::from_iter(suites.iter().filter(|it| it.name == name).map(|it| &*it.command));
+
+    assert_eq!(suites[0].name, "java");
+    assert_eq!(commands("a-new-lane"), ["interop/run a-new-lane"]);
+    assert_eq!(commands("drill"), ["interop/run drill --rounds 20"]);
+    assert_eq!(commands("readme-picture").len(), 1);
+}
+
+#[test]
+fn results_are_no_change_of_the_tree() {
+    let tree = ScratchTree::new("name");
+    let commit = "git add -A && git -c user.name=a -c user.email=a@example.org -c commit.gpgsign=false commit -qm a";
+    output(&tree.0, &format!("git init -q && echo 1 > code && {commit}")).unwrap();
+    let clean = tree_name(&tree.0).unwrap();
+
+    output(&tree.0, &format!("echo {{}} > {RESULTS} && {commit} && echo a > {PAGE}")).unwrap();
+    assert_eq!(tree_name(&tree.0).unwrap(), clean);
+
+    output(&tree.0, "echo 2 > new").unwrap();
+    assert!(tree_name(&tree.0).unwrap().starts_with(&format!("{clean}+")));
+}
