@@ -43,6 +43,12 @@ class TopicStory:
         rows = self.site.sql("SELECT JSON_BUILD_OBJECT('detail', detail, 'zip', zip) AS v FROM mixed")
         equal([json.loads(row["v"]) for row in rows], records)
 
+    def dates(self) -> None:
+        self.site.create_topic("stays")
+        self.site.produce("stays", [{"value": json.dumps({"came": "2026-12-20", "went": "2026-12-23", "paid": "2026-12-23T06:00:00Z"})}])
+        contains(self.site.refused("SELECT went - came FROM stays"), "write ::date behind both")
+        equal(self.site.rows("SELECT went::date - came::date, EXTRACT(EPOCH FROM paid - went) FROM stays"), [(3, 6 * 3600)])
+
     def progress(self) -> None:
         """The terminal is not read for a while, which holds the scan up at its first rows."""
         site = self.site
@@ -68,4 +74,5 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     story = TopicStory(folder)
     return {"an empty topic has no rows, and says why it lacks a column": story.empty,
             "a column of mixed JSON is not quoted within an object": story.mixed,
+            "the difference of two dates needs a cast that says its type": story.dates,
             "a terminal shows the progress of a scan, and keeps only the rows": story.progress}

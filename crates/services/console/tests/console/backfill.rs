@@ -25,7 +25,8 @@ impl Clock for LaterClock {
 /// Returns the evidence of a first round that finds an open transaction.
 async fn evidence(site: &Site, ahead_ms: i64) -> Option<String> {
     let host = Host { clock: Arc::new(LaterClock(site.host.clock.clone(), ahead_ms)), ..site.host.clone() };
-    let facts = Rounds::default().read(&host, &site.client, &Facts::default()).await.unwrap();
+    let facts =
+        Rounds::default().read(&host, &site.client, &Facts::default()).await.expect("the test's cluster responds");
     find(&facts).into_iter().find(|finding| finding.kind == Kind::TransactionBlocking).map(|finding| finding.evidence)
 }
 

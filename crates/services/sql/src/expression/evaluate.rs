@@ -5,8 +5,8 @@
 use super::{Expression, Operator, like};
 use crate::budget::QueryBudget;
 use crate::functions::{Arguments, CallSite, FunctionBody, LambdaUse, map_of};
-use crate::syntax::tree::Comparison;
-use crate::types::{Computed, bad, calculate, cast, compare, is_same, negate, time};
+use crate::syntax::tree::{Arithmetic, Comparison};
+use crate::types::{Computed, SqlType, bad, calculate, cast, compare, is_same, negate, time};
 use ottla_connector::Value;
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -95,6 +95,7 @@ impl Expression {
             Operator::Cast => cast(&*operand(0)?, &self.operands[0].of, &self.of)?,
             Operator::Negate => negate(&*operand(0)?, &self.of)?,
             Operator::Arithmetic(operator) => calculate(*operator, &*operand(0)?, &*operand(1)?, &self.of)?,
+            Operator::TextDifference => text_difference([&*operand(0)?, &*operand(1)?])?,
             Operator::Comparison(comparison) => {
                 truth(order(&*operand(0)?, &*operand(1)?).map(|order| comparison.allows(order)))
             }
@@ -299,4 +300,15 @@ fn item<'a>(collection: &'a Value, index: &Value) -> Option<&'a Value> {
         }
         _ => None,
     }
+}
+
+/// The difference of two dates would be a number of days, but plain JSON does not say whether a text is a date or a midnight.
+fn text_difference(texts: [&Value; 2]) -> Computed<Value> {
+    if texts.iter().all(|text| text.as_str().is_some_and(|text| text.len() == "2026-12-23".len())) {
+        return Err(bad(
+            "two dates in plain JSON are subtracted: write ::date behind both for days, or ::timestamp for an interval",
+        ));
+    }
+    let [later, earlier] = texts.map(|text| cast(text, &SqlType::String, &SqlType::Timestamp));
+    calculate(Arithmetic::Subtract, &later?, &earlier?, &SqlType::Interval)
 }

@@ -43,7 +43,15 @@ impl Binder<'_> {
         }
         let has_time = operands.iter().any(|it| matches!(it.of, SqlType::Timestamp | SqlType::Interval));
         let subtracts_texts = operator == Arithmetic::Subtract && operands.iter().all(|it| it.of == SqlType::String);
-        if has_time || subtracts_texts && self.scope.has_times_in_texts {
+        if subtracts_texts && self.scope.has_times_in_texts {
+            return Ok(Expression {
+                operator: Operator::TextDifference,
+                operands,
+                of: SqlType::Interval,
+                span: term.span,
+            });
+        }
+        if has_time {
             term.operands.iter().zip(&mut operands).try_for_each(|(term, operand)| as_timestamp(term, operand))?;
         }
         let of = binder::arithmetic(operator, &operands)?;

@@ -54,6 +54,8 @@ pub(crate) enum Operator {
     NullAsFalse,
     /// The text of the operand, or if that is a time of ISO 8601, a text that sorts by this time.
     SortableTime,
+    /// The interval between the times in two inferred texts.
+    TextDifference,
     /// For `IN`, the operand is the value that is looked for.
     Subquery(Arc<SubqueryResult>),
     /// The operands are the keys of `PARTITION BY`, those of `ORDER BY`, and the arguments. The planner replaces it by a column.
