@@ -50,7 +50,8 @@ class PartnerStory:
         """Order 2 is never paid, so it leaves the first join an hour after its time. The price has changed twice by then."""
         self.site.sql(f"""CREATE STREAM placed (id STRING KEY, item STRING) WITH ({OPTIONS}); CREATE STREAM paid (id STRING KEY, n INT) WITH ({OPTIONS});
             CREATE TABLE prices (item STRING PRIMARY KEY, price INT) WITH ({OPTIONS});
-            INSERT INTO prices (ROWTIME, item, price) VALUES ({self._ms(0)}, 'tea', 1), ({self._ms(30)}, 'tea', 2), ({self._ms(30)}, 'rum', 7), ({self._ms(40)}, 'tea', 3);
+            INSERT INTO prices (ROWTIME, item, price) VALUES ({self._ms(0)}, 'tea', 1), ({self._ms(30)}, 'tea', 2),
+                ({self._ms(30)}, 'rum', 7), ({self._ms(40)}, 'tea', 3);
             INSERT INTO placed (ROWTIME, id, item) VALUES ({self._ms(1)}, '1', 'tea'), ({self._ms(2)}, '2', 'tea'), ({self._ms(3)}, '3', 'rum'),
                 ({self._ms(30)}, '4', 'tea'), ({self._ms(300)}, '5', 'rum');
             INSERT INTO paid (ROWTIME, id, n) VALUES ({self._ms(3)}, '1', 1), ({self._ms(300)}, '5', 5)""")
