@@ -191,6 +191,19 @@ impl RegistryClient {
         topic: &str,
         part: Part,
         schema: stored::Schema,
+    ) -> Result<Registered, ClientError> {
+        let Fetched { id, schema, .. } = self.fetch_for_typed(host, topic, part, schema).await?;
+        Ok(Registered { id, schema })
+    }
+
+    /// Like [`Self::schema_for_typed`], for a writer that honours the contract.
+    #[doc(hidden)]
+    pub async fn fetch_for_typed(
+        &self,
+        host: &Host,
+        topic: &str,
+        part: Part,
+        schema: stored::Schema,
     ) -> Result<Fetched, ClientError> {
         let body = json!(schema).to_string();
         let name = Codec::new(self.parse(host, Version { schema, ..Version::default() }).await?.schema)?.record_name();

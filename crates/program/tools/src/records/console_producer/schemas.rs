@@ -80,7 +80,7 @@ impl Declared {
     fn serializer(&self, topic: &str, part: Part) -> Result<Serializer, Failure> {
         let Registry { client, host, runtime } = &self.registry;
         let doing = || format!("use the {part} schema");
-        let found = runtime.block_on(client.schema_for_typed(host, topic, part, self.schema(part)?)).during(doing)?;
+        let found = runtime.block_on(client.fetch_for_typed(host, topic, part, self.schema(part)?)).during(doing)?;
         let refused = |rules| Failure::new(format!("{rules}; --property {RULES_DISABLED}=true writes without that"));
         found.contract.check_rules().map_err(refused)?;
         Ok(Serializer::Schema { id: found.id, codec: Box::new(Codec::new(found.schema).during(doing)?) })
