@@ -177,7 +177,8 @@ impl TaskStamps {
     ) -> T {
         let (mut order, sent) = self.origin.get();
         self.origin.set((order, sent + 1));
-        order.branch = order.branch.wrapping_shl(BRANCH_BITS).wrapping_add(sent);
+        // A result must not stand before its cause, so the number saturates.
+        order.branch = order.branch.saturating_mul(1 << BRANCH_BITS).saturating_add(sent);
         if let Some(largest) = &self.result_time {
             largest.set(largest.get().max(time.unwrap_or(0)));
             order.stamp = largest.get();

@@ -3,8 +3,8 @@
 use super::KTable;
 use crate::chain::Data;
 use crate::operators::{
-    Pairing, Response, Subscription, meet_foreign, receive, register, resolve, response_sink, sink, source, stored,
-    table_source, update_foreign,
+    Pairing, Response, Subscription, copy_sink, meet_foreign, receive, register, resolve, resolve_copied,
+    response_sink, sink, source, stored, table_source, update_foreign,
 };
 use crate::plan::{JoinForeign, Operation};
 use std::sync::Arc;
@@ -30,6 +30,15 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.meet_foreign(other, true, name, move |key, row, other| Some(join(key, row?, other)))
     }
 
+    /// Gives each change of a join by a foreign key the stamp of its cause, so that a stream which joins the result meets the row of
+    /// its own time. That needs `ottla.time.model=ordered`, and stores the joining table twice. It belongs right behind the join.
+    ///
+    /// The topics and the state differ from those of Kafka Streams, so an application that has run cannot add or remove the call.
+    pub fn in_time_order(self) -> Self {
+        self.handle.say(|naming| naming.copies_rows = true);
+        self
+    }
+
     fn meet_foreign<F: Data, T: Data, R: Data>(
         &self,
         other: &KTable<F, T>,
@@ -51,7 +60,10 @@ impl<K: Data, V: Data> KTable<K, V> {
                 update: update_foreign::<K, F, T>(),
                 response_sink: response_sink::<K, T>(),
                 response_source: source::<K, Response<T>>(None),
-                resolve: resolve(self.view.clone(), pair),
+                resolve: resolve(self.view.clone(), pair.clone()),
+                copy_sink: copy_sink::<K, V>(),
+                copied_source: source::<K, Vec<u8>>(None),
+                resolve_copied: resolve_copied(pair),
                 output: table_source::<K, R>(id),
             }))
         });

@@ -17,8 +17,9 @@ mod windows;
 
 pub(crate) use aggregate::{aggregate, from_first, merge_aggregates, reduce};
 pub(crate) use joins::{
-    Meeting, Pairing, Response, Side, Subscription, join_global, join_table, joined, keep, meet_foreign, meet_records,
-    meet_row, meet_self, merge_rows, receive, register, resolve, response_sink, update_foreign,
+    Meeting, Pairing, Response, Side, Subscription, copy_sink, join_global, join_table, joined, keep, meet_foreign,
+    meet_records, meet_row, meet_self, merge_rows, receive, register, resolve, resolve_copied, response_sink,
+    update_foreign,
 };
 pub use process::{
     Context, Finder, Finding, Forward, ForwardValues, KeyValueStore, Opening, Processor, ReadOnlyStore, Schedule, Use,

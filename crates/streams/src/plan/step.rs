@@ -31,6 +31,8 @@ pub(crate) struct Naming {
     pub(crate) idle_ms: Option<i64>,
     /// Whether equal keys are in one partition, although the step may have changed them.
     pub(crate) is_partitioned: bool,
+    /// Whether a join by a foreign key keeps a copy of its table beside the responses.
+    pub(crate) copies_rows: bool,
     /// Partitions of a repartition topic.
     pub(crate) partitions: Option<i32>,
     /// Sink that chooses the partitions itself.
@@ -48,11 +50,13 @@ pub(crate) struct Step {
 impl Step {
     /// Returns a call that was made behind this step, but belongs behind another one.
     pub(super) fn misplaced(&self) -> Option<&'static str> {
-        let Naming { partitions, sink, reset, .. } = &self.naming;
+        let Naming { partitions, sink, reset, copies_rows, .. } = &self.naming;
         let is_repartition = matches!(self.operation, Operation::Repartition { .. });
         let has_topic = matches!(self.operation, Operation::Sink { to: Target::Topic(_), .. });
         let is_source = matches!(self.operation, Operation::Stream { .. } | Operation::Table { .. });
+        let is_foreign_join = matches!(self.operation, Operation::JoinForeign(_));
         let calls = [
+            (*copies_rows && !is_foreign_join, "in_time_order() belongs behind a join by a foreign key"),
             (partitions.is_some() && !is_repartition, "partitions() belongs behind repartition()"),
             (sink.is_some() && !is_repartition && !has_topic, "partitioned_by() belongs behind repartition() or to()"),
             (reset.is_some() && !is_source, "offset_reset() belongs behind stream() or table()"),
@@ -246,6 +250,10 @@ pub(crate) struct JoinForeign {
     pub(crate) response_sink: Maker,
     pub(crate) response_source: Maker,
     pub(crate) resolve: Maker,
+    /// A join with a copy of its table has this sink too, and the next two in the place of the last two.
+    pub(crate) copy_sink: Maker,
+    pub(crate) copied_source: Maker,
+    pub(crate) resolve_copied: Maker,
     pub(crate) output: Maker,
 }
 

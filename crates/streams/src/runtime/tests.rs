@@ -1,3 +1,4 @@
+mod expired;
 mod handle;
 mod http;
 mod integrity;

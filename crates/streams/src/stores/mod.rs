@@ -67,6 +67,15 @@ impl StoreKind {
         if let StoreKind::Versioned(history_ms) = self { Some(history_ms) } else { None }
     }
 
+    /// Returns None unless the store has windows.
+    pub(crate) fn kept(self) -> Option<Kept> {
+        if let StoreKind::Windows(kept) | StoreKind::Sessions(kept) | StoreKind::Records(kept) = self {
+            Some(kept)
+        } else {
+            None
+        }
+    }
+
     /// Returns a number that stands for the kind in files.
     pub(crate) const fn number(self) -> u8 {
         match self {

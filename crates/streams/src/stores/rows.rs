@@ -1,6 +1,7 @@
 //! Rows of bytes in the order of their keys, with their changelog.
 
 mod committed;
+mod lost;
 
 use super::base::{Base, Bases, EpochReach, KEY_BYTES_MAX, LogIdentity};
 use super::cache::CacheMemory;
@@ -52,6 +53,8 @@ pub(crate) struct Store {
     /// The order of the rows by time, if they are windows.
     spans: Option<RefCell<Spans>>,
     restored_time: OnceCell<Option<i64>>,
+    /// Retention may have deleted the rows of open windows up to this time. It is negative if the store is whole.
+    lost_until: Cell<i64>,
     versions: Option<RefCell<Versions>>,
     /// Whether changes wait for the next commit.
     is_cached: bool,
@@ -81,6 +84,7 @@ impl Store {
             rows: RefCell::new(rows),
             spans,
             restored_time: OnceCell::new(),
+            lost_until: Cell::new(-1),
             versions,
             is_cached,
             listener: RefCell::default(),
@@ -263,6 +267,9 @@ impl Store {
         if key.len() > self.key_bytes_max {
             let text = format!("has {} bytes, which only a store with Store::in_memory() takes", key.len());
             return Err(Place::key(&self.topic).error(DataFault::Other(text)).into());
+        }
+        if self.lost_until.get() >= 0 && row.is_some() {
+            self.check_window(key, at.timestamp)?;
         }
         self.usage.write();
         if self.is_cached {

@@ -9,7 +9,8 @@ mod tables;
 mod waiting;
 
 pub(crate) use foreign::{
-    Response, Subscription, meet_foreign, receive, register, resolve, response_sink, update_foreign,
+    Response, Subscription, copy_sink, meet_foreign, receive, register, resolve, resolve_copied, response_sink,
+    update_foreign,
 };
 pub(crate) use global::join_global;
 pub(crate) use streams::{Meeting, Side, keep, meet_records, meet_self};

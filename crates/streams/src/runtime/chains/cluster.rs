@@ -45,7 +45,7 @@ fn application(scenario: &ChainScenario, at: usize, cache_bytes_max: usize) -> A
     let lineage = Lineage { writers: (0..at).map(writer).collect(), ..Lineage::default() };
     let topology = scenario.topology(at);
     let stages = StageGraph::new(&topology.0, &name(at), &lineage);
-    let orders_all = scenario.steps[at] == ChainStep::Fold;
+    let orders_all = matches!(scenario.steps[at], ChainStep::Fold | ChainStep::JoinForeignTable);
     Arc::new(Common {
         shape: Shape::new(&topology.0, &name(at), &|_| Some(scenario.partitions)).unwrap(),
         topology,
@@ -72,7 +72,8 @@ impl SimulatedCluster {
             SimulatedCluster { dice, partitions: scenario.partitions, now: 0, logs, offsets, applications, workers };
         (0..scenario.steps.len()).for_each(|at| cluster.restart(at));
         // While a left join is idle, the other input of a later join moves time on. Its rows without a partner then come behind that time.
-        let is_join = |step: &ChainStep| matches!(step, ChainStep::LeftJoin | ChainStep::JoinTable);
+        let is_join =
+            |step: &ChainStep| matches!(step, ChainStep::LeftJoin | ChainStep::JoinTable | ChainStep::JoinForeignTable);
         let may_be_idle = !scenario.steps.iter().skip_while(|step| **step != ChainStep::LeftJoin).skip(1).any(is_join);
         if may_be_idle && !cluster.dice.one_in(3) {
             cluster.feed_in_order(scenario);
@@ -236,7 +237,7 @@ impl SimulatedCluster {
             let [key, value] = [sent.key, sent.value].map(|part| part.map(Bytes::copy_from_slice));
             let partition = match sent.chosen {
                 Chosen::Partition(partition) => partition,
-                Chosen::ByKey | Chosen::ByPart(_) => partition_of(number(key.as_ref().unwrap()), self.partitions),
+                Chosen::ByKey | Chosen::ByPart(_) => partition_of(key.as_ref().map_or(0, number), self.partitions),
             };
             let (topic, timestamp, headers) = (sent.topic.clone(), sent.timestamp, sent.headers.clone());
             self.append(

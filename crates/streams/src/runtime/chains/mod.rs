@@ -9,7 +9,7 @@ use super::time::TimeBug;
 use cluster::SimulatedCluster;
 use model::ChainScenario;
 
-const SEEDS: u64 = 120;
+const SEEDS: u64 = 160;
 
 /// SplitMix64.
 struct SeededDice(u64);

@@ -1,7 +1,7 @@
 //! Chains, their input, and their results as one pass over rows that are sorted by their stamps.
 
 use super::SeededDice;
-use crate::{JoinWindows, KStream, SessionWindows, StreamsBuilder, TimeWindows, Topology};
+use crate::{JoinWindows, KStream, KTable, SessionWindows, StreamsBuilder, TimeWindows, Topology};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -13,12 +13,20 @@ const GRACE: i64 = 2 * UNIT_MS;
 const SIZE: i64 = 8 * UNIT_MS;
 /// A row with this value has a time far behind its record's timestamp.
 const FUTURE: i64 = 999;
+/// Stands for a deletion among the results.
+const DELETED: i64 = -1;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum ChainStep {
     /// Drops some rows, and gives the others a new key.
     Rekey,
     JoinTable,
+    /// Joins a table that a join by a foreign key makes.
+    JoinForeignTable,
+    /// Writes such a table, and ignores the rows of the chain. Its tasks do not order their rows.
+    ForeignTable {
+        is_timely: bool,
+    },
     LeftJoin,
     Windows {
         is_final: bool,
@@ -69,18 +77,37 @@ fn mix(own: i64, other: Option<&i64>) -> i64 {
     (own * 31 + other.map_or(0, |other| other + 1)) % 1_000_003 + 1000
 }
 
+/// Returns the key that a row names.
+fn foreign_key(value: i64) -> Option<i64> {
+    (value % 3 != 0).then_some(value % KEYS)
+}
+
+fn foreign_table(builder: &StreamsBuilder, at: usize, is_cached: bool) -> KTable<i64, i64> {
+    let rows = builder.table::<i64, i64>(&format!("partner-{at}")).cached(is_cached);
+    let named = builder.table::<Option<i64>, i64>(&format!("foreign-{at}")).cached(is_cached);
+    rows.join_foreign(&named, |_, value| foreign_key(*value), |_, own, other| mix(*own, Some(other))).cached(is_cached)
+}
+
 fn duration(ms: i64) -> Duration {
     Duration::from_millis(ms.unsigned_abs())
 }
 
 impl ChainScenario {
     pub(super) fn draw(dice: &mut SeededDice) -> ChainScenario {
-        use ChainStep::{Fold, JoinTable, LeftJoin, Rekey, Sessions, Windows};
+        use ChainStep::{Fold, ForeignTable, JoinForeignTable, JoinTable, LeftJoin, Rekey, Sessions, Windows};
         let mut steps: Vec<_> = (0..=dice.below(2)).map(|_| [Rekey, JoinTable, LeftJoin][dice.below(3)]).collect();
         let windows = Windows { is_final: dice.one_in(2), is_rekeyed: dice.one_in(2) };
         // The model does not order the results of a join that have one stamp.
         let choices = if steps.contains(&LeftJoin) { 3 } else { 5 };
         steps.push([JoinTable, windows, windows, Sessions, Fold][dice.below(choices)]);
+        if dice.one_in(4) {
+            let at = dice.below(steps.len());
+            steps[at] = if at + 1 == steps.len() && dice.one_in(2) {
+                ForeignTable { is_timely: dice.one_in(2) }
+            } else {
+                JoinForeignTable
+            };
+        }
         steps.drain(..dice.below(4) / 3);
         let (mut bursts, mut now) = (Vec::new(), 20 * UNIT_MS);
         for _ in 0..30 + dice.below(60) {
@@ -92,10 +119,16 @@ impl ChainScenario {
                 value: Some(dice.below(100) as i64),
                 timestamp,
             };
-            let [own, partner] = ["topic-0".to_owned(), format!("partner-{at}")].map(|topic| record(topic, now));
+            let [own, partner, foreign] = ["topic-0".to_owned(), format!("partner-{at}"), format!("foreign-{at}")]
+                .map(|topic| record(topic, now));
             let mut burst = match (steps[at], dice.below(3)) {
                 (JoinTable, 0) => {
                     vec![InputRecord { value: partner.value.filter(|_| !dice.one_in(4)), ..partner }, own]
+                }
+                (JoinForeignTable | ForeignTable { .. }, which @ (0 | 1)) => {
+                    let change = if which == 0 { partner } else { foreign };
+                    let change = InputRecord { value: change.value.filter(|_| !dice.one_in(4)), ..change };
+                    if dice.one_in(2) { vec![change, own] } else { vec![change] }
                 }
                 (LeftJoin, 0 | 1) => vec![partner],
                 _ => vec![own],
@@ -129,6 +162,16 @@ impl ChainScenario {
             ChainStep::JoinTable => {
                 let table = builder.table::<i64, i64>(&partner);
                 rekeyed(&rows).left_join_table(&table, |_, own, row| mix(*own, row))
+            }
+            ChainStep::JoinForeignTable => {
+                let table = foreign_table(&builder, at, false).in_time_order();
+                rekeyed(&rows).left_join_table(&table, |_, own, row| mix(*own, row))
+            }
+            ChainStep::ForeignTable { is_timely } => {
+                let table = foreign_table(&builder, at, true);
+                if is_timely { table.in_time_order() } else { table }
+                    .to_stream()
+                    .map_values(|_, row| row.unwrap_or(DELETED))
             }
             ChainStep::LeftJoin => {
                 let windows = JoinWindows::within(duration(WITHIN)).grace(duration(GRACE));
@@ -178,7 +221,17 @@ impl ChainScenario {
             rows.sort_by_key(|row| row.stamp);
             let rekeyed = rows.iter().map(|row| ModelRow { key: row.number() % KEYS, ..*row });
             let partners = self.rows_of(&format!("partner-{at}"));
+            let named = self.rows_of(&format!("foreign-{at}"));
+            let joined = |key, stamp| {
+                let own = value_at(&partners, key, stamp)?;
+                Some(mix(own, Some(&value_at(&named, foreign_key(own)?, stamp)?)))
+            };
+            let with_joined =
+                |row: ModelRow| ModelRow { value: Some(mix(row.number(), joined(row.key, row.stamp).as_ref())), ..row };
+            let last_row = |key| ModelRow { key, value: joined(key, i64::MAX).or(Some(DELETED)), time: 0, stamp: 0 };
             rows = match step {
+                ChainStep::JoinForeignTable => rekeyed.map(with_joined).collect(),
+                ChainStep::ForeignTable { .. } => (0..KEYS).map(last_row).collect(),
                 ChainStep::Rekey => rekeyed.filter(|row| row.number() % 7 != 0).collect(),
                 ChainStep::JoinTable => rekeyed.map(|row| row.with_table(&partners)).collect(),
                 ChainStep::LeftJoin => left_join(rekeyed, &partners),
@@ -195,9 +248,13 @@ impl ChainScenario {
     pub(super) fn comparable(&self, results: &[ResultRow]) -> Vec<ResultRow> {
         let mut rows = results.to_vec();
         let last = self.steps[self.steps.len() - 1];
-        if matches!(last, ChainStep::Fold | ChainStep::Windows { is_final: false, .. }) {
+        if matches!(last, ChainStep::Fold | ChainStep::ForeignTable { .. } | ChainStep::Windows { is_final: false, .. })
+        {
             let table: BTreeMap<_, _> = results.iter().map(|row| (row.0, *row)).collect();
             rows = table.into_values().collect();
+        }
+        if matches!(last, ChainStep::ForeignTable { .. }) {
+            rows = rows.iter().filter(|row| row.1 != DELETED).map(|(key, value, _)| (*key, *value, 0)).collect();
         }
         rows.retain(|(_, _, time)| *time < self.end || last == ChainStep::Fold);
         rows.sort_unstable();
@@ -211,9 +268,12 @@ impl ModelRow {
     }
 
     fn with_table(self, table: &[ModelRow]) -> ModelRow {
-        let row = table.iter().rfind(|row| row.key == self.key && row.stamp <= self.stamp);
-        ModelRow { value: Some(mix(self.number(), row.and_then(|row| row.value.as_ref()))), ..self }
+        ModelRow { value: Some(mix(self.number(), value_at(table, self.key, self.stamp).as_ref())), ..self }
     }
+}
+
+fn value_at(table: &[ModelRow], key: i64, stamp: i64) -> Option<i64> {
+    table.iter().rfind(|row| row.key == key && row.stamp <= stamp)?.value
 }
 
 fn left_join(left: impl Iterator<Item = ModelRow>, right: &[ModelRow]) -> Vec<ModelRow> {

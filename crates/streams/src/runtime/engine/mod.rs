@@ -1,6 +1,7 @@
 //! The tasks of a worker: what they read, in which order, and up to where. No clock and no network.
 
 mod deletions;
+mod expired;
 mod idle;
 mod outbox;
 mod progress;
@@ -275,6 +276,7 @@ impl Engine {
             cx.close_until(&store, time.max(cx.closed_until(&store)));
         }
         cx.has_closed.set(false);
+        running.task.stores.iter().for_each(|store| expired::resume_loss(cx, store));
         if let Some(index) = running.input(&place.topic, place.partition) {
             let input = &mut running.inputs[index];
             (input.next, input.time) = (Some(committed.offset), time);

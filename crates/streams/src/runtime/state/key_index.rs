@@ -3,7 +3,7 @@
 //! It has no values. Its user reads the records at these offsets and the rest of each partition, and so gets the rows that a scan
 //! would give, with its own rights.
 
-use super::lineage::{has_diverged, identities, is_truncated};
+use super::lineage::{identities, mismatch};
 use super::restore::offsets;
 use crate::runtime::StreamsError;
 use crate::stores::{
@@ -225,8 +225,7 @@ impl KeyIndex {
             is_row && rows.get(&keys.row).is_none_or(|row| row.timestamp != record.offset)
         };
         if let Some(known) = known.filter(|known| known.doubt(StoreKind::Rows, log).is_none() && is_current(known))
-            && !is_truncated(client, at, log, known.reach).await?
-            && !has_diverged(client, at, log, known.reach, contradicts).await?
+            && mismatch(client, at, log, known.reach, Some(contradicts)).await?.is_none()
         {
             return Ok(known);
         }

@@ -27,8 +27,24 @@ pub(super) async fn identities(
     Ok(identities)
 }
 
+/// Returns why a log is not the one from which rows were made up to `reach`. `contradicts` compares a record with the rows.
+pub(super) async fn mismatch(
+    client: &Client,
+    place: &TopicPartition,
+    log: &Changelog,
+    reach: Option<EpochReach>,
+    contradicts: Option<impl FnMut(&Record<'_>) -> bool>,
+) -> Result<Option<&'static str>, RequestError> {
+    if is_truncated(client, place, log, reach).await? {
+        return Ok(Some("the changelog topic has lost changes that it has"));
+    }
+    let Some(contradicts) = contradicts else { return Ok(None) };
+    let has_diverged = has_diverged(client, place, log, reach, contradicts).await?;
+    Ok(has_diverged.then_some("the changelog topic has other changes than it has"))
+}
+
 /// Returns whether a log lacks records that it had up to `reach`. It counts as truncated if its leader does not show otherwise.
-pub(super) async fn is_truncated(
+async fn is_truncated(
     client: &Client,
     place: &TopicPartition,
     log: &Changelog,
@@ -48,7 +64,7 @@ pub(super) async fn is_truncated(
 
 /// Returns whether the last change that a store has is another one in its log. Brokers that start from a copy of their disks go
 /// through the same leader epochs again, so the epochs cannot show that.
-pub(super) async fn has_diverged(
+async fn has_diverged(
     client: &Client,
     place: &TopicPartition,
     log: &Changelog,

@@ -1,6 +1,6 @@
 //! Fills stores from their changelogs, and global tables from their topics.
 
-use super::lineage::{has_diverged, identities, is_truncated};
+use super::lineage::{identities, mismatch};
 use super::listener::{Reported, Restore, RestoreListener, RestoreStage};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::{Engine, Restoring};
@@ -82,6 +82,11 @@ impl Open {
         let is_later = goal > self.log.goal;
         self.log.goal = goal.max(self.log.goal);
         is_later
+    }
+
+    /// Whether the store is filled from a changelog whose first records were deleted.
+    pub(in crate::runtime) fn lacks_start(&self) -> bool {
+        self.next == self.log.start && self.log.start > 0
     }
 
     /// Returns how many offsets are left to the goal.
@@ -187,17 +192,13 @@ impl<'a> Restorer<'a> {
         let state = self.state.filter(|_| !store.spec.in_memory);
         let known = state.and_then(|state| state.checkpoint(place));
         let mut doubt = known.and_then(|known| known.doubt(store.spec.kind, log));
-        if let (None, Some(known)) = (doubt, known)
-            && is_truncated(self.shared.clients.of(Role::Admin), changelog, log, known.reach).await?
-        {
-            doubt = Some("the changelog topic has lost changes that it has");
-        }
-        let contradicts =
-            |record: &Record<'_>| record.key.is_some_and(|key| store.contradicts(key, record.value, record.timestamp));
-        if let (None, Some(known), None) = (doubt, known, &store.spec.source)
-            && has_diverged(self.shared.clients.of(Role::Restore), changelog, log, known.reach, contradicts).await?
-        {
-            doubt = Some("the changelog topic has other changes than it has");
+        if let (None, Some(known)) = (doubt, known) {
+            let contradicts = |record: &Record<'_>| {
+                record.key.is_some_and(|key| store.contradicts(key, record.value, record.timestamp))
+            };
+            // The records of a source are not the rows of its store.
+            let contradicts = store.spec.source.is_none().then_some(contradicts);
+            doubt = mismatch(self.shared.clients.of(Role::Restore), changelog, log, known.reach, contradicts).await?;
         }
         if let Some(reason) = doubt {
             tracing::warn!(

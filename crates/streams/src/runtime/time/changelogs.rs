@@ -1,20 +1,16 @@
 //! Keeps retention away from the changelogs of windows that were created without stamps.
 
-use crate::runtime::state::offsets;
 use crate::runtime::topics::Shape;
-use crate::stores::{StoreKind, StoreSpec};
-use ottla_client::admin::{Configs, LogOffsets};
-use ottla_client::{At, Client, RequestError, Topic, TopicPartition};
+use crate::stores::StoreSpec;
+use ottla_client::admin::Configs;
+use ottla_client::{Client, RequestError};
 use ottla_wire::ErrorCode;
-use std::collections::BTreeSet;
 
 const POLICY: &str = "cleanup.policy";
 
 /// Makes the changelog topics of windows compacted only. Retention counts from the time of a row, so it would delete open windows with old times.
 pub(in crate::runtime) async fn compact_changelogs(client: &Client, shape: &Shape) -> Result<(), RequestError> {
-    let has_windows = |store: &StoreSpec| {
-        matches!(store.kind, StoreKind::Windows(_) | StoreKind::Sessions(_) | StoreKind::Records(_))
-    };
+    let has_windows = |store: &StoreSpec| store.kind.kept().is_some();
     let topics = shape.internal.iter().filter(|topic| topic.store.as_ref().is_some_and(has_windows));
     let topics: Vec<&str> = topics.map(|topic| topic.name.as_str()).collect();
     if topics.is_empty() {
@@ -28,23 +24,8 @@ pub(in crate::runtime) async fn compact_changelogs(client: &Client, shape: &Shap
         })?;
         let policy = settings.into_iter().find(|setting| setting.name == POLICY).and_then(|setting| setting.value);
         if policy.is_some_and(|policy| policy.contains("delete")) {
-            warn_if_emptied(client, topic).await?;
             client.admin().alter(Configs::topic(*topic).set(POLICY, "compact")).await?;
         }
-    }
-    Ok(())
-}
-
-async fn warn_if_emptied(client: &Client, topic: &str) -> Result<(), RequestError> {
-    let partitions = client.admin().describe(Topic::named(topic)).await?.partitions;
-    let places: BTreeSet<_> = partitions.iter().map(|it| TopicPartition::new(topic, it.partition)).collect();
-    let starts = offsets(client, LogOffsets::of(places.clone(), At::Earliest)).await?;
-    let ends = offsets(client, LogOffsets::of(places, At::Latest)).await?;
-    if starts.iter().any(|(place, start)| *start > 0 && ends.get(place) == Some(start)) {
-        tracing::warn!(
-            topic,
-            "retention has emptied a changelog of windows: if rows for those windows still come, reset the application or create the query anew"
-        );
     }
     Ok(())
 }

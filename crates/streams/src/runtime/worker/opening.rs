@@ -76,6 +76,10 @@ impl Worker {
             stores.iter().map(|(task, restoring)| (restoring.changelog.clone(), *task)).collect_tree();
         let stores = stores.into_iter().map(|(_, restoring)| restoring).collect();
         let mut open = restorer.find(stores, &committed).await?;
+        for (place, open) in open.iter().filter(|(_, open)| open.lacks_start()) {
+            let Some(task) = task_of.get(place) else { continue };
+            self.engine.note_expiry(*task, &open.store, open.lag() == 0, &committed)?;
+        }
         // Rows in memory cannot be handed over.
         let is_far = |open: &Open| !open.store.spec.in_memory && open.lag() > shared.options.acceptable_lag;
         let mut far: BTreeMap<TaskId, i64> = BTreeMap::new();

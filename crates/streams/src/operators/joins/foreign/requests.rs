@@ -2,12 +2,11 @@
 
 use super::hash::hash;
 use super::messages::{Instruction, Response, Subscription};
-use super::{Lookup, copy, encoded, made, next, version_for};
+use super::{Lookup, copy, encoded, made, next, own_store, version_for};
 use crate::chain::{Act, At, Change, Changes, Cx, Data, Failure, Fault, Outputs, Values};
-use crate::plan::{Building, Maker};
+use crate::plan::Maker;
 use crate::stores::{Row, Store};
 use ottla_client::{Decode, Encode, Encoded, Place};
-use std::rc::Rc;
 use std::sync::Arc;
 
 /// Returns the key of the other table that a row names.
@@ -49,6 +48,8 @@ pub(crate) fn register<K: Data, V: Data, F: Data>(naming: Naming<K, V, F>, left:
                 cx.drop_record();
             }
             match (old.is_some(), new.is_some()) {
+                // The response that removes the row's result may be discarded as outdated, so each later change needs a response too.
+                (false, false) if cx.stamps.is_some() && change.old.is_some() => subscribe(&new, Instruction::Answer),
                 (false, false) => Ok(()),
                 (true, false) => subscribe(&old, Instruction::DeleteAndAnswer),
                 (true, true) if moved => {
@@ -63,11 +64,6 @@ pub(crate) fn register<K: Data, V: Data, F: Data>(naming: Naming<K, V, F>, left:
     })
 }
 
-fn subscriptions(building: &Building<'_>) -> Rc<Store> {
-    let name = &building.node.stores[0];
-    building.stores.get(name).cloned().expect("the plan gives the operators of a join their store")
-}
-
 /// Returns the beginning of the keys of all subscriptions to a row.
 fn prefix(store: &Store, named: &impl Encode) -> Result<Vec<u8>, Fault> {
     let mut bytes = vec![0; 4];
@@ -80,7 +76,7 @@ fn prefix(store: &Store, named: &impl Encode) -> Result<Vec<u8>, Fault> {
 /// Makes the operator that keeps subscriptions.
 pub(crate) fn receive<F: Data>() -> Maker {
     Maker::new::<()>(|building, children| {
-        let store = subscriptions(building);
+        let store = own_store(building);
         let next: Outputs<Option<F>, Values<Subscription>> = next(children);
         made::<Option<F>, Values<Subscription>>(Act(
             move |cx: &Cx, named: &Option<F>, subscription: &Subscription, at: At<'_>| {
@@ -135,7 +131,7 @@ pub(crate) fn meet_foreign<K: Data, F: Data, T: Data>(rows: Lookup<F, T>) -> Mak
 /// Makes the operator that tells subscribers of a changed row.
 pub(crate) fn update_foreign<K: Data, F: Data, T: Data>() -> Maker {
     Maker::new::<()>(|building, children| {
-        let store = subscriptions(building);
+        let store = own_store(building);
         let next: Outputs<K, Values<Response<T>>> = next(children);
         made::<F, Changes<T>>(Act(move |cx: &Cx, named: &F, change: Change<'_, T>, at: At<'_>| {
             if named.is_null() || !change.latest {

@@ -1,0 +1,51 @@
+//! Windows that retention has deleted from a changelog while they were open.
+//!
+//! Without stamps, the changelog of windows has a retention, which counts from the times of the rows. So a task with old times can
+//! lose open windows. The task notes that when it takes up stamps, and each later row for such a window fails.
+
+use super::{Engine, Progress};
+use crate::chain::Cx;
+use crate::runtime::IntegrityError;
+use crate::runtime::topics::TaskId;
+use crate::stores::Store;
+use ottla_client::{Committed, TopicPartition};
+use std::collections::BTreeMap;
+
+/// The default of `windowstore.changelog.additional.retention.ms`.
+const ADDITIONAL_RETENTION_MS: i64 = 24 * 60 * 60 * 1000;
+
+/// Returns the name under which the offsets of a task have the time up to which a store has lost rows. No store has such a name.
+fn loss_name(store: &Store) -> String {
+    format!("{} lost", store.spec.name)
+}
+
+/// Passes the loss that a task has committed on to its store.
+pub(super) fn resume_loss(cx: &Cx, store: &Store) {
+    store.lose_until(cx.closed_until(&loss_name(store)));
+}
+
+impl Engine {
+    /// Takes note of a store whose changelog lacks its start. Fails if the last rows of its windows can never be emitted.
+    pub(in crate::runtime) fn note_expiry(
+        &self,
+        id: TaskId,
+        store: &Store,
+        is_empty: bool,
+        committed: &BTreeMap<TopicPartition, Committed>,
+    ) -> Result<(), IntegrityError> {
+        let running = self.tasks.get(&id).filter(|running| running.timeline.is_some());
+        let Some((running, kept)) = running.zip(store.spec.kind.kept()) else { return Ok(()) };
+        let offsets = running.inputs.iter().filter_map(|input| committed.get(&input.place()));
+        let unstamped = offsets.map(|it| Progress::decode(&it.metadata)).filter(|it| it.stamped.is_none());
+        // Each deleted window had closed by this time.
+        let closed_by = self.wall_clock - ADDITIONAL_RETENTION_MS;
+        let Some(time) = unstamped.filter_map(|it| it.time).max().filter(|time| *time < closed_by) else {
+            return Ok(());
+        };
+        if kept.emits_final && is_empty {
+            return Err(IntegrityError::Shortened { place: TopicPartition::new(&store.topic, id.partition) });
+        }
+        running.task.cx.close_until(&loss_name(store), time.min(closed_by.saturating_sub(kept.retention_ms)));
+        Ok(())
+    }
+}

@@ -1,0 +1,79 @@
+//! An application that takes up stamps after retention has emptied its changelog of windows gives no wrong count.
+
+use super::Bench;
+use crate::runtime::{IntegrityError, Streams, StreamsError};
+use crate::{Closing, Running, StreamsBuilder, TimeWindows};
+use ottla_client::admin::{LogOffsets, Records};
+use ottla_client::{At, NewRecord, TopicPartition};
+use std::time::Duration;
+
+const CHANGELOG: &str = "app-counts-changelog";
+const MINUTE_MS: i64 = 60_000;
+
+impl Bench {
+    /// Counts the records of each minute under the number of that minute.
+    fn minutes(&self, is_final: bool, time_model: &str) -> Streams {
+        let builder = StreamsBuilder::new();
+        let groups = builder.stream::<String, String>("old").group_by_key();
+        let counts = groups.windowed_by(TimeWindows::tumbling(Duration::from_mins(1))).count().named("counts");
+        let counts = if is_final { counts.emit_final() } else { counts };
+        counts.updates().select_key(|window, _| (window.start / MINUTE_MS).to_string()).to("word-counts");
+        let streams = self.application(builder.build().unwrap()).set("ottla.time.model", time_model);
+        streams.set("state.dir", self.state.path().join(time_model).display()).set("ottla.time.idle.ms", 100)
+    }
+
+    fn send_at(&self, minute: i64) {
+        self.runtime.block_on(async {
+            let record = NewRecord::to("old").key("k").value("").timestamp(minute * MINUTE_MS);
+            self.client.producer().start().await.unwrap().send(record).await.unwrap();
+        });
+    }
+
+    /// Leaves minute 2 open with one record, and empties the changelog.
+    fn with_lost_window(is_final: bool) -> Bench {
+        let bench = Bench::new();
+        bench.create("old", 1);
+        [1, 2].into_iter().for_each(|minute| bench.send_at(minute));
+        let running = bench.minutes(is_final, "kafka").start().unwrap();
+        bench.wait_for(if is_final { "1" } else { "2" }, 1);
+        running.close_with(Closing::Leave).unwrap();
+        bench.runtime.block_on(async {
+            let (admin, place) = (bench.client.admin(), TopicPartition::new(CHANGELOG, 0));
+            let ends = admin.describe(LogOffsets::of([place.clone()], At::Latest)).await.unwrap();
+            let end = ends[&place].clone().unwrap().unwrap().offset;
+            admin.delete(Records::default().and_before(place, end)).await.unwrap();
+        });
+        bench
+    }
+}
+
+#[test]
+fn row_for_a_lost_window_stops_the_application_also_after_a_restart() {
+    let bench = Bench::with_lost_window(false);
+    let running = bench.minutes(false, "watermarks").start().unwrap();
+    let is_stamped = || {
+        let offsets = bench.runtime.block_on(bench.client.admin().describe(ottla_client::Offsets::of("app"))).unwrap();
+        Ok(offsets.values().all(|it| crate::runtime::engine::saved_time(&it.metadata).is_some()))
+    };
+    super::wait_until(&true, is_stamped);
+    running.close_with(Closing::Leave).unwrap();
+    bench.send_at(2);
+    let error = bench.minutes(false, "watermarks").start().and_then(Running::wait).unwrap_err().to_string();
+    assert!(error.contains("retention has deleted the state of its window from app-counts-changelog"), "{error}");
+}
+
+#[test]
+fn later_windows_are_counted_behind_a_lost_one() {
+    let bench = Bench::with_lost_window(false);
+    [3, 3].into_iter().for_each(|minute| bench.send_at(minute));
+    let _running = bench.minutes(false, "watermarks").start().unwrap();
+    bench.wait_for("3", 2);
+}
+
+#[test]
+fn lost_final_row_stops_the_application() {
+    let bench = Bench::with_lost_window(true);
+    let ended = bench.minutes(true, "watermarks").start().and_then(Running::wait);
+    let lost = IntegrityError::Shortened { place: TopicPartition::new(CHANGELOG, 0) };
+    assert!(matches!(&ended, Err(StreamsError::Integrity(error)) if *error == lost), "{ended:?}");
+}
