@@ -130,6 +130,10 @@ def changed_hosts(rig: Rig) -> None:
         items.insert_one({"_id": 1})
         worker.configure("moved", settings | {"connection.uri": f"mongodb://{host},{other}"})
         assert keys_up_to(rig, "moved.items", 1) == {1}
+        worker.configure("moved", settings)
+        items.insert_one({"_id": 2})
+        keys_up_to(rig, "moved.items", 2)
+        assert [json.loads(record.key or "")["_id"] for record in rig.consume("moved.items")] == [1, 2]
 
 
 def keys_up_to(rig: Rig, topic: str, last: int) -> set[int]:

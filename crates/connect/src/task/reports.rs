@@ -65,6 +65,11 @@ pub trait OffsetStore: Send + Sync {
         Vec::new()
     }
 
+    /// Deletes the cursor of a partition that [`OffsetStore::stored`] has returned.
+    fn delete<'a>(&'a self, _partition: &'a Json) -> BoxFuture<'a, Done> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Returns the topic for [`OffsetStore::records`].
     fn topic(&self) -> &str;
 

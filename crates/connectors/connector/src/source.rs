@@ -42,7 +42,7 @@ pub trait Source: Sized + Send + Sync + 'static {
     fn read(&self, partition: &Self::Partition, from: &Self::Cursor)
     -> impl Future<Output = Done<Self::Reader>> + Send;
 
-    /// Returns where a partition without a cursor begins, if one of the `stored` partitions is an earlier name of it.
+    /// Returns the earlier name of a partition without a cursor, if that is among the `stored` ones. Its cursor moves to the new name.
     ///
     /// # Errors
     /// The operator has to decide that.
@@ -51,7 +51,7 @@ pub trait Source: Sized + Send + Sync + 'static {
         &self,
         _partition: &Self::Partition,
         _stored: Vec<(Self::Partition, Self::Cursor)>,
-    ) -> Done<Option<Self::Cursor>> {
+    ) -> Done<Option<Self::Partition>> {
         Ok(None)
     }
 

@@ -57,6 +57,10 @@ impl OffsetStore for TaskOffsets {
         self.offsets.all()
     }
 
+    fn delete<'a>(&'a self, partition: &'a Json) -> BoxFuture<'a, Done> {
+        Box::pin(async move { Ok(self.offsets.write(&[(partition.clone(), None)]).await?) })
+    }
+
     fn topic(&self) -> &str {
         self.offsets.topic()
     }

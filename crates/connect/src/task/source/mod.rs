@@ -97,7 +97,13 @@ async fn first_cursors(
     assert_eq!(cursors.len(), partitions.len(), "the store returns a cursor for each partition");
     let stored = if cursors.contains(&None) { store.stored() } else { Vec::new() };
     for (partition, cursor) in partitions.iter().zip(&mut cursors).filter(|(_, cursor)| cursor.is_none()) {
-        *cursor = source.inherit(partition, &stored)?;
+        let former = source.inherit(partition, &stored)?;
+        if let Some((former, inherited)) = stored.iter().find(|(name, _)| Some(name) == former.as_ref()) {
+            store.write(&[(partition.clone(), inherited.clone())]).await?;
+            // A partition that gets its earlier name back must not find the cursor that it had then.
+            store.delete(former).await?;
+            *cursor = Some(inherited.clone());
+        }
     }
     Ok(cursors)
 }

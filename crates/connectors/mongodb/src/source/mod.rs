@@ -100,12 +100,8 @@ impl Source for MongoSource {
         Ok(Watcher::new(self.server.clone(), self.plan.clone(), Records::new(rows, given)?, position, rows))
     }
 
-    fn inherit(&self, partition: &Partition, stored: Vec<(Partition, Cursor)>) -> Done<Option<Cursor>> {
-        if self.settings.rows.partition.is_empty() {
-            moved_hosts::former_cursor(&partition.ns, stored)
-        } else {
-            Ok(None)
-        }
+    fn inherit(&self, partition: &Partition, stored: Vec<(Partition, Cursor)>) -> Done<Option<Partition>> {
+        if self.settings.rows.partition.is_empty() { moved_hosts::former_name(&partition.ns, stored) } else { Ok(None) }
     }
 
     fn check_offset(_: &Configured<SourceSettings>, _: &Json, cursor: Option<&Json>) -> Done {
