@@ -5,7 +5,7 @@
 //! The same fetch shows when a small lag consists only of transaction markers, which no consumer receives.
 
 use crate::facts::{Facts, PartitionFacts};
-use ottla_client::TopicPartition;
+use ottla_client::{Record, TopicPartition};
 use ottla_host::WallClock;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -19,7 +19,7 @@ pub(super) const MARKERS_MAX: i64 = 8;
 /// What is at an offset.
 #[derive(Clone, Copy)]
 pub(super) enum Found {
-    /// The next record has this timestamp.
+    /// The next record is due at this time.
     Record(i64),
     /// Only markers follow, up to this end of the log.
     Markers(i64),
@@ -160,6 +160,14 @@ impl Times {
     fn has_only_markers(&self, offsets: Range<i64>) -> bool {
         self.markers.contains(&offsets.start) && offsets.end <= self.markers.end
     }
+}
+
+/// Returns the timestamp of a record, or the end of its back-off in one of Spring Kafka's retry topics. It is no lag before that.
+pub(super) fn due_time(record: &Record<'_>) -> i64 {
+    let header = record.headers.iter().filter(|header| header.key == b"retry_topic-backoff-timestamp").last();
+    // The header has the bytes of Java's BigInteger.
+    let bytes = header.and_then(|header| header.value).filter(|bytes| bytes.len() < size_of::<i64>());
+    bytes.unwrap_or_default().iter().fold(0, |time, byte| time << 8 | i64::from(*byte)).max(record.timestamp)
 }
 
 /// Returns whether the end of the partition has passed `offset` during the last rounds.

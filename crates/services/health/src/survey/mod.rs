@@ -23,7 +23,7 @@ pub use groups::{Listing, listing as list_groups};
 pub use letters::{LETTERS_TOPIC, letters_fault};
 
 use crate::facts::{Facts, StateTopics, TopicFacts};
-use ages::{Ages, Found, MARKERS_MAX};
+use ages::{Ages, Found, MARKERS_MAX, due_time};
 use ottla_client::admin::ClusterId;
 use ottla_client::consume::ReadRange;
 use ottla_client::{Client, RequestError, TopicPartition};
@@ -165,7 +165,7 @@ async fn find(client: &Client, place: &TopicPartition, mut offsets: Range<i64>) 
         let mut fetched = client.read_range(place, &range).await.ok()?;
         for batch in fetched.by_ref() {
             if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offsets.start) {
-                return (record.timestamp > 0).then_some(Found::Record(record.timestamp));
+                return Some(due_time(&record)).filter(|time| *time > 0).map(Found::Record);
             }
         }
         if fetched.reached >= offsets.end {
