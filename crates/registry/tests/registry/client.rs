@@ -45,3 +45,16 @@ async fn strategy_chooses_the_subject() {
     assert_eq!(id(&registry, &by("TopicRecord"), "b", "string").await, Ok(2));
     assert!(is_refused(&id(&registry, "", "b", "int").await, "/subjects/b-value/"));
 }
+
+#[tokio::test]
+async fn schema_with_a_rule_for_writers_is_written_only_by_choice() {
+    let broker = Broker::start().await;
+    let registry = Registry::local(broker.address(), &[]).await.unwrap();
+    let schema = r#"{"type":"record","name":"value","fields":[{"name":"a","type":"int"}]}"#;
+    let rule =
+        serde_json::json!({"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "0"});
+    let body = serde_json::json!({"schema": schema, "ruleSet": {"domainRules": [rule]}});
+    assert_eq!(super::nodes::call(&registry, "POST /subjects/t-value/versions", body).await["id"], 1);
+    assert!(is_refused(&id(&registry, "", "t", "int").await, "the rule mask (CEL_FIELD)"));
+    assert_eq!(id(&registry, "rule.executors._default_.disabled=true", "t", "int").await, Ok(1));
+}

@@ -24,6 +24,14 @@ pub struct WriteContract {
 #[error("the schema's data contract has {0}, which only Confluent's serializers can run")]
 pub struct UnrunRules(String);
 
+impl UnrunRules {
+    /// Returns the refusal for a writer that is configured by the settings of the registry's client.
+    #[must_use]
+    pub fn with_setting(&self) -> String {
+        format!("{self}; {RULES_DISABLED}=true in the settings of the registry's client writes without that")
+    }
+}
+
 impl WriteContract {
     pub(super) fn of(version: &Version, skips_rules: bool) -> WriteContract {
         let is_due = |rule: &&Value| !skips_rules && rule["mode"] != "READ";

@@ -1,7 +1,7 @@
 //! Finds the schema with which a record is written or read.
 
 use super::connection::{ClientError, Connection};
-use super::contract::{RULES_DISABLED, WriteContract, refuse_encryption};
+use super::contract::{UnrunRules, WriteContract, refuse_encryption};
 use super::naming::Naming;
 use super::settings::ClientSettings;
 use super::stored::{self, Reference, Version};
@@ -109,13 +109,25 @@ impl RegistryClient {
     }
 
     /// Returns the schema with which data of `own` is written to a topic: `own` itself, unless the settings choose
-    /// another. If the future is dropped, the schema may still be registered.
+    /// another. A schema with rules for writers is refused. If the future is dropped, the schema may still be registered.
     pub async fn schema_to_write(
         &self,
         host: &Host,
         (topic, part): (&str, Part),
         own: &Definition,
     ) -> Result<Registered, ClientError> {
+        let registered = self.schema_or_rules(host, (topic, part), own).await?;
+        registered.map_err(|rules| ClientError::Refused(rules.with_setting()))
+    }
+
+    /// Like [`Self::schema_to_write`], for a writer that does not blame a record for the rules of its schema.
+    #[doc(hidden)]
+    pub async fn schema_or_rules(
+        &self,
+        host: &Host,
+        (topic, part): (&str, Part),
+        own: &Definition,
+    ) -> Result<Result<Registered, UnrunRules>, ClientError> {
         let subject = self.subject(topic, part, own)?;
         let settings = &self.settings;
         let (found, is_checked): (Version, _) = if !settings.registers && settings.fixed_id >= 0 {
@@ -129,15 +141,9 @@ impl RegistryClient {
         };
         refuse_encryption(&subject, &found.rule_set)?;
         let Fetched { id, schema, contract, .. } = self.parse(host, found).await?;
-        // A refusal would make `errors.tolerance=all` skip every record of a running connector.
-        if let Err(rules) = contract.check_rules() {
-            tracing::warn!(
-                subject,
-                "{rules}, so records are written unchecked and unchanged; {RULES_DISABLED}=true accepts that"
-            );
-        }
         let registered = Registered { id, schema };
-        if is_checked { check(registered, own) } else { Ok(registered) }
+        let registered = if is_checked { check(registered, own)? } else { registered };
+        Ok(contract.check_rules().map(|()| registered))
     }
 
     /// Returns the latest schema of the subject for `own`, or None if the registry does not show one.

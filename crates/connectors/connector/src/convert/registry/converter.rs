@@ -98,7 +98,9 @@ impl<M: Mapping> RegistryConverter<M> {
         let own = self.mapping.define(schema.as_deref()).map_err(LookupError::Bad)?;
         let latest = self.client.latest(&host(), (&topic, self.part), &own).await?;
         let own = latest.and_then(|latest| self.mapping.respell(schema.as_deref(), &own, &latest)).unwrap_or(own);
-        let registered = self.client.schema_to_write(&host(), (&topic, self.part), &own).await?;
+        let registered = self.client.schema_or_rules(&host(), (&topic, self.part), &own).await?;
+        // The task stops at the record. With a bad record, `errors.tolerance=all` would skip all records of the topic.
+        let registered = registered.map_err(|rules| LookupError::Unavailable(rules.with_setting()))?;
         let writer = self.mapping.writer(registered.schema, &own).map_err(LookupError::Bad)?;
         let known = self.writers.entry(topic).or_default();
         known.insert(0, Known { schema, id: registered.id, writer });
