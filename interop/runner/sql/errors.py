@@ -3,8 +3,11 @@ import json
 import pathlib
 from collections.abc import Callable
 
+from .. import processes
 from ..expect import contains, equal
 from ..mirrors.sites import AUTHORIZER
+from ..programs import ottla_binary
+from ..registry import call
 from ..servers import free_ports, write_properties
 from ..waiting import until
 from .site import SqlSite, single_node, start_services
@@ -122,6 +125,18 @@ class ErrorStory:
         worker.start()
         self._until_left(before)
 
+    def ids_in_headers(self) -> None:
+        """The first record has the id of its schema in a header, so a reader may take each value for plain Avro."""
+        site = self.site
+        site.sql("""CREATE STREAM headed (n BIGINT) WITH (KAFKA_TOPIC='headed', VALUE_FORMAT='AVRO', PARTITIONS=1);
+            CREATE STREAM numbers (n BIGINT) WITH (VALUE_FORMAT='JSON', PARTITIONS=1); INSERT INTO headed VALUES (1); INSERT INTO numbers VALUES (3)""")
+        number = call(site.registry_port or 0, "/subjects/headed-value/versions/latest")[1]["id"]
+        site.produce("headed", [{"value": b"\x02\x04", "headers": {"__value_schema_id": number.to_bytes(5, "big")}}])
+        site.sql("INSERT INTO headed SELECT n FROM numbers")
+        site.until_rows("SELECT n FROM headed", [(1,), (2,), (3,)])
+        raw = processes.output([ottla_binary(), "consume", "-b", site.address, "--format", "raw", "headed"])
+        equal(raw.splitlines()[1:], ["\x02\x04", "\x02\x06"])
+
     def _belongings(self) -> dict[str, list[str]]:
         """Returns the names of all that a statement can create."""
         site = self.site
@@ -142,4 +157,5 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "a missing right to read or to write is named, and leaves nothing": story.missing_rights,
             "a bad record stops a query, health reports it, and a topic for dead letters lets it go on": story.bad_record,
             "DROP removes the connector, the group, the topics and the subject": story.drop,
-            "a worker that is down is named, and nothing is left": story.worker_down}
+            "a worker that is down is named, and nothing is left": story.worker_down,
+            "a query writes the ids of schemas where its topic has them": story.ids_in_headers}

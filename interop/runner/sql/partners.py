@@ -63,8 +63,25 @@ class PartnerStory:
         for result in "at_once", "in_two_steps":
             self.site.until_rows(f"SELECT * FROM {result}", wanted)
         equal(self.site.rows("SELECT s.item AS item, id, price FROM settled s JOIN prices r ON s.item = r.item"), wanted)
-        config = self.site.workers[0].call("GET", f"/connectors/{self.site.queries()['IN_TWO_STEPS']['QUERY']}/config").body
-        equal(config["sql.input.delay.ms"], str(61 * MINUTE_MS + 1))
+
+    def behind_an_ended_outer_join(self) -> None:
+        join = "SELECT s.item AS item, id, price FROM settled s JOIN prices r ON s.item = r.item"
+        wanted = [("rum", "5", 7), ("tea", "1", 1), ("tea", "2", 1), ("tea", "4", 2)]
+        self.site.sql(f"TERMINATE settled; CREATE STREAM afterwards AS {join}")
+        self.site.until_rows("SELECT * FROM afterwards", wanted)
+        equal(self.site.rows(join), wanted)
+
+    def behind_a_foreign_key(self) -> None:
+        """The item changes its maker, and the first maker changes its city. The whole history is a backlog."""
+        self.site.sql(f"""CREATE TABLE items (item STRING PRIMARY KEY, maker STRING) WITH (VALUE_FORMAT='JSON', PARTITIONS=3);
+            CREATE TABLE makers (maker STRING PRIMARY KEY, city STRING) WITH (VALUE_FORMAT='JSON', PARTITIONS=2);
+            INSERT INTO makers (ROWTIME, maker, city) VALUES ({self._ms(0)}, 'a', 'Oslo'), ({self._ms(0)}, 'b', 'Rome'), ({self._ms(2)}, 'a', 'Bern');
+            INSERT INTO items (ROWTIME, item, maker) VALUES ({self._ms(0)}, 'tea', 'a'), ({self._ms(10)}, 'tea', 'b'), ({self._ms(100)}, 'rum', 'a');
+            SET 'table.history'='true';
+            CREATE TABLE origins AS SELECT i.item AS item, city FROM items i JOIN makers m ON i.maker = m.maker;
+            CREATE STREAM shipped AS SELECT o.item AS item, id, city FROM placed o LEFT JOIN origins g ON o.item = g.item""")
+        wanted = [("rum", "3", None), ("rum", "5", "Bern"), ("tea", "1", "Oslo"), ("tea", "2", "Bern"), ("tea", "4", "Rome")]
+        self.site.until_rows("SELECT * FROM shipped", wanted)
 
     def early_rows(self) -> None:
         self.site.sql("CREATE STREAM early AS SELECT o.item AS item, price FROM placed o JOIN prices r ON o.item = r.item")
@@ -106,6 +123,8 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "a record without a value makes no later row of a stream late": story.null_in_a_stream,
             "an older row behind a deletion that was processed is counted": story.row_behind_a_deletion,
             "a row that waits in an outer join meets the row of its own time": story.behind_an_outer_join,
+            "the delay of an outer join outlives its query": story.behind_an_ended_outer_join,
+            "a table with a join by a foreign key has the row of each time": story.behind_a_foreign_key,
             "rows that are older than their partner are counted": story.early_rows,
             "AS OF NOW waits for the query of its table": story.present_rows,
             "CREATE warns of an outer join without a grace, and of a table without its history": story.warnings}

@@ -37,10 +37,11 @@ class TopicStory:
         equal(site.sql("SELECT ROWKEY, ROWVAL FROM empty"), [{"ROWKEY": "deleted", "ROWVAL": None}])
 
     def mixed(self) -> None:
-        records = [{"detail": {"code": 7}, "zip": "123"}, {"detail": "none", "zip": "[4]"}]
+        records = [{"detail": {"code": 7}, "zip": "123"}, {"detail": "5", "zip": "[4]"}, {"detail": 5, "zip": ""}]
         self.site.create_topic("mixed")
         self.site.produce("mixed", [{"value": json.dumps(record)} for record in records])
-        rows = self.site.sql("SELECT JSON_BUILD_OBJECT('detail', detail, 'zip', zip) AS v FROM mixed")
+        contains(self.site.refused("SELECT JSON_BUILD_OBJECT('detail', detail) FROM mixed"), "ROWVAL->'name'")
+        rows = self.site.sql("SELECT JSON_BUILD_OBJECT('detail', ROWVAL->'detail', 'zip', zip) AS v FROM mixed")
         equal([json.loads(row["v"]) for row in rows], records)
 
     def dates(self) -> None:
@@ -73,6 +74,6 @@ class TopicStory:
 def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     story = TopicStory(folder)
     return {"an empty topic has no rows, and says why it lacks a column": story.empty,
-            "a column of mixed JSON is not quoted within an object": story.mixed,
+            "a column of mixed JSON enters an object only as the JSON of its record": story.mixed,
             "the difference of two dates needs a cast that says its type": story.dates,
             "a terminal shows the progress of a scan, and keeps only the rows": story.progress}

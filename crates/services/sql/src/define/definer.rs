@@ -7,7 +7,7 @@ use crate::error::Checked;
 use crate::formats::{RecordFormat, SchemaStore};
 use crate::plan::{Purpose, check_running, plan};
 use crate::settings::QuerySettings;
-use crate::stored::StoredQuery;
+use crate::stored::{NEWEST_VERSION, StoredQuery};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
 use crate::types::SqlType;
@@ -78,8 +78,7 @@ impl Definer<'_> {
         };
         let gone = || name.span.error(format!("the topic {} of {name} does not exist", relation.topic));
         let partitions = self.topics.shape(&relation.topic)?.ok_or_else(gone)?.partitions;
-        let has_delayed_rows = purpose != Purpose::Stored && self.catalog.chains().delays(&relation);
-        Ok(Relation { partitions, has_delayed_rows, ..relation })
+        Ok(Relation { partitions, ..relation })
     }
 
     pub(crate) fn sources(&self, select: &Select, purpose: Purpose) -> Checked<Vec<Relation>> {
@@ -88,6 +87,8 @@ impl Definer<'_> {
         for name in select.sources().map(|source| &source.name) {
             let mut relation = self.source(name, purpose).map_err(|error| error.or_at(name.span))?;
             let is_joined = !select.joins.is_empty();
+            relation.has_delayed_rows =
+                is_joined && purpose != Purpose::Stored && self.catalog.chains().delays(&relation.topic);
             let needs_placement = purpose == Purpose::Stored && (is_joined || !select.group_by.is_empty());
             if needs_placement && relation.partitioner.is_none() && relation.partitions > 1 {
                 // A repartition topic costs a group only time. It would let the records of a join overtake the rows of its table.
@@ -237,7 +238,7 @@ impl Definer<'_> {
         }
         let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
         let stem: String = target.name.chars().map(plain).take(NAME_CHARS_MAX).collect();
-        let mut query = StoredQuery {
+        let query = StoredQuery {
             name: format!("sql-{stem}-{:08x}", RandomState::new().hash_one(0) as u32),
             text: statement.part(select.span).to_owned(),
             select: select.clone(),
@@ -245,10 +246,11 @@ impl Definer<'_> {
             target,
             types: self.catalog.types(),
             settings: self.settings.clone(),
+            version: NEWEST_VERSION,
             input_delay_ms: 0,
         };
-        query.input_delay_ms = self.catalog.chains().input_delay_ms(&query)?;
-        query.plan().map(|_| query)
+        query.plan()?;
+        self.catalog.chains().check_joined_tables(&query).map(|()| query)
     }
 
     /// Returns the stream or table into which a statement may insert.

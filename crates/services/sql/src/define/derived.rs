@@ -117,7 +117,7 @@ pub(super) fn check_replacement(old: &CatalogEntry, new: &mut CatalogEntry) -> C
         (Some(old), Some(new)) => {
             new.name.clone_from(&old.name);
             new.settings = new.settings.over(&old.settings);
-            new.input_delay_ms = new.input_delay_ms.max(old.input_delay_ms);
+            (new.version, new.input_delay_ms) = (old.version, old.input_delay_ms);
             // These decide where its state is.
             (new.sources[0].partitions, new.sources[0].partitioner) =
                 (old.sources[0].partitions, old.sources[0].partitioner);

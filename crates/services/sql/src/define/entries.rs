@@ -2,11 +2,12 @@
 //!
 //! The key of a record is `relation NAME`, `type NAME` or `insert QUERY`. Its value is JSON: `statement` is what was typed,
 //! `definition` is a statement that needs no registry and no setting, and `query` is the config of the connector.
+//! [`EndedDelays`] has the records `delay TOPIC`.
 
 use crate::catalog::{Relation, declared};
 use crate::error::{Checked, SqlError, suggestion};
 use crate::settings::QuerySettings;
-use crate::stored::{QueryChains, StoredQuery};
+use crate::stored::{EndedDelays, QueryChains, StoredQuery};
 use crate::syntax::tree::{CreateRelation, Identifier, IfExists, StatementTree};
 use crate::syntax::{parse, quoted_name};
 use crate::types::{NamedTypes, SqlType};
@@ -26,6 +27,7 @@ pub(crate) struct CatalogEntry {
 pub(crate) struct SqlCatalog {
     /// An entry that cannot be read fails only the statements that use it.
     entries: BTreeMap<String, Checked<CatalogEntry>>,
+    ended: EndedDelays,
 }
 
 impl CatalogEntry {
@@ -79,6 +81,9 @@ impl CatalogEntry {
 impl SqlCatalog {
     /// Applies a record of the catalog topic.
     pub(crate) fn apply(&mut self, key: &str, value: Option<&[u8]>) {
+        if self.ended.apply(key, value) {
+            return;
+        }
         let damaged = |why| SqlError::new(format!("the definition of the {key} cannot be read: {why}"));
         match value {
             Some(value) => self.entries.insert(key.to_owned(), CatalogEntry::of_json(value).map_err(damaged)),
@@ -103,7 +108,7 @@ impl SqlCatalog {
     }
 
     pub(crate) fn chains(&self) -> QueryChains<'_> {
-        QueryChains(self.queries().map(|(_, query)| query).collect())
+        QueryChains { queries: self.queries().map(|(_, query)| query).collect(), ended: &self.ended }
     }
 
     pub(crate) fn types(&self) -> NamedTypes {

@@ -28,30 +28,57 @@ const PASSING_FIRST: [&str; 14] = [
 ];
 const PASSING_ANY: [&str; 3] = ["COALESCE", "IFNULL", "ARRAY_CONCAT"];
 
+/// Whether the texts of an expression, or the items of its arrays, are JSON.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum TextKind {
+    Plain,
+    Json,
+    /// Some are JSON and some are not, so `5` may be a number or a string.
+    Mixed,
+}
+
+impl TextKind {
+    /// Returns the kind of a value that has any of some kinds.
+    pub(crate) fn of_any(kinds: impl Iterator<Item = TextKind>) -> TextKind {
+        kinds.reduce(|one, other| if one == other { one } else { TextKind::Mixed }).unwrap_or(TextKind::Plain)
+    }
+}
+
 impl ColumnScope {
-    /// Returns whether an expression is a text of JSON, or an array of such texts.
-    pub(crate) fn is_json(&self, value: &Expression) -> bool {
-        let has_json = |operands: &[Expression]| operands.iter().any(|operand| self.is_json(operand));
-        let returns_json = |name: &str, arguments: &[Expression]| {
-            RETURNING_JSON.contains(&name)
-                || PASSING_FIRST.contains(&name) && has_json(&arguments[..1])
-                || PASSING_ANY.contains(&name) && has_json(arguments)
+    pub(crate) fn text_kind(&self, value: &Expression) -> TextKind {
+        let of_call = |name: &str, arguments: &[Expression]| match name {
+            _ if RETURNING_JSON.contains(&name) => TextKind::Json,
+            _ if PASSING_FIRST.contains(&name) => self.text_kind(&arguments[0]),
+            _ if PASSING_ANY.contains(&name) => self.common_kind(arguments.iter()),
+            _ => TextKind::Plain,
         };
         // The result of ELSE is last, and each other one follows its test.
-        let results = |branches: &[Expression]| branches.chunks(2).any(|pair| has_json(&pair[pair.len() - 1..]));
+        let of_results = |branches: &[Expression]| self.common_kind(branches.chunks(2).filter_map(<[_]>::last));
+        let has_json = || value.operands.iter().any(|operand| self.text_kind(operand) != TextKind::Plain);
+        let has_texts = || value.of.contains(|of| *of == SqlType::String);
         match &value.operator {
-            Operator::Column(at) => self.json_positions.contains(at),
-            Operator::Call(site) => returns_json(site.function.name, &value.operands),
+            Operator::Column(at) => self.text_kinds.get(at).copied().unwrap_or(TextKind::Plain),
+            Operator::Call(site) => of_call(site.function.name, &value.operands),
             Operator::Over(site, clause) => {
-                returns_json(site.function.name, &value.operands[clause.partition_keys + clause.order.len()..])
+                of_call(site.function.name, &value.operands[clause.partition_keys + clause.order.len()..])
             }
-            Operator::Subquery(result) => value.of != SqlType::Boolean && result.is_json.get() == Some(&true),
-            Operator::Case => results(&value.operands),
-            Operator::CaseOf => results(&value.operands[1..]),
-            Operator::Array => has_json(&value.operands),
-            Operator::Subscript => has_json(&value.operands[..1]),
-            _ => false,
+            Operator::Subquery(result) if has_texts() => result.text_kind.get().copied().unwrap_or(TextKind::Plain),
+            Operator::Case => of_results(&value.operands),
+            Operator::CaseOf => of_results(&value.operands[1..]),
+            Operator::Array => self.common_kind(value.operands.iter()),
+            Operator::Subscript if has_texts() => self.text_kind(&value.operands[0]),
+            Operator::Struct | Operator::Map | Operator::Field(_) if has_texts() && has_json() => TextKind::Mixed,
+            _ => TextKind::Plain,
         }
+    }
+
+    /// As in PostgreSQL, a literal has the kind of the other values.
+    fn common_kind<'a>(&self, values: impl Iterator<Item = &'a Expression>) -> TextKind {
+        let is_literal = |value: &Expression| {
+            let uncast = if value.operator == Operator::Cast { &value.operands[0] } else { value };
+            matches!(uncast.operator, Operator::Constant(_))
+        };
+        TextKind::of_any(values.filter(|value| !is_literal(value)).map(|value| self.text_kind(value)))
     }
 }
 
@@ -71,7 +98,13 @@ impl Binder<'_> {
     /// Returns any value as JSON. A text that is JSON already is not quoted.
     pub(super) fn json_of(&self, value: Expression) -> Checked<Expression> {
         let span = value.span;
-        self.built_in(if self.scope.is_json(&value) { "JSON_EMBED" } else { "TO_JSON_STRING" }, vec![value], span)
+        match self.scope.text_kind(&value) {
+            TextKind::Plain => self.built_in("TO_JSON_STRING", vec![value], span),
+            TextKind::Json => self.built_in("JSON_EMBED", vec![value], span),
+            TextKind::Mixed => Err(span.error(
+                "this has both JSON and other texts; add ::json or ::text to each text, or take the JSON of a record with ROWVAL->'name'",
+            )),
+        }
     }
 
     /// Binds a cast to `JSON`, which checks a text and converts any other value.

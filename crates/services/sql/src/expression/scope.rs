@@ -1,9 +1,10 @@
 //! The columns that an expression can name.
 
-use super::{Expression, Operator};
+use super::{Expression, Operator, TextKind};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::Identifier;
 use crate::types::SqlType;
+use std::collections::BTreeMap;
 
 #[derive(Clone, Debug)]
 pub(crate) struct ScopeColumn {
@@ -27,8 +28,8 @@ pub(crate) struct ColumnScope {
     pub(crate) width: usize,
     /// Whether the columns of a source were inferred from plain JSON, which has its times in texts.
     pub(crate) has_times_in_texts: bool,
-    /// The positions whose texts are JSON.
-    pub(crate) json_positions: Vec<usize>,
+    /// The kinds of the texts at some positions. All others are plain.
+    pub(crate) text_kinds: BTreeMap<usize, TextKind>,
 }
 
 impl ColumnScope {

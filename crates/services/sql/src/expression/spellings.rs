@@ -2,7 +2,7 @@
 
 use super::binder::{self, Binder, constant};
 use super::coercions::{as_timestamp, text_literal};
-use super::{Expression, Operator};
+use super::{Expression, Operator, TextKind};
 use crate::error::{Checked, Span};
 use crate::syntax::tree::{Arithmetic, Identifier, Term, TermForm, TypeSyntax};
 use crate::types::SqlType;
@@ -127,6 +127,7 @@ impl Binder<'_> {
             operand = self.built_in(function, vec![operand], term.span)?;
         }
         // JSON that is cast to a text is no longer JSON, although its type stays.
-        Ok(if self.scope.is_json(&operand) { operand.within(Operator::Cast, to) } else { operand.cast_to(&to) })
+        let is_plain = self.scope.text_kind(&operand) == TextKind::Plain;
+        Ok(if is_plain { operand.cast_to(&to) } else { operand.within(Operator::Cast, to) })
     }
 }

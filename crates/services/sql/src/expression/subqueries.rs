@@ -2,7 +2,7 @@
 
 use super::binder::Binder;
 use super::coercions::comparable;
-use super::{Expression, Operator};
+use super::{Expression, Operator, TextKind};
 use crate::error::{Checked, Span, SqlError};
 use crate::syntax::tree::{Select, Term, TermForm};
 use crate::types::{RowKey, SqlType};
@@ -23,8 +23,8 @@ pub(crate) struct SubqueryResult {
     pub(crate) span: Span,
     /// For `IN`, what the left side is compared with in each row.
     pub(crate) member: OnceLock<Expression>,
-    /// Whether its only column has JSON.
-    pub(crate) is_json: OnceLock<bool>,
+    /// The kind of its only column.
+    pub(crate) text_kind: OnceLock<TextKind>,
     pub(crate) rows: OnceLock<HashSet<RowKey>>,
 }
 
@@ -73,7 +73,7 @@ impl<'a> Binder<'a> {
             usage,
             span: select.span,
             member: OnceLock::new(),
-            is_json: OnceLock::new(),
+            text_kind: OnceLock::new(),
             rows: OnceLock::new(),
         });
         let types = planner.subquery(select, result.clone())?;

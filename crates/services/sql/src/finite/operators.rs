@@ -1,7 +1,7 @@
 //! The tree of operators of a `SELECT` that ends.
 
 use crate::bare::ResultColumn;
-use crate::expression::{Expression, SubqueryResult};
+use crate::expression::{Expression, SubqueryResult, TextKind};
 use crate::plan::{Grouping, OutputColumn, PlannedSource, QueryPlan};
 use crate::syntax::tree::{JoinKind, Select, SetOperator, SortOrder};
 use std::ops::{Range, RangeInclusive};
@@ -20,8 +20,8 @@ pub(crate) struct FiniteQuery {
     pub(crate) columns: Vec<ResultColumn>,
     /// The names by which a query around it knows its columns.
     pub(super) plain_names: Vec<String>,
-    /// For each column, whether its texts are JSON.
-    pub(super) json_columns: Vec<bool>,
+    /// One for each column.
+    pub(super) text_kinds: Vec<TextKind>,
     pub(super) rows: RowOperator,
     /// The levels of `rows`.
     pub(super) depth: usize,

@@ -6,7 +6,7 @@ use super::outputs::{OutputColumn, Projector};
 use super::sources::{PlannedSource, Purpose};
 use crate::catalog::{KeyWindow, Relation};
 use crate::error::{Checked, Span, SqlError};
-use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn};
+use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn, TextKind};
 use crate::settings::{NULLS, QuerySettings};
 use crate::syntax::tree::{Emit, RelationKind, Select, TermForm, WindowShape};
 use crate::types::{NamedTypes, SqlType};
@@ -28,10 +28,12 @@ pub(crate) struct QueryPlan {
     pub(crate) keys: Vec<(String, SqlType)>,
     /// The value columns of a stored result, or all columns of a bare one.
     pub(crate) outputs: Vec<OutputColumn>,
-    /// For each item of `SELECT`, whether its texts are JSON.
-    pub(crate) json_outputs: Vec<bool>,
+    /// One for each item of `SELECT`.
+    pub(crate) text_kinds: Vec<TextKind>,
     /// Whether the rows before `GROUP BY` are those of a stream or of a table.
     pub(crate) input_kind: RelationKind,
+    /// Whether the changes of a join by a foreign key keep the stamps of their causes.
+    pub(crate) has_timely_foreign_joins: bool,
 }
 
 /// Refuses the clauses that the operators of a stream lack.
@@ -70,7 +72,7 @@ pub(crate) fn plan(
         plan.grouping = Some(grouping);
     }
     plan.new_key = new_key(select, &mut binder, &mut projector, &records)?;
-    plan.json_outputs = projector.outputs.iter().map(|output| scope.is_json(&output.value)).collect();
+    plan.text_kinds = projector.outputs.iter().map(|output| scope.text_kind(&output.value)).collect();
     plan.outputs = projector.outputs;
     if purpose == Purpose::Stored {
         plan.take_keys(select, records)?;
@@ -183,12 +185,13 @@ impl QueryPlan {
             joins,
             filter: None,
             exploded: Vec::new(),
+            has_timely_foreign_joins: false,
             new_key: None,
             grouping: None,
             having: None,
             keys: Vec::new(),
             outputs: Vec::new(),
-            json_outputs: Vec::new(),
+            text_kinds: Vec::new(),
             input_kind: records.kind,
         };
         add_join_key(scope, &plan, &mut records);

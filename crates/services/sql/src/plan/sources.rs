@@ -2,7 +2,7 @@
 
 use crate::catalog::{PSEUDO_COLUMNS, Relation};
 use crate::error::{Checked, Span};
-use crate::expression::{ColumnScope, Expression, Operator, ScopeColumn};
+use crate::expression::{ColumnScope, Expression, Operator, ScopeColumn, TextKind};
 use crate::formats::RecordFormat;
 use crate::syntax::tree::{RelationKind, SourceName};
 use crate::types::SqlType;
@@ -66,7 +66,10 @@ impl PlannedSource {
                 _ => false,
             };
             let is_raw_json = field == SourceField::ValueText && relation.value.encoding.format == RecordFormat::Json;
-            scope.json_positions.extend((is_raw_json || relation.json_columns.contains(&name)).then_some(scope.width));
+            if is_raw_json || relation.json_columns.contains(&name) {
+                let is_mixed = relation.is_key_implicit && !is_raw_json;
+                scope.text_kinds.insert(scope.width, if is_mixed { TextKind::Mixed } else { TextKind::Json });
+            }
             let column = ScopeColumn { source, name, value: scope.next_position(of), is_listed };
             let is_fallback = matches!(field, SourceField::ValueText | SourceField::HeaderTexts);
             if is_fallback { &mut scope.fallbacks } else { &mut scope.columns }.push(column);

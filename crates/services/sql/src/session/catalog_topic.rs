@@ -4,6 +4,7 @@ use super::topics::ClusterTopics;
 use crate::define::{SqlCatalog, TopicShape};
 use crate::error::{Checked, SqlError};
 pub use crate::stored::CATALOG_TOPIC;
+use crate::stored::{EndedDelays, StoredQuery};
 use ottla_client::{NewRecord, Wait};
 use ottla_search::Cursor;
 use std::ops::ControlFlow;
@@ -50,6 +51,24 @@ impl ClusterTopics {
         snapshot.end = own.map_or(i64::MAX, |own| own + 1);
         snapshot.catalog.apply(key, value.map(str::as_bytes));
         Ok(())
+    }
+
+    /// Notes the delay of a query that ends. The catalog still has the query, so readers know the delay at each moment.
+    pub(super) fn keep_delay(&self, snapshot: &mut CatalogSnapshot, query: &StoredQuery) -> Checked<()> {
+        let (chains, topic) = (snapshot.catalog.chains(), &query.target.topic);
+        let delay_ms = chains.result_delay_ms(query)?;
+        if delay_ms <= chains.ended.of(topic) {
+            return Ok(());
+        }
+        self.write_catalog(snapshot, &EndedDelays::key(topic), Some(&EndedDelays::value(delay_ms)))
+    }
+
+    /// Removes the delay of a topic that does not exist.
+    pub(super) fn forget_delay(&self, snapshot: &mut CatalogSnapshot, topic: &str) -> Checked<()> {
+        if snapshot.catalog.chains().ended.of(topic) == 0 {
+            return Ok(());
+        }
+        self.write_catalog(snapshot, &EndedDelays::key(topic), None)
     }
 
     fn append(&self, key: &str, value: Option<&[u8]>) -> Checked<Option<i64>> {

@@ -14,7 +14,7 @@ use crate::error::{Checked, SqlError};
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
 use crate::stored::{REGISTRY_URL, STATEMENTS, StoredQuery, group_of};
 use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind, RowSyntax};
-use crate::topology::RecordWriter;
+use crate::topology::{RecordWriter, TargetFraming};
 use ottla_client::admin::{Group, Members, Operation};
 use ottla_client::data::Part;
 use ottla_client::{At, NewRecord, Offsets, Wait};
@@ -116,13 +116,16 @@ impl SqlSession {
         created: &mut CreatedParts,
         out: &mut dyn ResultSink,
     ) -> Checked<()> {
-        definition.topic.iter().try_for_each(|topic| self.create_topic(topic, created))?;
+        if let Some(topic) = &definition.topic {
+            self.topics.forget_delay(snapshot, &topic.name)?;
+            self.create_topic(topic, created)?;
+        }
         if let Some(query) = &definition.entry.query {
             self.prepare_outputs(query, created)?;
         }
         definition.entry.register_schemas(&*self.topics.schemas)?;
         let entry = &definition.entry;
-        entry.query.iter().try_for_each(|query| self.framing(&query.target, out)?.check_for_query(out))?;
+        entry.query.iter().try_for_each(|query| self.framing(&query.target, out).map(drop))?;
         self.topics.write_catalog(snapshot, &entry.key(), Some(&entry.json()))?;
         created.has_entry = true;
         let Some(query) = &entry.query else { return Ok(()) };
@@ -134,6 +137,13 @@ impl SqlSession {
         }
         self.put_connector(query)?;
         if definition.replaced.is_none() { self.await_start(query, out) } else { Ok(()) }
+    }
+
+    /// The schemas of `target` are registered already.
+    fn framing(&self, target: &Relation, out: &mut dyn ResultSink) -> Checked<TargetFraming> {
+        let style = target.style(&self.topics.client).wait();
+        style.doubt.iter().for_each(|doubt| out.warn(doubt));
+        Ok(TargetFraming::checked(target, style, &*self.topics.schemas)?)
     }
 
     fn create_topic(
@@ -267,10 +277,14 @@ impl SqlSession {
         if drop.deletes_topic && self.topics.describe(topic)?.is_some() {
             self.check_change(topic, Operation::Delete)?;
         }
-        entry.query.iter().try_for_each(|query| self.terminate(query, out))?;
+        if let Some(query) = &entry.query {
+            self.terminate(query, out)?;
+            self.topics.keep_delay(snapshot, query)?;
+        }
         if drop.deletes_topic {
             parts_with_schemas(relation).try_for_each(|part| self.topics.schemas.delete(topic, part))?;
             self.topics.delete(topic)?;
+            self.topics.forget_delay(snapshot, topic)?;
         }
         self.topics.write_catalog(snapshot, &entry.key(), None)?;
         let fate = if drop.deletes_topic { "is deleted" } else { "stays" };
@@ -316,6 +330,7 @@ impl SqlSession {
                 QueryAction::Terminate => {
                     self.topics.check_right(super::CATALOG_TOPIC, Operation::Write)?;
                     self.terminate(query, out)?;
+                    self.topics.keep_delay(snapshot, query)?;
                     let rest = entry.relation.as_ref().map(|_| CatalogEntry { query: None, ..entry.clone() }.json());
                     self.topics.write_catalog(snapshot, &entry.key(), rest.as_deref()).map(|()| Some("Terminated"))?
                 }

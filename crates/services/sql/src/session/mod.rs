@@ -4,7 +4,6 @@ mod by_key;
 mod catalog_topic;
 mod changes;
 mod dispatch;
-mod framing;
 mod listings;
 mod records;
 mod samples;

@@ -1,7 +1,7 @@
 //! The place of a stored query among the others: which queries write its sources, and whether a stream joins its result.
 
+use super::delays::EndedDelays;
 use super::query::StoredQuery;
-use crate::catalog::Relation;
 use crate::error::Checked;
 use crate::formats::SchemaStore;
 use crate::plan::JoinMethod;
@@ -13,13 +13,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// All stored queries of a cluster.
-pub(crate) struct QueryChains<'a>(pub(crate) Vec<&'a StoredQuery>);
+pub(crate) struct QueryChains<'a> {
+    pub(crate) queries: Vec<&'a StoredQuery>,
+    pub(crate) ended: &'a EndedDelays,
+}
 
 impl StoredQuery {
     /// Whether this query follows the time of a writer's rows. It takes the present rows of a table as they are.
     fn reads(&self, writer: &StoredQuery) -> bool {
         let mut sources = self.sources.iter().zip(self.select.sources());
         sources.any(|(source, name)| source.topic == writer.target.topic && !name.is_present)
+    }
+
+    fn own_delay_ms(&self) -> Checked<i64> {
+        Ok(self.plan().map_err(|why| self.unplanned(&why))?.delay_ms(usize::MAX))
     }
 
     /// Returns the topics of the tables in which the rows of a stream look up the row of their time.
@@ -44,7 +51,7 @@ impl<'a> QueryChains<'a> {
         let (mut names, mut reached) = (BTreeSet::from([first.name.as_str()]), vec![first]);
         let mut at = 0;
         while let Some(from) = reached.get(at).copied() {
-            reached.extend(self.0.iter().copied().filter(|next| follows(from, next) && names.insert(&next.name)));
+            reached.extend(self.queries.iter().copied().filter(|next| follows(from, next) && names.insert(&next.name)));
             at += 1;
         }
         reached
@@ -55,27 +62,32 @@ impl<'a> QueryChains<'a> {
         self.reached(query, |reader, writer| reader.reads(writer)).split_off(1)
     }
 
-    /// Returns how long after their time the rows of a stream can reach a query. The rows of a writer that has ended may be unread,
-    /// so the delay stays at least what it was when the query was created.
+    /// Returns how long after their time the rows of a stream can reach a query. The sum over all writers also covers cycles.
     pub(crate) fn input_delay_ms(&self, query: &'a StoredQuery) -> Checked<i64> {
         let streams =
             self.reached(query, |reader, writer| reader.reads(writer) && writer.target.kind == RelationKind::Stream);
-        let (mut total_ms, mut least_ms) = (0, query.input_delay_ms);
-        for writer in streams.into_iter().skip(1) {
-            let own_ms = writer.plan().map_err(|why| writer.unplanned(&why))?.delay_ms(usize::MAX);
+        let (mut total_ms, mut ended_ms, mut least_ms) = (0, 0, 0);
+        for (at, reader) in streams.into_iter().enumerate() {
+            let own_ms = if at == 0 { 0 } else { reader.own_delay_ms()? };
             total_ms = own_ms.saturating_add(total_ms);
-            least_ms = own_ms.saturating_add(writer.input_delay_ms).max(least_ms);
+            ended_ms = reader.sources.iter().map(|source| self.ended.of(&source.topic)).fold(ended_ms, i64::max);
+            least_ms = own_ms.saturating_add(reader.input_delay_ms).max(least_ms);
         }
-        Ok(total_ms.max(least_ms))
+        Ok(total_ms.saturating_add(ended_ms).max(least_ms))
     }
 
-    /// Whether some rows of a stream may be written long after their time.
-    pub(crate) fn delays(&self, stream: &Relation) -> bool {
-        let mut writers =
-            self.0.iter().filter(|it| it.target.topic == stream.topic && stream.kind == RelationKind::Stream);
-        writers.any(|it| {
-            !matches!(self.input_delay_ms(it), Ok(0)) || it.plan().is_ok_and(|plan| plan.delay_ms(usize::MAX) > 0)
-        })
+    /// Returns how long after their time a query can write the rows of its stream.
+    pub(crate) fn result_delay_ms(&self, query: &'a StoredQuery) -> Checked<i64> {
+        if query.target.kind == RelationKind::Table {
+            return Ok(0);
+        }
+        Ok(self.input_delay_ms(query)?.saturating_add(query.own_delay_ms()?))
+    }
+
+    /// Whether some rows of a topic may be written long after their time.
+    pub(crate) fn delays(&self, topic: &str) -> bool {
+        let mut writers = self.queries.iter().filter(|it| it.target.topic == topic);
+        self.ended.of(topic) > 0 || writers.any(|it| !matches!(self.result_delay_ms(it), Ok(0)))
     }
 
     /// Returns the queries whose rows reach the tables that a query joins with `AS OF NOW`.
@@ -92,7 +104,9 @@ impl<'a> QueryChains<'a> {
     pub(super) fn needs_history(&self, query: &'a StoredQuery) -> bool {
         let is_table = |query: &StoredQuery| query.target.kind == RelationKind::Table;
         let is_joined = |table: &StoredQuery| {
-            self.0.iter().any(|reader| reader.reads(table) && reader.joined_tables().contains(&table.target.topic))
+            self.queries
+                .iter()
+                .any(|reader| reader.reads(table) && reader.joined_tables().contains(&table.target.topic))
         };
         let tables = self.reached(query, |writer, reader| reader.reads(writer) && is_table(reader));
         is_table(query) && tables.into_iter().any(|table| table.settings.is(&HISTORY, "true") || is_joined(table))
@@ -101,7 +115,7 @@ impl<'a> QueryChains<'a> {
     /// Returns the queries of the tables that the stream of a new query joins, and of the tables before those.
     pub(super) fn joined_by(&self, query: &StoredQuery) -> Vec<&'a StoredQuery> {
         let topics = query.joined_tables();
-        let joined = self.0.iter().filter(|writer| topics.contains(&writer.target.topic));
+        let joined = self.queries.iter().filter(|writer| topics.contains(&writer.target.topic));
         let before = |reader: &StoredQuery, writer: &StoredQuery| {
             reader.reads(writer) && writer.target.kind == RelationKind::Table
         };

@@ -14,7 +14,7 @@ const ROWS: &[Setting] = &[
     Setting::new(STATEMENTS, Kind::String, "").required().high().doc(
         "The query with the definitions of its sources and its target, as a JSON array of statements. `CREATE … AS` writes it.",
     ),
-    Setting::new(VERSION.0, Kind::Int, "").required().doc("The version of the planner, which decides the layout of the state."),
+    Setting::new(VERSION, Kind::Int, "").required().doc("The version of the planner, which decides the layout of the state."),
     Setting::new(INPUT_DELAY, Kind::Long, "0")
         .doc("How long after their time rows come from outer joins in earlier queries. `CREATE … AS` writes it."),
     REGISTRY_URL,

@@ -1,6 +1,7 @@
 //! Follows the catalog for a running query, which has to wait for the queries that write its sources.
 
 use super::chain::QueryChains;
+use super::delays::EndedDelays;
 use super::query::StoredQuery;
 use crate::error::SqlError;
 use ottla_client::admin::LogOffsets;
@@ -22,6 +23,7 @@ pub(super) struct CatalogFollower {
     pub(super) client: Client,
     /// By the keys of their entries.
     queries: BTreeMap<Vec<u8>, StoredQuery>,
+    ended: EndedDelays,
     end: i64,
     /// Whether the worker's login may not read the catalog.
     pub(super) is_denied: bool,
@@ -32,13 +34,19 @@ impl CatalogFollower {
     pub(super) async fn start(task: &ApplicationTask) -> Done<CatalogFollower> {
         let settings = task.clients.iter().filter_map(|(name, value)| Some((name.strip_prefix("consumer.")?, value)));
         let client = Client::config().host(host()).set_all(settings).connect().await?;
-        let mut follower = CatalogFollower { client, queries: BTreeMap::new(), end: 0, is_denied: false };
+        let mut follower = CatalogFollower {
+            client,
+            queries: BTreeMap::new(),
+            ended: EndedDelays::default(),
+            end: 0,
+            is_denied: false,
+        };
         follower.catch_up().await?;
         Ok(follower)
     }
 
     pub(super) fn chains(&self) -> QueryChains<'_> {
-        QueryChains(self.queries.values().collect())
+        QueryChains { queries: self.queries.values().collect(), ended: &self.ended }
     }
 
     /// Returns when a query has other writers, or when its need for a history has changed.
@@ -82,7 +90,7 @@ impl CatalogFollower {
         let ends = self.client.admin().describe(LogOffsets::of([place.clone()], At::Latest)).await?;
         let end = ends.into_values().next().transpose()?.flatten().map_or(0, |end| end.offset);
         if end < self.end {
-            (self.queries, self.end) = (BTreeMap::new(), 0);
+            (self.queries, self.ended, self.end) = Default::default();
         }
         while self.end < end {
             let range = ReadRange { offsets: self.end..end, bytes_max: FETCH_BYTES, is_committed: false };
@@ -97,6 +105,9 @@ impl CatalogFollower {
 
     /// The rows of a query whose entry cannot be read count like those of any other producer.
     fn apply(&mut self, key: &[u8], entry: Option<&[u8]>) {
+        if self.ended.apply(&String::from_utf8_lossy(key), entry) {
+            return;
+        }
         let entry = entry.and_then(|bytes| serde_json::from_slice::<serde_json::Value>(bytes).ok());
         let config = entry.and_then(|mut entry| serde_json::from_value(entry.get_mut("query")?.take()).ok());
         let warn = |error: &SqlError| {

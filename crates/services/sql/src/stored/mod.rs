@@ -2,6 +2,7 @@
 
 mod chain;
 mod connector;
+mod delays;
 mod follower;
 mod indexer;
 mod keys;
@@ -15,8 +16,9 @@ mod warnings;
 pub(crate) use chain::QueryChains;
 pub(crate) use connector::REGISTRY_URL;
 pub use connector::connector;
+pub(crate) use delays::EndedDelays;
 pub use follower::CATALOG_TOPIC;
 pub(crate) use indexer::INDEXING_TASK;
 pub(crate) use keys::{KeyLocation, TableKeys};
 pub use query::CONNECTOR_CLASS;
-pub(crate) use query::{STATEMENTS, StoredQuery, group_of};
+pub(crate) use query::{NEWEST_VERSION, STATEMENTS, StoredQuery, group_of};

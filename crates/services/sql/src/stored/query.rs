@@ -7,7 +7,7 @@ use crate::plan::{Purpose, QueryPlan, plan};
 use crate::settings::{self, QuerySettings};
 use crate::syntax::tree::{Select, StatementTree};
 use crate::syntax::{parse, quoted_name};
-use crate::topology::{Surroundings, TaskTiming, stored_topology};
+use crate::topology::{Surroundings, TaskAdditions, stored_topology};
 use crate::types::{NamedTypes, SqlType};
 use ottla_connector::Properties;
 use ottla_streams::Topology;
@@ -17,9 +17,11 @@ use std::sync::Arc;
 pub const CONNECTOR_CLASS: &str = "SqlQuery";
 
 /// Says how the statements are planned, and which stores, topics and bytes their state has.
-pub(super) const VERSION: (&str, &str) = ("sql.version", "2");
-/// A query of this version has the same plan. It gets stamps at its next start.
-const VERSION_WITHOUT_STAMPS: &str = "1";
+pub(super) const VERSION: &str = "sql.version";
+/// The version of a new query. Before it, a join by a foreign key has a cycle of sub-topologies.
+pub(crate) const NEWEST_VERSION: u8 = 3;
+/// A query of version 1 has the plan of this one. It gets stamps at its next start.
+const VERSION_WITH_STAMPS: u8 = 2;
 pub(crate) const STATEMENTS: &str = "sql.statements";
 pub(super) const INPUT_DELAY: &str = "sql.input.delay.ms";
 
@@ -38,7 +40,8 @@ pub(crate) struct StoredQuery {
     pub(crate) target: Relation,
     pub(crate) types: NamedTypes,
     pub(crate) settings: QuerySettings,
-    /// How long after their time rows came from the earlier queries when this one was created.
+    pub(crate) version: u8,
+    /// The least delay of its sources' rows. Only queries of version 2 have one.
     pub(crate) input_delay_ms: i64,
 }
 
@@ -58,7 +61,13 @@ impl StoredQuery {
         // Connect would replace `${…}` in a literal by the value of a config provider.
         let statements = serde_json::Value::from(statements).to_string().replace('$', "\\u0024");
         let topics: Vec<&str> = self.sources.iter().map(|source| source.topic.as_str()).collect();
-        let own = [("name", &*self.name), ("connector.class", CONNECTOR_CLASS), VERSION, (STATEMENTS, &statements)];
+        let version = self.version.to_string();
+        let own = [
+            ("name", &*self.name),
+            ("connector.class", CONNECTOR_CLASS),
+            (VERSION, &version),
+            (STATEMENTS, &statements),
+        ];
         let of_worker = OF_WORKER.map(|row| (row.name, self.settings.text(row)));
         let delay = if self.input_delay_ms > 0 { self.input_delay_ms.to_string() } else { String::new() };
         let all = own
@@ -71,14 +80,17 @@ impl StoredQuery {
 
     pub(crate) fn of_config(config: &Properties) -> Checked<StoredQuery> {
         let setting = |name: &str| config.get(name).map_or("", |value| value.trim());
-        if ![VERSION.1, VERSION_WITHOUT_STAMPS].contains(&setting(VERSION.0)) {
-            let version = setting(VERSION.0);
-            return Err(SqlError::new(format!("{}={version} is unknown to this release; upgrade it", VERSION.0)));
-        }
+        let Ok(version @ 1..=NEWEST_VERSION) = setting(VERSION).parse() else {
+            return Err(SqlError::new(format!(
+                "{VERSION}={} is unknown to this release; upgrade it",
+                setting(VERSION)
+            )));
+        };
         let damaged = |why: &dyn std::fmt::Display| SqlError::new(format!("{STATEMENTS} cannot be used: {why}"));
         let statements: Vec<String> = serde_json::from_str(setting(STATEMENTS)).map_err(|why| damaged(&why))?;
         let mut query =
             StoredQuery::of_script(&statements.join(";\n"), setting("name")).map_err(|why| damaged(&why))?;
+        query.version = version.max(VERSION_WITH_STAMPS);
         if !setting(INPUT_DELAY).is_empty() {
             query.input_delay_ms =
                 setting(INPUT_DELAY).parse().map_err(|_| SqlError::new(format!("{INPUT_DELAY} is no number")))?;
@@ -114,6 +126,7 @@ impl StoredQuery {
                         target,
                         types,
                         settings,
+                        version: NEWEST_VERSION,
                         input_delay_ms: 0,
                     });
                 }
@@ -126,6 +139,7 @@ impl StoredQuery {
     /// Plans the query, with its outputs in the order and with the types of the target's columns.
     pub(crate) fn plan(&self) -> Checked<QueryPlan> {
         let mut plan = plan(&self.select, self.sources.clone(), &self.types, Purpose::Stored, &self.settings)?;
+        plan.has_timely_foreign_joins = self.version >= NEWEST_VERSION;
         let Relation { name, key, value, .. } = &self.target;
         let misfit = |why: String| self.select.span.error(format!("the result does not fit {name}: {why}"));
         let types =
@@ -163,7 +177,7 @@ impl StoredQuery {
     }
 
     pub(crate) fn topology(&self, schemas: Arc<dyn SchemaStore>) -> Checked<Topology> {
-        self.task_topology(schemas, TaskTiming::default())
+        self.task_topology(schemas, TaskAdditions::default())
     }
 
     /// Returns the topology for a later query, which cannot wait for this one without it.
@@ -175,13 +189,13 @@ impl StoredQuery {
         SqlError::new(format!("the query {}, which writes a source, cannot be planned: {why}", self.name))
     }
 
-    pub(super) fn task_topology(&self, schemas: Arc<dyn SchemaStore>, timing: TaskTiming) -> Checked<Topology> {
+    pub(super) fn task_topology(&self, schemas: Arc<dyn SchemaStore>, additions: TaskAdditions) -> Checked<Topology> {
         let is_lenient = self.settings.is(&settings::ERRORS_AS_NULL, "true");
         stored_topology(
             Arc::new(self.plan()?),
             &self.target,
             &Surroundings { schemas, masks: None, is_lenient },
-            timing,
+            additions,
         )
     }
 }

@@ -11,7 +11,7 @@ use super::present::{TableWriter, await_tables};
 use super::query::StoredQuery;
 use crate::formats::{RemoteSchemas, SchemaStore};
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
-use crate::topology::{EarlyRows, TaskTiming, record_failure};
+use crate::topology::{EarlyRows, TaskAdditions, record_failure};
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
 use ottla_connector::{Done, Fault, begin_wait, host};
 use ottla_host::BoxFuture;
@@ -85,8 +85,12 @@ impl QueryApplication {
         }
         let early_rows = Arc::<EarlyRows>::default();
         let input_delay_ms = Some(catalog.chains().input_delay_ms(&self.query).map_err(Fault::stuck)?);
-        let timing = TaskTiming { input_delay_ms, early_rows: early_rows.clone() };
-        let topology = self.query.task_topology(schemas.clone(), timing).map_err(Fault::stuck)?;
+        let result_style = self.query.target.style(&catalog.client).await;
+        if let Some(doubt) = &result_style.doubt {
+            tracing::warn!("{doubt}");
+        }
+        let additions = TaskAdditions { result_style, input_delay_ms, early_rows: early_rows.clone() };
+        let topology = self.query.task_topology(schemas.clone(), additions).map_err(Fault::stuck)?;
         let _denial = catalog.is_denied.then(|| begin_wait(&format!(
                 "The worker may not read {CATALOG_TOPIC}, so the query does not wait for queries that write its sources. Give the worker's login the right Read on that topic."
             )));

@@ -1,12 +1,27 @@
-//! What `CREATE` says about the joins of a new query whose rows may not meet the partners that its creator expects.
+//! What `CREATE` refuses or says about the joins of a new query whose rows may not meet the partners that its creator expects.
 
 use super::chain::QueryChains;
 use super::query::StoredQuery;
-use crate::plan::{JoinMethod, PlannedJoin};
+use crate::error::Checked;
+use crate::plan::{JoinMethod, PlannedJoin, QueryPlan};
 use crate::settings::HISTORY;
 use crate::syntax::tree::JoinKind;
 
 impl<'a> QueryChains<'a> {
+    /// Refuses a stream that joins a table whose changes come after their time.
+    pub(crate) fn check_joined_tables(&self, query: &StoredQuery) -> Checked<()> {
+        let is_late = |plan: QueryPlan| {
+            !plan.has_timely_foreign_joins && plan.joins.iter().any(|join| join.method == JoinMethod::ForeignKey)
+        };
+        let Some(table) = self.joined_by(query).into_iter().find(|table| table.plan().is_ok_and(is_late)) else {
+            return Ok(());
+        };
+        let name = &table.target.name;
+        Err(query.select.span.error(format!(
+            "an earlier release has created {name}, whose join by a foreign key writes changes after their time; DROP {name} and create it anew, or join the table AS OF NOW"
+        )))
+    }
+
     /// `has_records` returns whether a topic may have records.
     pub(crate) fn join_warnings(&self, query: &StoredQuery, has_records: &dyn Fn(&str) -> bool) -> Vec<String> {
         let of_tables = self.joined_by(query).into_iter().filter_map(|table| self.inexact_history(table, has_records));
@@ -16,11 +31,6 @@ impl<'a> QueryChains<'a> {
     /// Returns why the stream of a new query will not meet exactly the rows of its time in a table.
     fn inexact_history(&self, table: &'a StoredQuery, has_records: &dyn Fn(&str) -> bool) -> Option<String> {
         let name = &table.target.name;
-        if table.plan().is_ok_and(|plan| plan.joins.iter().any(|join| join.method == JoinMethod::ForeignKey)) {
-            return Some(format!(
-                "{name} joins tables by a foreign key, so its changes come a little after their time, and a row of the stream can meet an earlier row."
-            ));
-        }
         // The table's query may not have committed yet what it has read.
         let has_run = table.sources.iter().any(|source| has_records(&source.topic));
         (has_run && !self.needs_history(table)).then(|| format!(

@@ -1,6 +1,7 @@
 //! Builds the topology of a plan, from its sources to its result.
 
 use super::early_rows::EarlyRows;
+use super::framing::TargetFraming;
 use super::joins::{ENDLESS_MS, KeyPartitioner};
 use super::row::SqlRow;
 use super::sink::{RecordWriter, WrittenKey};
@@ -16,7 +17,9 @@ use crate::syntax::tree::RelationKind;
 use crate::types::{Computed, bad, row_bytes};
 use ottla_client::data::Part;
 use ottla_connector::Value;
-use ottla_streams::{Forward, Headers, Record, StreamsBuilder, Topology};
+use ottla_search::export::OwnedHeader;
+use ottla_search::writing::TopicStyle;
+use ottla_streams::{Forward, Header, Headers, Record, StreamsBuilder, Topology};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -41,7 +44,8 @@ pub(crate) struct Surroundings {
 
 /// What the task of a stored query adds to its plan.
 #[derive(Default)]
-pub(crate) struct TaskTiming {
+pub(crate) struct TaskAdditions {
+    pub(crate) result_style: TopicStyle,
     /// How long after their time rows can come from earlier queries. None if the rows have no stamps.
     pub(crate) input_delay_ms: Option<i64>,
     pub(crate) early_rows: Arc<EarlyRows>,
@@ -52,7 +56,7 @@ pub(super) struct QueryBuilder<'a> {
     surroundings: &'a Surroundings,
     pub(super) evaluator: Evaluator,
     pub(super) execution: Execution,
-    pub(super) timing: TaskTiming,
+    pub(super) additions: TaskAdditions,
 }
 
 impl Surroundings {
@@ -67,21 +71,30 @@ pub(crate) fn stored_topology(
     plan: Arc<QueryPlan>,
     target: &Relation,
     surroundings: &Surroundings,
-    timing: TaskTiming,
+    additions: TaskAdditions,
 ) -> Checked<Topology> {
-    let builder = QueryBuilder::new(plan, Execution::Stored, surroundings, None, timing);
+    let style = additions.result_style.clone();
+    let builder = QueryBuilder::new(plan, Execution::Stored, surroundings, None, additions);
     // Lock order: a leaf. The schemas are fetched for the first result, so that a plan can be shown without a registry.
-    let writer: Mutex<Option<RecordWriter>> = Mutex::default();
+    let writer: Mutex<Option<(RecordWriter, TargetFraming)>> = Mutex::default();
     let (own, schemas) = (target.clone(), surroundings.schemas.clone());
-    let write = move |record: Record<'_, SqlRow, SqlRow>, (), out: &mut Forward<WrittenKey, RawPart>| {
-        let mut writer = writer.lock();
-        let ready = writer.take().map_or_else(|| RecordWriter::new(&own, &*schemas), Ok);
-        match ready.and_then(|ready| writer.insert(ready).write(record.key, record.value.clone())) {
-            Ok(written) => {
-                let timestamp = written.timestamp.unwrap_or(record.timestamp);
-                out.forward_with(written.key, written.value, timestamp, without_schema_ids(record.headers));
+    let topic = own.topic.clone();
+    let try_write = move |record: Record<'_, SqlRow, SqlRow>, out: &mut Forward<WrittenKey, RawPart>| {
+        let mut locked = writer.lock();
+        let (writer, framing) = match &mut *locked {
+            Some(ready) => ready,
+            none => {
+                none.insert((RecordWriter::new(&own, &*schemas)?, TargetFraming::of_query(&own, &style, &*schemas)?))
             }
-            Err(error) => out.fail(failure(error, &own.topic)),
+        };
+        let mut written = writer.write(record.key, record.value.clone())?;
+        let headers = with_schema_ids(record.headers, framing.frame(&mut written)?);
+        out.forward_with(written.key, written.value, written.timestamp.unwrap_or(record.timestamp), headers);
+        Ok(())
+    };
+    let write = move |record: Record<'_, SqlRow, SqlRow>, (), out: &mut Forward<WrittenKey, RawPart>| {
+        if let Err(error) = try_write(record, out) {
+            out.fail(failure(error, &topic));
         }
     };
     builder.results().process(&(), write).named("write").to(&target.topic).named("result");
@@ -97,8 +110,13 @@ pub(crate) fn bare_topology(
     early_rows: Arc<EarlyRows>,
     take: impl Fn(&SqlRow, &SqlRow) + Send + Sync + 'static,
 ) -> Checked<Topology> {
-    let builder =
-        QueryBuilder::new(plan, execution, surroundings, Some(budget), TaskTiming { input_delay_ms: None, early_rows });
+    let builder = QueryBuilder::new(
+        plan,
+        execution,
+        surroundings,
+        Some(budget),
+        TaskAdditions { early_rows, ..TaskAdditions::default() },
+    );
     let show = move |record: Record<'_, SqlRow, SqlRow>, _: &mut RowSink| match record.value {
         SqlRow::Failed(why) => Err(bad(why)),
         SqlRow::Null | SqlRow::Values(_) => {
@@ -111,9 +129,12 @@ pub(crate) fn bare_topology(
 }
 
 /// A result keeps the headers of its input, except those that name the schemas of that input.
-fn without_schema_ids(headers: &Headers) -> Headers {
+fn with_schema_ids(headers: &Headers, own: Vec<OwnedHeader>) -> Headers {
     let ids = [Part::Key, Part::Value].map(id_header);
-    headers.iter().filter(|header| !ids.contains(&header.name.as_str())).cloned().collect()
+    let own = own
+        .into_iter()
+        .map(|it| Header { name: String::from_utf8_lossy(&it.name).into(), value: it.value.map(Into::into) });
+    headers.iter().filter(|header| !ids.contains(&header.name.as_str())).cloned().chain(own).collect()
 }
 
 impl<'a> QueryBuilder<'a> {
@@ -122,7 +143,7 @@ impl<'a> QueryBuilder<'a> {
         execution: Execution,
         surroundings: &'a Surroundings,
         budget: Option<Arc<QueryBudget>>,
-        timing: TaskTiming,
+        additions: TaskAdditions,
     ) -> QueryBuilder<'a> {
         let evaluator = Evaluator {
             plan,
@@ -130,14 +151,14 @@ impl<'a> QueryBuilder<'a> {
             has_null_groups: execution == Execution::Finite,
             budget,
         };
-        QueryBuilder { streams: StreamsBuilder::new(), surroundings, evaluator, execution, timing }
+        QueryBuilder { streams: StreamsBuilder::new(), surroundings, evaluator, execution, additions }
     }
 
     /// Returns the time that the step behind some joins adds to its grace. An outer join emits a row without a partner only when its
     /// window closes, and that row must still find its later windows open.
     pub(super) fn added_grace_ms(&self, joins: usize) -> i64 {
         let with_own = |input_ms: i64| input_ms.saturating_add(self.evaluator.plan.delay_ms(joins)).min(ENDLESS_MS);
-        self.timing.input_delay_ms.map_or(0, with_own)
+        self.additions.input_delay_ms.map_or(0, with_own)
     }
 
     fn results(&self) -> RowStream {

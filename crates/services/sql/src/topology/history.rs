@@ -36,7 +36,7 @@ impl QueryBuilder<'_> {
         let is_delayed =
             plan.joins[..at].iter().any(is_outer) || plan.sources[..at].iter().any(|it| it.relation.has_delayed_rows);
         // Without stamps, nothing bounds the delay.
-        let is_endless = self.timing.input_delay_ms.is_none() && is_delayed;
+        let is_endless = self.additions.input_delay_ms.is_none() && is_delayed;
         let delay_ms = if is_endless { ENDLESS_MS } else { self.added_grace_ms(at - 1) };
         (delay_ms > 0 && !plan.sources[at].is_present).then(|| {
             let (name, kept) = (history_store(at), TimeWindows::tumbling(duration(1)).grace(duration(delay_ms)));

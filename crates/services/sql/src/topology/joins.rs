@@ -101,6 +101,7 @@ impl QueryBuilder<'_> {
             }
             JoinMethod::ForeignKey => {
                 let joined = self.join_foreign(join, [left.table(&left_name), right.table(&right_name)], widths, &name);
+                let joined = if plan.has_timely_foreign_joins { joined.in_time_order() } else { joined };
                 RowFlow::Table(joined.named(&name).operator_named(&name))
             }
         }
@@ -110,7 +111,7 @@ impl QueryBuilder<'_> {
     fn join_table(&self, at: usize, [records, changes]: [RowStream; 2], widths: JoinWidths, store: &str) -> RowStream {
         let plan = &self.evaluator.plan;
         let (is_inner, is_by_time) = (plan.joins[at - 1].kind == JoinKind::Inner, !plan.sources[at].is_present);
-        let (filling, joining) = (self.timing.early_rows.clone(), self.timing.early_rows.clone());
+        let (filling, joining) = (self.additions.early_rows.clone(), self.additions.early_rows.clone());
         // This branch is the first, so it gets each change before the table does.
         let announced = changes.peek(move |key, row| {
             if *row != SqlRow::Null {

@@ -2,6 +2,7 @@
 
 mod builder;
 mod early_rows;
+mod framing;
 mod groups;
 mod history;
 mod joins;
@@ -13,11 +14,12 @@ mod sink;
 mod source;
 mod steps;
 
-pub(crate) use builder::{Execution, Surroundings, TaskTiming, bare_topology, stored_topology};
+pub(crate) use builder::{Execution, Surroundings, TaskAdditions, bare_topology, stored_topology};
 pub(crate) use early_rows::EarlyRows;
+pub(crate) use framing::TargetFraming;
 pub(crate) use history::history_store;
 pub(crate) use row::SqlRow;
-pub(crate) use sink::{RecordWriter, WrittenRecord};
+pub(crate) use sink::RecordWriter;
 pub use source::ColumnMasks;
 pub(crate) use source::{RecordReader, SourceRow};
 pub(crate) use steps::record_failure;

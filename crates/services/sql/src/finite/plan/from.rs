@@ -5,7 +5,7 @@ use super::planner::FinitePlanner;
 use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::error::{Checked, Span};
-use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn};
+use crate::expression::{Binder, ColumnScope, Expression, Operator, ScopeColumn, TextKind};
 use crate::finite::operators::{FiniteQuery, RecordBounds, RowOperator, RowStep, TopicScan};
 use crate::plan::{PlannedSource, QueryPlan, SourceField, check_single_row};
 use crate::syntax::tree::{Comparison, Identifier, JoinClause, JoinKind, RelationKind, Select, SourceName, SourceRows};
@@ -132,7 +132,7 @@ fn of_query(query: Rc<FiniteQuery>, source: &SourceName, scope: &mut ColumnScope
     for (ResultColumn { name: unique, of }, plain) in query.columns.iter().zip(&query.plain_names) {
         let is_shared = query.plain_names.iter().filter(|other| *other == plain).count() > 1;
         let name = if is_shared { unique } else { plain }.clone();
-        scope.json_positions.extend(query.json_columns[values.len()].then_some(scope.width));
+        scope.text_kinds.insert(scope.width, query.text_kinds[values.len()]);
         values.push(Expression::leaf(Operator::Column(values.len()), of.clone(), source.name.span));
         let value = scope.next_position(of.clone());
         scope.columns.push(ScopeColumn { source: own, name, value, is_listed: true });
@@ -149,7 +149,7 @@ fn unnested(array: Expression, source: &SourceName, scope: &mut ColumnScope) -> 
         names.into_iter().flatten().map(|it| it.typed.clone()).find(|it| !it.is_empty()).unwrap_or("unnest".to_owned());
     // Without a name for its column, the alias stands for the item, so that `item.price` is a field.
     let own = source.alias.as_ref().filter(|_| !source.name.typed.is_empty()).map(Identifier::name).unwrap_or_default();
-    scope.json_positions.extend(scope.is_json(&array).then_some(scope.width));
+    scope.text_kinds.insert(scope.width, scope.text_kind(&array));
     let column = ScopeColumn {
         source: Some(scope.add_source(own, array.span)?),
         name,
@@ -180,7 +180,7 @@ fn of_topic(relation: Relation, source: &SourceName, scope: &mut ColumnScope) ->
     let query = FiniteQuery {
         columns: fields.iter().map(|(name, of)| ResultColumn { name: name.clone(), of: of.clone() }).collect(),
         plain_names: fields.iter().map(|(name, _)| name.clone()).collect(),
-        json_columns: vec![false; fields.len()],
+        text_kinds: vec![TextKind::Plain; fields.len()],
         depth: rows.depth(),
         rows,
     };

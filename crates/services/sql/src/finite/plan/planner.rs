@@ -4,7 +4,7 @@ use crate::bare::ResultColumn;
 use crate::catalog::Relation;
 use crate::define::Definer;
 use crate::error::Checked;
-use crate::expression::{BindingRules, Expression, Operator, SubqueryPlanner, SubqueryResult};
+use crate::expression::{BindingRules, Expression, Operator, SubqueryPlanner, SubqueryResult, TextKind};
 use crate::finite::operators::{FiniteQuery, FiniteStatement, RowOperator};
 use crate::plan::Purpose;
 use crate::settings::NULLS;
@@ -133,7 +133,11 @@ impl<'a> FinitePlanner<'a> {
             }
             parts.push((*operator, query));
         }
-        let json_columns = (0..columns.len()).map(|at| parts.iter().any(|(_, part)| part.json_columns[at])).collect();
+        let kind_of = |at: usize| {
+            let typed = parts.iter().filter(|(_, part)| part.columns[at].of != SqlType::Null);
+            TextKind::of_any(typed.map(|(_, part)| part.text_kinds[at]))
+        };
+        let text_kinds = (0..columns.len()).map(kind_of).collect();
         let widened = |(operator, query): (SetOperator, FiniteQuery)| {
             let own = query
                 .columns
@@ -143,7 +147,7 @@ impl<'a> FinitePlanner<'a> {
             (operator, query.rows.with_values(own.zip(&columns).map(|(value, column)| value.cast_to(&column.of))))
         };
         let rows = RowOperator::Combine(parts.into_iter().map(widened).collect());
-        Ok(FiniteQuery { columns, plain_names, json_columns, depth: rows.depth(), rows })
+        Ok(FiniteQuery { columns, plain_names, text_kinds, depth: rows.depth(), rows })
     }
 }
 
@@ -151,7 +155,7 @@ impl SubqueryPlanner for FinitePlanner<'_> {
     fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<Vec<SqlType>> {
         let query = self.query(select).map_err(crate::error::SqlError::in_subquery)?;
         let types = query.columns.iter().map(|column| column.of.clone()).collect();
-        result.is_json.get_or_init(|| query.json_columns == [true]);
+        result.text_kind.get_or_init(|| TextKind::of_any(query.text_kinds.iter().copied()));
         self.subqueries.borrow_mut().push((query, result));
         Ok(types)
     }

@@ -8,7 +8,7 @@ use crate::finite::operators::{RecordBounds, TopicScan};
 use crate::formats::{CodecError, widened_columns};
 use crate::plan::QueryPlan;
 use crate::syntax::tree::{RelationKind, Select};
-use crate::topology::{RecordReader, SourceRow, SqlRow};
+use crate::topology::{SourceRow, SqlRow};
 use crate::types::{RowKey, bad, row_bytes};
 use ottla_connector::Value;
 use std::collections::BTreeMap;
@@ -63,8 +63,7 @@ impl RowExecutor<'_> {
 
     fn each_record(&self, scan: &TopicScan, take: &mut dyn FnMut(SourceRow) -> Flow) -> Flow {
         let relation = &scan.source.relation;
-        let mask = self.surroundings.masks.as_ref().map(|masks| masks(&relation.topic)).unwrap_or_default();
-        let mut reader = RecordReader::new(&scan.source, &self.surroundings.schemas, mask);
+        let mut reader = self.surroundings.reader(&scan.source);
         let row_bytes_max = scan.source.row_estimate();
         let has_doubts = RecordDoubts::can_arise(&scan.source);
         self.read(&[&relation.topic], &scan.bounds, None, &mut |record| {
