@@ -16,6 +16,7 @@
 
 mod load;
 mod member;
+mod pace;
 mod shards;
 #[cfg(test)]
 mod tests;

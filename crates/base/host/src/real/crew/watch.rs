@@ -2,16 +2,15 @@
 //! crews do.
 
 use super::load::{Load, WINDOW};
+use super::pace::{LOOK, LookPace};
 use super::{Crew, Crews};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-/// Time between two looks. When a turn is under way and none has begun since the last one, it takes long.
-const LOOK: Duration = Duration::from_millis(4);
-/// Looks at resting crews, after which the watch sleeps until the next turn.
-const RESTING_LOOKS_MAX: u32 = 25;
+/// The watch sleeps until the next turn when the crews have rested for so long.
+const RESTING_MAX: Duration = Duration::from_millis(100);
 
 /// The crews' side of the thread.
 #[derive(Debug, Default)]
@@ -27,6 +26,8 @@ pub(super) struct Turns {
     under_way: AtomicUsize,
     /// The time of the turns that have ended in this window.
     worked_ns: AtomicU64,
+    /// Whether a turn has taken longer than a look, since the last look.
+    was_long: AtomicBool,
     /// Members that runners have taken off the queue.
     pub(super) taken: AtomicU64,
 }
@@ -68,6 +69,9 @@ impl Turns {
 
     pub(super) fn end(&self, took: Duration) {
         self.worked_ns.fetch_add(took.as_nanos() as u64, Ordering::Relaxed);
+        if took > LOOK {
+            self.was_long.store(true, Ordering::Relaxed);
+        }
         self.under_way.fetch_sub(1, Ordering::SeqCst);
     }
 }
@@ -90,24 +94,32 @@ impl Seen {
 /// Looks until the crews are gone.
 fn look(watched: &Weak<Crews>, shards: usize) {
     let mut seen = vec![Seen::default(); shards + 1];
-    let mut resting: u32 = 0;
+    let mut active_at = Instant::now();
     let mut load = Load::new(shards);
-    let mut window = Instant::now();
+    let mut pace = LookPace::default();
+    let mut window = active_at;
     while let Some(crews) = watched.upgrade() {
-        let all_rest = crews.all().zip(&mut seen).fold(true, |all_rest, (crew, seen)| seen.check(crew) & all_rest);
-        resting = if all_rest { resting.saturating_add(1) } else { 0 };
-        if window.elapsed() >= WINDOW
-            && let Some(busiest) = crews.shards.iter().map(|crew| crew.turns.worked_ns.swap(0, Ordering::Relaxed)).max()
-        {
-            let length = std::mem::replace(&mut window, Instant::now()).elapsed();
-            crews.use_shards(load.step(length, Duration::from_nanos(busiest)));
+        let now = Instant::now();
+        if !crews.all().zip(&mut seen).fold(true, |all_rest, (crew, seen)| seen.check(crew) & all_rest) {
+            active_at = now;
         }
-        let sleeps = resting > RESTING_LOOKS_MAX;
+        if now - window >= WINDOW {
+            let length = now - std::mem::replace(&mut window, now);
+            let worked = |crew: &Crew| Duration::from_nanos(crew.turns.worked_ns.swap(0, Ordering::Relaxed));
+            let busiest = crews.shards.iter().map(|crew| worked(crew)).max();
+            busiest.into_iter().for_each(|busiest| crews.use_shards(load.step(length, busiest)));
+            pace.note_window(length, crews.all().map(|crew| worked(crew)).chain(busiest).sum());
+        }
+        if crews.all().fold(false, |was_long, crew| crew.turns.was_long.swap(false, Ordering::Relaxed) | was_long) {
+            pace.note_long_turn();
+        }
+        let pause = pace.pause(crews.all().any(|crew| crew.turns.under_way.load(Ordering::SeqCst) > 0));
+        let sleeps = now - active_at >= RESTING_MAX;
         crews.watch.sleeps.store(sleeps, Ordering::SeqCst);
         // A turn that began before the mark was set has not woken this thread.
         let sleeps =
             sleeps && crews.all().zip(&seen).all(|(crew, seen)| crew.turns.begun.load(Ordering::SeqCst) == seen.begun);
         drop(crews);
-        if sleeps { thread::park_timeout(Duration::from_secs(1)) } else { thread::sleep(LOOK) }
+        if sleeps { thread::park_timeout(Duration::from_secs(1)) } else { thread::sleep(pause) }
     }
 }
