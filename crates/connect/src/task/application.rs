@@ -22,14 +22,12 @@ pub(super) fn task(job: &Job, id: u32) -> Done<ApplicationTask> {
     let unusable =
         |error| Fault::stuck(format!("the directory for its state cannot be made: {error}; set ottla.state.dir"));
     let name = job.config().get(NAME.name).map_or("", String::as_str);
-    let of_process = (job.host().reserves.memory_bytes() / MEMORY_PART).min(MEMORY_BYTES_MAX);
     Ok(ApplicationTask {
         id,
         group: job.shared.sink_group(job.config()),
         clients: Role::ALL.into_iter().flat_map(prefixed).collect_tree(),
         registry: job.shared.converter_settings("value", job.config()),
         state_dir: job.shared.state_root().of_task(name, id).map_err(unusable)?.display().to_string(),
-        memory_bytes: job.shared.defaults.state_memory_bytes.unwrap_or(of_process),
     })
 }
 
@@ -49,6 +47,11 @@ impl TaskObserver for Attempt<'_> {
 
     fn serve(&self, locator: Weak<dyn KeyLocator>) {
         self.status.reports.locator(locator);
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let of_process = (self.job.host().reserves.memory_bytes() / MEMORY_PART).min(MEMORY_BYTES_MAX);
+        self.job.shared.defaults.state_memory_bytes.unwrap_or(of_process)
     }
 
     fn stopping(&self) -> BoxFuture<'_, ()> {

@@ -22,8 +22,6 @@ pub struct ApplicationTask {
     pub registry: Properties,
     /// A directory that only this task uses. It outlasts the task, until the connector is deleted or the task has long been elsewhere.
     pub state_dir: String,
-    /// The memory that all such tasks of the worker share.
-    pub memory_bytes: usize,
 }
 
 /// Knows where the records of a key are in the topic that an application writes.
@@ -54,6 +52,11 @@ pub trait TaskObserver: Send + Sync {
 
     /// Serves the locations of keys for as long as the locator exists. By default, it serves none, and readers scan the topic.
     fn serve(&self, _locator: Weak<dyn KeyLocator>) {}
+
+    /// Returns the memory that all such tasks of the worker share.
+    fn memory_bytes(&self) -> usize {
+        128 << 20
+    }
 
     /// Ends when the task should commit and return.
     fn stopping(&self) -> BoxFuture<'_, ()>;

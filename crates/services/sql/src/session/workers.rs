@@ -57,7 +57,10 @@ impl ConnectorState {
             |state: &&str| parts().any(|part| part["state"] == **state) || *state == "UNASSIGNED" && tasks.is_empty();
         let state =
             ["FAILED", "STOPPED", "PAUSED", "RESTARTING", "UNASSIGNED"].into_iter().find(has).unwrap_or("RUNNING");
-        let traces: Vec<&str> = parts().filter_map(|part| part["trace"].as_str()).collect();
+        // Several tasks often have the same note.
+        let mut seen = BTreeSet::new();
+        let traces: Vec<&str> =
+            parts().filter_map(|part| part["trace"].as_str()).filter(|it| seen.insert(*it)).collect();
         ConnectorState { state: state.to_owned(), trace: traces.join(" ") }
     }
 }

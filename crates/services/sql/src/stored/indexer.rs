@@ -62,7 +62,7 @@ pub(super) fn start_index(
         table: table.clone(),
         host: host(),
         directory: std::path::Path::new(&task.state_dir).join("keys"),
-        memory_bytes: task.memory_bytes,
+        memory_bytes: observer.memory_bytes(),
         client_settings: task.clients.iter().filter_map(own).collect(),
         index: Mutex::default(),
     });

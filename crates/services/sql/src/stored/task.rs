@@ -94,7 +94,8 @@ impl QueryApplication {
         let _denial = catalog.is_denied.then(|| begin_wait(&format!(
                 "The worker may not read {CATALOG_TOPIC}, so the query does not wait for queries that write its sources. Give the worker's login the right Read on that topic."
             )));
-        let streams = self.streams(task, topology, skipped.clone())?;
+        let streams =
+            self.streams(task, topology, skipped.clone())?.set("ottla.state.memory.bytes", observer.memory_bytes());
         let streams = self.with_time(streams, &catalog.chains(), &schemas)?;
         let (progress, reports) = watch::channel(InstanceProgress::default());
         let (wake, wakes) = mpsc::channel();
@@ -190,7 +191,6 @@ impl QueryApplication {
             .set("group.instance.id", format!("task-{}", task.id))
             .set("allow.auto.create.topics", false)
             .set("state.dir", &task.state_dir)
-            .set("ottla.state.memory.bytes", task.memory_bytes)
             .set("ottla.topics.check", if settings.is(&TOLERANCE, "all") { "topics" } else { "records" })
             .set("ottla.commit.backlog.ms", if settings.is_set(&COMMIT_INTERVAL) { 0 } else { BACKLOG_COMMIT_MS })
             .set("isolation.level", "read_committed")

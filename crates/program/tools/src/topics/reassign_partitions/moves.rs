@@ -5,7 +5,7 @@ use super::plan::{Assignment, Directories, Replica};
 use crate::connection::Trouble;
 use crate::failure::Failure;
 use crate::output;
-use ottla_client::admin::{self, LogDirs};
+use ottla_client::admin::{self, Brokers, LogDirs};
 use ottla_client::{Admin, TopicPartition, Wait};
 use ottla_host::CollectTree;
 use ottla_wire::error::ErrorCode;
@@ -44,10 +44,11 @@ pub(super) fn locate<'a>(
     Ok(found)
 }
 
-/// The directory of each replica of an assignment that can be found.
+/// The directory of each replica of an assignment that can be found. A reassignment often replaces a broker that is down.
 pub(super) fn current(admin: &Admin, assignment: &Assignment) -> Result<Directories, Trouble> {
+    let running = admin.list(Brokers::all()).wait()?;
     let replica = |place: &TopicPartition, broker: &i32| {
-        (*broker >= 0).then(|| Replica { broker: *broker, place: place.clone() })
+        running.iter().any(|node| node.id.0 == *broker).then(|| Replica { broker: *broker, place: place.clone() })
     };
     let replicas = assignment.iter().flat_map(|(place, brokers)| brokers.iter().filter_map(|id| replica(place, id)));
     let replicas: Vec<Replica> = replicas.collect();
