@@ -1,5 +1,6 @@
 """Records with schemas, between our commands and those with the names of Confluent's scripts."""
 import json
+import time
 
 from ..expect import contains, equal
 from ..site import kafka
@@ -121,6 +122,32 @@ def ids_stay_in_headers(user: User) -> None:
     equal(user.values("headed"), [{"zip": "12", "n": 3}] * 3)
 
 
+def copy_with_an_id_in_its_header_follows_its_target(user: User) -> None:
+    """The newest value is in the second partition, before many tombstones. `produce` names its schema by the GUID."""
+    user.create("guid", "blank", "prefixed", "guarded", "wider", options="--partitions 2")
+    for topic in "guid", "blank", "prefixed":
+        number = user.register(f"{topic}-value", "AVRO", AVRO)
+    user.register("wider-value", "AVRO", AVRO.replace('"fields": [', '"fields": [{"name": "more", "type": "int", "default": 7}, '))
+    rule = {"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "'X'"}
+    user.run("cat >request.json; ottla schemas register guarded-value request.json", json.dumps({"schema": AVRO, "ruleSet": {"domainRules": [rule]}}).encode())
+    producer = kafka().Producer({"bootstrap.servers": user.brokers})
+    producer.produce("guid", number.to_bytes(5, "big") + b"\x0412\x06", partition=0, timestamp=int(time.time() * 1000) - 60_000)
+    producer.produce("guid", b"\x0412\x06", partition=1, headers={"__value_schema_id": number.to_bytes(5, "big")})
+    for _ in range(20):
+        producer.produce("guid", None, b"gone", partition=1)
+    equal(producer.flush(60), 0)
+    user.run("ottla produce guid", ORDER)
+    user.run("ottla produce prefixed", ORDER)
+    lines = [line for line in user.records("guid") if line["headers"]]
+    equal(len(lines), 2)
+    contains(user.refused("ottla produce guarded", json_lines(lines)), "the rule mask")
+    for topic in "blank", "prefixed", "wider":
+        user.run(f"ottla produce {topic}", json_lines(lines))
+    equal(sorted(str(it["headers"]) for it in user.records("blank")), sorted(str(it["headers"]) for it in lines))
+    equal([it["headers"] for it in user.records("prefixed")], [[]] * 3)
+    equal(user.values("wider"), [{"more": 7, "zip": "12", "n": 3}] * 2)
+
+
 def copy_is_converted_only_on_request(user: User) -> None:
     user.create("exact", "rounded")
     user.register("exact-value", "AVRO", AVRO.replace('"int"', '"double"'))
@@ -149,4 +176,5 @@ def subjects_are_kept_from_the_terminal(user: User) -> None:
 CHECKS = [all_commands_agree_in_each_language, scripts_take_ids_references_and_keys, missing_registry_is_never_silent,
           message_is_never_guessed, local_schema_gives_the_bare_payload, local_schema_is_refused_for_a_topic_with_a_subject,
           copy_takes_a_newer_schema_that_keeps_its_values, rules_are_skipped_only_on_request, ids_stay_in_headers,
+          copy_with_an_id_in_its_header_follows_its_target,
           copy_is_converted_only_on_request, subjects_are_kept_from_the_terminal]

@@ -96,6 +96,9 @@ def assumptions_about_columns_are_said(user: User) -> None:
         ("", b"fuel\tprice\nE5\t1.659\n", "point in price", {"fuel": "E5", "price": 1.659}),
         ("", b",name\n0,Ada\n", "is called index", {"index": 0, "name": "Ada"}),
         ("", b'"","n.a","s"\n"Fiat",NA,"NA"\n"Opel",1,NA\n', "is called index", {"index": "Fiat", "n.a": None, "s": "NA"}),
+        ("", b'"s","t"\n"NA",NA\n"DE","x"\n', "NA without quotes", {"s": "NA", "t": None}),
+        ("", b'"s","t"\nNA,1\nDE,2\n', "Wrote", {"s": "NA", "t": 1}),
+        ("", b'a\n1\n""\n3\n', "Wrote 3", {"a": 1}),
         ("", b"pm2.5,Sepal.Length\n1,2\n", "dots in Sepal.Length make", {"pm2.5": 1, "Sepal": {"Length": 2}}),
         ("--flat-names", b"Sepal.Length\n2\n", "Wrote", {"Sepal.Length": 2}),
     ]):

@@ -66,8 +66,8 @@ pub trait OffsetStore: Send + Sync {
     }
 
     /// Deletes the cursor of a partition that [`OffsetStore::stored`] has returned.
-    fn delete<'a>(&'a self, _partition: &'a Json) -> BoxFuture<'a, Done> {
-        Box::pin(async { Ok(()) })
+    fn delete<'a>(&'a self, partition: &'a Json) -> BoxFuture<'a, Done> {
+        Box::pin(async move { Err(crate::Fault::Stuck(format!("the offset of {partition} cannot be deleted"))) })
     }
 
     /// Returns the topic for [`OffsetStore::records`].

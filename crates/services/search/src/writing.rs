@@ -13,8 +13,8 @@ use ottla_wire::ErrorCode;
 use std::ops::Range;
 use std::time::Duration;
 
-/// The offsets at the end of a partition that are read. Some may be markers or tombstones.
-const NEWEST_OFFSETS: i64 = 8;
+/// So many offsets at the end of a partition are read, until they have more than markers and tombstones.
+const NEWEST_OFFSETS: [i64; 4] = [8, 256, 8192, 262_144];
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Where the newest key and the newest value of a topic have the id of their schema.
@@ -22,6 +22,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct TopicStyle {
     key: Option<IdPosition>,
     value: Option<IdPosition>,
+    has_seen_value: bool,
     /// A sentence for the user if the records could not be read.
     pub doubt: Option<String>,
 }
@@ -91,36 +92,67 @@ impl TopicStyle {
         Ok(Some(OwnedHeader { name: id_header(part).into(), value: Some(value) }))
     }
 
+    /// Like [`TopicStyle::frame`], for a copy of a record that had this header. A topic that shows no style gets a header too.
+    ///
+    /// # Errors
+    /// The schema has rules that would check or change the record.
+    pub fn frame_copy(
+        &self,
+        (part, former): (Part, &OwnedHeader),
+        contract: &WriteContract,
+        bytes: &mut Vec<u8>,
+    ) -> Result<Option<OwnedHeader>, UnrunRules> {
+        let position = self.position(part).or(Some(IdPosition::Header));
+        let had_number = former.value.as_deref().and_then(id_in_prefix).is_some();
+        let contract = WriteContract { guid: contract.guid.filter(|_| !had_number), ..contract.clone() };
+        TopicStyle { key: position, value: position, ..TopicStyle::default() }.frame(part, &contract, bytes)
+    }
+
     async fn of_newest(client: &Client, topic: &str) -> Result<TopicStyle, RequestError> {
         let mut style = TopicStyle::default();
         // Without this check, an audit log would count the fetch of a user who may only write as a denial.
         if !client.admin().describe(Authorized::topic(topic)).await?.allows(Operation::Read) {
             return Ok(style);
         }
-        let Some((partition, offsets)) = newest_offsets(client, topic).await? else { return Ok(style) };
-        let range = ReadRange { offsets, bytes_max: 1 << 20, is_committed: false };
-        for batch in client.read_range(&partition, &range).await?.flatten() {
-            for record in batch.records() {
-                style.key = record.key.map_or(style.key, |key| position(&record, Part::Key, key));
-                style.value = record.value.map_or(style.value, |value| position(&record, Part::Value, value));
+        let Some((partition, log)) = newest_partition(client, topic).await? else { return Ok(style) };
+        for count in NEWEST_OFFSETS {
+            let mut range =
+                ReadRange { offsets: log.start.max(log.end - count)..log.end, bytes_max: 1 << 20, is_committed: false };
+            let is_whole = range.offsets.start == log.start;
+            while !range.offsets.is_empty() {
+                let fetched = client.read_range(&partition, &range).await?;
+                range.offsets.start = if fetched.reached > range.offsets.start { fetched.reached } else { log.end };
+                fetched.flatten().for_each(|batch| batch.records().for_each(|record| style.follow(&record)));
+            }
+            if is_whole || style.has_seen_value {
+                break;
             }
         }
         Ok(style)
     }
+
+    fn follow(&mut self, record: &Record<'_>) {
+        self.key = record.key.map_or(self.key, |key| position(record, Part::Key, key));
+        self.value = record.value.map_or(self.value, |value| position(record, Part::Value, value));
+        self.has_seen_value |= record.value.is_some();
+    }
 }
 
-/// Returns the last offsets of the first partition that has a leader and records.
-async fn newest_offsets(client: &Client, topic: &str) -> Result<Option<(TopicPartition, Range<i64>)>, RequestError> {
+/// Returns the partition with the newest record among those with a leader, and its offsets.
+async fn newest_partition(client: &Client, topic: &str) -> Result<Option<(TopicPartition, Range<i64>)>, RequestError> {
     let admin = client.admin();
     let led = admin.describe(Topic::named(topic)).await?.partitions.into_iter().filter(|it| it.leader.is_some());
     let partitions: Vec<_> = led.map(|it| TopicPartition::new(topic, it.partition)).collect();
     let starts = admin.describe(LogOffsets::of(partitions.clone(), At::Earliest)).await?;
-    let ends = admin.describe(LogOffsets::of(partitions, At::Latest)).await?;
-    let mut logs = starts.into_iter().zip(ends).filter_map(|((partition, start), (_, end))| {
-        let end = end.ok()??.offset;
-        Some((partition, start.ok()??.offset.max(end - NEWEST_OFFSETS)..end))
-    });
-    Ok(logs.find(|(_, offsets)| !offsets.is_empty()))
+    let ends = admin.describe(LogOffsets::of(partitions.clone(), At::Latest)).await?;
+    // Brokers before Kafka 3.0 do not know their newest timestamps. Any partition with records serves then.
+    let newest = admin.describe(LogOffsets::of(partitions, At::Newest)).await.unwrap_or_default();
+    let logs = starts
+        .into_iter()
+        .zip(ends)
+        .filter_map(|((partition, start), (_, end))| Some((partition, start.ok()??.offset..end.ok()??.offset)));
+    let time_of = |partition: &TopicPartition| newest.get(partition)?.as_ref().ok()?.as_ref()?.timestamp;
+    Ok(logs.filter(|(_, log)| !log.is_empty()).max_by_key(|(partition, _)| time_of(partition)))
 }
 
 fn is_hidden(error: &RequestError) -> bool {

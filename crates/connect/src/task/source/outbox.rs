@@ -9,7 +9,7 @@ use crate::transform::Fate;
 use crate::{Done, Fault, Record};
 use ottla_client::NewRecord;
 use ottla_client::config::producer::MAX_REQUEST_SIZE;
-use ottla_connector::data::names::Naming;
+use ottla_connector::data::names::is_topic_name;
 use ottla_host::{CollectTree, WallClock};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -139,10 +139,6 @@ impl Outbox {
             .iter()
             .fold(record, |record, (name, value)| record.raw_header(&self.bytes[name.clone()], bytes(value)))
     }
-}
-
-fn is_topic_name(name: &str) -> bool {
-    !matches!(name, "" | "." | "..") && Naming::Underscores.topic(name) == name
 }
 
 fn unsendable(why: String) -> Obstacle {

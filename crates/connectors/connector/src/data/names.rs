@@ -105,6 +105,12 @@ impl Naming {
     }
 }
 
+/// Returns whether brokers accept a name for a topic.
+#[must_use]
+pub fn is_topic_name(name: &str) -> bool {
+    !matches!(name, "" | "." | "..") && Naming::Underscores.topic(name) == name
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,7 +9,7 @@ use crate::json::Style;
 use crate::server::OFFSETS_COLLECTION;
 use mongodb::bson::raw::cstr;
 use mongodb::bson::{RawBsonRef, RawDocument, RawDocumentBuf};
-use ottla_connector::data::BadRecord;
+use ottla_connector::data::names::is_topic_name;
 use ottla_connector::pattern::TOPICS_MAX;
 use ottla_connector::{Data, Done, Fault, Properties, Record, Schema};
 use std::borrow::Cow;
@@ -30,10 +30,12 @@ pub(super) struct Records {
     has_tombstones: bool,
     has_document_keys: bool,
     hides_offsets: bool,
+    /// Whether a transform may give a record another topic. The worker checks the name then.
+    has_transforms: bool,
     is_tolerant: bool,
     logs_errors: bool,
     dead_topic: String,
-    /// The events that did not fit their schema and were tolerated.
+    /// The events that could not become records and were tolerated.
     pub(super) skipped: u64,
 }
 
@@ -72,6 +74,7 @@ impl Records {
             has_tombstones: settings.has_tombstones,
             has_document_keys: settings.has_document_keys,
             hides_offsets: settings.collection.is_empty(),
+            has_transforms: given.get("transforms").is_some_and(|names| !names.trim().is_empty()),
             is_tolerant: is(
                 if settings.tolerance.is_some() { "mongo.errors.tolerance" } else { "errors.tolerance" },
                 "all",
@@ -103,10 +106,14 @@ impl Records {
             Some(RawBsonRef::Document(key)) if self.has_document_keys => Cow::Borrowed(key),
             _ => Cow::Owned(RawDocumentBuf::from_iter(get(whole, ID).map(|id| (cstr!("_id"), id)))),
         };
-        match self.convert(topic.clone(), &key, value) {
-            Ok(record) => Ok(Some(record)),
-            Err(why) => self.tolerate(&topic, &why, &key, value),
+        if !self.has_transforms && !is_topic_name(&topic) {
+            let why = format!("{topic} is no valid name of a topic");
+            return self.tolerate(&why, "Name its topic in topic.namespace.map", &key, value);
         }
+        self.convert(topic.clone(), &key, value).map(Some).or_else(|why| {
+            let why = format!("an event for the topic {topic} cannot become a record: {why}");
+            self.tolerate(&why, "Correct output.schema.key or output.schema.value", &key, value)
+        })
     }
 
     fn topic(&mut self, namespace: Option<&RawDocument>) -> Checked<Option<Arc<str>>> {
@@ -139,16 +146,13 @@ impl Records {
 
     fn tolerate(
         &mut self,
-        topic: &str,
-        why: &BadRecord,
+        text: &str,
+        remedy: &str,
         key: &RawDocument,
         value: Option<&RawDocument>,
     ) -> Done<Option<Record>> {
-        let text = format!("an event for the topic {topic} cannot become a record: {why}");
         if !self.is_tolerant {
-            return Err(Fault::Stuck(format!(
-                "{text}. Correct output.schema.key or output.schema.value, or set errors.tolerance=all to skip such events"
-            )));
+            return Err(Fault::Stuck(format!("{text}. {remedy}, or set errors.tolerance=all to skip such events")));
         }
         self.skipped += 1;
         if self.logs_errors || self.skipped == 1 {

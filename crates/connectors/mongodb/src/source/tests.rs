@@ -102,3 +102,14 @@ fn copy_is_resumed_only_if_its_pipelines_keep_the_ids() {
         [false; 4]
     );
 }
+
+#[test]
+fn own_tolerance_decides_about_a_collection_whose_name_is_no_topic() {
+    let topic = |text| record(text, &EVENT.replace("'c'", "'my c'")).map(|it| it.map(|it| it.topic.to_string()));
+    assert!(
+        topic("errors.tolerance=all\nmongo.errors.tolerance=none").unwrap_err().to_string().contains("namespace.map")
+    );
+    assert_eq!(topic("mongo.errors.tolerance=all"), Ok(None));
+    assert_eq!(topic("errors.tolerance=all\nerrors.deadletterqueue.topic.name=dead"), Ok(Some("dead".to_owned())));
+    assert_eq!(topic("transforms=route"), Ok(Some("d.my c".to_owned())));
+}

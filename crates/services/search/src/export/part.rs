@@ -2,15 +2,19 @@
 
 use super::encoding::Encoding;
 use super::error::{LineError, base64};
+use super::read::OwnedHeader;
 use crate::compose::Composer;
 use crate::display::{Format, LOCAL_SCHEMA};
 use crate::value::record_type::RecordType;
 use crate::value::schema::{message_named, short_name};
 use crate::value::{Audience, ChosenSchema, Tree, json};
 use ottla_client::data::Part;
-use ottla_schema::client::{SchemaId, write_id};
+use ottla_schema::client::{SchemaId, id_header, write_id};
 use ottla_schema::value::Codec;
 use std::collections::BTreeMap;
+
+/// Stands for the id of a schema that a record names by its GUID. No registry gives it to a schema.
+const NO_ID: i32 = 0;
 
 /// The key or the value in a line.
 #[derive(Debug)]
@@ -52,6 +56,21 @@ impl<'a> Exported<'a> {
     /// Returns the id of the schema with which it was decoded.
     pub fn schema_id(&self) -> Option<i32> {
         if let Origin::Schema(id) = self.origin { Some(id) } else { None }
+    }
+
+    /// Makes a decoded record independent of how it has named its schema, so that the target's subject can give it another id.
+    /// Returns whether the id was in a header. [`Exported::bytes`] begins with an id all the same.
+    pub fn detach_id(&mut self, headers: &[OwnedHeader]) -> bool {
+        if self.origin == Origin::Other && self.fingerprint().is_some() {
+            self.origin = Origin::Schema(NO_ID);
+        }
+        let header = headers.iter().rfind(|header| header.name == id_header(self.part).as_bytes());
+        let Some(id) = header.and_then(|it| it.value.as_deref()).filter(|_| self.schema_id().is_some()) else {
+            return false;
+        };
+        self.stored = self.stored.take().map(|payload| [id, &payload].concat());
+        self.has_id_header = false;
+        true
     }
 
     /// Returns the name of its record type or message.

@@ -194,9 +194,9 @@ fn path(root: &Type<'_>, steps: &[String], dots: DotMeaning) -> (Vec<String>, bo
     let mut is_guessed = false;
     while !rest.is_empty() {
         let field = |count: usize| Some((count, declared(&of, &rest[..count].join("."))?.1));
-        // R has dots where other programs have underscores.
+        // R has dots where other programs have underscores, and no name in Avro has a dot.
         if let Some((name, _)) = declared(&of, &rest.join("_"))
-            .filter(|_| dots == DotMeaning::Letter && (1..=rest.len()).all(|count| field(count).is_none()))
+            .filter(|_| dots != DotMeaning::Path && (1..=rest.len()).all(|count| field(count).is_none()))
         {
             path.push(name);
             break;

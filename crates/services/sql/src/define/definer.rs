@@ -78,7 +78,8 @@ impl Definer<'_> {
         };
         let gone = || name.span.error(format!("the topic {} of {name} does not exist", relation.topic));
         let partitions = self.topics.shape(&relation.topic)?.ok_or_else(gone)?.partitions;
-        Ok(Relation { partitions, ..relation })
+        let has_delayed_rows = purpose != Purpose::Stored && self.catalog.chains().delays(&relation.topic);
+        Ok(Relation { partitions, has_delayed_rows, ..relation })
     }
 
     pub(crate) fn sources(&self, select: &Select, purpose: Purpose) -> Checked<Vec<Relation>> {
@@ -87,8 +88,6 @@ impl Definer<'_> {
         for name in select.sources().map(|source| &source.name) {
             let mut relation = self.source(name, purpose).map_err(|error| error.or_at(name.span))?;
             let is_joined = !select.joins.is_empty();
-            relation.has_delayed_rows =
-                is_joined && purpose != Purpose::Stored && self.catalog.chains().delays(&relation.topic);
             let needs_placement = purpose == Purpose::Stored && (is_joined || !select.group_by.is_empty());
             if needs_placement && relation.partitioner.is_none() && relation.partitions > 1 {
                 // A repartition topic costs a group only time. It would let the records of a join overtake the rows of its table.

@@ -27,7 +27,7 @@ impl Binder<'_> {
                 }
                 _ if name.name() == "TO_JSON" && terms.len() == 1 => {
                     let value = self.bind(&terms[0])?;
-                    self.json_of(value)
+                    self.json_or_null(value)
                 }
                 _ => {
                     let arguments = self.arguments(function, terms)?;

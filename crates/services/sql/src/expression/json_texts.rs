@@ -3,30 +3,14 @@
 use super::binder::{Binder, cast};
 use super::{ColumnScope, Expression, Operator};
 use crate::error::Checked;
+use crate::functions::SqlFunction;
 use crate::syntax::tree::Term;
 use crate::types::SqlType;
+use ottla_connector::Value;
+use ottla_connector::data::json::split::{items, members};
 
 const RETURNING_JSON: [&str; 6] =
     ["JSON_BUILD_OBJECT", "JSON_CONCAT", "JSON_EMBED", "JSON_EXTRACT_PATH", "JSON_ITEMS", "TO_JSON_STRING"];
-
-/// The functions that return their first argument, its items, or an array of its values.
-const PASSING_FIRST: [&str; 14] = [
-    "NULLIF",
-    "AS_VALUE",
-    "EXPLODE",
-    "ARRAY_AGG",
-    "COLLECT_LIST",
-    "COLLECT_SET",
-    "EARLIEST_BY_OFFSET",
-    "LATEST_BY_OFFSET",
-    "MIN_BY",
-    "MAX_BY",
-    "LAG",
-    "LEAD",
-    "FIRST_VALUE",
-    "LAST_VALUE",
-];
-const PASSING_ANY: [&str; 3] = ["COALESCE", "IFNULL", "ARRAY_CONCAT"];
 
 /// Whether the texts of an expression, or the items of its arrays, are JSON.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -46,11 +30,11 @@ impl TextKind {
 
 impl ColumnScope {
     pub(crate) fn text_kind(&self, value: &Expression) -> TextKind {
-        let of_call = |name: &str, arguments: &[Expression]| match name {
-            _ if RETURNING_JSON.contains(&name) => TextKind::Json,
-            _ if PASSING_FIRST.contains(&name) => self.text_kind(&arguments[0]),
-            _ if PASSING_ANY.contains(&name) => self.common_kind(arguments.iter()),
-            _ => TextKind::Plain,
+        let of_call = |function: &SqlFunction, arguments: &[Expression]| {
+            if RETURNING_JSON.contains(&function.name) {
+                return TextKind::Json;
+            }
+            self.common_kind(arguments.iter().enumerate().filter(|(at, _)| function.passes(*at)).map(|(_, it)| it))
         };
         // The result of ELSE is last, and each other one follows its test.
         let of_results = |branches: &[Expression]| self.common_kind(branches.chunks(2).filter_map(<[_]>::last));
@@ -58,16 +42,22 @@ impl ColumnScope {
         let has_texts = || value.of.contains(|of| *of == SqlType::String);
         match &value.operator {
             Operator::Column(at) => self.text_kinds.get(at).copied().unwrap_or(TextKind::Plain),
-            Operator::Call(site) => of_call(site.function.name, &value.operands),
+            Operator::Call(site) => of_call(site.function, &value.operands),
             Operator::Over(site, clause) => {
-                of_call(site.function.name, &value.operands[clause.partition_keys + clause.order.len()..])
+                of_call(site.function, &value.operands[clause.partition_keys + clause.order.len()..])
             }
             Operator::Subquery(result) if has_texts() => result.text_kind.get().copied().unwrap_or(TextKind::Plain),
             Operator::Case => of_results(&value.operands),
             Operator::CaseOf => of_results(&value.operands[1..]),
             Operator::Array => self.common_kind(value.operands.iter()),
             Operator::Subscript if has_texts() => self.text_kind(&value.operands[0]),
-            Operator::Struct | Operator::Map | Operator::Field(_) if has_texts() && has_json() => TextKind::Mixed,
+            Operator::Struct | Operator::Map | Operator::Field(_) | Operator::Lambdas(_)
+                if has_texts() && has_json() =>
+            {
+                TextKind::Mixed
+            }
+            // A lambda may get the items of any array.
+            Operator::Parameter(_) if has_texts() => TextKind::Mixed,
             _ => TextKind::Plain,
         }
     }
@@ -102,7 +92,7 @@ impl Binder<'_> {
             TextKind::Plain => self.built_in("TO_JSON_STRING", vec![value], span),
             TextKind::Json => self.built_in("JSON_EMBED", vec![value], span),
             TextKind::Mixed => Err(span.error(
-                "this has both JSON and other texts; add ::json or ::text to each text, or take the JSON of a record with ROWVAL->'name'",
+                "this may have both JSON and other texts; take a field's JSON with ROWVAL->'name', make an object with JSON_BUILD_OBJECT, or say with ::json or ::text what all its texts are",
             )),
         }
     }
@@ -112,11 +102,27 @@ impl Binder<'_> {
         let value = self.bind(&term.operands[0])?;
         match value.of {
             SqlType::String | SqlType::Null => self.built_in("JSON_EXTRACT_PATH", vec![value], term.span),
-            _ => {
-                let is_present =
-                    value.clone().within(Operator::IsNull, SqlType::Boolean).within(Operator::Not, SqlType::Boolean);
-                Ok(self.json_of(value)?.only_if(is_present))
-            }
+            _ => self.json_or_null(value),
         }
+    }
+
+    /// Like [`Binder::json_of`], but null stays null.
+    pub(super) fn json_or_null(&self, value: Expression) -> Checked<Expression> {
+        let is_present =
+            value.clone().within(Operator::IsNull, SqlType::Boolean).within(Operator::Not, SqlType::Boolean);
+        Ok(self.json_of(value)?.only_if(is_present))
+    }
+
+    /// Returns whether `||` merges its operands, as it does for PostgreSQL's `jsonb`. ksqlDB's `TO_JSON_STRING` returns a text.
+    pub(super) fn are_documents(&self, parts: &[Expression]) -> bool {
+        let is_json = |part: &Expression| {
+            let is_text = matches!(&part.operator, Operator::Call(site) if site.function.name == "TO_JSON_STRING");
+            !is_text && part.of == SqlType::String && self.scope.text_kind(part) == TextKind::Json
+        };
+        let is_literal = |part: &Expression| {
+            let Operator::Constant(Value::String(text)) = &part.operator else { return false };
+            members(text.trim()).is_some() || items(text.trim()).is_some()
+        };
+        parts.iter().any(is_json) && parts.iter().all(|part| is_json(part) || is_literal(part))
     }
 }

@@ -37,6 +37,17 @@ impl SqlFunction {
         parameters.get(at).is_some_and(|parameter| parameter.trim_matches(['[', ']']) == "TIMESTAMP")
     }
 
+    /// Returns whether the result may have the values of an argument, because a variable stands in both.
+    pub(crate) fn passes(&self, at: usize) -> bool {
+        let first = self.signatures.split(" | ").next().and_then(|first| first.rsplit_once("-> "));
+        let Some((parameters, result)) = first else { return false };
+        let parameters = separated(parameters);
+        let parameter = parameters.get(at).or(parameters.last().filter(|last| last.contains("...")));
+        let has =
+            |shape: &str, variable: &str| shape.split(|it: char| !it.is_alphanumeric()).any(|word| word == variable);
+        parameter.is_some_and(|parameter| ["C", "T", "K", "V"].iter().any(|it| has(parameter, it) && has(result, it)))
+    }
+
     /// Returns the first signature that takes these arguments.
     pub(crate) fn resolve(&self, arguments: &[SqlType]) -> Option<Resolution> {
         self.signatures.split(" | ").find_map(|signature| resolve(signature, arguments))

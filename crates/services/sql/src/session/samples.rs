@@ -190,17 +190,27 @@ fn json_object(bytes: &[u8]) -> Option<Json> {
     serde_json::from_slice(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)).ok().filter(Json::is_object)
 }
 
-/// Returns the columns of plain JSON that are texts, although a sample has an object or an array there.
+/// Returns the columns of plain JSON that have a text where a sample has another value.
 fn mixed_columns(layout: &PartLayout, samples: &[&[u8]]) -> Vec<String> {
-    let objects =
-        samples.iter().filter(|_| layout.encoding.format == RecordFormat::Json).copied().filter_map(json_object);
-    let mut nested = BTreeSet::new();
-    for object in objects {
-        let members = object.as_object().into_iter().flatten();
-        nested.extend(members.filter(|(_, value)| value.is_object() || value.is_array()).map(|(name, _)| name.clone()));
+    let objects: Vec<_> = samples
+        .iter()
+        .filter(|_| layout.encoding.format == RecordFormat::Json)
+        .copied()
+        .filter_map(json_object)
+        .collect();
+    let mixed = layout.columns.iter().filter(|(name, of)| objects.iter().any(|it| is_read_as_text(&it[name], of)));
+    mixed.map(|(name, _)| name.clone()).collect()
+}
+
+/// Returns whether a type has a text for a part of some JSON that is no string.
+fn is_read_as_text(json: &serde_json::Value, of: &SqlType) -> bool {
+    match of {
+        SqlType::String => !json.is_string() && !json.is_null(),
+        SqlType::Array(of) => json.as_array().into_iter().flatten().any(|item| is_read_as_text(item, of)),
+        SqlType::Map(_, of) => json.as_object().into_iter().flatten().any(|(_, member)| is_read_as_text(member, of)),
+        SqlType::Struct(fields) => fields.iter().any(|(name, of)| is_read_as_text(&json[name], of)),
+        _ => false,
     }
-    let texts = layout.columns.iter().filter(|(name, of)| *of == SqlType::String && nested.contains(name));
-    texts.map(|(name, _)| name.clone()).collect()
 }
 
 fn has_text(value: &Value) -> bool {

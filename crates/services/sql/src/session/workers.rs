@@ -3,6 +3,7 @@
 use crate::error::{Checked, SqlError};
 use ottla_net::http::{Method, StatusCode, escape};
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 
 /// The REST interface of Connect, called with the login of the session's user.
 pub trait ConnectApi: Send {

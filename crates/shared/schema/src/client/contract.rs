@@ -1,6 +1,5 @@
 //! What a registered schema demands of its writers, besides the form of the payload.
 
-use super::connection::ClientError;
 use super::stored::Version;
 use crate::Format;
 use serde_json::Value;
@@ -28,7 +27,7 @@ impl UnrunRules {
     /// Returns the refusal for a writer that is configured by the settings of the registry's client.
     #[must_use]
     pub fn with_setting(&self) -> String {
-        format!("{self}; {RULES_DISABLED}=true in the settings of the registry's client writes without that")
+        format!("{self}; the registry client's setting {RULES_DISABLED}=true writes without that")
     }
 }
 
@@ -55,11 +54,9 @@ impl WriteContract {
 }
 
 /// Readers cannot decrypt a field that was written in the clear, so no setting skips these rules.
-pub(super) fn refuse_encryption(subject: &str, rule_set: &Value) -> Result<(), ClientError> {
+pub(super) fn refuse_encryption(subject: &str, rule_set: &Value) -> Result<(), String> {
     if enabled(rule_set).any(|rule| rule["type"].as_str().is_some_and(|of| of.starts_with("ENCRYPT"))) {
-        return Err(ClientError::Refused(format!(
-            "the subject {subject} has rules for encryption; write it with Confluent's serializers"
-        )));
+        return Err(format!("the subject {subject} has rules for encryption; write it with Confluent's serializers"));
     }
     Ok(())
 }

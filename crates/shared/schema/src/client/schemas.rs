@@ -1,7 +1,7 @@
 //! Finds the schema with which a record is written or read.
 
 use super::connection::{ClientError, Connection};
-use super::contract::{UnrunRules, WriteContract, refuse_encryption};
+use super::contract::{WriteContract, refuse_encryption};
 use super::naming::Naming;
 use super::settings::ClientSettings;
 use super::stored::{self, Reference, Version};
@@ -116,18 +116,18 @@ impl RegistryClient {
         (topic, part): (&str, Part),
         own: &Definition,
     ) -> Result<Registered, ClientError> {
-        let registered = self.schema_or_rules(host, (topic, part), own).await?;
-        registered.map_err(|rules| ClientError::Refused(rules.with_setting()))
+        self.schema_or_rules(host, (topic, part), own).await?.map_err(ClientError::Refused)
     }
 
-    /// Like [`Self::schema_to_write`], for a writer that does not blame a record for the rules of its schema.
+    /// Like [`Self::schema_to_write`], for a writer that does not blame a record for the rules of its schema. The inner error
+    /// names those rules.
     #[doc(hidden)]
     pub async fn schema_or_rules(
         &self,
         host: &Host,
         (topic, part): (&str, Part),
         own: &Definition,
-    ) -> Result<Result<Registered, UnrunRules>, ClientError> {
+    ) -> Result<Result<Registered, String>, ClientError> {
         let subject = self.subject(topic, part, own)?;
         let settings = &self.settings;
         let (found, is_checked): (Version, _) = if !settings.registers && settings.fixed_id >= 0 {
@@ -139,11 +139,13 @@ impl RegistryClient {
         } else {
             (self.submit_all(host, &subject, own).await?, false)
         };
-        refuse_encryption(&subject, &found.rule_set)?;
+        if let Err(why) = refuse_encryption(&subject, &found.rule_set) {
+            return Ok(Err(why));
+        }
         let Fetched { id, schema, contract, .. } = self.parse(host, found).await?;
         let registered = Registered { id, schema };
         let registered = if is_checked { check(registered, own)? } else { registered };
-        Ok(contract.check_rules().map(|()| registered))
+        Ok(contract.check_rules().map(|()| registered).map_err(|rules| format!("{subject}: {}", rules.with_setting())))
     }
 
     /// Returns the latest schema of the subject for `own`, or None if the registry does not show one.
@@ -262,7 +264,7 @@ impl RegistryClient {
                     }
                 }
             };
-            refuse_encryption(subject, &found.rule_set)?;
+            refuse_encryption(subject, &found.rule_set).map_err(ClientError::Refused)?;
             self.parse(host, found).await
         })
     }

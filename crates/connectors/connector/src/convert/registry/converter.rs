@@ -6,7 +6,7 @@ use crate::data::{Data, Schema};
 use crate::{Properties, host};
 use ottla_client::data::Part;
 use ottla_host::BoxFuture;
-use ottla_schema::client::{ClientError, RegistryClient, SchemaId, id_header, is_cache_full, write_id};
+use ottla_schema::client::{ClientError, RULES_DISABLED, RegistryClient, SchemaId, id_header, is_cache_full, write_id};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -100,7 +100,9 @@ impl<M: Mapping> RegistryConverter<M> {
         let own = latest.and_then(|latest| self.mapping.respell(schema.as_deref(), &own, &latest)).unwrap_or(own);
         let registered = self.client.schema_or_rules(&host(), (&topic, self.part), &own).await?;
         // The task stops at the record. With a bad record, `errors.tolerance=all` would skip all records of the topic.
-        let registered = registered.map_err(|rules| LookupError::Unavailable(rules.with_setting()))?;
+        let registered = registered.map_err(|why| {
+            LookupError::Unavailable(why.replace(RULES_DISABLED, &format!("{}.converter.{RULES_DISABLED}", self.part)))
+        })?;
         let writer = self.mapping.writer(registered.schema, &own).map_err(LookupError::Bad)?;
         let known = self.writers.entry(topic).or_default();
         known.insert(0, Known { schema, id: registered.id, writer });

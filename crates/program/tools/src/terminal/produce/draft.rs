@@ -2,6 +2,7 @@
 
 use crate::failure::Failure;
 use crate::survey::printable;
+use ottla_client::data::Part;
 use ottla_search::export::OwnedHeader;
 use std::borrow::Cow;
 
@@ -11,6 +12,8 @@ pub(super) struct Draft<'a> {
     pub(super) key: Option<Vec<u8>>,
     pub(super) value: Option<Cow<'a, [u8]>>,
     pub(super) headers: Vec<OwnedHeader>,
+    /// The parts that begin with their id, and whose header with an id is that of the record which was copied.
+    pub(super) detached_ids: Vec<Part>,
     pub(super) timestamp: Option<i64>,
     /// The partition from which it was exported, and the number of partitions of that topic.
     pub(super) partition: Option<i32>,

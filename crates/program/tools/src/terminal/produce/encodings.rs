@@ -87,14 +87,30 @@ impl Encodings {
         for (choice, bytes) in [(&self.key, &mut key), (&self.value, &mut draft.value)] {
             let contracts = choice.contracts.borrow();
             let contract = bytes.as_deref().and_then(id_in_prefix).and_then(|id| contracts.get(&id));
-            // A copy with such a header has its stored bytes, whatever they begin with.
-            let has_header = draft.headers.iter().any(|header| header.name == id_header(choice.part).as_bytes());
-            let Some((contract, bytes)) = contract.filter(|_| !has_header).zip(bytes.as_mut()) else { continue };
-            let refused = |rules| format!("{}: {rules}; --skip-rules writes without that", choice.subject);
-            let header = self.style.frame(choice.part, contract, bytes.to_mut());
-            draft.headers.extend(header.map_err(|rules| Fault::Run(Failure::new(printable(&refused(rules)))))?);
+            let Some((contract, bytes)) = contract.zip(bytes.as_mut()) else { continue };
+            let refused = |rules| {
+                Fault::Run(Failure::new(printable(&format!(
+                    "{}: {rules}; --skip-rules writes without that",
+                    choice.subject
+                ))))
+            };
+            match draft.headers.iter().rposition(|header| header.name == id_header(choice.part).as_bytes()) {
+                None => draft.headers.extend(self.style.frame(choice.part, contract, bytes.to_mut()).map_err(refused)?),
+                Some(at) if draft.detached_ids.contains(&choice.part) => {
+                    let header = self.style.frame_copy((choice.part, &draft.headers[at]), contract, bytes.to_mut());
+                    draft.headers.splice(at..=at, header.map_err(refused)?);
+                }
+                // The record has its stored bytes, whatever they begin with.
+                Some(_) => {}
+            }
         }
         Ok(Draft { key: key.map(Cow::into_owned), ..draft })
+    }
+
+    /// Returns whether a part is written with a version of a subject.
+    pub(super) fn has_subject(&self, part: Part) -> bool {
+        let choice = if part == Part::Key { &self.key } else { &self.value };
+        choice.encoding.schema().is_some_and(|schema| schema.id.is_some())
     }
 
     /// Returns whether the topic could have a schema that was not found.
@@ -142,7 +158,7 @@ impl Encodings {
         write: impl FnOnce(&Encoding) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         let choice = if part == Part::Key { &self.key } else { &self.value };
-        let uses_registry = choice.is_open() || choice.encoding.schema().is_some_and(|schema| schema.id.is_some());
+        let uses_registry = choice.is_open() || self.has_subject(part);
         let id = exported.schema_id().filter(|_| uses_registry);
         let found = id.map(|id| choice.of_export(self.registry.as_ref(), id, exported)).transpose()?;
         let encoding = found.as_deref().unwrap_or(&choice.encoding);
@@ -247,9 +263,7 @@ impl Choice {
                 ))));
             }
             None => {
-                output::note(printable(&format!(
-                    "{subject} lacks the records' schema {id}, so its latest one is used."
-                )));
+                output::note(printable(&format!("{subject} lacks the records' schema, so its latest one is used.")));
                 self.encoding.clone()
             }
         };

@@ -146,8 +146,12 @@ pub(super) fn draft(
 }
 
 fn exported(text: &str, encodings: &Encodings) -> Result<Draft<'static>, Fault> {
-    let Line { partition, partitions, timestamp, key, value, headers } = Line::read(text)?;
+    let Line { partition, partitions, timestamp, mut key, mut value, headers } = Line::read(text)?;
+    let mut detached_ids = Vec::new();
+    for (part, exported) in [(Part::Key, &mut key), (Part::Value, &mut value)] {
+        detached_ids.extend((encodings.has_subject(part) && exported.detach_id(&headers)).then_some(part));
+    }
     let key = encodings.exported(Part::Key, &key)?;
     let value = encodings.exported(Part::Value, &value)?.map(Into::into);
-    Ok(Draft { key, value, headers, timestamp, partition, partitions })
+    Ok(Draft { key, value, headers, detached_ids, timestamp, partition, partitions })
 }

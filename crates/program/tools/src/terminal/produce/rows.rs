@@ -28,6 +28,8 @@ pub(super) struct Head {
     pub(super) has_index: bool,
     /// Whether the names begin with two quotes, as those that R writes.
     pub(super) is_of_r: bool,
+    /// Whether `NA` without quotes stands for an empty cell, as in the files of R.
+    pub(super) has_missing_marks: bool,
 }
 
 /// One pass over the rows.
@@ -37,6 +39,7 @@ pub(super) struct Rows<'i> {
     delimiter: Option<char>,
     /// What stands for an empty cell unless it has quotes.
     missing: Option<&'static str>,
+    has_one_column: bool,
 }
 
 /// A row that has some content.
@@ -97,6 +100,7 @@ impl Head {
                     is_certain: true,
                     has_index: false,
                     is_of_r: false,
+                    has_missing_marks: false,
                 });
             }
             let names: Vec<String> = cells.iter().map(|name| name.trim().to_owned()).collect();
@@ -104,8 +108,16 @@ impl Head {
             let is_certain = arguments.names_line.is_some() || names.iter().any(is_expected) || is_export(&names);
             let is_spaced = cells.iter().skip(1).all(|name| name.starts_with(' '));
             let is_of_r = names[0].is_empty() && rows.lines.line.starts_with(b"\"\"");
-            let head =
-                Head { names, delimiter, is_spaced, line: rows.lines.number, is_certain, has_index: false, is_of_r };
+            let head = Head {
+                names,
+                delimiter,
+                is_spaced,
+                line: rows.lines.number,
+                is_certain,
+                has_index: false,
+                is_of_r,
+                has_missing_marks: is_of_r,
+            };
             if (is_certain || expected.is_empty() && !is_title)
                 && heads.iter().all(|above| above.width() < head.width())
             {
@@ -126,6 +138,27 @@ impl Head {
             .into_iter()
             .next()
             .ok_or_else(|| Failure::new(format!("{} has no line with the names of columns", input.name)))
+    }
+
+    /// Returns whether `NA` stands without quotes, while all names and all other texts have them. R writes that without row names.
+    pub(super) fn quotes_all_but_missing(&self, input: &Input) -> Result<bool, Failure> {
+        let mut lines = Rows::behind(input, self.line.saturating_sub(1), None)?.lines;
+        let (mut is_quoted, mut has_mark) = (false, false);
+        while lines.advance()? {
+            let line = String::from_utf8_lossy(&lines.line);
+            for (at, part) in line.trim_start_matches('\u{feff}').split('"').enumerate() {
+                is_quoted ^= at > 0;
+                for cell in part.split(self.delimiter).map(str::trim).filter(|cell| !is_quoted && !cell.is_empty()) {
+                    let is_value = cell.starts_with(|first: char| first.is_ascii_digit() || first == '-')
+                        || ["NA", "TRUE", "FALSE", "Inf", "NaN"].contains(&cell);
+                    if !is_value || lines.number == self.line {
+                        return Ok(false);
+                    }
+                    has_mark |= cell == "NA";
+                }
+            }
+        }
+        Ok(has_mark && self.line > 0)
     }
 
     /// Names a first column that has content but no name.
@@ -153,12 +186,17 @@ impl<'i> Rows<'i> {
     fn behind(input: &'i Input, line: u64, delimiter: Option<char>) -> Result<Rows<'i>, Failure> {
         let mut lines = input.lines()?;
         while lines.number < line && lines.advance()? {}
-        Ok(Rows { lines, delimiter, missing: None })
+        Ok(Rows { lines, delimiter, missing: None, has_one_column: false })
     }
 
     /// Begins behind the names.
     pub(super) fn below(input: &'i Input, head: &Head) -> Result<Rows<'i>, Failure> {
-        Ok(Rows { missing: head.is_of_r.then_some("NA"), ..Rows::behind(input, head.line, Some(head.delimiter))? })
+        let missing = head.has_missing_marks.then_some("NA");
+        Ok(Rows {
+            missing,
+            has_one_column: head.names.len() == 1,
+            ..Rows::behind(input, head.line, Some(head.delimiter))?
+        })
     }
 
     /// Returns the next row that is not empty. A wrong quote ends the pass, because the rows behind it are unknown.
@@ -171,8 +209,10 @@ impl<'i> Rows<'i> {
                 continue;
             }
             let delimiter = self.delimiter.unwrap_or_else(|| delimiter_of(text));
+            // pandas writes a missing value so, because an empty line would be no row.
+            let is_missing_value = self.has_one_column && text.trim_end() == "\"\"";
             let cells = self.split(delimiter)?;
-            if cells.iter().any(|cell| !matches!(cell.trim(), "" | "\u{1a}")) {
+            if is_missing_value || cells.iter().any(|cell| !matches!(cell.trim(), "" | "\u{1a}")) {
                 return Ok(Some(Cells { line, cells, delimiter }));
             }
         }

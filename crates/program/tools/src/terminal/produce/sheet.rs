@@ -52,6 +52,12 @@ impl Sheet {
         if head.line > 0 && head.names.len() > 1 && head.names[0].is_empty() && has_first_cells(input, &head)? {
             head.name_index();
         }
+        if !head.has_missing_marks && head.quotes_all_but_missing(input)? {
+            head.has_missing_marks = true;
+            progress.line(
+                "NA without quotes is an empty cell, because all other texts have quotes, as R writes them.".to_owned(),
+            );
+        }
         let at_head = |why: String| Failure::new(format!("{}, {}: {}", input.name, head.place(), printable(&why)));
         let key = arguments.key.as_deref().map(|name| column(&head, name)).transpose()?;
         let locale = locale(&head, arguments);

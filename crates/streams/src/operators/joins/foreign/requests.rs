@@ -44,7 +44,8 @@ pub(crate) fn register<K: Data, V: Data, F: Data>(naming: Naming<K, V, F>, left:
                 }
                 return subscribe(&new, Instruction::Answer);
             }
-            if change.new.is_some() && new.is_none() {
+            // A row that names no other is no loss. Kafka Streams counts it all the same.
+            if change.new.is_some() && new.is_none() && cx.stamps.is_none() {
                 cx.drop_record();
             }
             match (old.is_some(), new.is_some()) {
