@@ -16,6 +16,7 @@ use ottla_client::{Assignor, At, Client, Partitions, RequestError, TopicPartitio
 use ottla_host::{BoxFuture, CollectTree, Host};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -69,6 +70,7 @@ pub(in crate::runtime) struct TaskAssignor {
     pub(in crate::runtime) worker: usize,
     /// It is not kept open by this.
     pub(in crate::runtime) state: Weak<StateDir>,
+    pub(in crate::runtime) has_had_share: AtomicBool,
 }
 
 impl Assignor for TaskAssignor {
@@ -88,6 +90,11 @@ impl Assignor for TaskAssignor {
 
     fn assigned(&self, share: &Share, _: i32) {
         self.hosts.learn(&share.user_data);
+        // A static member that returns gets its former assignment without a rebalance. If it was killed while it gave a task up,
+        // no member has that task, and no other member would join again.
+        let is_first = !self.has_had_share.swap(true, Ordering::Relaxed);
+        let has_orphans = self.common.shape.tasks().any(|task| self.hosts.of(task).is_none());
+        self.moves.note_orphans(self.worker, is_first && has_orphans);
     }
 
     fn assign<'a>(

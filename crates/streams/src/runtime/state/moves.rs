@@ -25,6 +25,8 @@ struct Known {
     followed: BTreeMap<TaskId, Progress>,
     /// Workers that lead the group and have seen tasks wait for state on their next instance.
     leading: BTreeSet<usize>,
+    /// Workers whose first assignment leaves some tasks without a member.
+    with_orphans: BTreeSet<usize>,
 }
 
 /// How far the changelogs of a task are read. Several changelogs count as their sum.
@@ -96,6 +98,19 @@ impl Moves {
         } else {
             known.leading.remove(&worker)
         };
+    }
+
+    pub(in crate::runtime) fn note_orphans(&self, worker: usize, has_orphans: bool) {
+        let mut known = self.0.lock();
+        if has_orphans {
+            known.with_orphans.insert(worker)
+        } else {
+            known.with_orphans.remove(&worker)
+        };
+    }
+
+    pub(in crate::runtime) fn has_orphans(&self, worker: usize) -> bool {
+        self.0.lock().with_orphans.contains(&worker)
     }
 
     /// Whether a worker has to have the group look at such tasks again.

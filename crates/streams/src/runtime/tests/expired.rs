@@ -1,10 +1,11 @@
 //! An application that takes up stamps after retention has emptied its changelog of windows gives no wrong count.
 
 use super::Bench;
+use crate::runtime::engine::saved_time;
 use crate::runtime::{IntegrityError, Streams, StreamsError};
 use crate::{Closing, Running, StreamsBuilder, TimeWindows};
 use ottla_client::admin::{LogOffsets, Records};
-use ottla_client::{At, NewRecord, TopicPartition};
+use ottla_client::{At, Committed, NewRecord, Offsets, TopicPartition};
 use std::time::Duration;
 
 const CHANGELOG: &str = "app-counts-changelog";
@@ -29,13 +30,18 @@ impl Bench {
         });
     }
 
+    fn wait_for_commit(&self, is_wanted: fn(&Committed) -> bool) {
+        let offsets = || self.runtime.block_on(self.client.admin().describe(Offsets::of("app"))).unwrap_or_default();
+        super::wait_until(&true, || Ok(offsets().values().any(is_wanted)));
+    }
+
     /// Leaves minute 2 open with one record, and empties the changelog.
     fn with_lost_window(is_final: bool) -> Bench {
         let bench = Bench::new();
         bench.create("old", 1);
-        [1, 2].into_iter().for_each(|minute| bench.send_at(minute));
+        bench.send_at(2);
         let running = bench.minutes(is_final, "kafka").start().unwrap();
-        bench.wait_for(if is_final { "1" } else { "2" }, 1);
+        bench.wait_for_commit(|committed| committed.offset == 1);
         running.close_with(Closing::Leave).unwrap();
         bench.runtime.block_on(async {
             let (admin, place) = (bench.client.admin(), TopicPartition::new(CHANGELOG, 0));
@@ -51,11 +57,7 @@ impl Bench {
 fn row_for_a_lost_window_stops_the_application_also_after_a_restart() {
     let bench = Bench::with_lost_window(false);
     let running = bench.minutes(false, "watermarks").start().unwrap();
-    let is_stamped = || {
-        let offsets = bench.runtime.block_on(bench.client.admin().describe(ottla_client::Offsets::of("app"))).unwrap();
-        Ok(offsets.values().all(|it| crate::runtime::engine::saved_time(&it.metadata).is_some()))
-    };
-    super::wait_until(&true, is_stamped);
+    bench.wait_for_commit(|committed| saved_time(&committed.metadata).is_some());
     running.close_with(Closing::Leave).unwrap();
     bench.send_at(2);
     let error = bench.minutes(false, "watermarks").start().and_then(Running::wait).unwrap_err().to_string();

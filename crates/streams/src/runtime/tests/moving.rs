@@ -6,9 +6,13 @@ use crate::runtime::topics::TaskId;
 use crate::stores::Place;
 use crate::{Streams, StreamsBuilder, Topology};
 use ottla_client::admin::{Group, LogOffsets, Records};
-use ottla_client::{At, Closing, NewRecord, Start, TopicPartition};
-use std::collections::BTreeSet;
+use ottla_client::group::{Share, Standing, Subscriber, Topics};
+use ottla_client::{Assignor, At, Closing, NewRecord, Start, TopicPartition};
+use ottla_host::BoxFuture;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 /// The sub-topology that counts.
 const COUNTS: usize = 1;
@@ -148,6 +152,45 @@ fn a_static_member_stays_in_the_group_unless_it_is_to_leave() {
         let group = bench.runtime.block_on(bench.client.admin().describe(Group::named("app"))).unwrap();
         assert_eq!(group.members.len(), expected);
     }
+}
+
+/// Leaves all tasks without a member, as the first half of a hand-over does for some.
+struct WithholdingAssignor;
+
+impl Assignor for WithholdingAssignor {
+    fn name(&self) -> &'static str {
+        "ottla-stream"
+    }
+
+    fn is_cooperative(&self) -> bool {
+        true
+    }
+
+    fn user_data(&self, _: &Standing<'_>) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn assign<'a>(
+        &'a self,
+        members: &'a [Subscriber],
+        _: &'a Topics,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Share>, String>> {
+        Box::pin(async { Ok(members.iter().map(|it| (it.member.clone(), Share::default())).collect()) })
+    }
+}
+
+#[test]
+fn static_member_that_was_killed_in_a_hand_over_has_the_tasks_shared_out() {
+    let bench = Bench::new();
+    bench.runtime.block_on(async {
+        let consumer = bench.client.consumer("app").topics(["lines"]).set("group.instance.id", "one-1");
+        let mut consumer = consumer.assignor(Arc::new(WithholdingAssignor)).start().await.unwrap();
+        while consumer.committer().is_none() {
+            consumer.next_event_within(Duration::from_millis(10)).await.unwrap();
+        }
+    });
+    let _running = bench.streams().set("group.instance.id", "one").start().unwrap();
+    bench.wait_for("first", 1);
 }
 
 /// Answers with rows of a table, whose topic is also its changelog.

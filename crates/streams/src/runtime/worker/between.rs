@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// Time between two reports.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// A member that gives a task up joins again within this time, unless it was killed.
+const HAND_OVER_TIME: Duration = Duration::from_secs(3);
 
 impl Worker {
     pub(super) fn inbox(&self) -> &Inbox {
@@ -71,18 +73,24 @@ impl Worker {
     }
 
     /// Has the group look again at tasks that wait for their state on another instance, once in a while. The member that leads the
-    /// group does it, because only its joining makes the group share out the tasks anew.
+    /// group does it, because only its joining makes the group share out the tasks anew. A member that has just started does it
+    /// for tasks that no member has. Its subscription has changed since it joined, which has the same effect.
     pub(super) fn probe(&mut self, now: Monotonic) {
         let Shared { moves, options, .. } = &*self.shared;
-        if !moves.has_to_probe(self.number) {
+        let (interval, reason) = if moves.has_orphans(self.number) {
+            (HAND_OVER_TIME, "some tasks have no member")
+        } else if moves.has_to_probe(self.number) {
+            (options.probing_interval, "tasks wait until their state is on another instance")
+        } else {
             self.probe_at = None;
             return;
-        }
-        if now >= *self.probe_at.get_or_insert(now + options.probing_interval) {
+        };
+        if now >= *self.probe_at.get_or_insert(now + interval) {
             self.probe_at = None;
             // The next decision says whether that is needed again.
             moves.lead(self.number, false);
-            self.consumer.rejoin("tasks wait until their state is on another instance");
+            moves.note_orphans(self.number, false);
+            self.consumer.rejoin(reason);
         }
     }
 }

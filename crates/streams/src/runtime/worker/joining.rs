@@ -61,6 +61,7 @@ pub(super) async fn join_as(shared: &Shared, worker: usize, said: Instance) -> R
         own,
         worker,
         state,
+        has_had_share: false.into(),
     };
     Ok(consumer.assignor(Arc::new(assignor)).start().await?)
 }
