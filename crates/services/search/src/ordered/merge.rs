@@ -78,7 +78,7 @@ struct Partition {
     left: Range<i64>,
     fetched: Option<RangeRecords>,
     open: Option<OpenBatch>,
-    /// The memory of `open` after decompression.
+    /// The memory that the records of `open` lie in, after decompression.
     open_bytes: usize,
 }
 
@@ -223,15 +223,11 @@ impl Partition {
     }
 
     fn open(&mut self, batch: Batch) {
-        let size = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
-        let of_headers =
-            |record: &Record<'_>| record.headers.iter().map(|it| it.key.len() + size(it.value)).sum::<usize>();
-        self.open_bytes =
-            batch.records().map(|it| size_of::<i64>() + size(it.key) + size(it.value) + of_headers(&it)).sum();
-        self.open = Some(OpenBatch::new(batch, |batch| {
+        let open = self.open.insert(OpenBatch::new(batch, |batch| {
             let mut rest = batch.records();
             Position { next: rest.next(), rest }
         }));
+        self.open_bytes = open.borrow_dependent().rest.memory().map_or(0, |memory| memory.len());
     }
 
     fn fetch(&mut self, fetcher: Fetcher<'_>, bytes_max: usize) -> Result<Option<Step<'static>>, RequestError> {

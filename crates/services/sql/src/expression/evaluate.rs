@@ -39,7 +39,38 @@ struct Bindings<'a> {
 }
 
 impl Expression {
+    #[inline]
     pub(crate) fn evaluate(&self, row: &[Value], rules: EvaluationRules<'_>) -> Computed<Value> {
+        match self.leaf_value(row) {
+            Some(value) if rules.budget.is_none() => Ok(value.clone()),
+            Some(_) | None => self.evaluate_tree(row, rules),
+        }
+    }
+
+    /// Returns whether a condition is true, and not false or null. The usual conditions need no value of their own.
+    pub(crate) fn holds(&self, row: &[Value], rules: EvaluationRules<'_>) -> Computed<bool> {
+        match (&self.operator, &self.operands[..]) {
+            (Operator::Comparison(comparison), [left, right])
+                if let Some((left, right)) = left.leaf_value(row).zip(right.leaf_value(row)) =>
+            {
+                Ok(order(left, right).is_some_and(|order| comparison.allows(order)))
+            }
+            (Operator::NullAsFalse, [inner]) if !rules.is_lenient => inner.holds(row, rules),
+            _ => Ok(matches!(self.evaluate_tree(row, rules)?, Value::Boolean(true))),
+        }
+    }
+
+    /// Returns None unless the expression is a column or a constant.
+    #[inline]
+    fn leaf_value<'a>(&'a self, row: &'a [Value]) -> Option<&'a Value> {
+        match &self.operator {
+            Operator::Constant(value) => Some(value),
+            Operator::Column(at) => row.get(*at),
+            _ => None,
+        }
+    }
+
+    fn evaluate_tree(&self, row: &[Value], rules: EvaluationRules<'_>) -> Computed<Value> {
         let budget = &Cell::new(LAMBDA_BYTES_MAX);
         let bindings = Bindings { row, parameters: &[], outer: None, budget, rules };
         bindings.tolerated(self.owned(bindings))

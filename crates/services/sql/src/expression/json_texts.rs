@@ -3,7 +3,7 @@
 use super::binder::{Binder, cast};
 use super::{ColumnScope, Expression, Operator};
 use crate::error::Checked;
-use crate::functions::SqlFunction;
+use crate::functions::{LambdaUse, SqlFunction};
 use crate::syntax::tree::Term;
 use crate::types::SqlType;
 use ottla_connector::Value;
@@ -51,6 +51,8 @@ impl ColumnScope {
             Operator::CaseOf => of_results(&value.operands[1..]),
             Operator::Array => self.common_kind(value.operands.iter()),
             Operator::Subscript if has_texts() => self.text_kind(&value.operands[0]),
+            Operator::Lambdas(LambdaUse::Filter) => self.text_kind(&value.operands[0]),
+            Operator::Lambdas(LambdaUse::Transform) if value.operands.len() == 2 => self.text_kind(&value.operands[1]),
             Operator::Struct | Operator::Map | Operator::Field(_) | Operator::Lambdas(_)
                 if has_texts() && has_json() =>
             {

@@ -103,7 +103,7 @@ impl Binder<'_> {
             }
         };
         if !is_text || !part.of.is_nested() {
-            return Ok(if is_text { part.cast_to(&SqlType::String) } else { part });
+            return Ok(if is_text { self.plain_cast(part, SqlType::String) } else { part });
         }
         let is_present =
             part.clone().within(Operator::IsNull, SqlType::Boolean).within(Operator::Not, SqlType::Boolean);
@@ -129,8 +129,12 @@ impl Binder<'_> {
             let function = if operand.of == SqlType::Double { "ROUND_EVEN" } else { "ROUND_AWAY" };
             operand = self.built_in(function, vec![operand], term.span)?;
         }
-        // JSON that is cast to a text is no longer JSON, although its type stays.
+        Ok(self.plain_cast(operand, to))
+    }
+
+    /// JSON that is cast to a text is no longer JSON, although its type stays.
+    fn plain_cast(&self, operand: Expression, to: SqlType) -> Expression {
         let is_plain = self.scope.text_kind(&operand) == TextKind::Plain;
-        Ok(if is_plain { operand.cast_to(&to) } else { operand.within(Operator::Cast, to) })
+        if is_plain { operand.cast_to(&to) } else { operand.within(Operator::Cast, to) }
     }
 }

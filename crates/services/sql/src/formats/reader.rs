@@ -4,6 +4,8 @@ use super::connect::{convert_times, field_of, import};
 use super::encoding::{PartEncoding, PartLayout, RecordFormat};
 use super::envelope::EnvelopeReader;
 use super::evolution::ReaderSchema;
+use super::fields::FieldMatch;
+use super::objects::ObjectReader;
 use super::registry::{CodecError, SchemaStore, parsed};
 use super::{delimited, json, kafka};
 use crate::types::{Computed, SqlType, bad};
@@ -38,6 +40,9 @@ pub(crate) struct PartReader {
     /// The key is None for a format whose records name no schema.
     known: BTreeMap<Option<SchemaId>, Box<dyn PayloadReader>>,
     envelopes: EnvelopeReader,
+    objects: ObjectReader,
+    /// That of the last record's schema.
+    fields: Option<FieldMatch>,
     /// The Avro schema of the columns. It is fetched for the first record that has another one.
     newest: OnceCell<Option<ReaderSchema>>,
     hidden: Vec<String>,
@@ -62,6 +67,8 @@ impl PartReader {
             schemas: schemas.clone(),
             known: BTreeMap::new(),
             envelopes: EnvelopeReader::default(),
+            objects: ObjectReader::default(),
+            fields: None,
             newest: OnceCell::new(),
             hidden,
         }
@@ -110,7 +117,12 @@ impl PartReader {
     }
 
     /// An object or an array is checked while it is split. The whole text is checked only if that has not happened.
-    fn read_json(&self, json: &str) -> Computed<Value> {
+    fn read_json(&mut self, json: &str) -> Computed<Value> {
+        if let SqlType::Struct(columns) = &self.read_as
+            && let Some(values) = self.objects.read(json, columns)
+        {
+            return Ok(Value::Struct(values));
+        }
         let value = json::read_json(json, &self.read_as);
         if (value.is_err() || !self.read_as.is_nested()) && serde_json::from_str::<IgnoredAny>(json).is_err() {
             return Err(bad("it is no JSON"));
@@ -142,15 +154,23 @@ impl PartReader {
             _ = self.newest.set(self.reader_schema(own_id)?);
         }
         let newest = self.newest.get().and_then(Option::as_ref).filter(|_| own_id.is_some());
+        // A timestamp of Protobuf is a message. Unlike one of Avro, it has no integer that a column could ask for.
+        if let Some(schema) = schema.as_deref().filter(|_| format.is_always_wrapped()) {
+            convert_times(&mut value, schema)?;
+        }
+        if let (None, Some(schema), SqlType::Struct(columns), Value::Struct(values)) =
+            (newest, &schema, &self.read_as, &mut value)
+        {
+            self.fields = self.fields.take().filter(|it| it.is_of(schema)).or_else(|| FieldMatch::of(schema, columns));
+            if let Some(fields) = &self.fields {
+                return Ok(Value::Struct(fields.import(values, columns)?));
+            }
+        }
         let names = schema.iter().flat_map(|schema| schema.fields()).map(|field| &*field.name);
         let is_foreign = self.layout.columns.iter().all(|(column, _)| field_of(column, names.clone()).is_none());
         let is_renamed = || newest.is_some_and(|newest| names.clone().any(|name| newest.has_alias(name)));
         if is_foreign && is_wrapped && matches!(value, Value::Struct(_)) && !is_renamed() {
             return Err(bad("its schema has none of the columns").into());
-        }
-        // A timestamp of Protobuf is a message. Unlike one of Avro, it has no integer that a column could ask for.
-        if let Some(schema) = schema.as_deref().filter(|_| format.is_always_wrapped()) {
-            convert_times(&mut value, schema)?;
         }
         Ok(match newest.zip(schema.as_deref()) {
             Some((newest, written)) => newest.import(value, written, newest.avro.root(), &self.read_as)?,

@@ -2,13 +2,16 @@
 
 use super::connect::{check_export, connect_schema, export, import};
 use super::encoding::{PartLayout, RecordFormat};
+use super::fields::FieldMatch;
+use super::objects::ObjectWriter;
 use super::registry::{CodecError, SchemaStore, parsed};
 use super::{delimited, kafka};
 use crate::types::{SqlType, bad};
 use ottla_connector::convert::payload::PayloadWriter;
-use ottla_connector::data::json::Format;
+use ottla_connector::data::json::{Format, in_field};
 use ottla_connector::{Data, Schema, Value};
 use ottla_schema::client::{SchemaId, write_id};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Most values fit, so that their buffer need not grow.
@@ -22,6 +25,10 @@ pub(crate) struct PartWriter {
     /// The schema that the bytes follow.
     schema: Arc<Schema>,
     payload: Option<Box<dyn PayloadWriter>>,
+    /// None unless the columns are fields of the payload.
+    fields: Option<FieldMatch>,
+    /// None unless they are members of plain JSON.
+    members: Option<ObjectWriter>,
 }
 
 impl PartWriter {
@@ -46,36 +53,47 @@ impl PartWriter {
             payload = Some(format.writer(fetch()?, name)?);
         }
         let has_decimals = of.contains(|of| matches!(of, SqlType::Decimal { .. }));
-        Ok(PartWriter { layout: layout.clone(), of, has_decimals, schema, payload })
+        let fields = FieldMatch::of(&schema, &layout.columns).filter(|_| encoding.is_wrapped && payload.is_some());
+        let members =
+            (encoding.is_wrapped && encoding.format == RecordFormat::Json).then(|| ObjectWriter::new(&schema));
+        Ok(PartWriter { layout: layout.clone(), of, has_decimals, schema, payload, fields, members })
     }
 
     /// Returns the bytes of a value for each column, or None if they stand for null.
-    pub(crate) fn write(&self, mut values: Vec<Value>) -> Result<Option<Vec<u8>>, CodecError> {
-        let encoding = &self.layout.encoding;
-        let mut whole = if encoding.is_wrapped { Value::Struct(values) } else { values.pop().unwrap_or_default() };
-        if whole == Value::Null || self.layout.columns.is_empty() {
+    pub(crate) fn write(&self, values: &[Value]) -> Result<Option<Vec<u8>>, CodecError> {
+        let PartLayout { encoding, columns } = &self.layout;
+        if columns.is_empty() || !encoding.is_wrapped && matches!(values, [] | [.., Value::Null]) {
             return Ok(None);
         }
+        let mut values = Cow::Borrowed(values);
         if self.has_decimals {
             // A sum or a rounded number may have outgrown its type, and no reader would accept it.
-            whole = import(whole, None, &self.of)?;
+            for (value, (name, of)) in values.to_mut().iter_mut().zip(columns) {
+                let named = |why| if encoding.is_wrapped { in_field(name, &why) } else { why };
+                *value = import(std::mem::take(value), None, of).map_err(named)?;
+            }
         }
-        let mut out = Vec::with_capacity(if encoding.format == RecordFormat::Kafka { 0 } else { USUAL_BYTES });
-        match (&self.payload, encoding.format, whole) {
-            (Some(payload), format, whole) => {
+        let last = values.last().unwrap_or(&Value::Null);
+        if encoding.format == RecordFormat::Kafka {
+            return Ok((*last != Value::Null).then(|| kafka::write(last.clone())).transpose()?);
+        }
+        let mut out = Vec::with_capacity(USUAL_BYTES);
+        match (&self.payload, &self.members) {
+            (Some(payload), _) => {
+                let whole = match &self.fields {
+                    Some(fields) => fields.export(&values, columns)?,
+                    None if encoding.is_wrapped => export(Value::Struct(values.to_vec()), &self.of, &self.schema)?,
+                    None => export(last.clone(), &self.of, &self.schema)?,
+                };
                 encoding.schema_id.into_iter().for_each(|id| write_id(id, &mut out));
-                payload.encode(&Data::new(self.schema.clone(), export(whole, &self.of, &self.schema)?), &mut out)?;
-                out.drain(..usize::from(format == RecordFormat::PlainProtobuf));
+                payload.encode(&Data::new(self.schema.clone(), whole), &mut out)?;
+                out.drain(..usize::from(encoding.format == RecordFormat::PlainProtobuf));
             }
-            (None, RecordFormat::Delimited, Value::Struct(all)) => {
-                out = delimited::line(&all, encoding.delimiter).into()
+            (None, Some(members)) => members.write(&self.schema, &values, &mut out)?,
+            (None, None) if encoding.format == RecordFormat::Delimited => {
+                out = delimited::line(&values, encoding.delimiter).into()
             }
-            (None, RecordFormat::Delimited, only) => out = delimited::line(&[only], encoding.delimiter).into(),
-            (None, RecordFormat::Kafka, Value::Struct(mut only)) => {
-                return Ok(only.pop().filter(|value| *value != Value::Null).map(kafka::write).transpose()?);
-            }
-            (None, RecordFormat::Kafka, only) => out = kafka::write(only)?,
-            (None, _, whole) => Format::PLAIN.write(Some(&self.schema), &whole, &mut out)?,
+            (None, None) => Format::PLAIN.write(Some(&self.schema), last, &mut out)?,
         }
         Ok(Some(out))
     }

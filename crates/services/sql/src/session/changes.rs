@@ -354,7 +354,7 @@ impl SqlSession {
         for row in given {
             let time = row.time;
             let (key, value) = row.record(&target).map_err(|why| first.target.span.error(why))?;
-            let mut written = writer.write(&key, value)?;
+            let mut written = writer.write(&key, &value)?;
             framed.push((time, framing.frame(&mut written)?, written));
         }
         let mut records = Vec::new();

@@ -57,14 +57,14 @@ impl TableKeys {
 
     /// Returns the form of a value for each key column.
     pub(crate) fn of_values(&self, values: Vec<Value>) -> Option<Vec<u8>> {
-        self.writer.write(values).ok()?
+        self.writer.write(&values).ok()?
     }
 
     /// Appends the form of a record's key without its window. Returns None if the key cannot be read.
     pub(crate) fn append(&mut self, key: &[u8], out: &mut Vec<u8>) -> Option<()> {
         match &mut self.reader {
             None => out.extend(key),
-            Some(reader) => out.extend(self.writer.write(reader.read(key, None).ok()??).ok()??),
+            Some(reader) => out.extend(self.writer.write(&reader.read(key, None).ok()??).ok()??),
         }
         Some(())
     }

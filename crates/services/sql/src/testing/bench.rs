@@ -148,7 +148,7 @@ impl TestBench {
         let given = given_row(row, &relation, &self.catalog.types())?;
         let time = given.time;
         let (key, value) = given.record(&relation).map_err(SqlError::new)?;
-        let written = RecordWriter::new(&relation, &*self.schemas)?.write(&key, value)?;
+        let written = RecordWriter::new(&relation, &*self.schemas)?.write(&key, &value)?;
         self.produce(RawRecord {
             topic: relation.topic.into(),
             partition: 0,

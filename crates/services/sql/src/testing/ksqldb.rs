@@ -297,7 +297,7 @@ fn encoded_part(
         layout.infer(&relation.topic, part, schemas).map_err(|why| why.to_string())?;
     }
     let writer = PartWriter::new(&layout, schemas).map_err(|why| why.to_string())?;
-    columns_of(&layout, json)?.map_or(Ok(None), |values| writer.write(values).map_err(|why| why.to_string()))
+    columns_of(&layout, json)?.map_or(Ok(None), |values| writer.write(&values).map_err(|why| why.to_string()))
 }
 
 fn encoded(bench: &TestBench, relation: &Relation, input: RawJson<'_>) -> Result<RawRecord, String> {

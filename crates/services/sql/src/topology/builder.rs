@@ -87,7 +87,7 @@ pub(crate) fn stored_topology(
                 none.insert((RecordWriter::new(&own, &*schemas)?, TargetFraming::of_query(&own, &style, &*schemas)?))
             }
         };
-        let mut written = writer.write(record.key, record.value.clone())?;
+        let mut written = writer.write(record.key, record.value)?;
         let headers = with_schema_ids(record.headers, framing.frame(&mut written)?);
         out.forward_with(written.key, written.value, written.timestamp.unwrap_or(record.timestamp), headers);
         Ok(())

@@ -51,7 +51,7 @@ impl KeyPartitioner {
 
     /// Returns None for a key that no record of the source can have.
     pub(super) fn partition(&self, key: &SqlRow) -> Option<i32> {
-        let bytes = self.writer.lock().write(key.values().to_vec()).ok()??;
+        let bytes = self.writer.lock().write(key.values()).ok()??;
         self.partitioner.partition(&bytes, self.partitions)
     }
 }

@@ -60,13 +60,13 @@ impl RecordWriter {
     }
 
     /// The key has the key columns, and then the bounds of the window if the target has one.
-    pub(crate) fn write(&self, key: &SqlRow, row: SqlRow) -> Result<WrittenRecord, CodecError> {
+    pub(crate) fn write(&self, key: &SqlRow, row: &SqlRow) -> Result<WrittenRecord, CodecError> {
         let values = match row {
             SqlRow::Null => None,
             SqlRow::Values(values) => Some(values),
             SqlRow::Failed(why) => return Err(bad(why).into()),
         };
-        let timestamp = self.time.as_ref().zip(values.as_ref()).map(|((at, pattern), values)| {
+        let timestamp = self.time.as_ref().zip(values).map(|((at, pattern), values)| {
             let value = at.checked_sub(self.key_columns).map_or(key.values().get(*at), |at| values.get(at));
             row_time(value.unwrap_or(&Value::Null), pattern.as_ref())
         });
@@ -80,7 +80,7 @@ impl RecordWriter {
 
     fn write_key(&self, key: &SqlRow) -> Result<WrittenKey, CodecError> {
         let (columns, bounds) = key.values().split_at(self.key_columns.min(key.values().len()));
-        let mut bytes = if columns.is_empty() { None } else { self.keys.write(columns.to_vec())? };
+        let mut bytes = if columns.is_empty() { None } else { self.keys.write(columns)? };
         let times = match (self.window, bounds) {
             (Some(KeyWindow::Fixed { .. }), [start, _]) => vec![start],
             (Some(KeyWindow::Session), [start, end]) => vec![end, start],

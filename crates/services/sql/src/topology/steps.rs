@@ -4,7 +4,7 @@ use super::row::SqlRow;
 use crate::budget::QueryBudget;
 use crate::expression::{EvaluationRules, Expression};
 use crate::formats::CodecError;
-use crate::plan::{Grouping, QueryPlan};
+use crate::plan::{Grouping, OutputColumn, QueryPlan};
 use crate::types::Computed;
 use ottla_client::data::DataFault;
 use ottla_connector::Value;
@@ -86,8 +86,11 @@ impl Evaluator {
     }
 
     pub(super) fn value(&self, expression: &Expression, row: &[Value]) -> Computed<Value> {
-        let budget = self.budget.as_deref();
-        expression.evaluate(row, EvaluationRules { is_lenient: self.is_lenient, budget })
+        expression.evaluate(row, self.rules())
+    }
+
+    fn rules(&self) -> EvaluationRules<'_> {
+        EvaluationRules { is_lenient: self.is_lenient, budget: self.budget.as_deref() }
     }
 
     pub(super) fn values<'e>(
@@ -100,14 +103,15 @@ impl Evaluator {
 
     /// Returns whether a condition is true, and not false or null. A missing condition is true.
     pub(super) fn holds(&self, condition: Option<&Expression>, row: &[Value]) -> Computed<bool> {
-        condition.map_or(Ok(true), |condition| Ok(self.value(condition, row)? == Value::Boolean(true)))
+        condition.map_or(Ok(true), |condition| condition.holds(row, self.rules()))
     }
 
     pub(super) fn outputs(&self, row: &[Value]) -> Computed<SqlRow> {
-        let output = |it: &crate::plan::OutputColumn| {
-            self.value(&it.value, row).map_err(|why| crate::types::bad(format!("the column {}: {why}", it.name)))
-        };
-        self.plan.outputs.iter().map(output).collect::<Computed<_>>().map(SqlRow::Values)
+        let mut values = Vec::with_capacity(self.plan.outputs.len());
+        for OutputColumn { name, value } in &self.plan.outputs {
+            values.push(self.value(value, row).map_err(|why| crate::types::bad(format!("the column {name}: {why}")))?);
+        }
+        Ok(SqlRow::Values(values))
     }
 }
 

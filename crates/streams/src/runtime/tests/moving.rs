@@ -182,12 +182,16 @@ impl Assignor for WithholdingAssignor {
 #[test]
 fn static_member_that_was_killed_in_a_hand_over_has_the_tasks_shared_out() {
     let bench = Bench::new();
+    bench.create("app-counts-repartition", 3);
     bench.runtime.block_on(async {
-        let consumer = bench.client.consumer("app").topics(["lines"]).set("group.instance.id", "one-1");
+        let topics = ["app-counts-repartition", "lines"];
+        let consumer = bench.client.consumer("app").topics(topics).set("group.instance.id", "one-1");
         let mut consumer = consumer.assignor(Arc::new(WithholdingAssignor)).start().await.unwrap();
         while consumer.committer().is_none() {
             consumer.next_event_within(Duration::from_millis(10)).await.unwrap();
         }
+        consumer.at_close(Closing::Stay);
+        consumer.close().await.unwrap();
     });
     let _running = bench.streams().set("group.instance.id", "one").start().unwrap();
     bench.wait_for("first", 1);

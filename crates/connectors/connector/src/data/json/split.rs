@@ -11,6 +11,13 @@ struct PartScanner<'a> {
     at: usize,
 }
 
+/// The texts around the values of an object. The records of a topic usually have the same ones, which spares reading their names.
+pub struct MemberLayout {
+    /// The text before each value, such as `,"id":`.
+    openings: Vec<Box<str>>,
+    closing: Box<str>,
+}
+
 /// Returns the items, or None if the text is no array.
 pub fn items(text: &str) -> Option<Vec<&str>> {
     let mut items = Vec::new();
@@ -32,6 +39,31 @@ pub fn each_member<'a>(text: &'a str, mut take: impl FnMut(Cow<'a, str>, &'a str
         scanner.sign(b':')?;
         scanner.value().map(|value| take(name, value))
     })
+}
+
+impl MemberLayout {
+    /// Returns None if the text is no object.
+    pub fn of(text: &str) -> Option<MemberLayout> {
+        let (mut openings, mut end) = (Vec::new(), 0);
+        each_member(text, |_, value| {
+            let start = value.as_ptr().addr() - text.as_ptr().addr();
+            openings.push(text[end..start].into());
+            end = start + value.len();
+        })?;
+        Some(MemberLayout { openings, closing: text[end..].into() })
+    }
+
+    /// Passes each value with its position to `take`. Returns None if the text has another layout, or if `take` does so.
+    #[inline]
+    pub fn each_value<'a>(&self, text: &'a str, mut take: impl FnMut(usize, &'a str) -> Option<()>) -> Option<()> {
+        let mut scanner = PartScanner { text: text.strip_suffix(&*self.closing)?, at: 0 };
+        for (position, opening) in self.openings.iter().enumerate() {
+            scanner.rest().strip_prefix(opening.as_bytes())?.first().filter(|first| !first.is_ascii_whitespace())?;
+            scanner.at += opening.len();
+            take(position, scanner.value()?)?;
+        }
+        scanner.rest().is_empty().then_some(())
+    }
 }
 
 fn separated<'a>(inner: &'a str, mut take: impl FnMut(&mut PartScanner<'a>) -> Option<()>) -> Option<()> {
@@ -105,6 +137,7 @@ fn plain_string_length(bytes: &[u8]) -> Option<usize> {
 /// Returns the length of `true`, `false`, `null` or a number without an exponent, if a comma, a space or the end follows it.
 #[inline]
 fn plain_word_length(bytes: &[u8]) -> Option<usize> {
+    #[inline]
     fn behind_digits(bytes: &[u8]) -> Option<&[u8]> {
         let count = bytes.iter().take_while(|byte| byte.is_ascii_digit()).count();
         (count > 0).then(|| &bytes[count..])
@@ -141,6 +174,27 @@ mod tests {
             let text = move |number: usize| (0..count).map(|at| PIECES[number >> (4 * at) & 15]).collect();
             (0..1 << (4 * count)).map(text)
         })
+    }
+
+    #[test]
+    fn layout_finds_the_values_of_the_objects_that_have_it() {
+        let layout = MemberLayout::of(r#"{"a":1, "b": 2}"#).unwrap();
+        let mut fitting = 0;
+        for inner in texts().take(1 << 13) {
+            let object = format!(r#"{{"a":{inner}, "b": {inner}}}"#);
+            let mut values = Vec::new();
+            if layout
+                .each_value(&object, |_, value| {
+                    values.push(value);
+                    Some(())
+                })
+                .is_some()
+            {
+                assert_eq!(members(&object), Some(vec![("a".into(), values[0]), ("b".into(), values[1])]), "{object}");
+                fitting += 1;
+            }
+        }
+        assert!(fitting > 20, "{fitting}");
     }
 
     #[test]

@@ -15,7 +15,7 @@ use ottla_schema::client::{ClientError, Fetched, SchemaId, Wanted, WriteContract
 use ottla_schema::value::Codec;
 use ottla_search::ChosenSchema;
 use ottla_search::display::Format;
-use ottla_search::export::{Encoding, Exported};
+use ottla_search::export::{Encoding, Exported, OwnedHeader};
 use ottla_search::sheet::field_names;
 use ottla_search::writing::{IdPosition, TopicStyle, id_in_prefix};
 use std::borrow::Cow;
@@ -107,8 +107,13 @@ impl Encodings {
         Ok(Draft { key: key.map(Cow::into_owned), ..draft })
     }
 
+    /// Calls [`Exported::detach_id`] if the topic has a subject. Otherwise a record keeps its id as it is.
+    pub(super) fn detach_id(&self, part: Part, exported: &mut Exported<'_>, headers: &[OwnedHeader]) -> bool {
+        self.has_subject(part) && exported.detach_id(headers)
+    }
+
     /// Returns whether a part is written with a version of a subject.
-    pub(super) fn has_subject(&self, part: Part) -> bool {
+    fn has_subject(&self, part: Part) -> bool {
         let choice = if part == Part::Key { &self.key } else { &self.value };
         choice.encoding.schema().is_some_and(|schema| schema.id.is_some())
     }

@@ -34,14 +34,18 @@ impl ExportReader {
         encodings: &Encodings,
     ) -> Result<Draft<'static>, Fault> {
         let row = RecordRow::read(names, cells)?;
-        let bytes = |part| {
+        let mut detached_ids = Vec::new();
+        let mut bytes = |part| {
             let json = row.json(part)?.map_or_else(|| self.value(&row, encodings), Ok)?;
-            encodings.exported(part, &row.part(part, &json))
+            let mut exported = row.part(part, &json);
+            detached_ids.extend(encodings.detach_id(part, &mut exported, &row.headers).then_some(part));
+            encodings.exported(part, &exported)
         };
         Ok(Draft {
             key: bytes(Part::Key)?,
             value: bytes(Part::Value)?.map(Into::into),
             headers: row.headers.clone(),
+            detached_ids,
             timestamp: row.cell("timestamp").map(timestamp).transpose()?,
             ..Draft::default()
         })
@@ -49,7 +53,8 @@ impl ExportReader {
 
     /// Returns the JSON that the columns of the fields have, with the types of the row's own schema.
     fn value(&self, row: &RecordRow<'_>, encodings: &Encodings) -> Result<String, Fault> {
-        let exported = row.part(Part::Value, "{}");
+        let mut exported = row.part(Part::Value, "{}");
+        encodings.detach_id(Part::Value, &mut exported, &row.headers);
         let name = exported.type_name().unwrap_or_default();
         encodings.with_encoding(Part::Value, &exported, |encoding| {
             let mut layouts = self.layouts.borrow_mut();

@@ -149,7 +149,7 @@ fn exported(text: &str, encodings: &Encodings) -> Result<Draft<'static>, Fault> 
     let Line { partition, partitions, timestamp, mut key, mut value, headers } = Line::read(text)?;
     let mut detached_ids = Vec::new();
     for (part, exported) in [(Part::Key, &mut key), (Part::Value, &mut value)] {
-        detached_ids.extend((encodings.has_subject(part) && exported.detach_id(&headers)).then_some(part));
+        detached_ids.extend(encodings.detach_id(part, exported, &headers).then_some(part));
     }
     let key = encodings.exported(Part::Key, &key)?;
     let value = encodings.exported(Part::Value, &value)?.map(Into::into);

@@ -210,8 +210,11 @@ impl RowExecutor<'_> {
     }
 
     pub(super) fn value(&self, expression: &Expression, row: &[Value]) -> Computed<Value> {
-        expression
-            .evaluate(row, EvaluationRules { is_lenient: self.surroundings.is_lenient, budget: Some(self.budget) })
+        expression.evaluate(row, self.rules())
+    }
+
+    fn rules(&self) -> EvaluationRules<'_> {
+        EvaluationRules { is_lenient: self.surroundings.is_lenient, budget: Some(self.budget) }
     }
 
     pub(super) fn values(&self, all: &[Expression], row: &[Value]) -> Computed<Vec<Value>> {
@@ -219,7 +222,7 @@ impl RowExecutor<'_> {
     }
 
     pub(super) fn holds(&self, condition: &Expression, row: &[Value]) -> Computed<bool> {
-        Ok(matches!(self.value(condition, row)?, Value::Boolean(true)))
+        condition.holds(row, self.rules())
     }
 
     /// Returns the result of an aggregate, which `errors.as.null` turns into null if it fails.

@@ -1,0 +1,81 @@
+//! Reads and writes the objects of plain JSON in a topic, whose members are nearly always the same.
+
+use super::connect::has_capitals;
+use super::json::read_json;
+use crate::types::{Computed, SqlType};
+use ottla_connector::data::Field;
+use ottla_connector::data::json::split::{MemberLayout, members};
+use ottla_connector::data::json::{Format, in_field, string};
+use ottla_connector::{Schema, Value};
+
+/// After a record with another layout, so many further ones pass before the layout is replaced.
+const MISSES_MAX: u32 = 16;
+
+/// Gives the results of [`read_json`] for the records that have the layout of an earlier one.
+#[derive(Default)]
+pub(super) struct ObjectReader {
+    /// With the position of the column that each member fills.
+    known: Option<(MemberLayout, Vec<Option<usize>>)>,
+    misses: u32,
+}
+
+/// The text before each value of an object.
+pub(super) struct ObjectWriter(Vec<Vec<u8>>);
+
+impl ObjectReader {
+    /// Returns None for a record with another layout, and for a wrong one.
+    pub(super) fn read(&mut self, json: &str, columns: &[(String, SqlType)]) -> Option<Vec<Value>> {
+        let values = self.known.as_ref().and_then(|(layout, targets)| {
+            let mut values: Vec<Value> = columns.iter().map(|_| Value::Null).collect();
+            layout.each_value(json, |at, json| {
+                let Some(column) = targets[at] else { return Some(()) };
+                read_json(json, &columns[column].1).ok().map(|value| values[column] = value)
+            })?;
+            Some(values)
+        });
+        if values.is_none() {
+            if self.misses == 0 {
+                self.known = MemberLayout::of(json).zip(targets(json, columns));
+            }
+            self.misses = (self.misses + 1) % MISSES_MAX;
+        }
+        values
+    }
+}
+
+/// Returns None unless each column has one member at most, and each member one column.
+fn targets(json: &str, columns: &[(String, SqlType)]) -> Option<Vec<Option<usize>>> {
+    let mut targets = Vec::new();
+    for (name, _) in members(json)? {
+        let mut fitting =
+            (0..columns.len()).filter(|at| columns[*at].0 == name || has_capitals(&name, &columns[*at].0));
+        let target = fitting.next();
+        if fitting.next().is_some() || target.is_some() && targets.contains(&target) {
+            return None;
+        }
+        targets.push(target);
+    }
+    Some(targets)
+}
+
+impl ObjectWriter {
+    pub(super) fn new(schema: &Schema) -> ObjectWriter {
+        let opening = |(at, field): (usize, &Field)| {
+            let mut text = vec![if at == 0 { b'{' } else { b',' }];
+            string(&field.name, &mut text);
+            text.push(b':');
+            text
+        };
+        ObjectWriter(schema.fields().iter().enumerate().map(opening).collect())
+    }
+
+    /// The schema has a field at least, and there is a value for each.
+    pub(super) fn write(&self, schema: &Schema, values: &[Value], out: &mut Vec<u8>) -> Computed<()> {
+        for ((opening, field), value) in self.0.iter().zip(schema.fields()).zip(values) {
+            out.extend_from_slice(opening);
+            Format::PLAIN.write(Some(&field.schema), value, out).map_err(|why| in_field(&field.name, &why))?;
+        }
+        out.push(b'}');
+        Ok(())
+    }
+}
