@@ -79,3 +79,37 @@ impl ObjectWriter {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{ObjectReader, SqlType, Value, read_json};
+
+    #[test]
+    fn each_result_is_that_of_the_plain_reader_whatever_record_came_before() {
+        let columns = vec![("ID".to_owned(), SqlType::BigInt), ("name".to_owned(), SqlType::String)];
+        let records = [
+            r#"{"id":1,"name":"a"}"#,
+            r#"{"id":null,"name":{"id":2}}"#,
+            r#"{"id": 3,"name":"b"}"#,
+            r#"{"name":"c","id":4}"#,
+            r#"{"ID":5,"id":6}"#,
+            r#"{"id":7,"name":"d","name":"e"}"#,
+            r#"{"id":"wrong","name":"f"}"#,
+            r#"{"id":8,"name":"g"}}"#,
+            "{}",
+        ];
+        let mut taken = 0;
+        for (before, record) in records.iter().flat_map(|before| records.map(|record| (before, record))) {
+            let mut reader = ObjectReader::default();
+            reader.read(before, &columns);
+            let Some(values) = reader.read(record, &columns) else { continue };
+            assert_eq!(
+                read_json(record, &SqlType::Struct(columns.clone())),
+                Ok(Value::Struct(values)),
+                "{before} {record}"
+            );
+            taken += 1;
+        }
+        assert!(taken > records.len(), "{taken}");
+    }
+}
