@@ -23,7 +23,7 @@ cargo xtask soak [--hours N] [SUITE...]
 /// Runs the tests that check the generated parts of `docs/`, and has them write those parts instead.
 fn docs(root: &Path) -> Result<String, String> {
     let mut command = Command::new("cargo");
-    command.args(["test", "-q", "--package=ottla-cli", "--test=reference"]);
+    command.args(["test", "-q", "--package=ottla-cli", "--features=mongodb", "--test=reference"]);
     let ended = command.current_dir(root).env("OTTLA_REWRITE_DOCS", "1").status();
     if !ended.map_err(|error| error.to_string())?.success() {
         return Err("the reference is not written".to_owned());

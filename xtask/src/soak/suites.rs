@@ -39,7 +39,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("simulated-leaders", "OTTLA_SEEDS=100 cargo test --release -F ottla-host/planted -p ottla-broker --lib -- several::planned several::shortened"),
     ("simulated-mirrors", "cargo test --release -F ottla-host/planted -p ottla-sim --test worlds many_seeds_leave -- --ignored"),
     ("log-model", "PROPTEST_CASES=200000 cargo test --release -F ottla-host/planted -p ottla-log a_log_holds_what_the_model_holds"),
-    ("large-broker", "cargo test --release -p ottla-broker --test large -- --nocapture --test-threads=1"),
+    ("large-broker", "cargo test --release -p ottla-broker --test sockets large:: -- --nocapture --test-threads=1"),
     ("large-metadata", "cargo test --release -p ottla-metadata --test large -- --nocapture"),
     ("large-plans", "cargo test --release -p ottla-balance --lib -- --ignored --nocapture"),
     ("large-acls", "cargo test --release -p ottla-metadata --lib a_hundred_thousand_acls"),

@@ -1,6 +1,7 @@
 //! The sink and the source for MongoDB, with the settings of `mongo-kafka-connect`.
 //!
 //! Documents stay in BSON's bytes on their way between the server and the converters.
+#![cfg(feature = "driver")]
 #![forbid(unsafe_code)]
 
 mod class;

@@ -13,6 +13,7 @@ mod connections;
 mod directories;
 mod groups;
 mod lag;
+mod large;
 mod many_threads;
 mod moves;
 mod older_release;

@@ -150,6 +150,11 @@ fn pages_of_the_sinks_have_the_declared_settings() {
         };
         keep_settings(page, connector.about.name, connector.rows);
     }
+}
+
+#[test]
+#[cfg(feature = "mongodb")]
+fn page_of_mongodb_has_the_declared_settings() {
     for connector in ottla_mongodb::connectors() {
         keep_settings("mongodb", connector.about.name, connector.rows);
     }

@@ -2,10 +2,7 @@
 //! A build without optimization takes a hundredth of it, `cargo xtask soak` all.
 #![expect(clippy::disallowed_methods, reason = "a test measures real time and the memory of its process")]
 
-#[allow(dead_code, reason = "each test file uses a part of it")]
-#[macro_use]
-mod raw;
-
+use crate::raw::{Client, Fixture};
 use ottla_messages::api::ApiKey;
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse};
 use ottla_messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
@@ -15,7 +12,6 @@ use ottla_messages::produce::{PartitionProduceData, ProduceRequest, ProduceRespo
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::ids::Offset;
 use ottla_wire::{Records, Uuid};
-use raw::{Client, Fixture};
 use std::thread;
 use std::time::{Duration, Instant};
 
