@@ -31,7 +31,7 @@ from .manual import book, examples, picture, tutorial
 from .peer import command as peer_command
 from .peer import use as use_peer
 from .packages import temporary
-from .programs import BUILDS, bench, prebuilt
+from .programs import GATE_PROGRAMS, bench, prebuilt
 from .select_figures import run as select_figures
 from .servers import Node
 from .sql import stored as sql_stored
@@ -63,7 +63,7 @@ def main(arguments):
     unknown = [name for name in lanes if name not in LANES]
     if unknown:
         raise SystemExit(f"no lane {', '.join(unknown)}; there are {', '.join(LANES)}")
-    if options.gate and (missing := [name for name in BUILDS if not prebuilt(name)]):
+    if options.gate and (missing := [name for name in GATE_PROGRAMS if not prebuilt(name)]):
         raise SystemExit(f"the gate's lanes never call Cargo: build the workspace, and set OTTLA_BIN. Its folder lacks {', '.join(missing)}")
     # SIGTERM unwinds the scopes of processes, as Ctrl-C does.
     signal.signal(signal.SIGTERM, signal.default_int_handler)

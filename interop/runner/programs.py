@@ -8,8 +8,7 @@ import tempfile
 from . import cache, processes
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
-# What Cargo needs to build each program.
-BUILDS = {"ottla": "--features=ottla-cli/mongodb"} | {name: f"--package={name}" for name in ("ottla-bench", "ottla-examples", "xtask")}
+GATE_PROGRAMS = ["ottla", "ottla-bench", "ottla-examples", "xtask"]
 
 
 def prebuilt(name: str) -> str | None:
@@ -27,7 +26,9 @@ def built(name: str) -> str:
     """Returns the path of a program. Cargo is called only if it is not prebuilt."""
     if path := prebuilt(name):
         return path
-    processes.output(["cargo", "build", "--release", "--quiet", BUILDS[name]], within_s=processes.BUILD_S, cwd=REPOSITORY)
+    # With the features of the whole workspace, all programs share one build of each library.
+    build = ["cargo", "build", "--release", "--quiet", "--workspace", "--features=ottla-cli/mongodb", f"--bin={name}"]
+    processes.output(build, within_s=processes.BUILD_S, cwd=REPOSITORY)
     return str(REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "release" / name)
 
 

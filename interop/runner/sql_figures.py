@@ -15,7 +15,7 @@ from subprocess import PIPE
 from . import cache, peer, processes
 from .connect.worker import Worker
 from .processes import Process, cpu_s, memory_mib
-from .programs import REPOSITORY, built, ottla_binary, prebuilt
+from .programs import REPOSITORY, built, ottla_binary
 from .registry import BROKER, call
 from .servers import Node, free_ports
 from .sql_flink import FlinkScript
@@ -152,8 +152,7 @@ class Bench:
 
     @contextlib.contextmanager
     def _rust(self, query: str, form: str, topic: str) -> Iterator[tuple[Process, float, str]]:
-        program = prebuilt("ottla-nexmark") or pathlib.Path(built("ottla-bench")).with_name("ottla-nexmark")
-        command: processes.Command = [program, query, form, self.node.address, topic, str(self.node.directory / "rust"), self.registry]
+        command: processes.Command = [built("ottla-nexmark"), query, form, self.node.address, topic, str(self.node.directory / "rust"), self.registry]
         with Process(command, self.node.directory / "rust.log") as process:
             yield process, 0, topic
 

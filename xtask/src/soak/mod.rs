@@ -18,7 +18,7 @@ const RESULTS: &str = "xtask/soak.json";
 const PAGE: &str = "docs/internals/results.md";
 const LOGS: &str = "target/soak";
 /// The suites of `ottla-bench` start this program.
-const BUILD: &str = "cargo build --release --features ottla-cli/mongodb";
+const BUILD: &str = "cargo build --release --workspace --features ottla-cli/mongodb --bin ottla";
 
 /// The exit code of a suite that lacks its input. It gets no result.
 const NOT_RUN: i32 = 77;
@@ -66,12 +66,7 @@ impl<'a> SoakRecord<'a> {
     }
 
     fn open(root: &'a Path, suites: Vec<SoakSuite>) -> Result<SoakRecord<'a>, String> {
-        let results = match fs::read(root.join(RESULTS)) {
-            Ok(json) => serde_json::from_slice(&json).map_err(|error| format!("read {RESULTS}: {error}"))?,
-            Err(error) if error.kind() == ErrorKind::NotFound => LatestResults::new(),
-            Err(error) => return Err(format!("read {RESULTS}: {error}")),
-        };
-        Ok(SoakRecord { root, suites, results })
+        Ok(SoakRecord { root, suites, results: saved_results(root)? })
     }
 
     fn chosen(&self, names: &[&str], commit: &str) -> Result<Vec<SoakSuite>, String> {
@@ -91,6 +86,10 @@ impl<'a> SoakRecord<'a> {
         for (suite, number) in due.iter().zip(1..).take_while(|_| start.elapsed() < time_max) {
             println!("== {number} of {}, {}: {}", due.len(), suite.name, suite.command);
             let result = run_suite(self.root, suite, commit)?;
+            // Another run may have saved the results of other suites meanwhile.
+            let locked = File::open(self.root.join(LOGS)).and_then(|folder| folder.lock().map(|()| folder));
+            let _locked = locked.map_err(|error| format!("lock {LOGS}: {error}"))?;
+            self.results = saved_results(self.root)?;
             self.results.extend(result.map(|result| (suite.name.clone(), result)));
             self.save()?;
         }
@@ -127,6 +126,14 @@ impl<'a> SoakRecord<'a> {
         } else {
             Err(format!("{counts}\nrepeat them with: cargo xtask soak {}", failed.join(" ")))
         }
+    }
+}
+
+fn saved_results(root: &Path) -> Result<LatestResults, String> {
+    match fs::read(root.join(RESULTS)) {
+        Ok(json) => serde_json::from_slice(&json).map_err(|error| format!("read {RESULTS}: {error}")),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(LatestResults::new()),
+        Err(error) => Err(format!("read {RESULTS}: {error}")),
     }
 }
 

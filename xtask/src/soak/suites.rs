@@ -1,4 +1,4 @@
-//! The suites of the soak. Each lane is a suite, so a new lane needs no row here.
+//! The suites of the soak. Each lane is a suite, so a new lane needs no row here. The gate's `LANE-short` is a part of its lane.
 
 /// One command that passes or fails.
 #[derive(Clone, PartialEq, Debug)]
@@ -9,21 +9,21 @@ pub(super) struct SoakSuite {
     pub(super) judge: Option<&'static str>,
 }
 
-/// The lanes that run with arguments.
-const LANE_ARGUMENTS: &[(&str, &str)] = &[
-    ("backup-growth", "--rounds 30"),
-    ("backups", "--rounds 20"),
-    ("drill", "--rounds 20"),
-    ("java-plugins", "--rounds 20"),
-    ("lake-faults", "--rounds 30"),
-    ("lake-java", "--rounds 100"),
-    ("lake-kills", "--rounds 100"),
-    ("mongodb", "--rounds 100"),
-    ("mqtt", "--rounds 100"),
-    ("s3-sink", "--rounds 100"),
-    ("sinks", "--rounds 100"),
-    ("tier-figures", "--megabytes 2000"),
-    ("tier-kills", "--rounds 100"),
+/// Each lane runs at its default length. These also run with many rounds, as the suite `LANE-long`.
+const LONG_LANES: &[(&str, u32)] = &[
+    ("backup-growth", 30),
+    ("backups", 20),
+    ("drill", 20),
+    ("java-plugins", 20),
+    ("kill9", 100),
+    ("lake-faults", 30),
+    ("lake-java", 100),
+    ("lake-kills", 100),
+    ("mongodb", 100),
+    ("mqtt", 100),
+    ("s3-sink", 100),
+    ("sinks", 100),
+    ("tier-kills", 100),
 ];
 
 /// The name and the shell command of each other suite. One with the name of a lane runs instead of that lane.
@@ -47,7 +47,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("many-threads", "OTTLA_ROUNDS=100 cargo test --release -p ottla-broker --test sockets many_threads"),
     ("fuzz", "OTTLA_FUZZ_ROUNDS=1000000 cargo test --release -p ottla-fuzz"),
     ("kill9-moved", "cargo run --release -p ottla-bench -- kill9 --rounds 20 --end move"),
-    ("kill9-long", "cargo run --release -p ottla-bench -- kill9 --rounds 100"),
+    ("tier-figures", "interop/run tier-figures --megabytes 2000"),
     ("streams-kills", "cargo test --release -p ottla-streams --test streams -- --ignored after_50_kills"),
     ("streams-slow", "cargo test --release -p ottla-streams --lib -- --ignored two_thousand_slow_records"),
     ("growing-kafka", "interop/run growing --server kafka"),
@@ -83,11 +83,11 @@ const JUDGES: &[(&str, &str)] = &[
 
 /// Returns all suites: those with a judge from outside, and then the others by their names.
 pub(super) fn all_suites(lanes: &[&str]) -> Vec<SoakSuite> {
-    let of_lane = |lane: &&str| {
-        let arguments = LANE_ARGUMENTS.iter().find(|(own, _)| own == lane).map_or("", |(_, arguments)| arguments);
-        (lane.to_string(), format!("interop/run {lane} {arguments}").trim_end().to_owned())
-    };
-    let lanes = lanes.iter().filter(|lane| COMMANDS.iter().all(|(name, _)| name != *lane)).map(of_lane);
+    let long = LONG_LANES
+        .iter()
+        .map(|(lane, rounds)| (format!("{lane}-long"), format!("interop/run {lane} --rounds {rounds}")));
+    let is_suite = |lane: &&&str| !lane.ends_with("-short") && COMMANDS.iter().all(|(name, _)| name != *lane);
+    let lanes = lanes.iter().filter(is_suite).map(|lane| (lane.to_string(), format!("interop/run {lane}"))).chain(long);
     let others = COMMANDS.iter().map(|(name, command)| (name.to_string(), command.to_string()));
     let position = |name: &str| JUDGES.iter().position(|(own, _)| *own == name);
     let suite =

@@ -41,6 +41,19 @@ fn soak_goes_on_after_a_failure_and_resumes_after_an_interruption() {
 }
 
 #[test]
+fn two_runs_at_once_keep_the_results_of_both() {
+    let tree = ScratchTree::new("both");
+    let suites = ["a", "b"].map(|name| SoakSuite { name: name.into(), command: "true".into(), judge: None });
+    let open = || SoakRecord::open(&tree.0, suites.to_vec()).unwrap();
+    let [mut first, mut second] = [open(), open()];
+
+    first.run(&suites[..1], "one", Duration::MAX).unwrap();
+    second.run(&suites[1..], "one", Duration::MAX).unwrap();
+
+    assert!(open().summary("one").unwrap().starts_with("at one, 2 passed"));
+}
+
+#[test]
 fn new_commit_begins_with_the_suites_that_have_no_result() {
     let tree = ScratchTree::new("order");
     _ = tree.soak("one", 2);
@@ -77,12 +90,14 @@ fn suite_that_finds_no_test_fails() {
 
 #[test]
 fn each_lane_is_a_suite_and_judges_from_outside_come_first() {
-    let suites = all_suites(&["a-new-lane", "drill", "java", "readme-picture"]);
+    let suites = all_suites(&["a-new-lane", "drill", "java", "readme-picture", "sql-short"]);
     let commands = |name: &str| Vec::from_iter(suites.iter().filter(|it| it.name == name).map(|it| &*it.command));
 
     assert_eq!(suites[0].name, "java");
     assert_eq!(commands("a-new-lane"), ["interop/run a-new-lane"]);
-    assert_eq!(commands("drill"), ["interop/run drill --rounds 20"]);
+    assert_eq!(commands("drill"), ["interop/run drill"]);
+    assert_eq!(commands("drill-long"), ["interop/run drill --rounds 20"]);
+    assert!(commands("sql-short").is_empty());
     assert_eq!(commands("readme-picture").len(), 1);
 }
 
