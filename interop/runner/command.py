@@ -32,6 +32,7 @@ from .peer import command as peer_command
 from .peer import use as use_peer
 from .packages import temporary
 from .programs import GATE_PROGRAMS, bench, prebuilt
+from .round_figures import run as round_figures
 from .select_figures import run as select_figures
 from .servers import Node
 from .sql import stored as sql_stored
@@ -240,6 +241,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "share": share.run,
     "sql-figures": sql_figures.run,
     "select-figures": select_figures,
+    "round-figures": round_figures,
     "share-figures": share.run_figures,
     "tier": tier.run,
     "tier-short": tier.run_short,

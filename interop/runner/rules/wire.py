@@ -22,15 +22,16 @@ def framed(schema_id: int, payload: bytes = b"") -> bytes:
     return struct.pack(">bi", 0, schema_id) + payload
 
 
-def request(topic: str, values: Sequence[bytes | None], *, sequence: int = -1, is_compressed: bool = False) -> bytes:
-    """Returns a request with one batch for partition 0. With a sequence, its producer is idempotent."""
+def request(topic: str, values: Sequence[bytes | None], *, sequence: int = -1, is_compressed: bool = False, partitions: int = 1) -> bytes:
+    """Returns a request with the same batch for each of the first partitions. With a sequence, its producer is idempotent."""
     records = b"".join(_sized(b"\0\0" + _varint(index) + _sized(None) + _sized(value) + b"\0") for index, value in enumerate(values))
     now = int(time.time() * 1000)
     producer = -1 if sequence < 0 else 7
     checked = struct.pack(">hiqqqhii", is_compressed, len(values) - 1, now, now, producer, min(producer, 0), sequence, len(values))
     checked += gzip.compress(records) if is_compressed else records
     batch = struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, _crc32c(checked)) + checked
-    body = struct.pack(">hhihhhiih", 0, 8, 0, -1, -1, -1, 60_000, 1, len(topic)) + topic.encode() + struct.pack(">iii", 1, 0, len(batch)) + batch
+    body = struct.pack(">hhihhhiih", 0, 8, 0, -1, -1, -1, 60_000, 1, len(topic)) + topic.encode() + struct.pack(">i", partitions)
+    body += b"".join(struct.pack(">ii", index, len(batch)) + batch for index in range(partitions))
     return struct.pack(">i", len(body)) + body
 
 
@@ -45,8 +46,12 @@ class Connection:
         self.socket.sendall(b"".join(requests))
         return [self.result() for _ in requests]
 
+    def response(self) -> bytes:
+        return self.responses.read(int.from_bytes(self.responses.read(4), "big"))
+
     def result(self) -> Result:
-        body = self.responses.read(int.from_bytes(self.responses.read(4), "big"))
+        """Reads a response, and returns the result of its first partition."""
+        body = self.response()
         partition = struct.Struct(">8xhq16xi")
         at = 10 + int.from_bytes(body[8:10], "big")
         code, offset, count = partition.unpack_from(body, at)
@@ -56,7 +61,7 @@ class Connection:
             index, length = struct.unpack_from(">ih", body, at)
             bad_records.append(index)
             at += 6 + length
-        return Result(code, offset, bad_records, body[at + 2:-4].decode())
+        return Result(code, offset, bad_records, body[at + 2:][:max(0, int.from_bytes(body[at:at + 2], "big", signed=True))].decode())
 
 
 def _sized(content: bytes | None) -> bytes:
