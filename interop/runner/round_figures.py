@@ -4,8 +4,10 @@ A round is a produce request with a small batch for each of 16 partitions, the f
 and a consumer's fetch. Each run adds a step to the run before it, so the cost of a step is the difference between two runs.
 """
 import argparse
+import os
 import pathlib
 import re
+import signal
 import struct
 from typing import NamedTuple
 
@@ -18,11 +20,15 @@ from .waiting import until
 
 PARTITIONS = 16
 VALUES = [b"v" * 1000] * 3
+# Each fetch waits for the batches of all partitions, so the number of fetches does not depend on timing.
+FETCH_BYTES_MIN = PARTITIONS * sum(map(len, VALUES))
 WARM_ROUNDS = 50
 ROUNDS_PER_UNIT = 60
 # The caches are named, so that the misses do not depend on the machine.
 CALLGRIND = ("valgrind", "--tool=callgrind", "--instr-atstart=no", "--cache-sim=yes", "--I1=32768,8,64", "--D1=32768,8,64", "--LL=1048576,16,64",
              "--compress-strings=no", "--compress-pos=no", "--callgrind-out-file=callgrind.out")
+# Valgrind removes the vDSO, whose address rustix would still get from PR_GET_AUXV. If that call fails, rustix reads Valgrind's vector.
+WITHOUT_PRCTL = ("strace", "--daemonize", "--interruptible=anywhere", "--output=/dev/null", "--trace=prctl", "--inject=prctl:error=EINVAL")
 ALLOCATOR_CALLS = re.compile(r"^cfn=mi_(?:malloc|zalloc|realloc)_aligned\ncalls=(\d+)", re.MULTILINE)
 
 
@@ -37,7 +43,8 @@ class RoundCost(NamedTuple):
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """With `--keep`, the files `node-*/callgrind.out.3` have the profiles of whole rounds."""
-    cache.debian_program("valgrind", "valgrind")
+    for program in "valgrind", "strace":
+        cache.debian_program(program, program)
     return tally.check("each round is acknowledged, and read in one fetch", lambda: _print_steps(CountedCluster(folder, options.rounds * ROUNDS_PER_UNIT)))
 
 
@@ -67,10 +74,16 @@ class CountedCluster:
     def __init__(self, folder: pathlib.Path, rounds: int) -> None:
         self.rounds = rounds
         self.dumps = 0
-        self.cluster = Cluster(folder, ["ottla:broker"] * 3 + ["ottla:controller"], dict.fromkeys(SETTINGS) | {"min.insync.replicas": "1"})
+        settings = dict.fromkeys(SETTINGS) | {"min.insync.replicas": "1", "replica.fetch.min.bytes": str(FETCH_BYTES_MIN)}
+        self.cluster = Cluster(folder, ["ottla:broker"] * 3 + ["ottla:controller"], settings)
         for broker in self.cluster.brokers:
-            broker.prefix = CALLGRIND
+            broker.prefix = WITHOUT_PRCTL + CALLGRIND
         self.cluster.start()
+        # strace has to detach, because callgrind_control traces the brokers too.
+        for broker in self.cluster.brokers:
+            status = pathlib.Path(f"/proc/{broker.running().pid}/status").read_text()
+            [tracer] = re.findall(r"TracerPid:\s+([1-9]\d*)", status)
+            os.kill(int(tracer), signal.SIGTERM)
 
     def count(self, topic: str, replicas: str, consumers: int) -> list[RoundCost]:
         """Returns each broker's mean cost of a round in a new topic."""
@@ -105,7 +118,7 @@ class CountedCluster:
 
 
 class SessionReader:
-    """A consumer with a fetch session, in version 11. Its fetch waits for the batches of all partitions."""
+    """A consumer with a fetch session, in version 11."""
 
     def __init__(self, port: int, topic: str) -> None:
         self.connection = Connection(port)
@@ -114,8 +127,7 @@ class SessionReader:
         self.epoch = 0
 
     def send(self, offset: int) -> None:
-        bytes_min = PARTITIONS * sum(map(len, VALUES))
-        body = struct.pack(">hhihiiiibiiih", 1, 11, 0, -1, -1, 30_000, bytes_min, 1 << 24, 0, self.session, self.epoch, 1, len(self.topic))
+        body = struct.pack(">hhihiiiibiiih", 1, 11, 0, -1, -1, 30_000, FETCH_BYTES_MIN, 1 << 24, 0, self.session, self.epoch, 1, len(self.topic))
         body += self.topic + struct.pack(">i", PARTITIONS)
         body += b"".join(struct.pack(">iiqqi", index, 0, offset, -1, 1 << 20) for index in range(PARTITIONS)) + struct.pack(">ih", 0, 0)
         self.connection.socket.sendall(struct.pack(">i", len(body)) + body)
