@@ -137,6 +137,13 @@ class ErrorStory:
         raw = processes.output([ottla_binary(), "consume", "-b", site.address, "--format", "raw", "headed"])
         equal(raw.splitlines()[1:], ["\x02\x04", "\x02\x06"])
 
+    def times_behind_ids_in_headers(self) -> None:
+        """The rows have the times 1, 2 and 3, and only the first has its id before the payload."""
+        self.site.sql("""CREATE STREAM timed WITH (KAFKA_TOPIC='headed', VALUE_FORMAT='AVRO', TIMESTAMP='n');
+            CREATE TABLE closed WITH (CLEANUP_POLICY='compact') AS SELECT n, COUNT(*) AS found FROM timed
+            WINDOW TUMBLING (SIZE 1 MILLISECOND, GRACE PERIOD 0 SECONDS) GROUP BY n EMIT FINAL""")
+        self.site.until_rows("SELECT n, found FROM closed", [(1, 1), (2, 1)])
+
     def _belongings(self) -> dict[str, list[str]]:
         """Returns the names of all that a statement can create."""
         site = self.site
@@ -158,4 +165,5 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "a bad record stops a query, health reports it, and a topic for dead letters lets it go on": story.bad_record,
             "DROP removes the connector, the group, the topics and the subject": story.drop,
             "a worker that is down is named, and nothing is left": story.worker_down,
-            "a query writes the ids of schemas where its topic has them": story.ids_in_headers}
+            "a query writes the ids of schemas where its topic has them": story.ids_in_headers,
+            "a record with its id in a header closes windows by its column of time": story.times_behind_ids_in_headers}

@@ -2,7 +2,7 @@
 
 use super::handle::Handle;
 use super::{GlobalKTable, KStream, KTable, StateStore, Store};
-use crate::chain::{Data, Record, Session, SessionWindows, TimeWindows, Windowed};
+use crate::chain::{Data, Failure, Record, Session, SessionWindows, TimeWindows, Windowed};
 use crate::operators::{KeyValueStore, maintain, source, stored, table_source};
 use crate::plan::{Operation, Optimize, Plan, Topology, TopologyError};
 use crate::stores::{Kept, StoreKind};
@@ -50,6 +50,15 @@ impl StreamsBuilder {
         &self,
         topic: &str,
         time: impl Fn(&K, &V, i64) -> i64 + Send + Sync + 'static,
+    ) -> KStream<K, V> {
+        self.try_stream_with_time(topic, move |record| Ok(time(record.key, record.value, record.timestamp)))
+    }
+
+    /// Like [`StreamsBuilder::stream_with_time`], for a closure that needs the headers or can fail. A failure goes to the error handler.
+    pub fn try_stream_with_time<K: Data, V: Data>(
+        &self,
+        topic: &str,
+        time: impl Fn(Record<'_, K, V>) -> Result<i64, Failure> + Send + Sync + 'static,
     ) -> KStream<K, V> {
         let (topics, entry) = (vec![topic.to_owned()], source::<K, V>(Some(Arc::new(time))));
         KStream::new(self.root.add(|_| Operation::Stream { topics, entry }))

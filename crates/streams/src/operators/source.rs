@@ -1,14 +1,14 @@
 //! Reads the records of topics.
 
 use super::next;
-use crate::chain::{At, Cx, Data, Fault, Outputs, RawRecord, Values};
+use crate::chain::{At, Cx, Data, Failure, Fault, Outputs, RawRecord, Record, Values};
 use crate::plan::{Entry, Made, Maker};
 use ottla_client::Place;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// Returns the time of a record from its key, its value and its timestamp.
-pub(crate) type Clock<K, V> = Arc<dyn Fn(&K, &V, i64) -> i64 + Send + Sync>;
+/// Returns the time of a record.
+pub(crate) type Clock<K, V> = Arc<dyn Fn(Record<'_, K, V>) -> Result<i64, Failure> + Send + Sync>;
 
 struct Source<K, V: 'static> {
     next: Outputs<K, Values<V>>,
@@ -37,7 +37,8 @@ impl<K: Data, V: Data> Entry for Source<K, V> {
     fn timestamp(&self, record: &RawRecord) -> Result<Option<i64>, Fault> {
         let Some(clock) = &self.clock else { return Ok(None) };
         let (key, value) = Self::decode(record)?;
-        Ok(Some(clock(&key, &value, record.timestamp)))
+        let &RawRecord { ref topic, ref headers, partition, offset, timestamp, .. } = record;
+        Ok(Some(clock(Record { key: &key, value: &value, timestamp, headers, topic, partition, offset })?))
     }
 
     fn process(&self, cx: &Cx, record: &RawRecord) -> Result<(), Fault> {

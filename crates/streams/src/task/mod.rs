@@ -139,31 +139,35 @@ impl Task {
         usual: impl FnOnce() -> Result<i64, Fault>,
     ) -> Result<Option<i64>, Fault> {
         let Some((name, entry)) = self.entries[source.0].1.first() else { return Ok(None) };
-        let timestamp = entry.timestamp(record).and_then(|own| own.map_or_else(usual, Ok)).map(Some).or_else(|fault| {
-            let before = self.cx.set_source(Rc::new(record.clone()));
-            let decided = self.cx.decide(name, fault);
-            self.cx.set_source(before);
-            decided.map(|()| None)
-        });
-        match timestamp? {
-            Some(timestamp) if timestamp >= 0 => Ok(Some(timestamp)),
-            Some(_) => {
-                self.cx.drop_record();
-                Ok(None)
-            }
-            None => Ok(None),
+        match entry.timestamp(record).and_then(|own| own.map_or_else(usual, Ok)) {
+            Ok(timestamp @ 0..) => return Ok(Some(timestamp)),
+            Ok(_) => self.cx.drop_record(),
+            Err(fault) => self.decide_about(record, name, fault)?,
         }
+        Ok(None)
     }
 
     /// Like `timestamp`, without effects: a record that has no time is neither counted nor given to the error handler.
+    /// It fails only in an outage of a schema registry, because the record has a time then, which is unknown.
     pub(crate) fn peek_timestamp(
         &self,
         source: SourceId,
         record: &RawRecord,
         usual: impl FnOnce() -> Result<i64, Fault>,
-    ) -> Option<i64> {
-        let (_, entry) = self.entries[source.0].1.first()?;
-        entry.timestamp(record).and_then(|own| own.map_or_else(usual, Ok)).ok().filter(|time| *time >= 0)
+    ) -> Result<Option<i64>, Fault> {
+        let Some((name, entry)) = self.entries[source.0].1.first() else { return Ok(None) };
+        match entry.timestamp(record).and_then(|own| own.map_or_else(usual, Ok)) {
+            Err(Fault::Open(cause)) if cause.is_outage() => self.decide_about(record, name, Fault::Open(cause)).map(|()| None),
+            time => Ok(time.ok().filter(|time| *time >= 0)),
+        }
+    }
+
+    /// Decides about the fault of a record that has not entered the operators.
+    fn decide_about(&self, record: &RawRecord, operator: &str, fault: Fault) -> Result<(), Fault> {
+        let before = self.cx.set_source(Rc::new(record.clone()));
+        let decided = self.cx.decide(operator, fault);
+        self.cx.set_source(before);
+        decided
     }
 
     /// Runs a record, with the time it has, through the operators.

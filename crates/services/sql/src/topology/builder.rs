@@ -19,7 +19,7 @@ use ottla_client::data::Part;
 use ottla_connector::Value;
 use ottla_search::export::OwnedHeader;
 use ottla_search::writing::TopicStyle;
-use ottla_streams::{Forward, Header, Headers, Record, StreamsBuilder, Topology};
+use ottla_streams::{Failure, Forward, Header, Headers, Record, StreamsBuilder, Topology};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -186,7 +186,10 @@ impl<'a> QueryBuilder<'a> {
         let records = match relation.time {
             _ if source.is_present => self.streams.stream_with_time(&relation.topic, |_: &RawPart, _: &RawPart, _| 0),
             None => self.streams.stream::<RawPart, RawPart>(&relation.topic),
-            Some(_) => self.streams.stream_with_time(&relation.topic, time_of_row(reader.clone())),
+            Some(_) => {
+                let reader = reader.clone();
+                self.streams.try_stream_with_time(&relation.topic, move |record| time_of_row(&mut reader.lock(), record))
+            }
         };
         let is_checked = source.is_placement_checked && self.execution == Execution::Stored;
         let placement = KeyPlacement::of(relation).filter(|_| is_checked).and_then(|it| KeyPartitioner::of(&it));
@@ -207,12 +210,12 @@ impl<'a> QueryBuilder<'a> {
     }
 }
 
-/// Returns the library's closure for the time of a record, which cannot fail. An unreadable record gets the time 0, which moves no
-/// stream time, and fails when it is processed.
-fn time_of_row(reader: Arc<Mutex<RecordReader>>) -> impl Fn(&RawPart, &RawPart, i64) -> i64 + Send + Sync {
-    move |key, value, timestamp| {
-        let record = Record { key, value, timestamp, headers: &Headers::default(), topic: "", partition: 0, offset: 0 };
-        reader.lock().read(record).map_or(0, |read| read.timestamp.max(0))
+/// An unreadable record gets the time 0, which moves no stream time, and fails when it is processed.
+fn time_of_row(reader: &mut RecordReader, record: Record<'_, RawPart, RawPart>) -> Result<i64, Failure> {
+    match reader.read(record) {
+        Ok(read) => Ok(read.timestamp.max(0)),
+        Err(CodecError::Bad(_)) => Ok(0),
+        Err(outage @ CodecError::Unavailable(_)) => Err(failure(outage, record.topic)),
     }
 }
 

@@ -3,7 +3,7 @@
 //! Such a deletion has only the timestamp of its record, which is the present if old changes are loaded. That time would become the
 //! stamp of all later rows. So the time of the partition's next row bounds the deletion's stamp, and the deletion waits for that row.
 
-use crate::chain::RawRecord;
+use crate::chain::{Fault, RawRecord};
 use crate::runtime::time::ArrivedRecord;
 use std::collections::VecDeque;
 
@@ -41,16 +41,16 @@ impl HeldDeletions {
         &mut self,
         taken: &ArrivedRecord,
         queue: &VecDeque<ArrivedRecord>,
-        time_of: impl FnOnce(&RawRecord) -> Option<i64>,
-    ) -> Option<i64> {
+        time_of: impl FnOnce(&RawRecord) -> Result<Option<i64>, Fault>,
+    ) -> Result<Option<i64>, Fault> {
         if !is_deletion(taken) {
-            return None;
+            return Ok(None);
         }
         self.next_row.take_if(|(offset, _)| *offset < taken.record.offset);
         if self.next_row.is_none() && self.trailing < queue.len() {
             let row = queue.iter().find(|arrived| !is_deletion(arrived));
-            self.next_row = row.map(|row| (row.record.offset, time_of(&row.record)));
+            self.next_row = row.map(|row| time_of(&row.record).map(|time| (row.record.offset, time))).transpose()?;
         }
-        Some(self.next_row.map_or(i64::MAX, |(_, time)| time.unwrap_or(0)))
+        Ok(Some(self.next_row.map_or(i64::MAX, |(_, time)| time.unwrap_or(0))))
     }
 }

@@ -70,7 +70,7 @@ impl StampedTask<'_> {
         while steps < turn.records && (steps == 0 || !memory.is_full() && !(turn.is_over)()) {
             let row = match self.timeline.next(|index| self.inputs[index].readable() > 0) {
                 InputStep::Process(row) => Some(row),
-                InputStep::Read(index) => self.read(index),
+                InputStep::Read(index) => self.read(index)?,
                 InputStep::Wait => break,
             };
             if let Some(row) = row {
@@ -110,18 +110,18 @@ impl StampedTask<'_> {
         }
     }
 
-    fn read(&mut self, index: usize) -> Option<StampedRow> {
+    fn read(&mut self, index: usize) -> Result<Option<StampedRow>, Fault> {
         let (input, wall_clock) = (&mut self.inputs[index], self.task.cx.wall_clock.get());
-        let arrived = input.waiting.pop_front()?;
+        let Some(arrived) = input.waiting.pop_front() else { return Ok(None) };
         let time_of = |record: &RawRecord| {
             let usual = || input.extractor.extract(record.timestamp, input.time, wall_clock);
             self.task.peek_timestamp(input.source, record, usual)
         };
-        let deletion_bound = input.deletions.as_mut().and_then(|it| it.bound(&arrived, &input.waiting, time_of));
-        let time = RowTime { own: time_of(&arrived.record), deletion_bound };
+        let deletion_bound = input.deletions.as_mut().map_or(Ok(None), |it| it.bound(&arrived, &input.waiting, time_of))?;
+        let time = RowTime { own: time_of(&arrived.record)?, deletion_bound };
         input.pass(arrived.record.offset);
         input.time = input.time.max(time.own);
-        self.timeline.read(index, (arrived, time), self.stamps, wall_clock)
+        Ok(self.timeline.read(index, (arrived, time), self.stamps, wall_clock))
     }
 
     fn process(&mut self, row: StampedRow) -> Result<(), Fault> {

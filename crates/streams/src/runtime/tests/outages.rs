@@ -132,3 +132,27 @@ fn the_start_waits_for_brokers_unless_it_has_a_timeout() {
     bench.wait_for("first", 1);
     running.close().unwrap();
 }
+
+#[test]
+fn row_keeps_its_time_if_its_registry_is_down_when_it_is_stamped() {
+    let bench = Bench::new();
+    bench.create("timed", 1);
+    bench.runtime.block_on(async {
+        let producer = bench.client.producer().start().await.unwrap();
+        for time in [1_i64, 5000] {
+            producer.send(NewRecord::to("timed").key("k").value(time)).await.unwrap();
+        }
+    });
+    let is_down = AtomicBool::new(true);
+    let builder = StreamsBuilder::new();
+    let rows = builder.try_stream_with_time::<String, i64>("timed", move |record| {
+        if *record.value > 1 && is_down.swap(false, Ordering::Relaxed) {
+            return Err(Place::value(record.topic).error(DataFault::unavailable("it is down".to_owned())).into());
+        }
+        Ok(*record.value)
+    });
+    let counts = rows.group_by_key().windowed_by(TimeWindows::tumbling(Duration::from_secs(1))).count().emit_final();
+    counts.updates().select_key(|window, _| window.key.clone()).to("word-counts");
+    let _running = bench.application(builder.build().unwrap()).set("ottla.time.model", "watermarks").start().unwrap();
+    bench.wait_for("k", 1);
+}
