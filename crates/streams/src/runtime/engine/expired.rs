@@ -11,8 +11,13 @@ use crate::stores::Store;
 use ottla_client::{Committed, TopicPartition};
 use std::collections::BTreeMap;
 
-/// The default of `windowstore.changelog.additional.retention.ms`.
-const ADDITIONAL_RETENTION_MS: i64 = 24 * 60 * 60 * 1000;
+/// The changelog of a store, whose first records were deleted.
+pub(in crate::runtime) struct ShortenedChangelog<'a> {
+    pub(in crate::runtime) store: &'a Store,
+    pub(in crate::runtime) is_empty: bool,
+    /// `windowstore.changelog.additional.retention.ms`.
+    pub(in crate::runtime) additional_retention_ms: i64,
+}
 
 /// Returns the name under which the offsets of a task have the time up to which a store has lost rows. No store has such a name.
 fn loss_name(store: &Store) -> String {
@@ -29,19 +34,25 @@ impl Engine {
     pub(in crate::runtime) fn note_expiry(
         &self,
         id: TaskId,
-        store: &Store,
-        is_empty: bool,
+        &ShortenedChangelog { store, is_empty, additional_retention_ms }: &ShortenedChangelog<'_>,
         committed: &BTreeMap<TopicPartition, Committed>,
     ) -> Result<(), IntegrityError> {
         let running = self.tasks.get(&id).filter(|running| running.timeline.is_some());
         let Some((running, kept)) = running.zip(store.spec.kind.kept()) else { return Ok(()) };
         let offsets = running.inputs.iter().filter_map(|input| committed.get(&input.place()));
         let unstamped = offsets.map(|it| Progress::decode(&it.metadata)).filter(|it| it.stamped.is_none());
-        // Each deleted window had closed by this time.
-        let closed_by = self.wall_clock - ADDITIONAL_RETENTION_MS;
-        let Some(time) = unstamped.filter_map(|it| it.time).max().filter(|time| *time < closed_by) else {
+        let Some(time) = unstamped.filter_map(|it| it.time).max() else { return Ok(()) };
+        if is_empty {
+            tracing::warn!(
+                topic = %store.topic,
+                "the changelog of windows is empty; unless retention has emptied it, open windows lack rows and need a reset of the application"
+            );
+        }
+        // Each window that retention has deleted had closed by this time.
+        let closed_by = self.wall_clock.saturating_sub(additional_retention_ms);
+        if time >= closed_by {
             return Ok(());
-        };
+        }
         if kept.emits_final && is_empty {
             return Err(IntegrityError::Shortened { place: TopicPartition::new(&store.topic, id.partition) });
         }

@@ -11,6 +11,7 @@ mod state;
 mod time;
 mod turn;
 
+pub(super) use expired::ShortenedChangelog;
 use super::port::Counts;
 use super::query::Shelves;
 use super::time::{ArrivedRecord, SavedTime, TaskTimeline, TimeRules};

@@ -340,13 +340,12 @@ impl Given {
 
     fn topics(&self) -> Result<TopicSettings, StreamsError> {
         let all = self.0.iter().filter_map(|(name, value)| Some((of_topics(name)?.to_owned(), value.clone())));
-        let additional_retention_ms = self.number(&ADDITIONAL_RETENTION_MS)?;
-        let additional_retention_ms = (self.time_model()? == TimeModel::Kafka).then_some(additional_retention_ms);
         let is_exactly_once = self.text(&PROCESSING_GUARANTEE)? == EXACTLY_ONCE;
         let check_level = CheckLevel::of_setting(&self.text(&TOPICS_CHECK)?, is_exactly_once);
         Ok(TopicSettings {
             all: all.collect_tree(),
-            additional_retention_ms,
+            has_retention: self.time_model()? == TimeModel::Kafka,
+            additional_retention_ms: self.number(&ADDITIONAL_RETENTION_MS)?,
             check_level,
             by_store: BTreeMap::new(),
             added_stores: Vec::new(),

@@ -4,7 +4,7 @@ use super::Bench;
 use crate::runtime::engine::saved_time;
 use crate::runtime::{IntegrityError, Streams, StreamsError};
 use crate::{Closing, Running, StreamsBuilder, TimeWindows};
-use ottla_client::admin::{LogOffsets, Records};
+use ottla_client::admin::{Configs, LogOffsets, Records};
 use ottla_client::{At, Committed, NewRecord, Offsets, TopicPartition};
 use std::time::Duration;
 
@@ -43,13 +43,17 @@ impl Bench {
         let running = bench.minutes(is_final, "kafka").start().unwrap();
         bench.wait_for_commit(|committed| committed.offset == 1);
         running.close_with(Closing::Leave).unwrap();
-        bench.runtime.block_on(async {
-            let (admin, place) = (bench.client.admin(), TopicPartition::new(CHANGELOG, 0));
+        bench.empty_changelog();
+        bench
+    }
+
+    fn empty_changelog(&self) {
+        self.runtime.block_on(async {
+            let (admin, place) = (self.client.admin(), TopicPartition::new(CHANGELOG, 0));
             let ends = admin.describe(LogOffsets::of([place.clone()], At::Latest)).await.unwrap();
             let end = ends[&place].clone().unwrap().unwrap().offset;
             admin.delete(Records::default().and_before(place, end)).await.unwrap();
         });
-        bench
     }
 }
 
@@ -75,7 +79,24 @@ fn later_windows_are_counted_behind_a_lost_one() {
 #[test]
 fn lost_final_row_stops_the_application() {
     let bench = Bench::with_lost_window(true);
-    let ended = bench.minutes(true, "watermarks").start().and_then(Running::wait);
+    assert_lost(&bench.minutes(true, "watermarks").start().and_then(Running::wait));
+}
+
+#[test]
+fn emptied_changelog_stops_an_application_that_has_had_stamps() {
+    let bench = Bench::new();
+    bench.create("old", 1);
+    bench.send_at(2);
+    let checked = || bench.minutes(false, "watermarks").set("ottla.topics.check", "topics").set("processing.guarantee", "exactly_once_v2");
+    let running = checked().start().unwrap();
+    bench.wait_for_commit(|committed| committed.offset == 1);
+    running.close_with(Closing::Leave).unwrap();
+    bench.runtime.block_on(bench.client.admin().alter(Configs::topic(CHANGELOG).set("cleanup.policy", "compact,delete"))).unwrap();
+    bench.empty_changelog();
+    assert_lost(&checked().start().and_then(Running::wait));
+}
+
+fn assert_lost(ended: &Result<(), StreamsError>) {
     let lost = IntegrityError::Shortened { place: TopicPartition::new(CHANGELOG, 0) };
-    assert!(matches!(&ended, Err(StreamsError::Integrity(error)) if *error == lost), "{ended:?}");
+    assert!(matches!(ended, Err(StreamsError::Integrity(error)) if *error == lost), "{ended:?}");
 }

@@ -2,9 +2,11 @@
 
 use super::Bench;
 use crate::runtime::{State, Streams, StreamsError};
-use crate::{StreamsBuilder, Topology};
-use ottla_client::{NewRecord, Start};
+use crate::{StreamsBuilder, TimeWindows, Topology};
+use ottla_client::data::DataFault;
+use ottla_client::{NewRecord, Place, Start};
 use ottla_testing::{ApiKey, ErrorCode};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{sleep, spawn};
 use std::time::Duration;
 

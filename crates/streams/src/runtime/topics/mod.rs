@@ -33,7 +33,7 @@ pub(super) async fn prepare(
     options: &Options,
 ) -> Result<Shape, StreamsError> {
     find_matching(client, plan, application).await?;
-    let check = StartCheck { client, host, plan, application, level: options.topics.check_level };
+    let check = StartCheck { client, host, plan, application, settings: &options.topics };
     check.outer_topics().await?;
     let read = (0..plan.processors.len()).flat_map(|id| plan.topics(id));
     let outer = read.chain(plan.outputs()).filter(|topic| !topic.internal);

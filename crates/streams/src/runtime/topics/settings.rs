@@ -25,8 +25,9 @@ pub(in crate::runtime) struct TopicSettings {
     /// The settings with the prefix `topic.`.
     pub(in crate::runtime) all: BTreeMap<String, String>,
     pub(in crate::runtime) by_store: ByStore,
-    /// None if tasks delete expired windows in their changelogs, so that retention need not.
-    pub(in crate::runtime) additional_retention_ms: Option<i64>,
+    /// Whether retention deletes the expired windows in changelogs. Tasks with stamps delete them instead.
+    pub(in crate::runtime) has_retention: bool,
+    pub(in crate::runtime) additional_retention_ms: i64,
     pub(in crate::runtime) check_level: CheckLevel,
     /// [`Lineage::added_stores`](crate::Lineage::added_stores).
     pub(in crate::runtime) added_stores: Vec<String>,
@@ -58,8 +59,8 @@ impl TopicSettings {
                 (ROWS, Some(("min.compaction.lag.ms", history_ms.saturating_add(ADDITIONAL_LAG_MS))))
             }
             Some(StoreKind::Windows(kept) | StoreKind::Sessions(kept) | StoreKind::Records(kept)) => {
-                let retention = |more| (WINDOWS, Some(("retention.ms", kept.retention_ms.saturating_add(more))));
-                self.additional_retention_ms.map_or((ROWS, None), retention)
+                let retention = ("retention.ms", kept.retention_ms.saturating_add(self.additional_retention_ms));
+                if self.has_retention { (WINDOWS, Some(retention)) } else { (ROWS, None) }
             }
         };
         let defaults = defaults.iter().copied().chain([("message.timestamp.type", "CreateTime")]);

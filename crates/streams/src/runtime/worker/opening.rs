@@ -2,7 +2,7 @@
 
 use super::{PAUSE, Worker};
 use crate::runtime::StreamsError;
-use crate::runtime::engine::Restoring;
+use crate::runtime::engine::{Restoring, ShortenedChangelog};
 use crate::runtime::state::{Open, Restorer};
 use crate::runtime::topics::{TaskId, integrity};
 use crate::runtime::writer::Ending;
@@ -78,7 +78,12 @@ impl Worker {
         let mut open = restorer.find(stores, &committed).await?;
         for (place, open) in open.iter().filter(|(_, open)| open.lacks_start()) {
             let Some(task) = task_of.get(place) else { continue };
-            self.engine.note_expiry(*task, &open.store, open.lag() == 0, &committed)?;
+            let changelog = ShortenedChangelog {
+                store: &open.store,
+                is_empty: open.lag() == 0,
+                additional_retention_ms: shared.options.topics.additional_retention_ms,
+            };
+            self.engine.note_expiry(*task, &changelog, &committed)?;
         }
         // Rows in memory cannot be handed over.
         let is_far = |open: &Open| !open.store.spec.in_memory && open.lag() > shared.options.acceptable_lag;

@@ -17,7 +17,7 @@ pub(in crate::runtime) use ledger::TopicLedger;
 pub(in crate::runtime) use tracked::CheckLevel;
 pub(in crate::runtime) use watch::watch;
 
-use super::{InternalTopic, Shape, TaskId};
+use super::{InternalTopic, Shape, TaskId, TopicSettings};
 use crate::plan::Plan;
 use crate::runtime::StreamsError;
 use crate::runtime::settings::Role;
@@ -40,7 +40,7 @@ pub(super) struct StartCheck<'a> {
     pub(super) host: &'a Host,
     pub(super) plan: &'a Plan,
     pub(super) application: &'a str,
-    pub(super) level: CheckLevel,
+    pub(super) settings: &'a TopicSettings,
 }
 
 /// The checks of the tasks that a worker opens.
@@ -56,12 +56,12 @@ struct OpeningCheck<'a> {
 impl StartCheck<'_> {
     /// Fails if a source or a result is missing. It waits a moment for one that has just been created.
     pub(super) async fn outer_topics(&self) -> Result<(), StreamsError> {
-        if self.level < CheckLevel::Topics {
+        if self.settings.check_level < CheckLevel::Topics {
             return Ok(());
         }
         // The names of the topics do not depend on their partitions.
         let Ok(shape) = Shape::new(self.plan, self.application, &|_| Some(1)) else { return Ok(()) };
-        let mut topics = TrackedTopic::all(self.plan, &shape, self.level);
+        let mut topics = TrackedTopic::all(self.plan, &shape, self.settings);
         topics.retain(|topic| matches!(topic.role, TopicRole::Source | TopicRole::Result));
         describe(self.client, self.host, &topics).await??;
         Ok(())
@@ -74,7 +74,7 @@ impl StartCheck<'_> {
         missing: &[&InternalTopic],
         added_stores: &[String],
     ) -> Result<(), StreamsError> {
-        if self.level == CheckLevel::Off {
+        if self.settings.check_level == CheckLevel::Off {
             return Ok(());
         }
         let offsets = match group_offsets(self.client, self.application).await {
@@ -83,10 +83,10 @@ impl StartCheck<'_> {
             offsets => offsets?,
         };
         let history = GroupHistory::new(offsets, shape);
-        let mut topics = TrackedTopic::all(self.plan, shape, self.level);
+        let mut topics = TrackedTopic::all(self.plan, shape, self.settings);
         let is_added = |it: &InternalTopic| it.store.as_ref().is_some_and(|store| added_stores.contains(&store.name));
         let lost: Vec<_> = missing.iter().filter(|it| history.is_sealed() || !is_added(it)).collect();
-        topics.retain(|topic| lost.iter().any(|it| it.name == topic.name) && history.has_used(topic, self.level));
+        topics.retain(|topic| lost.iter().any(|it| it.name == topic.name) && history.has_used(topic, self.settings.check_level));
         if !topics.is_empty() {
             describe(self.client, self.host, &topics).await??;
         }
@@ -103,14 +103,13 @@ pub(in crate::runtime) async fn verify(
     committed: &Positions,
 ) -> Result<Option<TopicLedger>, StreamsError> {
     let common = &shared.common;
-    let level = shared.options.topics.check_level;
-    if level == CheckLevel::Off {
+    if shared.options.topics.check_level == CheckLevel::Off {
         return Ok(None);
     }
     // The logs are read after the offsets, so that no commit reaches beyond them.
     let mut offsets = group_offsets(shared.clients.of(Role::Consumer), &common.application).await?;
     offsets.extend(committed.clone());
-    let topics = TrackedTopic::all(&common.topology.0, &common.shape, level);
+    let topics = TrackedTopic::all(&common.topology.0, &common.shape, &shared.options.topics);
     let history = GroupHistory::new(offsets, &common.shape);
     let mut check = OpeningCheck { shared, opened, topics, history, is_new_lineage: false };
     check.read_topics().await?;

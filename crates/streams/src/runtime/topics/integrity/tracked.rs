@@ -3,8 +3,7 @@
 use super::IntegrityError;
 use super::seal::digest;
 use crate::plan::Plan;
-use crate::runtime::topics::{InternalTopic, Shape};
-use crate::stores::StoreKind;
+use crate::runtime::topics::{InternalTopic, Shape, TopicSettings};
 use ottla_client::admin::TopicDescription;
 use ottla_client::{Client, RequestError, Topic, TopicPartition};
 use ottla_host::{CollectTree, Host};
@@ -69,21 +68,21 @@ impl CheckLevel {
 }
 
 impl TopicRole {
-    fn of(plan: &Plan, topic: &InternalTopic) -> TopicRole {
+    fn of(plan: &Plan, topic: &InternalTopic, settings: &TopicSettings) -> TopicRole {
         let Some(store) = &topic.store else { return TopicRole::Repartition };
-        let expires = matches!(store.kind, StoreKind::Windows(_) | StoreKind::Sessions(_) | StoreKind::Records(_));
+        let expires = settings.has_retention && store.kind.kept().is_some();
         TopicRole::Changelog { group: plan.group_with(&store.name).unwrap_or_default(), expires }
     }
 }
 
 impl TrackedTopic {
     /// Returns the topics of an application. Those that match a pattern may come and go, so its sources are left out.
-    pub(super) fn all(plan: &Plan, shape: &Shape, level: CheckLevel) -> Vec<TrackedTopic> {
+    pub(super) fn all(plan: &Plan, shape: &Shape, settings: &TopicSettings) -> Vec<TrackedTopic> {
         let shape = shape.newest();
         let topic = |name: &String, role, least| TrackedTopic {
             name: name.clone(),
             role,
-            is_guarded: level >= least,
+            is_guarded: settings.check_level >= least,
             id: 0,
             generation: 0,
             logs: Vec::new(),
@@ -94,7 +93,7 @@ impl TrackedTopic {
         let sources = shape.groups.iter().flat_map(|group| group.inputs.keys()).filter(is_source);
         let results: BTreeSet<&String> = plan.outputs().filter(|it| !it.internal).map(|it| &it.name).collect_tree();
         let mut all: Vec<_> = sources.map(|name| topic(name, TopicRole::Source, for_sources)).collect();
-        all.extend(shape.internal.iter().map(|it| topic(&it.name, TopicRole::of(plan, it), CheckLevel::State)));
+        all.extend(shape.internal.iter().map(|it| topic(&it.name, TopicRole::of(plan, it, settings), CheckLevel::State)));
         all.extend(results.into_iter().map(|name| topic(name, TopicRole::Result, CheckLevel::Topics)));
         all
     }

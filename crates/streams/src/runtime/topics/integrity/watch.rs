@@ -11,7 +11,7 @@ use std::time::Duration;
 /// Returns when a guarded topic is deleted or replaced. It sets `has_grown` while an input has partitions that no task reads.
 pub(in crate::runtime) async fn watch(shared: &Shared, interval: Duration, has_grown: &Cell<bool>) -> IntegrityError {
     let common = &shared.common;
-    let topics = TrackedTopic::all(&common.topology.0, &common.shape, shared.options.topics.check_level);
+    let topics = TrackedTopic::all(&common.topology.0, &common.shape, &shared.options.topics);
     let mut ids = BTreeMap::new();
     loop {
         match describe(shared.clients.of(Role::Admin), &shared.host, &topics).await {
