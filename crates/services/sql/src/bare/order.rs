@@ -3,16 +3,22 @@
 //! A deletion has no such column. As in a stored query, it counts from its record's timestamp on, or from the time of its
 //! partition's next row if that is earlier. So the reader passes a deletion on at once, and it waits here for the first of the two.
 
+use crate::error::SqlError;
+use crate::formats::CodecError;
 use crate::plan::{PlannedSource, QueryPlan};
 use crate::topology::{RecordReader, Surroundings};
 use ottla_streams::{RawRecord, Record};
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Deref;
 use std::sync::Arc;
 
 /// Reads the column that `TIMESTAMP` names, for each topic that has one.
-pub(crate) struct ColumnTimes(Vec<(String, RefCell<RecordReader>)>);
+pub(crate) struct ColumnTimes {
+    readers: Vec<(String, RefCell<RecordReader>)>,
+    /// An outage of the registry that has left a record without its place in the order.
+    pub(super) outage: OnceCell<SqlError>,
+}
 
 /// The deletions at the read end of each partition.
 #[derive(Default)]
@@ -30,15 +36,19 @@ impl ColumnTimes {
             (source.relation.topic.clone(), RefCell::new(surroundings.reader(&time_only)))
         };
         let timed = plan.sources.iter().filter(|source| source.relation.time.is_some() && !source.is_present);
-        Some(ColumnTimes(timed.map(reader).collect())).filter(|times| !times.0.is_empty())
+        Some(ColumnTimes { readers: timed.map(reader).collect(), outage: OnceCell::new() }).filter(|times| !times.readers.is_empty())
     }
 
     /// Returns None for a deletion. An unreadable record gets the time 0, and fails when it is processed.
     pub(crate) fn time<B: Deref<Target = [u8]>>(&self, record: Record<'_, Option<B>, Option<B>>) -> Option<i64> {
-        let Some((_, reader)) = self.0.iter().find(|(own, _)| own == record.topic) else {
+        let Some((_, reader)) = self.readers.iter().find(|(own, _)| own == record.topic) else {
             return Some(record.timestamp);
         };
-        record.value.is_some().then(|| reader.borrow_mut().read(record).map_or(0, |row| row.timestamp))
+        let read = record.value.is_some().then(|| reader.borrow_mut().read(record))?;
+        if let Err(outage @ CodecError::Unavailable(_)) = &read {
+            self.outage.get_or_init(|| SqlError::new(outage));
+        }
+        Some(read.map_or(0, |row| row.timestamp))
     }
 }
 

@@ -140,6 +140,9 @@ impl BareQuery {
     }
 
     fn pass(&mut self, record: RawRecord) -> Checked<()> {
+        if let Some(outage) = self.times.as_ref().and_then(|times| times.outage.get()) {
+            return Err(outage.clone());
+        }
         self.run(|operators| operators.process(record))
     }
 
