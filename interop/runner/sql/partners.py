@@ -77,7 +77,6 @@ class PartnerStory:
             CREATE TABLE makers (maker STRING PRIMARY KEY, city STRING) WITH (VALUE_FORMAT='JSON', PARTITIONS=2);
             INSERT INTO makers (ROWTIME, maker, city) VALUES ({self._ms(0)}, 'a', 'Oslo'), ({self._ms(0)}, 'b', 'Rome'), ({self._ms(2)}, 'a', 'Bern');
             INSERT INTO items (ROWTIME, item, maker) VALUES ({self._ms(0)}, 'tea', 'a'), ({self._ms(10)}, 'tea', 'b'), ({self._ms(100)}, 'rum', 'a');
-            SET 'table.history'='true';
             CREATE TABLE origins AS SELECT i.item AS item, city FROM items i JOIN makers m ON i.maker = m.maker;
             CREATE STREAM shipped AS SELECT o.item AS item, id, city FROM placed o LEFT JOIN origins g ON o.item = g.item""")
         wanted = [("rum", "3", None), ("rum", "5", "Bern"), ("tea", "1", "Oslo"), ("tea", "2", "Bern"), ("tea", "4", "Rome")]

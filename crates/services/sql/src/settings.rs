@@ -25,7 +25,7 @@ pub(crate) const IDLE: Setting = Setting::new("source.idle.ms", Kind::Int, "2000
     .valid(Valid::AtLeast(0))
     .doc("Time after which a stored query no longer waits for a partition that gets no later rows.");
 pub(crate) const HISTORY: Setting = Setting::new("table.history", Kind::Boolean, "false")
-    .doc("Whether a stored table writes every change in the order of time from its start on. It does so anyway while a stream joins it.");
+    .doc("Whether a stored table writes every change in the order of time from its start on. It does so anyway while a stream joins it. The default is `true` if a later statement of the same script has that join.");
 pub(crate) const GUARANTEE: Setting = Setting::new("processing.guarantee", Kind::String, "exactly_once_v2")
     .valid(Valid::OneOf(&["exactly_once_v2", "at_least_once"]))
     .doc("How often a record counts in a stored query after a failure.");

@@ -6,7 +6,7 @@ use crate::catalog::{Partitioner, Relation, RelationOptions, check_relation, dec
 use crate::error::Checked;
 use crate::formats::{RecordFormat, SchemaStore};
 use crate::plan::{Purpose, check_running, plan};
-use crate::settings::QuerySettings;
+use crate::settings::{HISTORY, QuerySettings};
 use crate::stored::{NEWEST_VERSION, StoredQuery};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
@@ -237,6 +237,10 @@ impl Definer<'_> {
         }
         let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
         let stem: String = target.name.chars().map(plain).take(NAME_CHARS_MAX).collect();
+        let mut settings = self.settings.clone();
+        if statement.is_joined_later && !settings.is_set(&HISTORY) {
+            settings.set(HISTORY.name, Some("true"))?;
+        }
         let query = StoredQuery {
             name: format!("sql-{stem}-{:08x}", RandomState::new().hash_one(0) as u32),
             text: statement.part(select.span).to_owned(),
@@ -244,7 +248,7 @@ impl Definer<'_> {
             sources,
             target,
             types: self.catalog.types(),
-            settings: self.settings.clone(),
+            settings,
             version: NEWEST_VERSION,
             input_delay_ms: 0,
         };

@@ -3,6 +3,7 @@
 mod calls;
 mod expression;
 mod intervals;
+mod joined_tables;
 mod parser;
 mod query;
 mod sources;

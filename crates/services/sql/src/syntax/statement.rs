@@ -1,5 +1,6 @@
 //! The grammar of statements and scripts.
 
+use super::joined_tables::mark_joined_tables;
 use super::parser::SqlParser;
 use super::tokens::{SqlToken, TokenKind, Tokenizer};
 use super::tree::{
@@ -55,6 +56,8 @@ const UNSUPPORTED: [(&str, &str); 17] = [
 pub struct Statement<'a> {
     pub(crate) tree: StatementTree,
     pub(crate) span: Span,
+    /// Whether it creates a table that a stream joins later in the script.
+    pub(crate) is_joined_later: bool,
     script: &'a str,
 }
 
@@ -117,9 +120,10 @@ pub fn parse_with<'a>(script: &'a str, parameters: &[Value]) -> Result<Vec<State
             let span = first.span.to(last.span);
             tokens.push(SqlToken { kind: TokenKind::End, span: Span { start: span.end, end: span.end } });
             let tree = SqlParser::new(script, std::mem::take(&mut tokens), parameters).whole_statement()?;
-            statements.push(Statement { tree, span, script });
+            statements.push(Statement { tree, span, is_joined_later: false, script });
         }
         if token.kind == TokenKind::End {
+            mark_joined_tables(&mut statements);
             return Ok(statements);
         }
     }
