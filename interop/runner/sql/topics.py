@@ -44,6 +44,12 @@ class TopicStory:
         rows = self.site.sql("SELECT JSON_BUILD_OBJECT('detail', ROWVAL->'detail', 'zip', zip) AS v FROM mixed")
         equal([json.loads(row["v"]) for row in rows], records)
 
+    def mixed_between_samples(self) -> None:
+        self.site.create_topic("rare")
+        self.site.produce("rare", [{"value": json.dumps({"zip": 5 if n == 2500 else "x", "code": "7"})} for n in range(5000)])
+        warnings = self.site.try_sql("SELECT DISTINCT zip, code FROM rare").stderr
+        equal(re.findall(r"other JSON than a string in the column (\w+)", warnings), ["zip"])
+
     def dates(self) -> None:
         self.site.create_topic("stays")
         self.site.produce("stays", [{"value": json.dumps({"came": "2026-12-20", "went": "2026-12-23", "paid": "2026-12-23T06:00:00Z"})}])
@@ -75,5 +81,6 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     story = TopicStory(folder)
     return {"an empty topic has no rows, and says why it lacks a column": story.empty,
             "a column of mixed JSON enters an object only as the JSON of its record": story.mixed,
+            "a number among texts is reported, although no sample has it": story.mixed_between_samples,
             "the difference of two dates needs a cast that says its type": story.dates,
             "a terminal shows the progress of a scan, and keeps only the rows": story.progress}

@@ -1,9 +1,10 @@
 //! Notices the records of an undeclared topic that its inferred columns show incompletely or ambiguously.
 
 use super::output::ResultSink;
-use crate::formats::{RecordFormat, has_unknown_field};
+use crate::formats::{RecordFormat, has_unknown_field, is_read_as_text};
 use crate::plan::{PlannedSource, SourceField};
 use crate::types::SqlType;
+use ottla_connector::Value;
 use ottla_connector::data::json::split::members;
 
 #[derive(Default)]
@@ -18,12 +19,22 @@ pub(crate) struct RecordDoubts {
 }
 
 impl RecordDoubts {
-    /// Returns false if [`RecordDoubts::check`] finds nothing in any record of a source.
+    /// Returns false if [`RecordDoubts::check`] finds nothing in the records of a source, apart from those with a text that
+    /// [`RecordDoubts::may_be_json`].
     pub(crate) fn can_arise(source: &PlannedSource) -> bool {
         source.fields.iter().any(|field| match field {
             SourceField::Value(at) => source.relation.value.columns[*at].1.is_nested(),
             other => matches!(other, SourceField::Key(_) | SourceField::KeyText),
         })
+    }
+
+    /// Returns whether a text may have been another JSON value than a string.
+    pub(crate) fn may_be_json(value: &Value) -> bool {
+        match value.as_str().map(str::as_bytes) {
+            Some([b'{' | b'[', ..] | b"true" | b"false") => true,
+            Some([b'-' | b'0'..=b'9', ..]) => value.as_str().is_some_and(|text| text.parse::<f64>().is_ok()),
+            Some(_) | None => false,
+        }
     }
 
     pub(crate) fn check(&mut self, source: &PlannedSource, key: Option<&[u8]>, value: Option<&[u8]>) {
@@ -68,15 +79,22 @@ impl RecordDoubts {
             SourceField::Value(at) => source.relation.value.columns.get(*at),
             _ => None,
         };
-        let has_fields = |(_, of): &&(String, SqlType)| of.contains(|part| matches!(part, SqlType::Struct(_)));
-        let mut nested = source.fields.iter().filter_map(column).filter(has_fields).peekable();
-        let Some(present) = nested.peek().and_then(|_| members(str::from_utf8(value).ok()?.trim_ascii())) else {
+        let can_differ =
+            |(_, of): &&(String, SqlType)| of.contains(|part| matches!(part, SqlType::Struct(_) | SqlType::String));
+        let mut columns = source.fields.iter().filter_map(column).filter(can_differ).peekable();
+        let Some(present) = columns.peek().and_then(|_| members(str::from_utf8(value).ok()?.trim_ascii())) else {
             return;
         };
-        for (name, of) in nested {
-            if present.iter().any(|(own, json)| **own == **name && has_unknown_field(json, of)) {
+        for (name, of) in columns {
+            let Some((_, json)) = present.iter().rfind(|(own, _)| **own == **name) else { continue };
+            if has_unknown_field(json, of) {
                 self.add(format!(
                     "The column {name} lacks fields that some records have, but no sample. ROWVAL->'{name}' has all of them."
+                ));
+            }
+            if !source.relation.json_columns.contains(name) && is_read_as_text(json, of) {
+                self.add(format!(
+                    "Unlike the samples, some records have other JSON than a string in the column {name}, which counts as a text. ROWVAL->'{name}' keeps its type."
                 ));
             }
         }

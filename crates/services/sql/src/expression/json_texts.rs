@@ -12,6 +12,8 @@ use ottla_connector::data::json::split::{items, members};
 const RETURNING_JSON: [&str; 6] =
     ["JSON_BUILD_OBJECT", "JSON_CONCAT", "JSON_EMBED", "JSON_EXTRACT_PATH", "JSON_ITEMS", "TO_JSON_STRING"];
 
+const TWO_MEANINGS: &str = "this may have both JSON and other texts; take a field's JSON with ROWVAL->'name', make an object with JSON_BUILD_OBJECT, or say with ::json or ::text what all its texts are";
+
 /// Whether the texts of an expression, or the items of its arrays, are JSON.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum TextKind {
@@ -93,9 +95,7 @@ impl Binder<'_> {
         match self.scope.text_kind(&value) {
             TextKind::Plain => self.built_in("TO_JSON_STRING", vec![value], span),
             TextKind::Json => self.built_in("JSON_EMBED", vec![value], span),
-            TextKind::Mixed => Err(span.error(
-                "this may have both JSON and other texts; take a field's JSON with ROWVAL->'name', make an object with JSON_BUILD_OBJECT, or say with ::json or ::text what all its texts are",
-            )),
+            TextKind::Mixed => Err(span.error(TWO_MEANINGS)),
         }
     }
 
@@ -116,7 +116,7 @@ impl Binder<'_> {
     }
 
     /// Returns whether `||` merges its operands, as it does for PostgreSQL's `jsonb`. ksqlDB's `TO_JSON_STRING` returns a text.
-    pub(super) fn are_documents(&self, parts: &[Expression]) -> bool {
+    pub(super) fn are_documents(&self, parts: &[Expression]) -> Checked<bool> {
         let is_json = |part: &Expression| {
             let is_text = matches!(&part.operator, Operator::Call(site) if site.function.name == "TO_JSON_STRING");
             !is_text && part.of == SqlType::String && self.scope.text_kind(part) == TextKind::Json
@@ -125,6 +125,12 @@ impl Binder<'_> {
             let Operator::Constant(Value::String(text)) = &part.operator else { return false };
             members(text.trim()).is_some() || items(text.trim()).is_some()
         };
-        parts.iter().any(is_json) && parts.iter().all(|part| is_json(part) || is_literal(part))
+        let others: Vec<_> = parts.iter().filter(|part| !is_json(part) && !is_literal(part)).collect();
+        let may_be_json = others.len() < parts.len() && others.iter().all(|part| self.scope.text_kind(part) == TextKind::Mixed);
+        match others.first() {
+            None => Ok(parts.iter().any(is_json)),
+            Some(mixed) if may_be_json => Err(mixed.span.error(TWO_MEANINGS)),
+            Some(_) => Ok(false),
+        }
     }
 }

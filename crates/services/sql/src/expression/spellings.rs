@@ -69,7 +69,7 @@ impl Binder<'_> {
                 *part = part.clone().cast_to(&binder::cast(part, SqlType::String)?);
             }
         }
-        if self.are_documents(&parts) {
+        if self.are_documents(&parts)? {
             return self.built_in("JSON_CONCAT", parts, term.span);
         }
         self.built_in(if self.rules.has_ksqldb_nulls { "CONCAT" } else { "TEXTCAT" }, parts, term.span)

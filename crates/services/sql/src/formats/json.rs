@@ -53,18 +53,24 @@ fn field_texts<'a>(json: &'a str, fields: &[(String, SqlType)]) -> Option<Vec<(&
 
 /// Returns whether JSON has a value in a field that its type lacks, at any depth.
 pub(crate) fn has_unknown_field(json: &str, of: &SqlType) -> bool {
+    has_leaf(json, of, |_, of| of.is_none())
+}
+
+/// Returns whether a type has a text for a part of some JSON that is no string.
+pub(crate) fn is_read_as_text(json: &str, of: &SqlType) -> bool {
+    has_leaf(json, of, |json, of| of == Some(&SqlType::String) && !json.starts_with('"'))
+}
+
+/// Looks at each part that is not null and that its type does not take apart. A field that the type lacks has no type.
+fn has_leaf(json: &str, of: &SqlType, is_wanted: fn(&str, Option<&SqlType>) -> bool) -> bool {
     match of {
         SqlType::Struct(fields) => members(json).unwrap_or_default().iter().any(|(name, json)| {
             let known = fields.iter().find(|(own, _)| **own == **name);
-            known.map_or(*json != "null", |(_, of)| has_unknown_field(json, of))
+            known.map_or_else(|| *json != "null" && is_wanted(json, None), |(_, of)| has_leaf(json, of, is_wanted))
         }),
-        SqlType::Array(of) if of.is_nested() => {
-            items(json).unwrap_or_default().iter().any(|it| has_unknown_field(it, of))
-        }
-        SqlType::Map(_, of) if of.is_nested() => {
-            members(json).unwrap_or_default().iter().any(|(_, json)| has_unknown_field(json, of))
-        }
-        _ => false,
+        SqlType::Array(of) => items(json).unwrap_or_default().iter().any(|it| has_leaf(it, of, is_wanted)),
+        SqlType::Map(_, of) => members(json).unwrap_or_default().iter().any(|(_, it)| has_leaf(it, of, is_wanted)),
+        _ => json != "null" && is_wanted(json, Some(of)),
     }
 }
 

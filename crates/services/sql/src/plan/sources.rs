@@ -65,10 +65,11 @@ impl PlannedSource {
                 SourceField::Value(_) | SourceField::Header(_) => true,
                 _ => false,
             };
-            let is_raw_json = field == SourceField::ValueText && relation.value.encoding.format == RecordFormat::Json;
-            if is_raw_json || relation.json_columns.contains(&name) {
-                let is_mixed = relation.is_key_implicit && !is_raw_json;
-                scope.text_kinds.insert(scope.width, if is_mixed { TextKind::Mixed } else { TextKind::Json });
+            let is_plain_json = relation.value.encoding.format == RecordFormat::Json;
+            if is_plain_json && field == SourceField::ValueText {
+                scope.text_kinds.insert(scope.width, TextKind::Json);
+            } else if relation.json_columns.contains(&name) {
+                scope.text_kinds.insert(scope.width, if is_plain_json { TextKind::Mixed } else { TextKind::Json });
             }
             let column = ScopeColumn { source, name, value: scope.next_position(of), is_listed };
             let is_fallback = matches!(field, SourceField::ValueText | SourceField::HeaderTexts);

@@ -6,7 +6,7 @@ use crate::catalog::{Partitioner, Relation, check_relation};
 use crate::define::{TopicCatalog, TopicShape};
 use crate::error::{Checked, SqlError, suggestion};
 use crate::formats::{
-    CodecError, PartEncoding, PartLayout, RecordFormat, columns_of_envelopes, id_header, infer_json, named_message,
+    CodecError, PartEncoding, PartLayout, RecordFormat, columns_of_envelopes, id_header, infer_json, is_read_as_text, named_message,
     read_json, sql_type, unsampled_parts, with_texts_for_unsampled,
 };
 use crate::plan::Purpose;
@@ -198,19 +198,8 @@ fn mixed_columns(layout: &PartLayout, samples: &[&[u8]]) -> Vec<String> {
         .copied()
         .filter_map(json_object)
         .collect();
-    let mixed = layout.columns.iter().filter(|(name, of)| objects.iter().any(|it| is_read_as_text(&it[name], of)));
+    let mixed = layout.columns.iter().filter(|(name, of)| objects.iter().any(|it| is_read_as_text(&it[name].to_string(), of)));
     mixed.map(|(name, _)| name.clone()).collect()
-}
-
-/// Returns whether a type has a text for a part of some JSON that is no string.
-fn is_read_as_text(json: &serde_json::Value, of: &SqlType) -> bool {
-    match of {
-        SqlType::String => !json.is_string() && !json.is_null(),
-        SqlType::Array(of) => json.as_array().into_iter().flatten().any(|item| is_read_as_text(item, of)),
-        SqlType::Map(_, of) => json.as_object().into_iter().flatten().any(|(_, member)| is_read_as_text(member, of)),
-        SqlType::Struct(fields) => fields.iter().any(|(name, of)| is_read_as_text(&json[name], of)),
-        _ => false,
-    }
 }
 
 fn has_text(value: &Value) -> bool {

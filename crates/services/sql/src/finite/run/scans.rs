@@ -69,11 +69,11 @@ impl RowExecutor<'_> {
         self.read(&[&relation.topic], &scan.bounds, None, &mut |record| {
             let FetchedRecord { topic, partition, offset, key, value, .. } = record;
             self.budget.admit(row_bytes_max(*value))?;
-            if has_doubts {
+            let read = reader.read(record);
+            if has_doubts || read.as_ref().is_ok_and(|it| it.row.values().iter().any(RecordDoubts::may_be_json)) {
                 self.left_out.borrow_mut().doubts.check(&scan.source, *key, *value);
             }
-            let flow =
-                reader.read(record).map_err(|error| self.unreadable(relation, *value, error)).and_then(&mut *take);
+            let flow = read.map_err(|error| self.unreadable(relation, *value, error)).and_then(&mut *take);
             self.settle_of(flow, || format!("the record at offset {offset} of {topic}-{partition}"))
         })
     }
