@@ -136,19 +136,20 @@ pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Com
                 |(key, value)| Ok((import(key, schema.and_then(Schema::keys), keys)?, import(value, items, values)?));
             Value::Map(all.into_iter().map(entry).collect::<Computed<_>>()?)
         }
-        (Value::Map(mut all), SqlType::Struct(fields)) => {
-            let mut field = |(name, to): &(String, SqlType)| {
+        (Value::Map(all), SqlType::Struct(fields)) => {
+            let field = |(name, to): &(String, SqlType)| {
                 let at = field_of(name, all.iter().map(|(key, _)| key.as_str().unwrap_or_default()));
-                import(at.map_or(Value::Null, |at| all.swap_remove(at).1), items, to)
+                import(at.map_or(Value::Null, |at| all[at].1.clone()), items, to)
                     .map_err(|why| in_field(name, &why))
             };
-            Value::Struct(fields.iter().map(&mut field).collect::<Computed<_>>()?)
+            Value::Struct(fields.iter().map(field).collect::<Computed<_>>()?)
         }
-        (Value::Struct(mut all), SqlType::Struct(fields)) => {
+        (Value::Struct(all), SqlType::Struct(fields)) => {
             let own = schema.map(Schema::fields);
             let field = |(likely, (name, to)): (usize, &(String, SqlType))| {
                 let at = own.map_or(Some(likely), |own| field_of(name, own.iter().map(|field| &*field.name)));
-                let value = at.and_then(|at| all.get_mut(at)).map(std::mem::take).unwrap_or_default();
+                // Two columns whose names differ in their case can have the same field.
+                let value = at.and_then(|at| all.get(at)).cloned().unwrap_or_default();
                 import(value, own.zip(at).map(|(own, at)| &*own[at].schema), to).map_err(|why| in_field(name, &why))
             };
             Value::Struct(fields.iter().enumerate().map(field).collect::<Computed<_>>()?)

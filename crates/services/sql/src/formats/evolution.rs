@@ -20,10 +20,10 @@ impl ReaderSchema {
     /// Like [`import`], for a value that has the type `id` in this schema.
     pub(super) fn import(&self, value: Value, written: &Schema, id: TypeId, to: &SqlType) -> Computed<Value> {
         match (value, self.present_kind(id), to, written.items()) {
-            (Value::Struct(mut all), Kind::Record { fields, .. }, SqlType::Struct(columns), _) => {
+            (Value::Struct(all), Kind::Record { fields, .. }, SqlType::Struct(columns), _) => {
                 let column = |(name, to): &(String, SqlType)| {
                     let wanted = field_of(name, fields.iter().map(|field| field.name.as_str())).map(|at| &fields[at]);
-                    self.field(&mut all, written, (name, wanted), to).map_err(|why| in_field(name, &why))
+                    self.field(&all, written, (name, wanted), to).map_err(|why| in_field(name, &why))
                 };
                 columns.iter().map(column).collect::<Computed<_>>().map(Value::Struct)
             }
@@ -46,7 +46,7 @@ impl ReaderSchema {
 
     fn field(
         &self,
-        all: &mut [Value],
+        all: &[Value],
         written: &Schema,
         (column, wanted): (&str, Option<&Field>),
         to: &SqlType,
@@ -59,7 +59,7 @@ impl ReaderSchema {
         match (field_of(column, own.iter().map(|field| &*field.name)), by_alias(), wanted) {
             (None, Some(at), _) if is_hidden(&own[at].name) => Ok(Value::Null),
             (Some(at), _, wanted) | (None, Some(at), wanted) => {
-                let value = all.get_mut(at).map(std::mem::take).unwrap_or_default();
+                let value = all.get(at).cloned().unwrap_or_default();
                 match wanted {
                     Some(wanted) => self.import(value, &own[at].schema, wanted.of, to),
                     None => import(value, Some(&own[at].schema), to),

@@ -5,6 +5,7 @@ use crate::types::{Computed, SqlType};
 use ottla_connector::data::Type;
 use ottla_connector::data::json::in_field;
 use ottla_connector::{Schema, Value};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The field of each column.
@@ -28,14 +29,15 @@ fn is_verbatim(schema: &Schema, of: &SqlType) -> bool {
 }
 
 impl FieldMatch {
-    /// Returns None unless there are columns, and the schema has a field for each.
+    /// Returns None unless there are columns, and the schema has a different field for each.
     pub(super) fn of(schema: &Arc<Schema>, columns: &[(String, SqlType)]) -> Option<FieldMatch> {
         let field = |(name, of): &(String, SqlType)| {
             let at = field_of(name, schema.fields().iter().map(|field| &*field.name))?;
             Some((at, is_verbatim(&schema.fields()[at].schema, of)))
         };
         let fields: Vec<_> = columns.iter().map(field).collect::<Option<_>>()?;
-        (!fields.is_empty()).then(|| FieldMatch { schema: schema.clone(), fields })
+        let is_shared = BTreeSet::from_iter(fields.iter().map(|(at, _)| at)).len() < fields.len();
+        (!fields.is_empty() && !is_shared).then(|| FieldMatch { schema: schema.clone(), fields })
     }
 
     pub(super) fn is_of(&self, schema: &Arc<Schema>) -> bool {
