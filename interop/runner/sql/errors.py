@@ -12,6 +12,7 @@ from ..servers import free_ports, write_properties
 from ..waiting import until
 from .site import SqlSite, single_node, start_services
 
+TWO_MESSAGES = {"schemaType": "PROTOBUF", "schema": 'syntax = "proto3"; message Order { int32 cents = 1; } message Refund { int32 cents = 1; }'}
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SHOP = """
 CREATE STREAM orders (id STRING KEY, customer STRING, amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=1);
@@ -144,6 +145,20 @@ class ErrorStory:
             WINDOW TUMBLING (SIZE 1 MILLISECOND, GRACE PERIOD 0 SECONDS) GROUP BY n EMIT FINAL""")
         self.site.until_rows("SELECT n, found FROM closed", [(1, 1), (2, 1)])
 
+    def second_message(self) -> None:
+        site = self.site
+        site.create_topic("refunds")
+        number = call(site.registry_port or 0, "/subjects/refunds-value/versions", TWO_MESSAGES)[1]["id"]
+        site.produce("refunds", [{"value": number.to_bytes(5, "big") + b"\x02\x02\x08\x01"}])
+        site.sql("CREATE STREAM refunds WITH (KAFKA_TOPIC='refunds', VALUE_FORMAT='PROTOBUF'); INSERT INTO refunds VALUES (2)")
+        lines = processes.output([ottla_binary(), "consume", "-b", site.address, *site.registry, "refunds"]).splitlines()
+        equal([json.loads(line)["value_type"]["name"] for line in lines], ["Refund"] * 2)
+
+    def later_rule(self) -> None:
+        rule = {"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "0"}
+        equal(call(self.site.registry_port or 0, "/subjects/refunds-value/versions", TWO_MESSAGES | {"ruleSet": {"domainRules": [rule]}})[0], 200)
+        contains(self.site.refused("INSERT INTO refunds VALUES (3)"), "the rule mask")
+
     def _belongings(self) -> dict[str, list[str]]:
         """Returns the names of all that a statement can create."""
         site = self.site
@@ -166,4 +181,6 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "DROP removes the connector, the group, the topics and the subject": story.drop,
             "a worker that is down is named, and nothing is left": story.worker_down,
             "a query writes the ids of schemas where its topic has them": story.ids_in_headers,
-            "a record with its id in a header closes windows by its column of time": story.times_behind_ids_in_headers}
+            "a record with its id in a header closes windows by its column of time": story.times_behind_ids_in_headers,
+            "INSERT writes the Protobuf message whose columns the stream has": story.second_message,
+            "a rule that is newer than the stream is not skipped": story.later_rule}

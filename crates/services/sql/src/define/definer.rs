@@ -145,6 +145,7 @@ impl Definer<'_> {
             let sampled = self.topics.undeclared(&topic, Purpose::Stored).ok().flatten();
             if let Some(sampled) = sampled.filter(|it| it.value.encoding.schema_id == encoding.schema_id) {
                 relation.value.columns = sampled.value.columns;
+                relation.value.encoding.full_name = sampled.value.encoding.full_name;
                 check_relation(&relation, create.name.span)?;
             }
         }

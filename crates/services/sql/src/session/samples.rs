@@ -115,6 +115,7 @@ impl ClusterTopics {
         }
         if let Some(SqlType::Struct(columns)) = whole.filter(|whole| !whole.is_too_large()) {
             layout.columns = columns;
+            layout.encoding.full_name = names.pop_first().flatten().filter(|_| names.is_empty());
         }
         Ok(())
     }

@@ -31,12 +31,14 @@ impl Relation {
 }
 
 impl TargetFraming {
-    /// Fails if a schema has rules for writers.
+    /// Fails if a schema, or the latest one of its subject, has rules for writers.
     pub(crate) fn checked(target: &Relation, style: TopicStyle, schemas: &dyn SchemaStore) -> Result<Self, CodecError> {
         let mut contracts = Vec::new();
         for (part, id) in target.schema_ids() {
             let contract = schemas.contract(id)?;
-            contract.check_rules().map_err(|rules| refusal(&rules))?;
+            let newer = schemas.latest(&target.topic, part)?.filter(|latest| *latest != id);
+            let newer = newer.map(|latest| schemas.contract(latest)).transpose()?.unwrap_or_default();
+            contract.check_rules().and(newer.check_rules()).map_err(|rules| refusal(&rules))?;
             contracts.push((part, contract));
         }
         Ok(TargetFraming { style, contracts })
