@@ -55,6 +55,8 @@ class TopicStory:
         self.site.produce("stays", [{"value": json.dumps({"came": "2026-12-20", "went": "2026-12-23", "paid": "2026-12-23T06:00:00Z"})}])
         contains(self.site.refused("SELECT went - came FROM stays"), "write ::date behind both")
         equal(self.site.rows("SELECT went::date - came::date, EXTRACT(EPOCH FROM paid - went) FROM stays"), [(3, 6 * 3600)])
+        equal(self.site.rows("SELECT came + 3 = went FROM stays"), [(True,)])
+        contains(self.site.refused("SELECT paid + 1 FROM stays"), "PARSE_DATE")
 
     def progress(self) -> None:
         """The terminal is not read for a while, which holds the scan up at its first rows."""

@@ -64,8 +64,11 @@ impl Binder<'_> {
         }
         let (terms, filter) = term.operands.split_at(term.operands.len() - usize::from(clauses.has_filter));
         let (terms, keys) = terms.split_at(terms.len() - clauses.order.len());
-        let mut arguments = self.arguments(function, terms)?;
         let counts_members = clauses.is_distinct && function.name == "COUNT";
+        let mut arguments = match terms {
+            [row] if counts_members && row.form == TermForm::Row => vec![self.counted_row(row)?],
+            _ => self.arguments(function, terms)?,
+        };
         if counts_members {
             function = SqlFunction::built_in("COUNT_DISTINCT");
         } else if clauses.is_distinct || !keys.is_empty() {
@@ -87,6 +90,13 @@ impl Binder<'_> {
         }
         let call = filter.iter().try_fold(call, |call, condition| self.filtered(call, condition))?;
         Ok(self.null_if_empty(call))
+    }
+
+    fn counted_row(&mut self, row: &Term) -> Checked<Expression> {
+        let values = row.operands.iter().map(|value| self.bind(value).map(|value| self.sortable(value)));
+        let operands = values.collect::<Checked<Vec<_>>>()?;
+        let fields = operands.iter().zip(1..).map(|(value, number)| (format!("F{number}"), value.of.clone()));
+        Ok(Expression { operator: Operator::Struct, of: SqlType::Struct(fields.collect()), operands, span: row.span })
     }
 
     fn filtered(&mut self, mut call: Expression, condition: &Term) -> Checked<Expression> {

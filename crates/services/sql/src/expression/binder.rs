@@ -60,6 +60,7 @@ impl<'a> Binder<'a> {
                 self.json_cast(term)?
             }
             TermForm::RoundingCast(syntax) => self.rounding_cast(syntax, term)?,
+            TermForm::Row => return Err(term.span.error("only =, <>, IN and COUNT(DISTINCT …) take a row of values")),
             TermForm::Lambda(_) => return Err(term.span.error("only TRANSFORM, FILTER and REDUCE take a lambda")),
             _ => {
                 let mut operands = term.operands.iter().map(|it| self.bind(it)).collect::<Checked<Vec<_>>>()?;
@@ -176,6 +177,7 @@ impl<'a> Binder<'a> {
             | TermForm::Concatenation
             | TermForm::Member(_)
             | TermForm::RoundingCast(_)
+            | TermForm::Row
             | TermForm::Lambda(_) => {
                 unreachable!("bind handles these forms itself")
             }

@@ -51,6 +51,15 @@ impl Binder<'_> {
                 span: term.span,
             });
         }
+        if let (Arithmetic::Add | Arithmetic::Subtract, [date, days]) = (operator, &mut operands[..])
+            && self.scope.has_times_in_texts
+            && date.of == SqlType::String
+            && matches!(days.of, SqlType::Integer | SqlType::BigInt)
+        {
+            // Of all times, only a date takes a number. Any other text fails.
+            let pattern = constant(Value::String("yyyy-MM-dd".to_owned()), date.span);
+            *date = self.built_in("PARSE_DATE", vec![date.clone(), pattern], date.span)?;
+        }
         if has_time {
             term.operands.iter().zip(&mut operands).try_for_each(|(term, operand)| as_timestamp(term, operand))?;
         }

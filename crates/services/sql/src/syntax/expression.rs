@@ -99,7 +99,7 @@ impl<'a> SqlParser<'a> {
         } else {
             return Ok(operands.remove(0));
         };
-        let test = self.made(form, operands, start)?;
+        let test = self.made_test(form, operands, start)?;
         if is_negated { self.made(TermForm::Not, vec![test], start) } else { Ok(test) }
     }
 
@@ -247,8 +247,9 @@ impl<'a> SqlParser<'a> {
                 let select = self.subquery()?;
                 return self.made(TermForm::Scalar(select), Vec::new(), start);
             }
-            let inner = self.term()?;
-            return self.require(")").map(|()| inner);
+            let mut values = self.list(Self::term)?;
+            self.require(")")?;
+            return if values.len() == 1 { Ok(values.remove(0)) } else { self.made(TermForm::Row, values, start) };
         }
         if self.sees("$") {
             return self.parameter_term();
@@ -359,9 +360,10 @@ impl<'a> SqlParser<'a> {
     pub(super) fn argument(&mut self) -> Checked<Term> {
         let start = self.span();
         let is_symbol = |ahead: usize, symbol| *self.peek(ahead) == TokenKind::Symbol(symbol);
+        let is_lambda_end = |ahead| is_symbol(ahead, ")") && is_symbol(ahead + 1, "=>");
         let parameters = if is_symbol(1, "=>") {
             vec![self.identifier()?]
-        } else if is_symbol(0, "(") && (is_symbol(2, ",") || is_symbol(2, ")") && is_symbol(3, "=>")) {
+        } else if is_symbol(0, "(") && (2..).step_by(2).find(|ahead| !is_symbol(*ahead, ",")).is_some_and(is_lambda_end) {
             self.advance();
             self.list_until(")", Self::identifier)?
         } else {

@@ -6,6 +6,7 @@ mod intervals;
 mod joined_tables;
 mod parser;
 mod query;
+mod rows;
 mod sources;
 mod statement;
 mod tokens;

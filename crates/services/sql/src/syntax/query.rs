@@ -22,7 +22,7 @@ const ROLLUP_KEYS_MAX: usize = 32;
 
 impl SqlParser<'_> {
     pub(super) fn sees_query(&self) -> bool {
-        self.sees("SELECT") || self.sees("WITH")
+        self.sees("SELECT") || self.sees("WITH") || self.sees("VALUES (")
     }
 
     pub(super) fn select(&mut self) -> Checked<Select> {
@@ -49,8 +49,9 @@ impl SqlParser<'_> {
 
     fn named_query(&mut self) -> Checked<NamedQuery> {
         let name = self.identifier()?;
+        let column_names = self.column_names()?;
         self.require("AS (")?;
-        Ok(NamedQuery { name, select: *self.subquery()? })
+        Ok(NamedQuery { name, select: Select { column_names, ..*self.subquery()? } })
     }
 
     fn combined(
@@ -74,11 +75,14 @@ impl SqlParser<'_> {
         })
     }
 
-    /// Parses the clauses from `SELECT` to `HAVING`, or a query in parentheses.
+    /// Parses the clauses from `SELECT` to `HAVING`, the rows of `VALUES`, or a query in parentheses.
     fn block(&mut self) -> Checked<Select> {
         let start = self.span();
         if self.takes("(") {
             return Ok(Select::all_of(SourceRows::Query(self.subquery()?), self.since(start)));
+        }
+        if self.takes("VALUES") {
+            return self.listed_rows(start);
         }
         self.require("SELECT")?;
         let mut select = Select::all_of(SourceRows::One, start);

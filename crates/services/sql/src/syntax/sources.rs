@@ -45,6 +45,8 @@ impl SqlParser<'_> {
         if matches!(source.rows, SourceRows::Unnest(_)) && self.takes("(") {
             source.name = self.identifier()?;
             self.require(")")?;
+        } else if let SourceRows::Query(select) = &mut source.rows {
+            select.column_names = self.column_names()?;
         } else if is_series && source.alias.is_none() {
             "generate_series".clone_into(&mut source.name.typed);
         }

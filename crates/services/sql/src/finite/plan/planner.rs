@@ -106,6 +106,13 @@ impl<'a> FinitePlanner<'a> {
         let planned = planned.and_then(|()| if is_of_stream { self.windowed(select) } else { self.block(select) });
         self.named.borrow_mut().truncate(outer);
         let mut query = planned?;
+        if let Some(name) = select.column_names.get(query.columns.len()) {
+            return Err(name.span.error(format!("the query has no column for the name {name}")));
+        }
+        for ((column, plain), name) in query.columns.iter_mut().zip(&mut query.plain_names).zip(&select.column_names) {
+            column.name.clone_from(&name.typed);
+            plain.clone_from(&name.typed);
+        }
         query.depth = query.rows.depth();
         if query.depth > DEPTH_MAX {
             return Err(select.span.error(format!("the query has more than {DEPTH_MAX} operators within each other")));

@@ -4,14 +4,13 @@ use super::executor::{EarlyEnd, Flow, LeftOut, RowExecutor, TopicRecords};
 use crate::bare::ResultSink;
 use crate::budget::QueryBudget;
 use crate::error::Checked;
-use crate::expression::{SubqueryResult, SubqueryUse};
+use crate::expression::{SubqueryResult, SubqueryRows, SubqueryUse};
 use crate::finite::operators::{FiniteQuery, FiniteStatement};
 use crate::finite::plan::FinitePlanner;
 use crate::syntax::tree::Select;
 use crate::topology::Surroundings;
-use crate::types::{RowKey, row_bytes};
+use crate::types::row_bytes;
 use std::cell::{Cell, RefCell};
-use std::collections::HashSet;
 use std::sync::Arc;
 
 /// What a `SELECT` that ends needs beside its plan.
@@ -58,7 +57,7 @@ impl RowExecutor<'_> {
         let mut held = self.memory();
         for (query, result) in &statement.subqueries {
             let rows = self.subquery(query, result)?;
-            held.add(rows.iter().map(|row| row_bytes(&row.0)).sum())?;
+            held.add(rows.iter().map(row_bytes).sum())?;
             result.rows.get_or_init(|| rows);
         }
         self.run(&statement.query.rows, &mut |row| {
@@ -68,18 +67,18 @@ impl RowExecutor<'_> {
         })
     }
 
-    fn subquery(&self, query: &FiniteQuery, result: &SubqueryResult) -> Result<HashSet<RowKey>, EarlyEnd> {
+    fn subquery(&self, query: &FiniteQuery, result: &SubqueryResult) -> Result<SubqueryRows, EarlyEnd> {
         let mut held = self.memory();
-        let mut rows = HashSet::new();
+        let mut rows = SubqueryRows::default();
         let flow = self.run(&query.rows, &mut |mut row| {
-            if result.usage == SubqueryUse::Scalar && !rows.is_empty() {
+            if result.usage == SubqueryUse::Scalar && rows.iter().next().is_some() {
                 return Err(result.span.error("this subquery has more than one row").into());
             }
-            if let Some(member) = result.member.get() {
-                row = vec![self.value(member, &row)?];
+            if let Some(members) = result.members.get() {
+                row = self.values(members, &row)?;
             }
             let bytes = row_bytes(&row);
-            held.add(bytes * usize::from(rows.insert(RowKey(row))))?;
+            held.add(bytes * usize::from(rows.insert(row)))?;
             if result.usage == SubqueryUse::Exists { Err(EarlyEnd::Enough) } else { Ok(()) }
         });
         if matches!(flow, Err(EarlyEnd::Enough)) { Ok(rows) } else { flow.map(|()| rows) }

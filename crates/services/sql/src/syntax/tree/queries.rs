@@ -24,6 +24,8 @@ pub(crate) struct Select {
     pub(crate) order_by: Vec<(Term, SortOrder)>,
     pub(crate) limit: Option<u64>,
     pub(crate) offset: u64,
+    /// The names that an alias gives to its first columns.
+    pub(crate) column_names: Vec<Identifier>,
     pub(crate) span: Span,
 }
 
@@ -60,6 +62,7 @@ impl Select {
             order_by: Vec::new(),
             limit: None,
             offset: 0,
+            column_names: Vec::new(),
             span,
         }
     }

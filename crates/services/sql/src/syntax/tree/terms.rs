@@ -109,6 +109,8 @@ pub(crate) enum TermForm {
     Case,
     /// A value, pairs of another value and a result, and then the result of `ELSE`.
     CaseOf,
+    /// `(a, b)`.
+    Row,
     Array,
     /// Pairs of a key and a value.
     Map,
