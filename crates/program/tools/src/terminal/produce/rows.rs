@@ -47,6 +47,8 @@ pub(super) struct Cells {
     /// The line on which it begins.
     pub(super) line: u64,
     pub(super) cells: Vec<String>,
+    /// The rows right above it that have delimiters, but no content.
+    pub(super) empty_above: u64,
     delimiter: char,
 }
 
@@ -201,6 +203,7 @@ impl<'i> Rows<'i> {
 
     /// Returns the next row that is not empty. A wrong quote ends the pass, because the rows behind it are unknown.
     pub(super) fn next(&mut self) -> Result<Option<Cells>, Failure> {
+        let mut empty_above = 0;
         while self.lines.advance()? {
             let line = self.lines.number;
             let text = self.text()?;
@@ -209,12 +212,14 @@ impl<'i> Rows<'i> {
                 continue;
             }
             let delimiter = self.delimiter.unwrap_or_else(|| delimiter_of(text));
-            // pandas writes a missing value so, because an empty line would be no row.
-            let is_missing_value = self.has_one_column && text.trim_end() == "\"\"";
+            // pandas writes two quotes for the only value of a row, because an empty line would be no row.
+            let is_missing_value =
+                self.has_one_column && text.trim_end() == "\"\"" || self.missing.is_some_and(|mark| text.contains(mark));
             let cells = self.split(delimiter)?;
             if is_missing_value || cells.iter().any(|cell| !matches!(cell.trim(), "" | "\u{1a}")) {
-                return Ok(Some(Cells { line, cells, delimiter }));
+                return Ok(Some(Cells { line, cells, empty_above, delimiter }));
             }
+            empty_above += u64::from(cells.len() > 1);
         }
         Ok(None)
     }

@@ -249,7 +249,9 @@ fn guess(
     progress: &Progress,
 ) -> Result<Vec<String>, Failure> {
     let mut remarks = Vec::new();
+    let mut empty_rows = 0;
     for_each_row(input, head, &mut |row| {
+        empty_rows += row.empty_above;
         for source in sources.iter_mut() {
             let cell = row.cells.get(source.column).map_or("", String::as_str);
             if source.guess.see(cell, locale) {
@@ -260,6 +262,9 @@ fn guess(
         input.show(progress, row.line);
         Ok(())
     })?;
+    if empty_rows > 0 {
+        progress.line(format!("Rows whose cells are all empty are left out: {empty_rows}."));
+    }
     Ok(remarks)
 }
 
