@@ -123,8 +123,8 @@ def ids_stay_in_headers(user: User) -> None:
 
 
 def copy_with_an_id_in_its_header_follows_its_target(user: User) -> None:
-    """The newest value is in the second partition, before many tombstones. `produce` names its schema by the GUID."""
-    user.create("guid", "blank", "prefixed", "guarded", "wider", options="--partitions 2")
+    """The newest value is in the second partition, before many tombstones, and the third has a newer one. `produce` names its schema by the GUID."""
+    user.create("guid", "blank", "prefixed", "guarded", "wider", options="--partitions 3")
     for topic in "guid", "blank", "prefixed":
         number = user.register(f"{topic}-value", "AVRO", AVRO)
     user.register("wider-value", "AVRO", AVRO.replace('"fields": [', '"fields": [{"name": "more", "type": "int", "default": 7}, '))
@@ -135,6 +135,7 @@ def copy_with_an_id_in_its_header_follows_its_target(user: User) -> None:
     producer.produce("guid", b"\x0412\x06", partition=1, headers={"__value_schema_id": number.to_bytes(5, "big")})
     for _ in range(20):
         producer.produce("guid", None, b"gone", partition=1)
+    producer.produce("guid", None, b"gone", partition=2, timestamp=int(time.time() * 1000) + 1000)
     equal(producer.flush(60), 0)
     user.run("ottla produce guid", ORDER)
     user.run("ottla produce prefixed", ORDER)

@@ -10,6 +10,7 @@ use ottla_client::{At, Client, Record, RequestError, Topic, TopicPartition};
 use ottla_schema::Format;
 use ottla_schema::client::{SchemaId, UnrunRules, WriteContract, id_header, read_message_path};
 use ottla_wire::ErrorCode;
+use std::cmp::Reverse;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ pub fn id_in_prefix(mut bytes: &[u8]) -> Option<i32> {
 }
 
 impl TopicStyle {
-    /// Reads the end of a partition. A topic that is missing or empty, or that the user may not read, shows nothing.
+    /// Reads the ends of partitions until one has a value. A topic that is missing or empty, or that the user may not read, shows nothing.
     pub async fn read(client: &Client, topic: &str) -> TopicStyle {
         let why = match client.host().within(READ_TIMEOUT, Box::pin(TopicStyle::of_newest(client, topic))).await {
             Some(Ok(style)) => return style,
@@ -114,21 +115,30 @@ impl TopicStyle {
         if !client.admin().describe(Authorized::topic(topic)).await?.allows(Operation::Read) {
             return Ok(style);
         }
-        let Some((partition, log)) = newest_partition(client, topic).await? else { return Ok(style) };
+        for (partition, log) in newest_first(client, topic).await? {
+            style.follow_end(client, &partition, log).await?;
+            if style.has_seen_value {
+                break;
+            }
+        }
+        Ok(style)
+    }
+
+    async fn follow_end(&mut self, client: &Client, partition: &TopicPartition, log: Range<i64>) -> Result<(), RequestError> {
         for count in NEWEST_OFFSETS {
             let mut range =
                 ReadRange { offsets: log.start.max(log.end - count)..log.end, bytes_max: 1 << 20, is_committed: false };
             let is_whole = range.offsets.start == log.start;
             while !range.offsets.is_empty() {
-                let fetched = client.read_range(&partition, &range).await?;
+                let fetched = client.read_range(partition, &range).await?;
                 range.offsets.start = if fetched.reached > range.offsets.start { fetched.reached } else { log.end };
-                fetched.flatten().for_each(|batch| batch.records().for_each(|record| style.follow(&record)));
+                fetched.flatten().for_each(|batch| batch.records().for_each(|record| self.follow(&record)));
             }
-            if is_whole || style.has_seen_value {
+            if is_whole || self.has_seen_value {
                 break;
             }
         }
-        Ok(style)
+        Ok(())
     }
 
     fn follow(&mut self, record: &Record<'_>) {
@@ -138,8 +148,8 @@ impl TopicStyle {
     }
 }
 
-/// Returns the partition with the newest record among those with a leader, and its offsets.
-async fn newest_partition(client: &Client, topic: &str) -> Result<Option<(TopicPartition, Range<i64>)>, RequestError> {
+/// Returns the partitions that have a leader and records, with their offsets, beginning with that of the newest record.
+async fn newest_first(client: &Client, topic: &str) -> Result<Vec<(TopicPartition, Range<i64>)>, RequestError> {
     let admin = client.admin();
     let led = admin.describe(Topic::named(topic)).await?.partitions.into_iter().filter(|it| it.leader.is_some());
     let partitions: Vec<_> = led.map(|it| TopicPartition::new(topic, it.partition)).collect();
@@ -152,7 +162,9 @@ async fn newest_partition(client: &Client, topic: &str) -> Result<Option<(TopicP
         .zip(ends)
         .filter_map(|((partition, start), (_, end))| Some((partition, start.ok()??.offset..end.ok()??.offset)));
     let time_of = |partition: &TopicPartition| newest.get(partition)?.as_ref().ok()?.as_ref()?.timestamp;
-    Ok(logs.filter(|(_, log)| !log.is_empty()).max_by_key(|(partition, _)| time_of(partition)))
+    let mut logs: Vec<_> = logs.filter(|(_, log)| !log.is_empty()).collect();
+    logs.sort_by_key(|(partition, _)| Reverse(time_of(partition)));
+    Ok(logs)
 }
 
 fn is_hidden(error: &RequestError) -> bool {
