@@ -229,6 +229,7 @@ fn position(line: &Line<'_>, facts: &Facts) -> Position {
         next,
         lag,
         behind_ms,
+        back_off_ms: line.number("back-off").unwrap_or(0),
         rate,
         is_left: line.has("left"),
         committed_at: line.number("committed").map(|ms| WallClock(NOW.0 - ms)),

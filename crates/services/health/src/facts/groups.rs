@@ -63,12 +63,21 @@ pub struct Position {
     pub lag: Option<i64>,
     /// Age of the oldest of these records. None until it is known.
     pub behind_ms: Option<i64>,
+    /// The time for which the consumer of a retry topic holds these records back on purpose.
+    pub back_off_ms: i64,
     /// Records read per second. None until two rounds have seen the position.
     pub rate: Option<f32>,
     /// The readings behind its rate.
     pub pace: Pace,
     /// When a round has last seen it advance while its group had no members. Such a reader assigns its partitions itself.
     pub committed_at: Option<WallClock>,
+}
+
+impl Position {
+    /// Returns for how long the oldest unread record has been due. Retention goes by its whole age instead.
+    pub(crate) fn overdue_ms(&self) -> Option<i64> {
+        Some(self.behind_ms?.saturating_sub(self.back_off_ms))
+    }
 }
 
 /// How far a group has read in some partitions.

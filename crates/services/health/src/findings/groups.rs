@@ -41,7 +41,7 @@ fn topic_of(position: &Position) -> Vec<Affected> {
 /// Returns whether the verdict on a group depends on its pace, which only a second round shows.
 pub fn needs_rates(facts: &Facts) -> bool {
     facts.groups.iter().filter(|group| may_be_reading(facts, group)).any(|group| {
-        current(group).any(|position| position.behind_ms >= Some(BEHIND_MS))
+        current(group).any(|position| position.overdue_ms() >= Some(BEHIND_MS))
             || loses_by_time(facts, group).or_else(|| loses_by_size(facts, group)).is_some()
     })
 }
@@ -183,7 +183,7 @@ fn far_behind<'a>(facts: &'a Facts, group: &'a GroupFacts) -> impl Iterator<Item
         let commits = positions.iter().filter(|it| it.rate > Some(0.0)).filter_map(|it| it.committed_at);
         let judged_at = if group.members == Some(0) { commits.max() } else { Some(facts.at) };
         let least_ms = judged_at.map(|at| BEHIND_MS + facts.at.0 - at.0);
-        positions.iter().filter(move |it| !it.is_left && least_ms.is_some() && it.behind_ms >= least_ms)
+        positions.iter().filter(move |it| !it.is_left && least_ms.is_some() && it.overdue_ms() >= least_ms)
     })
 }
 

@@ -19,8 +19,8 @@ pub(super) const MARKERS_MAX: i64 = 8;
 /// What is at an offset.
 #[derive(Clone, Copy)]
 pub(super) enum Found {
-    /// The next record is due at this time.
-    Record(i64),
+    /// The next record has this timestamp, and its consumer holds it back for so long.
+    Record { time_ms: i64, back_off_ms: i64 },
     /// Only markers follow, up to this end of the log.
     Markers(i64),
 }
@@ -36,6 +36,8 @@ struct Times {
     points: Vec<Point>,
     /// Offsets that hold only markers.
     markers: Range<i64>,
+    /// That of the record that was fetched last.
+    back_off_ms: i64,
     failed: Option<WallClock>,
 }
 
@@ -89,8 +91,9 @@ impl Ages {
         let times = &mut partitions[number];
         times.failed = found.err();
         match found {
-            Ok(Found::Record(time)) => {
-                let point = Point { offset, time, is_used: false };
+            Ok(Found::Record { time_ms, back_off_ms }) => {
+                times.back_off_ms = back_off_ms;
+                let point = Point { offset, time: time_ms, is_used: false };
                 times.points.insert(times.points.partition_point(|known| known.offset < offset), point);
             }
             Ok(Found::Markers(end)) if times.markers.end == end => {
@@ -112,6 +115,7 @@ impl Ages {
             {
                 position.lag = position.lag.map(|_| 0);
             }
+            position.back_off_ms = times.map_or(0, |times| times.back_off_ms);
             position.behind_ms = match position.lag {
                 None => None,
                 Some(0) => Some(0),
@@ -162,12 +166,13 @@ impl Times {
     }
 }
 
-/// Returns the timestamp of a record, or the end of its back-off in one of Spring Kafka's retry topics. It is no lag before that.
-pub(super) fn due_time(record: &Record<'_>) -> i64 {
+/// Returns how long a record waits in one of Spring Kafka's retry topics, or 0 for any other record.
+pub(super) fn back_off_ms(record: &Record<'_>) -> i64 {
     let header = record.headers.iter().filter(|header| header.key == b"retry_topic-backoff-timestamp").last();
     // The header has the bytes of Java's BigInteger.
     let bytes = header.and_then(|header| header.value).filter(|bytes| bytes.len() < size_of::<i64>());
-    bytes.unwrap_or_default().iter().fold(0, |time, byte| time << 8 | i64::from(*byte)).max(record.timestamp)
+    let due_ms: i64 = bytes.unwrap_or_default().iter().fold(0, |time, byte| time << 8 | i64::from(*byte));
+    due_ms.saturating_sub(record.timestamp).max(0)
 }
 
 /// Returns whether the end of the partition has passed `offset` during the last rounds.
@@ -219,8 +224,9 @@ mod tests {
         let place = TopicPartition::new("t", 0);
         assert_eq!(ages.wanted(&facts, 1), [(place.clone(), 100)]);
         assert_eq!(behind(&mut ages, &mut facts), [None, None]);
-        ages.learn(&place, 100, Ok(Found::Record(facts.at.0 - 80_000)));
+        ages.learn(&place, 100, Ok(Found::Record { time_ms: facts.at.0 - 80_000, back_off_ms: 70_000 }));
         assert_eq!(behind(&mut ages, &mut facts), [Some(80_000), Some(40_000)]);
+        assert_eq!(facts.groups[0].positions[0].overdue_ms(), Some(10_000));
         assert_eq!(ages.wanted(&facts, 9), [(place, 600)]);
     }
 

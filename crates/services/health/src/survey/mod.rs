@@ -23,7 +23,7 @@ pub use groups::{Listing, listing as list_groups};
 pub use letters::{LETTERS_TOPIC, letters_fault};
 
 use crate::facts::{Facts, StateTopics, TopicFacts};
-use ages::{Ages, Found, MARKERS_MAX, due_time};
+use ages::{Ages, Found, MARKERS_MAX, back_off_ms};
 use ottla_client::admin::ClusterId;
 use ottla_client::consume::ReadRange;
 use ottla_client::{Client, RequestError, TopicPartition};
@@ -146,7 +146,7 @@ impl Rounds {
             let end =
                 facts.partition(&place.topic, place.partition).and_then(|it| it.log).map_or(offset, |log| log.end);
             let found = if tiers::may_be_remote(facts, &place, offset) {
-                self.tiers.time_at(facts, &place, offset).map(Found::Record)
+                self.tiers.time_at(facts, &place, offset).map(|time_ms| Found::Record { time_ms, back_off_ms: 0 })
             } else {
                 host.within(RESPONSE_MAX, Box::pin(find(client, &place, offset..end))).await.flatten()
             };
@@ -165,7 +165,7 @@ async fn find(client: &Client, place: &TopicPartition, mut offsets: Range<i64>) 
         let mut fetched = client.read_range(place, &range).await.ok()?;
         for batch in fetched.by_ref() {
             if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offsets.start) {
-                return Some(due_time(&record)).filter(|time| *time > 0).map(Found::Record);
+                return (record.timestamp > 0).then(|| Found::Record { time_ms: record.timestamp, back_off_ms: back_off_ms(&record) });
             }
         }
         if fetched.reached >= offsets.end {

@@ -90,7 +90,7 @@ async fn read_results(client: &Client, facts: &Facts, queries: &mut [QueryFacts]
             continue;
         };
         let place = TopicPartition::new(&query.result_topic, number);
-        if let Some(Found::Record(time_ms)) = find(client, &place, log.start.max(log.end - 2)..log.end).await {
+        if let Some(Found::Record { time_ms, .. }) = find(client, &place, log.start.max(log.end - 2)..log.end).await {
             query.last_result_at = Some(WallClock(time_ms));
         }
     }
