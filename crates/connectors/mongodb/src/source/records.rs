@@ -31,7 +31,7 @@ pub(super) struct Records {
     has_document_keys: bool,
     hides_offsets: bool,
     /// Whether a transform may give a record another topic. The worker checks the name then.
-    has_transforms: bool,
+    may_be_routed: bool,
     is_tolerant: bool,
     logs_errors: bool,
     dead_topic: String,
@@ -74,7 +74,7 @@ impl Records {
             has_tombstones: settings.has_tombstones,
             has_document_keys: settings.has_document_keys,
             hides_offsets: settings.collection.is_empty(),
-            has_transforms: given.get("transforms").is_some_and(|names| !names.trim().is_empty()),
+            may_be_routed: has_router(given),
             is_tolerant: is(
                 if settings.tolerance.is_some() { "mongo.errors.tolerance" } else { "errors.tolerance" },
                 "all",
@@ -106,7 +106,7 @@ impl Records {
             Some(RawBsonRef::Document(key)) if self.has_document_keys => Cow::Borrowed(key),
             _ => Cow::Owned(RawDocumentBuf::from_iter(get(whole, ID).map(|id| (cstr!("_id"), id)))),
         };
-        if !self.has_transforms && !is_topic_name(&topic) {
+        if !self.may_be_routed && !is_topic_name(&topic) {
             let why = format!("{topic} is no valid name of a topic");
             return self.tolerate(&why, "Name its topic in topic.namespace.map", &key, value);
         }
@@ -164,6 +164,16 @@ impl Records {
         let json = |document| Style::Relaxed.document(document).map_err(Fault::stuck);
         Ok(Some(Record::new(self.dead_topic.as_str(), value.map_or(Ok("{}".to_owned()), json)?).with_key(json(key)?)))
     }
+}
+
+/// Of Apache Kafka's own transforms, only the routers change a topic. Any other class may do so.
+fn has_router(given: &Properties) -> bool {
+    let keeps_topic = |name: &str| {
+        let class = given.get(&format!("transforms.{name}.type")).map_or("", |class| class.trim());
+        class.starts_with("org.apache.kafka.connect.transforms.") && !class.ends_with("Router")
+    };
+    let names = given.get("transforms").map_or("", String::as_str);
+    names.split(',').map(str::trim).any(|name| !name.is_empty() && !keeps_topic(name))
 }
 
 impl<'a> Event<'a> {

@@ -79,7 +79,7 @@ settings_with_server! { pub(crate) struct SourceSettings {
     pub(super) heartbeat_topic: String = Setting::new("heartbeat.topic.name", Kind::String, "__mongodb_heartbeats").valid(Valid::NotEmpty).low()
         .doc("Topic for heartbeat records."),
     pub(super) partition: String = Setting::new("offset.partition.name", Kind::String, "")
-        .doc("Name under which the offset is stored. By default it is made of hosts, database and collection, so a change of these starts anew."),
+        .doc("Name under which the offset is stored. By default it is made of hosts, database and collection, so a source with another database or collection starts anew."),
     pub(super) tolerance: Option<String> = Setting::new("mongo.errors.tolerance", Kind::String, "").null().valid(Valid::OneOfAnyCase(&["none", "all"]))
         .doc("Replaces errors.tolerance for events that do not fit their schema."),
     pub(super) logs_errors: Option<bool> = Setting::new("mongo.errors.log.enable", Kind::Boolean, "").null().low()

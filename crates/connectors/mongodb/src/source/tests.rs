@@ -111,5 +111,6 @@ fn own_tolerance_decides_about_a_collection_whose_name_is_no_topic() {
     );
     assert_eq!(topic("mongo.errors.tolerance=all"), Ok(None));
     assert_eq!(topic("errors.tolerance=all\nerrors.deadletterqueue.topic.name=dead"), Ok(Some("dead".to_owned())));
+    assert!(topic("transforms=mark\ntransforms.mark.type=org.apache.kafka.connect.transforms.InsertHeader").is_err());
     assert_eq!(topic("transforms=route"), Ok(Some("d.my c".to_owned())));
 }
