@@ -51,8 +51,13 @@ fn change_brokers(
     brokers: &BTreeSet<i32>,
     change: impl Fn(Configs) -> Configs,
 ) -> Result<(), RequestError> {
+    let running = admin.list(Brokers::all()).wait()?;
     for broker in brokers {
-        admin.alter(change(Configs::broker(BrokerId(*broker)))).wait()?;
+        if running.iter().any(|node| node.id.0 == *broker) {
+            admin.alter(change(Configs::broker(BrokerId(*broker)))).wait()?;
+        } else {
+            output::note(format_args!("Broker {broker} is not running, so its throttle stays as it is."));
+        }
     }
     Ok(())
 }
