@@ -130,6 +130,9 @@ pub(crate) fn bare_topology(
 
 /// A result keeps the headers of its input, except those that name the schemas of that input.
 fn with_schema_ids(headers: &Headers, own: Vec<OwnedHeader>) -> Headers {
+    if headers.iter().next().is_none() && own.is_empty() {
+        return Headers::default();
+    }
     let ids = [Part::Key, Part::Value].map(id_header);
     let own = own
         .into_iter()

@@ -195,7 +195,7 @@ impl Evaluator {
         let mut all = if let SqlRow::Values(all) = std::mem::take(states) { all } else { Vec::new() };
         all.resize(self.grouping().aggregates.len(), Value::Null);
         for (((site, aggregator), state), other) in self.grouping().aggregators().zip(&mut all).zip(others) {
-            if other != Value::Null {
+            if !matches!(other, Value::Null) {
                 change(site, aggregator, state, other);
             }
         }
@@ -204,7 +204,8 @@ impl Evaluator {
 
     /// Returns the outputs of a group that passes `HAVING`.
     fn result(&self, key: &[Value], states: &[Value]) -> Computed<Option<SqlRow>> {
-        let mut row = key.to_vec();
+        let mut row = Vec::with_capacity(key.len() + states.len());
+        row.extend_from_slice(key);
         for (at, (site, aggregator)) in self.grouping().aggregators().enumerate() {
             let result = match (states.get(at).unwrap_or(&Value::Null), key.get(self.grouping().keys.len())) {
                 (Value::Map(changes), Some(start)) if site.counts_members() => Ok(count_in_window(changes, start)),

@@ -37,8 +37,10 @@ impl SqlRow {
     pub(crate) fn key(mut values: Vec<Value>) -> SqlRow {
         for value in &mut values {
             // The bytes of -0.0 differ from those of 0.0.
-            if *value == Value::Float64(0.0) {
-                *value = Value::Float64(0.0);
+            if let Value::Float64(number) = value
+                && *number == 0.0
+            {
+                *number = 0.0;
             }
         }
         if matches!(values[..], [] | [Value::Null]) { SqlRow::Null } else { SqlRow::Values(values) }

@@ -81,10 +81,10 @@ impl RecordWriter {
     fn write_key(&self, key: &SqlRow) -> Result<WrittenKey, CodecError> {
         let (columns, bounds) = key.values().split_at(self.key_columns.min(key.values().len()));
         let mut bytes = if columns.is_empty() { None } else { self.keys.write(columns)? };
-        let times = match (self.window, bounds) {
-            (Some(KeyWindow::Fixed { .. }), [start, _]) => vec![start],
-            (Some(KeyWindow::Session), [start, end]) => vec![end, start],
-            _ => Vec::new(),
+        let times: &[&Value] = match (self.window, bounds) {
+            (Some(KeyWindow::Fixed { .. }), [start, _]) => &[start],
+            (Some(KeyWindow::Session), [start, end]) => &[end, start],
+            _ => &[],
         };
         for time in times.iter().filter_map(|time| time.as_i64()) {
             bytes.get_or_insert_default().extend(time.to_be_bytes());

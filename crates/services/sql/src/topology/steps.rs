@@ -98,7 +98,12 @@ impl Evaluator {
         all: impl IntoIterator<Item = &'e Expression>,
         row: &[Value],
     ) -> Computed<Vec<Value>> {
-        all.into_iter().map(|expression| self.value(expression, row)).collect()
+        let all = all.into_iter();
+        let mut values = Vec::with_capacity(all.size_hint().0);
+        for expression in all {
+            values.push(self.value(expression, row)?);
+        }
+        Ok(values)
     }
 
     /// Returns whether a condition is true, and not false or null. A missing condition is true.

@@ -112,11 +112,11 @@ impl<K, V> Forward<K, V> {
 
     /// Hands the records to the next operators, and notes whether the closure has asked for a commit.
     pub(super) fn deliver(
-        self,
+        &mut self,
         cx: &Cx,
         mut each: impl FnMut(&K, &V, At<'_>) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        if let Some(failure) = self.context.failure.into_inner() {
+        if let Some(failure) = self.context.failure.take() {
             return Err(failure.into());
         }
         if self.context.is_dropped.get() {

@@ -202,7 +202,16 @@ impl RowExecutor<'_> {
         })
     }
 
-    pub(super) fn take_value(&self, (expression, moved): &LastUse<'_>, row: &mut [Value]) -> Computed<Value> {
+    /// Replaces the content of `values`.
+    pub(super) fn take_values(&self, uses: &[LastUse<'_>], row: &mut [Value], values: &mut Vec<Value>) -> Computed<()> {
+        values.clear();
+        for own in uses {
+            values.push(self.take_value(own, row)?);
+        }
+        Ok(())
+    }
+
+    fn take_value(&self, (expression, moved): &LastUse<'_>, row: &mut [Value]) -> Computed<Value> {
         match moved.and_then(|at| row.get_mut(at)) {
             Some(value) => Ok(std::mem::take(value)),
             None => self.value(expression, row),

@@ -5,9 +5,8 @@ use crate::finite::operators::RowOperator;
 use crate::functions::{Aggregator, COUNT, CallSite};
 use crate::plan::Grouping;
 use crate::types::{Computed, GroupKey, compare_rows, compare_sorted, row_bytes};
+use foldhash::{HashMap, HashSet};
 use ottla_connector::Value;
-use std::collections::hash_map::Entry;
-use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 /// A state with more items is not measured anew for each row.
@@ -40,28 +39,25 @@ impl RowExecutor<'_> {
         let mut numbers: HashMap<GroupKey, usize> =
             (rollup.len() == nulls.len()).then_some((self.group_key(total), 0)).into_iter().collect();
         let uses = last_uses(grouping.keys.iter().chain(grouping.aggregates.iter().flat_map(|call| &call.operands)));
+        let mut add = |key: &GroupKey, mut arguments: &[Value]| -> Flow {
+            let number = numbers.get(key).copied().unwrap_or(numbers.len());
+            if number == numbers.len() {
+                held.add(row_bytes(&key.values) + columns.len() * size_of::<Value>())?;
+                numbers.insert(self.group_key(key.values.clone()), number);
+            }
+            for (column, call) in columns.iter_mut().zip(&grouping.aggregates) {
+                column.add(number, arguments.split_off(..call.operands.len()).unwrap_or_default(), &mut held)?;
+            }
+            Ok(())
+        };
+        let mut key = self.group_key(Vec::new());
         let mut arguments = Vec::new();
         self.run(input, &mut |mut row| {
             // No state changes before all expressions are computed, so a row that is skipped leaves no trace.
-            arguments.clear();
-            for own in &uses {
-                arguments.push(self.take_value(own, &mut row)?);
-            }
-            let key = Vec::from_iter(arguments.drain(..nulls.len()));
-            for key in Vec::from_iter(subtotal_keys(&key, &levels)).into_iter().chain([key]) {
-                let next = numbers.len();
-                let number = match numbers.entry(self.group_key(key)) {
-                    Entry::Occupied(known) => *known.get(),
-                    Entry::Vacant(new) => held
-                        .add(row_bytes(&new.key().values) + columns.len() * size_of::<Value>())
-                        .map(|()| *new.insert(next))?,
-                };
-                let mut rest = &arguments[..];
-                for (column, call) in columns.iter_mut().zip(&grouping.aggregates) {
-                    column.add(number, rest.split_off(..call.operands.len()).unwrap_or_default(), &mut held)?;
-                }
-            }
-            Ok(())
+            self.take_values(&uses[..nulls.len()], &mut row, &mut key.values)?;
+            self.take_values(&uses[nulls.len()..], &mut row, &mut arguments)?;
+            subtotal_keys(&key.values, &levels).try_for_each(|total| add(&self.group_key(total), &arguments))?;
+            add(&key, &arguments)
         })?;
         self.group_rows(numbers, &mut columns, nulls.len(), take)
     }
@@ -107,7 +103,7 @@ fn subtotal_keys(key: &[Value], levels: &[Vec<bool>]) -> impl Iterator<Item = Ve
 
 impl<'a> AggregateColumn<'a> {
     fn new((site, aggregator): (&'a CallSite, &'static Aggregator)) -> AggregateColumn<'a> {
-        let seen = (site.counts_members() || site.modifiers.is_distinct).then(HashSet::new);
+        let seen = (site.counts_members() || site.modifiers.is_distinct).then(HashSet::default);
         AggregateColumn {
             site,
             aggregator: if site.counts_members() { &COUNT } else { aggregator },
