@@ -124,7 +124,12 @@ impl TopicStyle {
         Ok(style)
     }
 
-    async fn follow_end(&mut self, client: &Client, partition: &TopicPartition, log: Range<i64>) -> Result<(), RequestError> {
+    async fn follow_end(
+        &mut self,
+        client: &Client,
+        partition: &TopicPartition,
+        log: Range<i64>,
+    ) -> Result<(), RequestError> {
         for count in NEWEST_OFFSETS {
             let mut range =
                 ReadRange { offsets: log.start.max(log.end - count)..log.end, bytes_max: 1 << 20, is_committed: false };

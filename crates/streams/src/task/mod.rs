@@ -157,7 +157,9 @@ impl Task {
     ) -> Result<Option<i64>, Fault> {
         let Some((name, entry)) = self.entries[source.0].1.first() else { return Ok(None) };
         match entry.timestamp(record).and_then(|own| own.map_or_else(usual, Ok)) {
-            Err(Fault::Open(cause)) if cause.is_outage() => self.decide_about(record, name, Fault::Open(cause)).map(|()| None),
+            Err(Fault::Open(cause)) if cause.is_outage() => {
+                self.decide_about(record, name, Fault::Open(cause)).map(|()| None)
+            }
             time => Ok(time.ok().filter(|time| *time >= 0)),
         }
     }

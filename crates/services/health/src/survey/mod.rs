@@ -165,7 +165,8 @@ async fn find(client: &Client, place: &TopicPartition, mut offsets: Range<i64>) 
         let mut fetched = client.read_range(place, &range).await.ok()?;
         for batch in fetched.by_ref() {
             if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offsets.start) {
-                return (record.timestamp > 0).then(|| Found::Record { time_ms: record.timestamp, back_off_ms: back_off_ms(&record) });
+                return (record.timestamp > 0)
+                    .then(|| Found::Record { time_ms: record.timestamp, back_off_ms: back_off_ms(&record) });
             }
         }
         if fetched.reached >= offsets.end {

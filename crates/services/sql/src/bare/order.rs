@@ -36,7 +36,8 @@ impl ColumnTimes {
             (source.relation.topic.clone(), RefCell::new(surroundings.reader(&time_only)))
         };
         let timed = plan.sources.iter().filter(|source| source.relation.time.is_some() && !source.is_present);
-        Some(ColumnTimes { readers: timed.map(reader).collect(), outage: OnceCell::new() }).filter(|times| !times.readers.is_empty())
+        Some(ColumnTimes { readers: timed.map(reader).collect(), outage: OnceCell::new() })
+            .filter(|times| !times.readers.is_empty())
     }
 
     /// Returns None for a deletion. An unreadable record gets the time 0, and fails when it is processed.

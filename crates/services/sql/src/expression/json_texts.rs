@@ -126,7 +126,8 @@ impl Binder<'_> {
             members(text.trim()).is_some() || items(text.trim()).is_some()
         };
         let others: Vec<_> = parts.iter().filter(|part| !is_json(part) && !is_literal(part)).collect();
-        let may_be_json = others.len() < parts.len() && others.iter().all(|part| self.scope.text_kind(part) == TextKind::Mixed);
+        let may_be_json =
+            others.len() < parts.len() && others.iter().all(|part| self.scope.text_kind(part) == TextKind::Mixed);
         match others.first() {
             None => Ok(parts.iter().any(is_json)),
             Some(mixed) if may_be_json => Err(mixed.span.error(TWO_MEANINGS)),

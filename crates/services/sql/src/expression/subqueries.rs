@@ -76,10 +76,13 @@ impl SubqueryRows {
             return Some(true);
         }
         let may_equal = |row: &RowKey| {
-            row.0.iter().zip(&wanted.0).all(|(own, other)| *own == Value::Null || *other == Value::Null || is_same(own, other))
+            row.0
+                .iter()
+                .zip(&wanted.0)
+                .all(|(own, other)| *own == Value::Null || *other == Value::Null || is_same(own, other))
         };
-        let is_unknown =
-            self.with_nulls.iter().any(may_equal) || wanted.0.contains(&Value::Null) && self.complete.iter().any(may_equal);
+        let is_unknown = self.with_nulls.iter().any(may_equal)
+            || wanted.0.contains(&Value::Null) && self.complete.iter().any(may_equal);
         (!is_unknown).then_some(false)
     }
 }

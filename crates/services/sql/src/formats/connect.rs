@@ -139,8 +139,7 @@ pub(super) fn import(value: Value, schema: Option<&Schema>, to: &SqlType) -> Com
         (Value::Map(all), SqlType::Struct(fields)) => {
             let field = |(name, to): &(String, SqlType)| {
                 let at = field_of(name, all.iter().map(|(key, _)| key.as_str().unwrap_or_default()));
-                import(at.map_or(Value::Null, |at| all[at].1.clone()), items, to)
-                    .map_err(|why| in_field(name, &why))
+                import(at.map_or(Value::Null, |at| all[at].1.clone()), items, to).map_err(|why| in_field(name, &why))
             };
             Value::Struct(fields.iter().map(field).collect::<Computed<_>>()?)
         }

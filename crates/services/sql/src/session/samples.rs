@@ -6,8 +6,8 @@ use crate::catalog::{Partitioner, Relation, check_relation};
 use crate::define::{TopicCatalog, TopicShape};
 use crate::error::{Checked, SqlError, suggestion};
 use crate::formats::{
-    CodecError, PartEncoding, PartLayout, RecordFormat, columns_of_envelopes, id_header, infer_json, is_read_as_text, named_message,
-    read_json, sql_type, unsampled_parts, with_texts_for_unsampled,
+    CodecError, PartEncoding, PartLayout, RecordFormat, columns_of_envelopes, id_header, infer_json, is_read_as_text,
+    named_message, read_json, sql_type, unsampled_parts, with_texts_for_unsampled,
 };
 use crate::plan::Purpose;
 use crate::syntax::tree::{Identifier, RelationKind};
@@ -199,7 +199,8 @@ fn mixed_columns(layout: &PartLayout, samples: &[&[u8]]) -> Vec<String> {
         .copied()
         .filter_map(json_object)
         .collect();
-    let mixed = layout.columns.iter().filter(|(name, of)| objects.iter().any(|it| is_read_as_text(&it[name].to_string(), of)));
+    let mixed =
+        layout.columns.iter().filter(|(name, of)| objects.iter().any(|it| is_read_as_text(&it[name].to_string(), of)));
     mixed.map(|(name, _)| name.clone()).collect()
 }
 

@@ -363,7 +363,8 @@ impl<'a> SqlParser<'a> {
         let is_lambda_end = |ahead| is_symbol(ahead, ")") && is_symbol(ahead + 1, "=>");
         let parameters = if is_symbol(1, "=>") {
             vec![self.identifier()?]
-        } else if is_symbol(0, "(") && (2..).step_by(2).find(|ahead| !is_symbol(*ahead, ",")).is_some_and(is_lambda_end) {
+        } else if is_symbol(0, "(") && (2..).step_by(2).find(|ahead| !is_symbol(*ahead, ",")).is_some_and(is_lambda_end)
+        {
             self.advance();
             self.list_until(")", Self::identifier)?
         } else {

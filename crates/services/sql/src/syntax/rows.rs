@@ -1,4 +1,4 @@
-//! The grammar of rows: `(a, b)` in conditions, `VALUES`, and the names of a query's columns.
+//! The grammar of rows: `(a, b)` in conditions, and `VALUES`.
 
 use super::parser::SqlParser;
 use super::tree::{Comparison, Identifier, Select, SelectItem, SetOperator, SourceRows, Term, TermForm};
@@ -21,7 +21,11 @@ impl SqlParser<'_> {
         if others.len() > 1 && !is_small {
             return Err(row.span.error("before a list, a row takes only a few columns; write IN (VALUES (…), …)"));
         }
-        let any = self.made(TermForm::Or, others.iter().map(|other| self.equal_rows(row, other)).collect::<Checked<_>>()?, start)?;
+        let any = self.made(
+            TermForm::Or,
+            others.iter().map(|other| self.equal_rows(row, other)).collect::<Checked<_>>()?,
+            start,
+        )?;
         if is_unequal { self.made(TermForm::Not, vec![any], start) } else { Ok(any) }
     }
 
@@ -50,11 +54,6 @@ impl SqlParser<'_> {
         let values = self.list(Self::term)?.into_iter().zip(1..);
         let items = values.map(|(value, number)| SelectItem::One(value, Some(name(number)))).collect();
         self.require(")").map(|()| Select { items, ..Select::all_of(SourceRows::One, self.since(start)) })
-    }
-
-    /// Parses the names in `alias(a, b)`, if they come next.
-    pub(super) fn column_names(&mut self) -> Checked<Vec<Identifier>> {
-        if self.takes("(") { self.list_until(")", Self::identifier) } else { Ok(Vec::new()) }
     }
 }
 

@@ -274,7 +274,7 @@ impl SqlParser<'_> {
         Ok(if is_deletion { StatementTree::AssertDeletion(row) } else { StatementTree::AssertRow(row) })
     }
 
-    fn column_names(&mut self) -> Checked<Vec<Identifier>> {
+    pub(super) fn column_names(&mut self) -> Checked<Vec<Identifier>> {
         if self.takes("(") { self.list_until(")", Self::identifier) } else { Ok(Vec::new()) }
     }
 

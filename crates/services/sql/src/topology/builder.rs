@@ -191,7 +191,8 @@ impl<'a> QueryBuilder<'a> {
             None => self.streams.stream::<RawPart, RawPart>(&relation.topic),
             Some(_) => {
                 let reader = reader.clone();
-                self.streams.try_stream_with_time(&relation.topic, move |record| time_of_row(&mut reader.lock(), record))
+                self.streams
+                    .try_stream_with_time(&relation.topic, move |record| time_of_row(&mut reader.lock(), record))
             }
         };
         let is_checked = source.is_placement_checked && self.execution == Execution::Stored;

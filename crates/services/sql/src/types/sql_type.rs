@@ -226,7 +226,9 @@ fn resolve(syntax: &TypeSyntax, named: &NamedTypes, depth: usize, parts_left: &m
             SqlType::Struct(fields.iter().map(|(name, of)| Ok((name.name(), inner(of)?))).collect::<Checked<_>>()?)
         }
         TypeSyntax::Named(name, _) if depth > 0 && names_json(syntax, named) => {
-            return Err(name.span.error(format!("{name} cannot be a part of another type; write STRING, and cast that part with ::json")));
+            return Err(name.span.error(format!(
+                "{name} cannot be a part of another type; write STRING, and cast that part with ::json"
+            )));
         }
         TypeSyntax::Named(name, numbers) => {
             let of = by_name(name, numbers, named)?;

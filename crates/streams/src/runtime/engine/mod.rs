@@ -11,7 +11,6 @@ mod state;
 mod time;
 mod turn;
 
-pub(super) use expired::ShortenedChangelog;
 use super::port::Counts;
 use super::query::Shelves;
 use super::time::{ArrivedRecord, SavedTime, TaskTimeline, TimeRules};
@@ -22,6 +21,7 @@ use crate::plan::Topology;
 use crate::stores::{Bases, CacheMemory, Lease, Place, StateDir, StateError, Store};
 use crate::task::{Parts, Queues, SourceId, Task};
 use deletions::HeldDeletions;
+pub(super) use expired::ShortenedChangelog;
 use idle::Drained;
 pub(super) use idle::Idling;
 use ottla_client::{Committed, Partitions, TopicPartition};

@@ -117,7 +117,8 @@ impl StampedTask<'_> {
             let usual = || input.extractor.extract(record.timestamp, input.time, wall_clock);
             self.task.peek_timestamp(input.source, record, usual)
         };
-        let deletion_bound = input.deletions.as_mut().map_or(Ok(None), |it| it.bound(&arrived, &input.waiting, time_of))?;
+        let deletion_bound =
+            input.deletions.as_mut().map_or(Ok(None), |it| it.bound(&arrived, &input.waiting, time_of))?;
         let time = RowTime { own: time_of(&arrived.record)?, deletion_bound };
         input.pass(arrived.record.offset);
         input.time = input.time.max(time.own);

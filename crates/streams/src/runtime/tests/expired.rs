@@ -87,11 +87,19 @@ fn emptied_changelog_stops_an_application_that_has_had_stamps() {
     let bench = Bench::new();
     bench.create("old", 1);
     bench.send_at(2);
-    let checked = || bench.minutes(false, "watermarks").set("ottla.topics.check", "topics").set("processing.guarantee", "exactly_once_v2");
+    let checked = || {
+        bench
+            .minutes(false, "watermarks")
+            .set("ottla.topics.check", "topics")
+            .set("processing.guarantee", "exactly_once_v2")
+    };
     let running = checked().start().unwrap();
     bench.wait_for_commit(|committed| committed.offset == 1);
     running.close_with(Closing::Leave).unwrap();
-    bench.runtime.block_on(bench.client.admin().alter(Configs::topic(CHANGELOG).set("cleanup.policy", "compact,delete"))).unwrap();
+    bench
+        .runtime
+        .block_on(bench.client.admin().alter(Configs::topic(CHANGELOG).set("cleanup.policy", "compact,delete")))
+        .unwrap();
     bench.empty_changelog();
     assert_lost(&checked().start().and_then(Running::wait));
 }

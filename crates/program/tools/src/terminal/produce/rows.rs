@@ -213,8 +213,8 @@ impl<'i> Rows<'i> {
             }
             let delimiter = self.delimiter.unwrap_or_else(|| delimiter_of(text));
             // pandas writes two quotes for the only value of a row, because an empty line would be no row.
-            let is_missing_value =
-                self.has_one_column && text.trim_end() == "\"\"" || self.missing.is_some_and(|mark| text.contains(mark));
+            let is_missing_value = self.has_one_column && text.trim_end() == "\"\""
+                || self.missing.is_some_and(|mark| text.contains(mark));
             let cells = self.split(delimiter)?;
             if is_missing_value || cells.iter().any(|cell| !matches!(cell.trim(), "" | "\u{1a}")) {
                 return Ok(Some(Cells { line, cells, empty_above, delimiter }));

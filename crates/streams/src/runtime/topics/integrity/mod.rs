@@ -86,7 +86,9 @@ impl StartCheck<'_> {
         let mut topics = TrackedTopic::all(self.plan, shape, self.settings);
         let is_added = |it: &InternalTopic| it.store.as_ref().is_some_and(|store| added_stores.contains(&store.name));
         let lost: Vec<_> = missing.iter().filter(|it| history.is_sealed() || !is_added(it)).collect();
-        topics.retain(|topic| lost.iter().any(|it| it.name == topic.name) && history.has_used(topic, self.settings.check_level));
+        topics.retain(|topic| {
+            lost.iter().any(|it| it.name == topic.name) && history.has_used(topic, self.settings.check_level)
+        });
         if !topics.is_empty() {
             describe(self.client, self.host, &topics).await??;
         }

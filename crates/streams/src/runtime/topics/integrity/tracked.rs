@@ -93,7 +93,9 @@ impl TrackedTopic {
         let sources = shape.groups.iter().flat_map(|group| group.inputs.keys()).filter(is_source);
         let results: BTreeSet<&String> = plan.outputs().filter(|it| !it.internal).map(|it| &it.name).collect_tree();
         let mut all: Vec<_> = sources.map(|name| topic(name, TopicRole::Source, for_sources)).collect();
-        all.extend(shape.internal.iter().map(|it| topic(&it.name, TopicRole::of(plan, it, settings), CheckLevel::State)));
+        all.extend(
+            shape.internal.iter().map(|it| topic(&it.name, TopicRole::of(plan, it, settings), CheckLevel::State)),
+        );
         all.extend(results.into_iter().map(|name| topic(name, TopicRole::Result, CheckLevel::Topics)));
         all
     }
