@@ -4,7 +4,7 @@ import time
 
 from ..expect import contains, equal
 from ..site import kafka
-from .user import User
+from .user import User, json_lines
 
 AVRO = '{"type": "record", "name": "Order", "fields": [{"name": "zip", "type": "string"}, {"name": "n", "type": "int"}]}'
 PROTOBUF = 'syntax = "proto3"; message Order { string zip = 1; int32 n = 2; }'
