@@ -110,6 +110,7 @@ mod tests {
             );
             taken += 1;
         }
-        assert!(taken > records.len(), "{taken}");
+        // The first two records follow three records with their layout, and three others follow only themselves.
+        assert_eq!(taken, 2 * 3 + 3);
     }
 }
