@@ -6,7 +6,7 @@ use crate::error::{Checked, Span};
 use crate::formats::{PartEncoding, PartLayout, RecordFormat, SchemaStore, sql_type, subject};
 use crate::settings::{KEY_FORMAT, QuerySettings, VALUE_FORMAT, WRAP_SINGLE};
 use crate::syntax::tree::{ColumnRole, CreateRelation, RelationKind};
-use crate::types::{NamedTypes, SqlType, names_json};
+use crate::types::{NamedTypes, SqlType, names_json, refuse_json_parts};
 use ottla_client::data::Part;
 use std::collections::BTreeSet;
 
@@ -61,6 +61,7 @@ pub(crate) fn declared(
 
 fn add_columns(relation: &mut Relation, create: &CreateRelation, types: &NamedTypes) -> Checked<()> {
     for column in &create.columns {
+        refuse_json_parts(&column.of, types)?;
         let (name, of) = (column.name.name(), SqlType::resolve(&column.of, types)?);
         match &column.role {
             ColumnRole::Key => relation.key.columns.push((name, of)),

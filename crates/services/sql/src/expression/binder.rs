@@ -4,7 +4,7 @@ use super::coercions::{comparable, compared, listed, ordered, text_literal, unif
 use super::{ColumnScope, Expression, Operator, SubqueryPlanner};
 use crate::error::{Checked, Span, suggestion};
 use crate::syntax::tree::{Arithmetic, Comparison, Identifier, NamedWindow, Term, TermForm};
-use crate::types::{NamedTypes, SqlType, arithmetic_type, can_cast, first_repeated, names_json};
+use crate::types::{NamedTypes, SqlType, arithmetic_type, can_cast, first_repeated, names_json, refuse_json_parts};
 use ottla_connector::Value;
 
 /// What the meaning of a term depends on, beside the names in it.
@@ -14,6 +14,8 @@ pub(crate) struct BindingRules<'a> {
     pub(crate) is_transient: bool,
     /// `null.semantics=ksqldb`.
     pub(crate) has_ksqldb_nulls: bool,
+    /// Whether texts that may be JSON or strings pass, so that a query of an earlier version goes on.
+    pub(crate) admits_mixed_json: bool,
     /// The value of `NOW()` in a `SELECT` that ends. In other queries, each call reads the clock.
     pub(crate) now_ms: Option<i64>,
     /// Present if the operators of a `SELECT` that ends compute the term.
@@ -40,6 +42,11 @@ impl<'a> Binder<'a> {
     }
 
     pub(crate) fn bind(&mut self, term: &Term) -> Checked<Expression> {
+        if let TermForm::Cast(syntax) | TermForm::RoundingCast(syntax) = &term.form
+            && !self.rules.admits_mixed_json
+        {
+            refuse_json_parts(syntax, self.types)?;
+        }
         let bound = match &term.form {
             TermForm::Literal(value) => constant(value.clone(), term.span),
             TermForm::Column(name) => {

@@ -95,6 +95,16 @@ impl Binder<'_> {
         match self.scope.text_kind(&value) {
             TextKind::Plain => self.built_in("TO_JSON_STRING", vec![value], span),
             TextKind::Json => self.built_in("JSON_EMBED", vec![value], span),
+            TextKind::Mixed if self.rules.admits_mixed_json => {
+                use Operator::{Field, Lambdas, Map, Parameter, Struct};
+                let hides_json =
+                    |it: &Expression| matches!(it.operator, Struct | Map | Field(_) | Lambdas(_) | Parameter(_));
+                self.built_in(
+                    if value.find(&hides_json).is_some() { "TO_JSON_STRING" } else { "JSON_EMBED" },
+                    vec![value],
+                    span,
+                )
+            }
             TextKind::Mixed => Err(span.error(TWO_MEANINGS)),
         }
     }
@@ -130,7 +140,7 @@ impl Binder<'_> {
             others.len() < parts.len() && others.iter().all(|part| self.scope.text_kind(part) == TextKind::Mixed);
         match others.first() {
             None => Ok(parts.iter().any(is_json)),
-            Some(mixed) if may_be_json => Err(mixed.span.error(TWO_MEANINGS)),
+            Some(mixed) if may_be_json && !self.rules.admits_mixed_json => Err(mixed.span.error(TWO_MEANINGS)),
             Some(_) => Ok(false),
         }
     }

@@ -48,8 +48,20 @@ pub(crate) fn plan(
     purpose: Purpose,
     settings: &QuerySettings,
 ) -> Checked<QueryPlan> {
-    let has_ksqldb_nulls = settings.is(&NULLS, "ksqldb");
-    let rules = BindingRules { is_transient: purpose == Purpose::Bare, has_ksqldb_nulls, ..BindingRules::default() };
+    let rules = BindingRules { is_transient: purpose == Purpose::Bare, ..BindingRules::default() };
+    plan_by(select, relations, types, rules, settings)
+}
+
+/// Like [`plan`], with the rules that no setting decides.
+pub(crate) fn plan_by(
+    select: &Select,
+    relations: Vec<Relation>,
+    types: &NamedTypes,
+    rules: BindingRules<'_>,
+    settings: &QuerySettings,
+) -> Checked<QueryPlan> {
+    let purpose = if rules.is_transient { Purpose::Bare } else { Purpose::Stored };
+    let rules = BindingRules { has_ksqldb_nulls: settings.is(&NULLS, "ksqldb"), ..rules };
     let mut scope = ColumnScope::default();
     let (mut plan, records) = QueryPlan::of_sources(select, relations, types, rules, &mut scope)?;
     add_window_bounds(&mut scope, select);

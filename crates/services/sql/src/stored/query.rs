@@ -2,8 +2,9 @@
 
 use crate::catalog::{Relation, declared};
 use crate::error::{Checked, SqlError};
+use crate::expression::BindingRules;
 use crate::formats::SchemaStore;
-use crate::plan::{Purpose, QueryPlan, plan};
+use crate::plan::{QueryPlan, plan_by};
 use crate::settings::{self, QuerySettings};
 use crate::syntax::tree::{Select, StatementTree};
 use crate::syntax::{parse, quoted_name};
@@ -18,7 +19,7 @@ pub const CONNECTOR_CLASS: &str = "SqlQuery";
 
 /// Says how the statements are planned, and which stores, topics and bytes their state has.
 pub(super) const VERSION: &str = "sql.version";
-/// The version of a new query. Before it, a join by a foreign key has a cycle of sub-topologies.
+/// The version of a new query. Before it, a join by a foreign key has a cycle of sub-topologies, and no JSON is refused as mixed.
 pub(crate) const NEWEST_VERSION: u8 = 3;
 /// A query of version 1 has the plan of this one. It gets stamps at its next start.
 const VERSION_WITH_STAMPS: u8 = 2;
@@ -138,7 +139,8 @@ impl StoredQuery {
 
     /// Plans the query, with its outputs in the order and with the types of the target's columns.
     pub(crate) fn plan(&self) -> Checked<QueryPlan> {
-        let mut plan = plan(&self.select, self.sources.clone(), &self.types, Purpose::Stored, &self.settings)?;
+        let rules = BindingRules { admits_mixed_json: self.version < NEWEST_VERSION, ..BindingRules::default() };
+        let mut plan = plan_by(&self.select, self.sources.clone(), &self.types, rules, &self.settings)?;
         plan.has_timely_foreign_joins = self.version >= NEWEST_VERSION;
         let Relation { name, key, value, .. } = &self.target;
         let misfit = |why: String| self.select.span.error(format!("the result does not fit {name}: {why}"));
@@ -197,5 +199,24 @@ impl StoredQuery {
             &Surroundings { schemas, masks: None, is_lenient },
             additions,
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{STATEMENTS, StoredQuery, VERSION};
+
+    #[test]
+    fn only_a_new_query_is_refused_for_mixed_json() {
+        let statements = "CREATE STREAM s (v JSON) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+            CREATE STREAM r (w STRING) WITH (KAFKA_TOPIC='r', VALUE_FORMAT='JSON', PARTITIONS=1);
+            INSERT INTO r SELECT JSON_BUILD_OBJECT('a', v, 'b', v || '[]', 'c', CAST(ARRAY[v] AS ARRAY<JSON>)) AS w FROM s";
+        let error = |version| {
+            let config = [("name", "q"), (VERSION, version), (STATEMENTS, statements)];
+            let config = config.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+            StoredQuery::of_config(&config).and_then(|query| query.plan()).err().map(|error| error.to_string())
+        };
+        assert_eq!(error("2"), None);
+        assert!(error("3").unwrap().contains("both JSON and other texts"));
     }
 }

@@ -208,6 +208,21 @@ pub(crate) fn names_json(syntax: &TypeSyntax, named: &NamedTypes) -> bool {
     matches!(&*name.name(), "JSON" | "JSONB") && numbers.is_empty() && !named.contains_key(&name.name())
 }
 
+/// Refuses `JSON` within another type, where nothing would tell it from a `STRING`.
+pub(crate) fn refuse_json_parts(syntax: &TypeSyntax, named: &NamedTypes) -> Checked<()> {
+    let check = |part: &TypeSyntax| match part {
+        TypeSyntax::Named(name, _) if names_json(part, named) => Err(name
+            .span
+            .error(format!("{name} cannot be a part of another type; write STRING, and cast that part with ::json"))),
+        other => refuse_json_parts(other, named),
+    };
+    match syntax {
+        TypeSyntax::Named(..) => Ok(()),
+        TypeSyntax::Array(part) | TypeSyntax::Map(_, part) => check(part),
+        TypeSyntax::Struct(fields) => fields.iter().try_for_each(|(_, part)| check(part)),
+    }
+}
+
 /// Returns the first name that comes a second time.
 pub(crate) fn first_repeated<'a>(names: impl IntoIterator<Item = &'a Identifier>) -> Option<&'a Identifier> {
     let mut seen = BTreeSet::new();
@@ -224,11 +239,6 @@ fn resolve(syntax: &TypeSyntax, named: &NamedTypes, depth: usize, parts_left: &m
                 return Err(name.span.error(format!("the struct has two fields {name}")));
             }
             SqlType::Struct(fields.iter().map(|(name, of)| Ok((name.name(), inner(of)?))).collect::<Checked<_>>()?)
-        }
-        TypeSyntax::Named(name, _) if depth > 0 && names_json(syntax, named) => {
-            return Err(name.span.error(format!(
-                "{name} cannot be a part of another type; write STRING, and cast that part with ::json"
-            )));
         }
         TypeSyntax::Named(name, numbers) => {
             let of = by_name(name, numbers, named)?;

@@ -74,7 +74,13 @@ impl<'a> FinitePlanner<'a> {
 
     pub(super) fn rules(&self) -> BindingRules<'_> {
         let has_ksqldb_nulls = self.definer.settings.is(&NULLS, "ksqldb");
-        BindingRules { is_transient: true, has_ksqldb_nulls, now_ms: Some(self.now_ms), finite: Some(self) }
+        BindingRules {
+            is_transient: true,
+            has_ksqldb_nulls,
+            admits_mixed_json: false,
+            now_ms: Some(self.now_ms),
+            finite: Some(self),
+        }
     }
 
     pub(super) fn relation(&self, name: &Identifier) -> Checked<Relation> {
