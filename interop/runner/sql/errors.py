@@ -151,8 +151,9 @@ class ErrorStory:
         number = call(site.registry_port or 0, "/subjects/refunds-value/versions", TWO_MESSAGES)[1]["id"]
         site.produce("refunds", [{"value": number.to_bytes(5, "big") + b"\x02\x02\x08\x01"}])
         site.sql("CREATE STREAM refunds WITH (KAFKA_TOPIC='refunds', VALUE_FORMAT='PROTOBUF'); INSERT INTO refunds VALUES (2)")
+        site.sql("CREATE STREAM spelled (cents INT) WITH (KAFKA_TOPIC='refunds', VALUE_FORMAT='PROTOBUF'); INSERT INTO spelled VALUES (2)")
         lines = processes.output([ottla_binary(), "consume", "-b", site.address, *site.registry, "refunds"]).splitlines()
-        equal([json.loads(line)["value_type"]["name"] for line in lines], ["Refund"] * 2)
+        equal([json.loads(line)["value_type"]["name"] for line in lines], ["Refund"] * 3)
 
     def later_rule(self) -> None:
         rule = {"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "0"}

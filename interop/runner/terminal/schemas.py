@@ -147,6 +147,8 @@ def copy_with_an_id_in_its_header_follows_its_target(user: User) -> None:
     equal(sorted(str(it["headers"]) for it in user.records("blank")), sorted(str(it["headers"]) for it in lines))
     equal([it["headers"] for it in user.records("prefixed")], [[]] * 3)
     equal(user.values("wider"), [{"more": 7, "zip": "12", "n": 3}] * 2)
+    user.run("ottla schemas register prefixed-value request.json")
+    contains(user.refused("ottla produce prefixed", json_lines(user.records("prefixed"))), "the rule mask")
 
 
 def copy_is_converted_only_on_request(user: User) -> None:

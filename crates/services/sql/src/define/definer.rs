@@ -138,20 +138,26 @@ impl Definer<'_> {
         let options = RelationOptions::new(&create.properties)?;
         let names_message =
             ["VALUE_SCHEMA_ID", "VALUE_SCHEMA_FULL_NAME"].iter().any(|name| options.find(name).is_some());
-        let encoding = &relation.value.encoding;
-        if encoding.format == RecordFormat::Protobuf && encoding.schema_id.is_some() && !names_message {
-            // Only the records say which message of the file they are. Without readable ones, it is the first.
-            let topic = Identifier { typed: relation.topic.clone(), ..create.name.clone() };
-            let sampled = self.topics.undeclared(&topic, Purpose::Stored).ok().flatten();
-            if let Some(sampled) = sampled.filter(|it| it.value.encoding.schema_id == encoding.schema_id) {
-                relation.value.columns = sampled.value.columns;
-                relation.value.encoding.full_name = sampled.value.encoding.full_name;
-                check_relation(&relation, create.name.span)?;
-            }
+        if relation.value.encoding.format == RecordFormat::Protobuf && !names_message {
+            self.follow_message(&mut relation, &create.name);
+            check_relation(&relation, create.name.span)?;
         }
         let topic = self.missing_topic(&mut relation, options, None).map_err(|error| error.or_at(create.name.span))?;
         entry.relation = Some(relation);
         Ok(topic)
+    }
+
+    /// Only the records say which message of a Protobuf file they are. Without readable ones, it is the first.
+    fn follow_message(&self, Relation { topic, value, .. }: &mut Relation, name: &Identifier) {
+        let topic = Identifier { typed: topic.clone(), ..name.clone() };
+        let Ok(Some(Relation { value: sampled, .. })) = self.topics.undeclared(&topic, Purpose::Stored) else { return };
+        if value.encoding.schema_id.is_some() && value.encoding.schema_id == sampled.encoding.schema_id {
+            value.columns.clone_from(&sampled.columns);
+        }
+        if value.columns.iter().all(|(own, _)| sampled.columns.iter().any(|(field, _)| field.eq_ignore_ascii_case(own)))
+        {
+            value.encoding.full_name = sampled.encoding.full_name;
+        }
     }
 
     fn derive(

@@ -94,6 +94,9 @@ impl Encodings {
                     choice.subject
                 ))))
             };
+            // A copy keeps its older schema, which would get around the rules of the latest one.
+            let latest = choice.encoding.schema().and_then(|schema| contracts.get(&schema.id?));
+            latest.map_or(Ok(()), WriteContract::check_rules).map_err(refused)?;
             match draft.headers.iter().rposition(|header| header.name == id_header(choice.part).as_bytes()) {
                 None => draft.headers.extend(self.style.frame(choice.part, contract, bytes.to_mut()).map_err(refused)?),
                 Some(at) if draft.detached_ids.contains(&choice.part) => {
