@@ -99,7 +99,7 @@ def assumptions_about_columns_are_said(user: User) -> None:
         ("", b'"s","t"\n"NA",NA\n"DE","x"\n', "NA without quotes", {"s": "NA", "t": None}),
         ("", b'"s","t"\nNA,1\nDE,2\n', "Wrote", {"s": "NA", "t": 1}),
         ("", b'"a","b"\n1,2\nNA,NA\n3,4\n', "Wrote 3", {"a": 1, "b": 2}),
-        ("", b"a,b\n1,2\n,\n3,4\n", "all empty are left out: 1", {"a": 1, "b": 2}),
+        ("", b"a,b\n1,2\n,\n3,4\n,\n", "all empty are left out: 2", {"a": 1, "b": 2}),
         ("", b'a\n1\n""\n3\n', "Wrote 3", {"a": 1}),
         ("", b"pm2.5,Sepal.Length\n1,2\n", "dots in Sepal.Length make", {"pm2.5": 1, "Sepal": {"Length": 2}}),
         ("--flat-names", b"Sepal.Length\n2\n", "Wrote", {"Sepal.Length": 2}),

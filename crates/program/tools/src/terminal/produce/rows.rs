@@ -40,6 +40,8 @@ pub(super) struct Rows<'i> {
     /// What stands for an empty cell unless it has quotes.
     missing: Option<&'static str>,
     has_one_column: bool,
+    /// The rows so far that have delimiters, but no content.
+    pub(super) empty_rows: u64,
 }
 
 /// A row that has some content.
@@ -47,8 +49,6 @@ pub(super) struct Cells {
     /// The line on which it begins.
     pub(super) line: u64,
     pub(super) cells: Vec<String>,
-    /// The rows right above it that have delimiters, but no content.
-    pub(super) empty_above: u64,
     delimiter: char,
 }
 
@@ -188,7 +188,7 @@ impl<'i> Rows<'i> {
     fn behind(input: &'i Input, line: u64, delimiter: Option<char>) -> Result<Rows<'i>, Failure> {
         let mut lines = input.lines()?;
         while lines.number < line && lines.advance()? {}
-        Ok(Rows { lines, delimiter, missing: None, has_one_column: false })
+        Ok(Rows { lines, delimiter, missing: None, has_one_column: false, empty_rows: 0 })
     }
 
     /// Begins behind the names.
@@ -203,7 +203,6 @@ impl<'i> Rows<'i> {
 
     /// Returns the next row that is not empty. A wrong quote ends the pass, because the rows behind it are unknown.
     pub(super) fn next(&mut self) -> Result<Option<Cells>, Failure> {
-        let mut empty_above = 0;
         while self.lines.advance()? {
             let line = self.lines.number;
             let text = self.text()?;
@@ -217,9 +216,9 @@ impl<'i> Rows<'i> {
                 || self.missing.is_some_and(|mark| text.contains(mark));
             let cells = self.split(delimiter)?;
             if is_missing_value || cells.iter().any(|cell| !matches!(cell.trim(), "" | "\u{1a}")) {
-                return Ok(Some(Cells { line, cells, empty_above, delimiter }));
+                return Ok(Some(Cells { line, cells, delimiter }));
             }
-            empty_above += u64::from(cells.len() > 1);
+            self.empty_rows += u64::from(cells.len() > 1);
         }
         Ok(None)
     }

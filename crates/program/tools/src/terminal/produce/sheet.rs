@@ -95,7 +95,7 @@ impl Sheet {
 
     /// Makes one pass.
     pub(super) fn read(&self, input: &Input, encodings: &Encodings, take: Taker<'_>) -> Result<(), Failure> {
-        for_each_row(input, &self.head, &mut |row| take(row.line, self.draft(&row.cells, encodings)))
+        for_each_row(input, &self.head, &mut |row| take(row.line, self.draft(&row.cells, encodings))).map(drop)
     }
 
     fn draft(&self, cells: &[String], encodings: &Encodings) -> Result<Draft<'static>, Fault> {
@@ -249,9 +249,7 @@ fn guess(
     progress: &Progress,
 ) -> Result<Vec<String>, Failure> {
     let mut remarks = Vec::new();
-    let mut empty_rows = 0;
-    for_each_row(input, head, &mut |row| {
-        empty_rows += row.empty_above;
+    let empty_rows = for_each_row(input, head, &mut |row| {
         for source in sources.iter_mut() {
             let cell = row.cells.get(source.column).map_or("", String::as_str);
             if source.guess.see(cell, locale) {
@@ -268,11 +266,12 @@ fn guess(
     Ok(remarks)
 }
 
+/// Returns the number of empty rows, which `take` does not get.
 fn for_each_row(
     input: &Input,
     head: &Head,
     take: &mut dyn FnMut(&Cells) -> Result<(), Failure>,
-) -> Result<(), Failure> {
+) -> Result<u64, Failure> {
     let is_untyped_export = is_export(&head.names) && !is_typed_export(&head.names);
     let mut rows = Rows::below(input, head)?;
     while let Some(mut row) = rows.next()? {
@@ -284,5 +283,5 @@ fn for_each_row(
         }
         take(&row)?;
     }
-    Ok(())
+    Ok(rows.empty_rows)
 }
