@@ -5,6 +5,7 @@ use crate::expression::{Expression, Operator};
 use crate::finite::operators::{FiniteQuery, HashJoin, RowOperator, RowStep, TopicScan};
 use crate::plan::{PlannedSource, Purpose, QueryPlan};
 use crate::syntax::tree::{Comparison, JoinKind, Select};
+use crate::types::SqlType;
 use ottla_connector::Value;
 use std::ops::Range;
 use std::rc::Rc;
@@ -62,7 +63,11 @@ impl FromClause {
                         .fold(rows, |rows, it| rows.then(RowStep::Filter(it)))
                 }
                 right => {
-                    let sides = [rows, right.operator(&|at| is_used(&own, at), &[])];
+                    let right = right.operator(&|at| is_used(&own, at), &[]);
+                    let sides = [
+                        narrowed(rows, &filters, 0..widths[0]),
+                        narrowed(right, &filters, widths[0]..position(own.end)),
+                    ];
                     RowOperator::Join(sides.into(), hash_join(kind, widths, conditions, &filters))
                 }
             };
@@ -90,6 +95,24 @@ impl FromInput {
             }
         }
     }
+}
+
+/// Applies the conditions of `WHERE` that need only one side of a join before that join. A condition that can fail or is random
+/// stays behind it, where it sees only rows with a partner.
+fn narrowed(rows: RowOperator, filters: &[&Expression], side: Range<usize>) -> RowOperator {
+    use Operator::{And, Between, Column, Comparison, Constant, In, IsNull, Not, Or, SortableTime};
+    let stays = |part: &Expression| match part.operator {
+        Column(at) => !side.contains(&at),
+        ref other => {
+            !matches!(other, Constant(_) | Comparison(_) | Between | In | IsNull | Not | And | Or | SortableTime)
+        }
+    };
+    let operands: Vec<Expression> =
+        filters.iter().copied().filter(|filter| filter.find(&stays).is_none()).cloned().collect();
+    let Some(span) = operands.first().map(|first| first.span) else { return rows };
+    let mut condition = Expression { operator: And, operands, of: SqlType::Boolean, span };
+    condition.move_columns(&|at| at - side.start);
+    rows.then(RowStep::Filter(condition))
 }
 
 fn is_true(condition: &Expression) -> bool {
