@@ -68,8 +68,10 @@ impl SqlError {
         if !self.is_unknown_name {
             return self;
         }
-        let message =
-            format!("{} (a subquery cannot use the columns of the query around it; write a join)", self.message);
+        let message = format!(
+            "{} (a subquery can use the query around it only as WHERE column = source.column, without GROUP BY or ORDER BY; write a join)",
+            self.message
+        );
         SqlError { message, is_unknown_name: false, ..self }
     }
 

@@ -141,7 +141,7 @@ impl Expression {
             }
             Operator::In => truth(self.is_listed(bindings)?),
             Operator::NullAsFalse => Value::Boolean(*operand(0)? == Value::Boolean(true)),
-            Operator::Subquery(result) => result.value(all()?),
+            Operator::Subquery(result) => result.value(all()?)?,
             Operator::Like(escape) => {
                 let (text, pattern) = (operand(0)?, operand(1)?);
                 let texts = text.as_str().zip(pattern.as_str());

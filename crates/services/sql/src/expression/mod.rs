@@ -4,6 +4,7 @@ mod aggregates;
 mod binder;
 mod calls;
 mod coercions;
+mod correlated;
 mod evaluate;
 mod json_texts;
 mod like;

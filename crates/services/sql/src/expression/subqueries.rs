@@ -1,13 +1,13 @@
-//! Subqueries within expressions. None depends on the row around it, so each runs once, before its query.
+//! Subqueries within expressions. Each runs once, before its query.
 
 use super::binder::Binder;
 use super::coercions::comparable;
 use super::{Expression, Operator, TextKind};
 use crate::error::{Checked, Span, SqlError};
 use crate::syntax::tree::{Select, Term, TermForm};
-use crate::types::{RowKey, SqlType, is_same};
+use crate::types::{Computed, RowKey, SqlType, bad, is_same};
 use ottla_connector::Value;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,15 +15,17 @@ pub(crate) enum SubqueryUse {
     Scalar,
     Exists,
     In,
+    /// The last column of the row whose other columns equal some keys. The operands are the keys, and the value without such a row.
+    ByKey,
 }
 
 #[derive(Debug)]
 pub(crate) struct SubqueryResult {
     pub(crate) usage: SubqueryUse,
     pub(crate) span: Span,
-    /// For `IN`, what the left side is compared with in each row.
+    /// What the keys, or the left side of `IN`, are compared with in each row.
     pub(crate) members: OnceLock<Vec<Expression>>,
-    /// The kind of its only column.
+    /// The kind of its last column.
     pub(crate) text_kind: OnceLock<TextKind>,
     pub(crate) rows: OnceLock<SubqueryRows>,
 }
@@ -33,6 +35,8 @@ pub(crate) struct SubqueryResult {
 pub(crate) struct SubqueryRows {
     complete: HashSet<RowKey>,
     with_nulls: HashSet<RowKey>,
+    /// None for a key that several rows have.
+    by_key: HashMap<RowKey, Option<Value>>,
 }
 
 pub(crate) trait SubqueryPlanner {
@@ -43,19 +47,27 @@ pub(crate) trait SubqueryPlanner {
 /// The operands of two uses are compared by their expressions.
 impl PartialEq for SubqueryResult {
     fn eq(&self, other: &SubqueryResult) -> bool {
-        self.span.start == other.span.start
+        self.span.start == other.span.start && self.usage == other.usage
     }
 }
 
 impl SubqueryResult {
-    /// Returns the value of the expression. `wanted` is the left side of `IN`.
-    pub(super) fn value(&self, wanted: Vec<Value>) -> Value {
+    /// Returns the value of the expression with these operands.
+    pub(super) fn value(&self, mut operands: Vec<Value>) -> Computed<Value> {
         let rows = self.rows.get().expect("a subquery runs before the query around it");
-        match self.usage {
-            SubqueryUse::Scalar => rows.iter().flatten().next().cloned().unwrap_or_default(),
-            SubqueryUse::Exists => Value::Boolean(rows.iter().next().is_some()),
-            SubqueryUse::In => rows.has(&RowKey(wanted)).map_or(Value::Null, Value::Boolean),
-        }
+        Ok(match self.usage {
+            SubqueryUse::Scalar => rows.first().and_then(<[_]>::first).cloned().unwrap_or_default(),
+            SubqueryUse::Exists => Value::Boolean(rows.first().is_some()),
+            SubqueryUse::In => rows.has(&RowKey(operands)).map_or(Value::Null, Value::Boolean),
+            SubqueryUse::ByKey => {
+                let without_row = operands.pop();
+                rows.by_key
+                    .get(&RowKey(operands))
+                    .cloned()
+                    .unwrap_or(without_row)
+                    .ok_or_else(|| bad("a subquery has more than one row"))?
+            }
+        })
     }
 }
 
@@ -66,8 +78,14 @@ impl SubqueryRows {
         rows.insert(RowKey(row))
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &[Value]> {
-        self.complete.iter().chain(&self.with_nulls).map(|row| &row.0[..])
+    /// Returns whether the key is new. A key with a null equals none.
+    pub(crate) fn insert_by_key(&mut self, key: Vec<Value>, value: Value) -> bool {
+        !key.contains(&Value::Null)
+            && self.by_key.entry(RowKey(key)).and_modify(|known| *known = None).or_insert(Some(value)).is_some()
+    }
+
+    pub(crate) fn first(&self) -> Option<&[Value]> {
+        self.complete.iter().chain(&self.with_nulls).next().map(|row| &row.0[..])
     }
 
     /// Returns None if no row is equal, but one differs only where a value is null.
@@ -94,12 +112,23 @@ impl<'a> Binder<'a> {
     }
 
     pub(super) fn subquery(&mut self, select: &Select, term: &Term) -> Checked<Expression> {
-        let planner = self.finite_only(term.span, "a subquery", "store it as a table, and join that")?;
-        let usage = match term.form {
-            TermForm::Exists(_) => SubqueryUse::Exists,
-            TermForm::InQuery(_) => SubqueryUse::In,
-            _ => SubqueryUse::Scalar,
+        let (usage, keys) = match (&term.form, &term.operands[..]) {
+            (TermForm::Exists(_), none) => (SubqueryUse::Exists, none),
+            (TermForm::InQuery(_), [Term { form: TermForm::Row, operands, .. }]) => (SubqueryUse::In, &operands[..]),
+            (TermForm::InQuery(_), one) => (SubqueryUse::In, one),
+            (_, none) => (SubqueryUse::Scalar, none),
         };
+        self.correlated(select, usage).unwrap_or_else(|| self.planned_subquery(select, usage, keys))
+    }
+
+    /// `keys` are the values of the outer row that the first columns of the subquery have to equal.
+    pub(super) fn planned_subquery(
+        &mut self,
+        select: &Select,
+        usage: SubqueryUse,
+        keys: &[Term],
+    ) -> Checked<Expression> {
+        let planner = self.finite_only(select.span, "a subquery", "store it as a table, and join that")?;
         let result = Arc::new(SubqueryResult {
             usage,
             span: select.span,
@@ -108,26 +137,24 @@ impl<'a> Binder<'a> {
             rows: OnceLock::new(),
         });
         let types = planner.subquery(select, result.clone())?;
-        let operator = Operator::Subquery(result.clone());
-        match (usage, &types[..]) {
-            (SubqueryUse::Exists, _) => Ok(Expression::leaf(operator, SqlType::Boolean, term.span)),
-            (SubqueryUse::Scalar, [of]) => Ok(Expression::leaf(operator, of.clone(), term.span)),
-            (SubqueryUse::Scalar, _) => Err(select.span.error("this subquery must have one column")),
-            (SubqueryUse::In, _) => {
-                let operands = self.left_of_in(&term.operands[0], &types, &result)?;
-                Ok(Expression { operator, operands, of: SqlType::Boolean, span: term.span })
+        let of = match (usage, &types[..]) {
+            (SubqueryUse::In, _) if types.len() != keys.len() => {
+                return Err(select.span.error("this subquery must have one column for each value before IN"));
             }
-        }
+            (SubqueryUse::Exists | SubqueryUse::In, _) => SqlType::Boolean,
+            (SubqueryUse::Scalar, [of]) | (SubqueryUse::ByKey, [.., of]) => of.clone(),
+            (SubqueryUse::Scalar | SubqueryUse::ByKey, _) => {
+                return Err(select.span.error("this subquery must have one column"));
+            }
+        };
+        let operands = self.compared_keys(keys, &types, &result)?;
+        Ok(Expression { operator: Operator::Subquery(result), operands, of, span: select.span })
     }
 
-    /// Binds the value or the row before `IN`, and notes in `result` what each of its values is compared with.
-    fn left_of_in(&mut self, left: &Term, types: &[SqlType], result: &SubqueryResult) -> Checked<Vec<Expression>> {
-        let values = if left.form == TermForm::Row { &left.operands[..] } else { std::slice::from_ref(left) };
-        if values.len() != types.len() {
-            return Err(result.span.error("this subquery must have one column for each value before IN"));
-        }
+    /// Binds the keys, and notes in `result` what each is compared with.
+    fn compared_keys(&mut self, keys: &[Term], types: &[SqlType], result: &SubqueryResult) -> Checked<Vec<Expression>> {
         let mut pairs = Vec::new();
-        for (at, (value, of)) in values.iter().zip(types).enumerate() {
+        for (at, (value, of)) in keys.iter().zip(types).enumerate() {
             let mut wanted = self.bind(value)?;
             let mut member = Expression::leaf(Operator::Column(at), of.clone(), result.span);
             comparable(&mut wanted, &mut member)?;

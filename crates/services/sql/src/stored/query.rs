@@ -210,9 +210,10 @@ mod tests {
     fn only_a_new_query_is_refused_for_mixed_json() {
         let statements = "CREATE STREAM s (v JSON) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
             CREATE STREAM r (w STRING) WITH (KAFKA_TOPIC='r', VALUE_FORMAT='JSON', PARTITIONS=1);
-            INSERT INTO r SELECT JSON_BUILD_OBJECT('a', v, 'b', v || '[]', 'c', CAST(ARRAY[v] AS ARRAY<JSON>)) AS w FROM s";
+            SELECT JSON_BUILD_OBJECT('a', v, 'b', v || '[]', 'c', CAST(ARRAY[v] AS ARRAY<JSON>)) AS w FROM s";
+        let statements = serde_json::json!([statements]).to_string();
         let error = |version| {
-            let config = [("name", "q"), (VERSION, version), (STATEMENTS, statements)];
+            let config = [("name", "q"), (VERSION, version), (STATEMENTS, &*statements)];
             let config = config.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
             StoredQuery::of_config(&config).and_then(|query| query.plan()).err().map(|error| error.to_string())
         };

@@ -168,7 +168,7 @@ impl SubqueryPlanner for FinitePlanner<'_> {
     fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<Vec<SqlType>> {
         let query = self.query(select).map_err(crate::error::SqlError::in_subquery)?;
         let types = query.columns.iter().map(|column| column.of.clone()).collect();
-        result.text_kind.get_or_init(|| TextKind::of_any(query.text_kinds.iter().copied()));
+        result.text_kind.get_or_init(|| query.text_kinds.last().copied().unwrap_or(TextKind::Plain));
         self.subqueries.borrow_mut().push((query, result));
         Ok(types)
     }

@@ -1,6 +1,6 @@
 //! Runs a whole statement: its subqueries, its query, and the warnings about what the result lacks.
 
-use super::executor::{EarlyEnd, Flow, LeftOut, RowExecutor, TopicRecords};
+use super::executor::{EarlyEnd, Flow, HeldMemory, LeftOut, RowExecutor, TopicRecords};
 use crate::bare::ResultSink;
 use crate::budget::QueryBudget;
 use crate::error::Checked;
@@ -56,8 +56,7 @@ impl RowExecutor<'_> {
     fn statement(&self, statement: &FiniteStatement) -> Flow {
         let mut held = self.memory();
         for (query, result) in &statement.subqueries {
-            let rows = self.subquery(query, result)?;
-            held.add(rows.iter().map(row_bytes).sum())?;
+            let rows = self.subquery(query, result, &mut held)?;
             result.rows.get_or_init(|| rows);
         }
         self.run(&statement.query.rows, &mut |row| {
@@ -67,18 +66,25 @@ impl RowExecutor<'_> {
         })
     }
 
-    fn subquery(&self, query: &FiniteQuery, result: &SubqueryResult) -> Result<SubqueryRows, EarlyEnd> {
-        let mut held = self.memory();
+    fn subquery(
+        &self,
+        query: &FiniteQuery,
+        result: &SubqueryResult,
+        held: &mut HeldMemory<'_>,
+    ) -> Result<SubqueryRows, EarlyEnd> {
+        let members = result.members.get().map_or(&[][..], Vec::as_slice);
         let mut rows = SubqueryRows::default();
         let flow = self.run(&query.rows, &mut |mut row| {
-            if result.usage == SubqueryUse::Scalar && rows.iter().next().is_some() {
-                return Err(result.span.error("this subquery has more than one row").into());
-            }
-            if let Some(members) = result.members.get() {
-                row = self.values(members, &row)?;
-            }
             let bytes = row_bytes(&row);
-            held.add(bytes * usize::from(rows.insert(row)))?;
+            let is_new = match result.usage {
+                SubqueryUse::Scalar if rows.first().is_some() => {
+                    return Err(result.span.error("this subquery has more than one row").into());
+                }
+                SubqueryUse::Scalar | SubqueryUse::Exists => rows.insert(row),
+                SubqueryUse::In => rows.insert(self.values(members, &row)?),
+                SubqueryUse::ByKey => rows.insert_by_key(self.values(members, &row)?, row.pop().unwrap_or_default()),
+            };
+            held.add(bytes * usize::from(is_new))?;
             if result.usage == SubqueryUse::Exists { Err(EarlyEnd::Enough) } else { Ok(()) }
         });
         if matches!(flow, Err(EarlyEnd::Enough)) { Ok(rows) } else { flow.map(|()| rows) }

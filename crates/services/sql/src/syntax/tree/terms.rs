@@ -63,6 +63,17 @@ pub(crate) struct Term {
     pub(in crate::syntax) height: usize,
 }
 
+impl Term {
+    pub(crate) fn literal(value: Value, span: Span) -> Term {
+        Term { form: TermForm::Literal(value), operands: Vec::new(), span, height: 1 }
+    }
+
+    /// Returns whether it or any part of it has a form, outside of its subqueries.
+    pub(crate) fn has(&self, is_wanted: fn(&TermForm) -> bool) -> bool {
+        is_wanted(&self.form) || self.operands.iter().any(|operand| operand.has(is_wanted))
+    }
+}
+
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum TermForm {
     Literal(Value),
