@@ -155,8 +155,8 @@ impl Endpoint {
 }
 
 fn failure(path: &str, error: &RestError) -> Response {
-    let is_v3 = path.trim_start_matches("/kafka").starts_with("/v3");
-    let response = response(error.status(), if is_v3 { JSON } else { V2_MEDIA_TYPE }, error.to_json().to_string());
+    let is_v2 = !["/v3", "/sql"].iter().any(|start| path.trim_start_matches("/kafka").starts_with(start));
+    let response = response(error.status(), if is_v2 { V2_MEDIA_TYPE } else { JSON }, error.to_json().to_string());
     ottla_web::challenge("Kafka", response)
 }
 
