@@ -55,7 +55,15 @@ impl SqlParser<'_> {
 
     pub(super) fn joins(&mut self) -> Checked<Vec<JoinClause>> {
         let mut joins = Vec::new();
+        let mut has_comma = false;
         loop {
+            has_comma |= self.sees(",");
+            // A comma binds more loosely than JOIN. That matters only where the rows of the right side can lack a partner.
+            if has_comma && (self.sees("RIGHT") || self.sees("FULL")) {
+                return Err(self
+                    .span()
+                    .error("a RIGHT or FULL JOIN behind a comma is not supported; put that join first"));
+            }
             if self.takes(",") || self.takes("CROSS JOIN") {
                 joins.push(self.cross_join()?);
             } else if let Some(kind) = self.choice(&JOINS) {
