@@ -69,7 +69,7 @@ impl SqlError {
             return self;
         }
         let message = format!(
-            "{} (a subquery can use the query around it only as WHERE column = source.column, without GROUP BY or ORDER BY; write a join)",
+            "{} (only EXISTS and a subquery of one value can use the query around them, as WHERE column = source.column, without GROUP BY or ORDER BY; write a join)",
             self.message
         );
         SqlError { message, is_unknown_name: false, ..self }

@@ -13,6 +13,9 @@ use crate::syntax::tree::{Comparison, Identifier, Select, SelectItem, Term, Term
 use crate::types::SqlType;
 use ottla_connector::Value;
 
+/// The most copies of a subquery that one formula gets.
+const FORMULA_AGGREGATES_MAX: usize = 8;
+
 /// A subquery without its equalities. It selects their inner sides.
 struct KeyedSubquery {
     keys: Select,
@@ -24,10 +27,9 @@ impl Binder<'_> {
     pub(super) fn correlated(&mut self, select: &Select, usage: SubqueryUse) -> Option<Checked<Expression>> {
         let keyed = self.split_equalities(select)?;
         let item_has = |is_wanted: fn(&TermForm) -> bool| {
-            select
-                .items
-                .iter()
-                .any(|item| matches!(item, SelectItem::One(term, _) | SelectItem::Fields(term) if term.has(is_wanted)))
+            select.items.iter().any(
+                |item| matches!(item, SelectItem::One(term, _) | SelectItem::Fields(term) if term.count(is_wanted) > 0),
+            )
         };
         match (usage, &select.items[..], select.limit) {
             (SubqueryUse::Exists, _, None | Some(1..))
@@ -46,9 +48,14 @@ impl Binder<'_> {
     }
 
     fn value_by_key(&mut self, select: &Select, item: &Term, mut keyed: KeyedSubquery) -> Checked<Expression> {
+        // Each aggregate gets a subquery of its own, so that a division around them fails only for a key that a row has.
+        let is_formula = (1..=FORMULA_AGGREGATES_MAX).contains(&item.count(is_aggregate)) && !is_aggregate(&item.form);
+        if is_formula && let Some(formula) = over_subqueries(item, select) {
+            return self.bind(&formula);
+        }
         let literal = |value| Term::literal(value, select.span);
         let mut without_rows = constant(Value::Null, select.span);
-        if item.has(is_aggregate) {
+        if item.count(is_aggregate) > 0 {
             keyed.keys.group_by = (1..).map(Value::Int32).map(literal).take(keyed.outer_keys.len()).collect();
             let of_nothing = Select { filter: Some(literal(Value::Boolean(false))), ..select.clone() };
             without_rows = self.planned_subquery(&of_nothing, SubqueryUse::Scalar, &[])?;
@@ -105,6 +112,21 @@ impl Binder<'_> {
         self.scope.source(source).is_some()
             && !inner_names.any(|name| name == own || name.ends_with(&format!(".{own}")))
     }
+}
+
+/// Replaces each aggregate in a term by a query that selects it. Returns None if the rest of the term needs the names of that query.
+fn over_subqueries(term: &Term, select: &Select) -> Option<Term> {
+    let mut outer = term.clone();
+    match &term.form {
+        TermForm::Column(_) | TermForm::Scalar(_) | TermForm::Exists(_) | TermForm::InQuery(_) => return None,
+        form if is_aggregate(form) => {
+            let items = vec![SelectItem::One(term.clone(), None)];
+            outer.form = TermForm::Scalar(Select { items, span: term.span, ..select.clone() }.into());
+            outer.operands.clear();
+        }
+        _ => outer.operands = term.operands.iter().map(|part| over_subqueries(part, select)).collect::<Option<_>>()?,
+    }
+    Some(outer)
 }
 
 fn is_aggregate(form: &TermForm) -> bool {

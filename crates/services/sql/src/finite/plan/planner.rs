@@ -17,6 +17,8 @@ use std::sync::Arc;
 
 /// The most operators within each other. A run recurses for each one.
 const DEPTH_MAX: usize = 100;
+/// A correlated subquery is planned twice for each aggregate, so nested ones multiply.
+const SUBQUERIES_MAX: usize = 200;
 
 pub(crate) struct FinitePlanner<'a> {
     pub(super) definer: Definer<'a>,
@@ -166,6 +168,11 @@ impl<'a> FinitePlanner<'a> {
 
 impl SubqueryPlanner for FinitePlanner<'_> {
     fn subquery(&self, select: &Select, result: Arc<SubqueryResult>) -> Checked<Vec<SqlType>> {
+        if self.subqueries.borrow().len() >= SUBQUERIES_MAX {
+            return Err(select
+                .span
+                .error(format!("the statement needs more than {SUBQUERIES_MAX} subqueries; write a join")));
+        }
         let query = self.query(select).map_err(crate::error::SqlError::in_subquery)?;
         let types = query.columns.iter().map(|column| column.of.clone()).collect();
         result.text_kind.get_or_init(|| query.text_kinds.last().copied().unwrap_or(TextKind::Plain));

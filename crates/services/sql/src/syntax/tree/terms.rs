@@ -68,9 +68,9 @@ impl Term {
         Term { form: TermForm::Literal(value), operands: Vec::new(), span, height: 1 }
     }
 
-    /// Returns whether it or any part of it has a form, outside of its subqueries.
-    pub(crate) fn has(&self, is_wanted: fn(&TermForm) -> bool) -> bool {
-        is_wanted(&self.form) || self.operands.iter().any(|operand| operand.has(is_wanted))
+    /// Counts its parts with some forms, outside of its subqueries.
+    pub(crate) fn count(&self, is_wanted: fn(&TermForm) -> bool) -> usize {
+        usize::from(is_wanted(&self.form)) + self.operands.iter().map(|operand| operand.count(is_wanted)).sum::<usize>()
     }
 }
 
