@@ -123,14 +123,18 @@ impl SqlSession {
         columns.cloned().chain(self.topics.names().unwrap_or_default()).chain(functions).collect()
     }
 
-    /// Reads the catalog. A user who may not read it can still select from topics.
-    fn snapshot(&self, statement: &Statement<'_>, out: &mut dyn ResultSink) -> Checked<CatalogSnapshot> {
-        let is_denied = || match self.topics.describe(CATALOG_TOPIC) {
+    /// Returns whether the login lacks the right to read the streams, tables and queries.
+    pub fn is_catalog_denied(&self) -> bool {
+        match self.topics.describe(CATALOG_TOPIC) {
             Err(error) => error.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             Ok(topic) => topic.is_some() && self.topics.check_right(CATALOG_TOPIC, Operation::Read).is_err(),
-        };
+        }
+    }
+
+    /// Reads the catalog. A user who may not read it can still select from topics.
+    fn snapshot(&self, statement: &Statement<'_>, out: &mut dyn ResultSink) -> Checked<CatalogSnapshot> {
         match self.topics.read_catalog() {
-            Err(_) if !statement.changes_cluster() && is_denied() => {
+            Err(_) if !statement.changes_cluster() && self.is_catalog_denied() => {
                 out.warn(&format!(
                     "This login may not read {CATALOG_TOPIC}, so it sees only topics, and no streams or tables."
                 ));

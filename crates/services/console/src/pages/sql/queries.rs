@@ -12,18 +12,25 @@ use crate::parts::{PageAddress, segment};
 use crate::visit::{Answer, Outcome, Page, PageContext, Problem};
 use maud::{Markup, html};
 use ottla_net::http::{StatusCode, escape, response};
-use ottla_sql::QueryStatus;
+use ottla_sql::{CATALOG_TOPIC, QueryStatus};
 
 pub(super) async fn show_all(cx: &PageContext) -> Outcome {
-    let queries = with_session(cx, |session| session.queries(None)).await?;
-    Ok(render_all(&cx.place, &queries.map_err(|error| Problem::unavailable(error.to_string()))?).into())
+    Ok(render_all(&cx.place, &listed(cx, None).await?).into())
+}
+
+async fn listed(cx: &PageContext, name: Option<String>) -> Result<Vec<QueryStatus>, Problem> {
+    with_session(cx, move |session| match session.queries(name.as_deref()) {
+        Err(_) if session.is_catalog_denied() => Err(Problem::forbidden(format!(
+            "To see stored queries, you need the right Read on the topic {CATALOG_TOPIC}."
+        ))),
+        listed => listed.map_err(|error| Problem::unavailable(error.to_string())),
+    })
+    .await?
 }
 
 async fn named(cx: &PageContext) -> Result<QueryStatus, Problem> {
-    let name = cx.argument("query").to_owned();
-    let missing = Problem::missing(format!("There is no query {name}."));
-    let found = with_session(cx, move |session| session.queries(Some(&name))).await?;
-    found.map_err(|error| Problem::unavailable(error.to_string()))?.pop().ok_or(missing)
+    let name = cx.argument("query");
+    listed(cx, Some(name.to_owned())).await?.pop().ok_or_else(|| Problem::missing(format!("There is no query {name}.")))
 }
 
 pub(super) async fn show_one(cx: &PageContext) -> Outcome {
