@@ -108,7 +108,7 @@ fn look(watched: &Weak<Crews>, shards: usize) {
             let worked = |crew: &Crew| Duration::from_nanos(crew.turns.worked_ns.swap(0, Ordering::Relaxed));
             let busiest = crews.shards.iter().map(|crew| worked(crew)).max();
             busiest.into_iter().for_each(|busiest| crews.use_shards(load.step(length, busiest)));
-            pace.note_window(length, crews.all().map(|crew| worked(crew)).chain(busiest).sum());
+            pace.note_window(length, crews.all().map(worked).chain(busiest).sum());
         }
         if crews.all().fold(false, |was_long, crew| crew.turns.was_long.swap(false, Ordering::Relaxed) | was_long) {
             pace.note_long_turn();
