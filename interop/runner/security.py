@@ -200,10 +200,13 @@ class World:
             assert client.recv(1) == b"\x15", "the answer is no alert"
             client.recv(100)
             assert client.recv(100) == b"", "the connection stays"
-        # The line is written right behind the end of the connection.
-        until("the line in the log", lambda: "does not speak TLS" in self.node.log.read_text())
-        lines = self.node.log.read_text().count("does not speak TLS")
-        assert lines == 1, f"{lines} lines"
+
+        def levels() -> list[str]:
+            return [line.split()[1] for line in self.node.log.read_text().splitlines() if "does not speak TLS" in line]
+
+        # The audit notes the denied login, and the warning is written right behind the end of the connection.
+        until("the warning in the log", lambda: "WARN" in levels())
+        assert levels() == ["INFO", "WARN"], levels()
 
 
 @processes.scope()

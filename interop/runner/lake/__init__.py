@@ -85,7 +85,7 @@ def _guarded(folder: pathlib.Path) -> None:
             with urllib.request.urlopen(f"{console}/topics/secret/partitions", timeout=60) as response:
                 return str(response.read().decode())
 
-        until("the console shows the table", lambda: "<td>kafka.secret</td><td>running</td>" in page(), page, pause_s=0.25)
+        until("the console shows the table", lambda: '<td>kafka.secret</td><td class="">running</td>' in page(), page, pause_s=0.25)
 
 
 @processes.scope()

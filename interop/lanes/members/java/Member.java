@@ -10,7 +10,6 @@ import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.errors.WakeupException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /**
@@ -49,8 +48,8 @@ public final class Member {
             new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
         CountDownLatch closed = new CountDownLatch(1);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            // A wakeup would interrupt the commit of records that are handled already.
             ended = true;
-            consumer.wakeup();
             try {
                 closed.await();
             } catch (InterruptedException error) {
@@ -80,8 +79,6 @@ public final class Member {
             if (!polled.isEmpty()) {
                 consumer.commitSync();
             }
-        } catch (WakeupException wakeup) {
-            // Told to end; what was handled and not committed is handled again by another.
         } catch (KafkaException error) {
             System.err.println("commit failed: " + error);
         }

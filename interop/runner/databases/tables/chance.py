@@ -194,7 +194,7 @@ class Round:
             expected = self._select(self.source, self.schemas[0], table)
             until(f"{table.name} {table.definition()} is copied",
                   lambda table=table, expected=expected: is_equal(table, expected),  # type: ignore[misc]
-                  lambda table=table, expected=expected: _difference(expected, self._copied(table) or []), 0.3)  # type: ignore[misc]
+                  lambda table=table, expected=expected: _difference(expected, self._copied(table) or []), pause_s=0.3)  # type: ignore[misc]
 
     def _copied(self, table: Table) -> Rows | None:
         """Returns None until the sink has created the table."""

@@ -118,7 +118,7 @@ def kills(source_kind: type[Database], target_kind: type[Database], rounds: int,
             for _ in range(rounds):
                 before = bench.sql("select count(*) from tally")
                 until("the sinks write", lambda before=before: bench.sql("select count(*) from tally") != before,  # type: ignore[misc]
-                      lambda: bench.worker.call("GET", "/connectors?expand=status").body, 0.1)
+                      lambda: bench.worker.call("GET", "/connectors?expand=status").body, pause_s=0.1)
                 time.sleep(random.uniform(0, 0.3))
                 bench.worker.kill()
                 bench.worker.start()
