@@ -48,7 +48,7 @@ impl SqlSession {
         // A masked key is compared as its placeholder.
         let is_masked = self.topics.masks.as_ref().is_some_and(|masks| masks(&table.topic).touches(Part::Key));
         let Some(keys) = TableKeys::of(table).filter(|_| !is_masked) else { return Ok(None) };
-        let Some(wanted) = keys.of_values(values.clone()) else { return Ok(None) };
+        let Some(wanted) = keys.of_values(values) else { return Ok(None) };
         let query = catalog.exact(&table.name)?.and_then(|entry| entry.query.as_ref());
         let topic = self.topics.existing(&table.topic)?;
         let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);

@@ -56,8 +56,8 @@ impl TableKeys {
     }
 
     /// Returns the form of a value for each key column.
-    pub(crate) fn of_values(&self, values: Vec<Value>) -> Option<Vec<u8>> {
-        self.writer.write(&values).ok()?
+    pub(crate) fn of_values(&self, values: &[Value]) -> Option<Vec<u8>> {
+        self.writer.write(values).ok()?
     }
 
     /// Appends the form of a record's key without its window. Returns None if the key cannot be read.

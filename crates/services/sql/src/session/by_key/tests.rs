@@ -41,7 +41,7 @@ fn wanted(table: &Relation, condition: &str) -> Option<Vec<u8>> {
     bench
         .select_from(&records, &format!("SELECT v FROM t WHERE {condition}"), QueryBudget::new(usize::MAX, None))
         .unwrap();
-    TableKeys::of(table)?.of_values(records.0.take()?.values)
+    TableKeys::of(table)?.of_values(&records.0.take()?.values)
 }
 
 #[test]
