@@ -11,7 +11,7 @@ mod serve;
 mod stores;
 mod task;
 
-pub use chain::{CalendarWindows, Timer, UnknownZone};
+pub use chain::{CalendarWindows, ChangeHistory, Timer, UnknownZone};
 pub use chain::{
     Cause, Closes, Data, Decision, Failure, Header, Headers, JoinWindows, ProcessError, RawRecord, Record, Session,
     SessionWindows, SlidingWindows, TimeWindows, UnlimitedWindows, Windowed,

@@ -99,8 +99,28 @@ class PartnerStory:
     def warnings(self) -> None:
         eager = "CREATE STREAM eager AS SELECT o.id AS id, n FROM placed o LEFT JOIN paid p WITHIN 1 HOUR ON o.id = p.id"
         contains(self.site.try_sql(eager).stderr, "has no GRACE PERIOD")
-        late = "CREATE STREAM late AS SELECT o.item AS item, n FROM placed o JOIN counted c ON o.item = c.item"
-        contains(self.site.try_sql(late).stderr, "has written only the last change of each row")
+
+    def missing_history(self) -> None:
+        """Each table reads its whole backlog in one fetch, before its join exists. Only the first has several changes of a key."""
+        self.site.sql(f"""CREATE STREAM rates (item STRING KEY, n INT, t BIGINT) WITH (KAFKA_TOPIC='rates', TIMESTAMP='t', {OPTIONS});
+            CREATE STREAM trades (item STRING KEY, n INT, t BIGINT) WITH (KAFKA_TOPIC='trades', TIMESTAMP='t', {OPTIONS})""")
+        self._load("rates", [("tea", 0), ("rum", 2), *(("tea", minute) for minute in range(4, 400))])
+        self._load("trades", [("tea", 1), ("rum", 1), ("rum", 500)])
+        latest = "AS SELECT item, LATEST_BY_OFFSET(n) AS n FROM rates"
+        self.site.sql(f"CREATE TABLE merged {latest} GROUP BY item; CREATE TABLE unmerged {latest} WHERE n < 3 GROUP BY item")
+        self.site.until_rows("SELECT * FROM merged", [("rum", 2), ("tea", 399)])
+        self.site.until_rows("SELECT * FROM unmerged", [("rum", 2), ("tea", 0)])
+        self._load("trades", [("tea", 501)])
+        join = "AS SELECT s.item AS item, s.n AS sold, r.n AS rate FROM trades s JOIN {} r ON s.item = r.item".format
+        self.site.sql(f"CREATE STREAM rated {join('unmerged')}")
+        self.site.until_rows("SELECT * FROM rated", [("rum", 500, 2), ("tea", 1, 0), ("tea", 501, 0)])
+        self.site.sql(f"SET 'auto.offset.reset'='latest'; CREATE STREAM from_now {join('merged')}")
+        self._load("trades", [("tea", 502)])
+        self.site.until_rows("SELECT * FROM from_now", [("tea", 502, 399)])
+        self.site.sql(f"SET 'table.history.check'='false'; CREATE STREAM inexact {join('merged')}")
+        self.site.until_rows("SELECT * FROM inexact WHERE sold > 1", [("rum", 500, 2), ("tea", 501, 399), ("tea", 502, 399)])
+        created = self.site.try_sql(f"CREATE STREAM stopped {join('merged')}")
+        until("the join has stopped", lambda: "MERGED has not written every change" in created.stderr + str(self.site.queries()), self.site.queries)
 
     def _ms(self, minute: int) -> int:
         return self.start_ms + minute * MINUTE_MS
@@ -126,4 +146,5 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "a table with a join by a foreign key has the row of each time": story.behind_a_foreign_key,
             "rows that are older than their partner are counted": story.early_rows,
             "AS OF NOW waits for the query of its table": story.present_rows,
-            "CREATE warns of an outer join without a grace, and of a table without its history": story.warnings}
+            "CREATE warns of an outer join without a grace": story.warnings,
+            "a join that is created after its table gives the right rows, or stops where a change is missing": story.missing_history}

@@ -26,6 +26,8 @@ pub(crate) const IDLE: Setting = Setting::new("source.idle.ms", Kind::Int, "2000
     .doc("Time after which a stored query no longer waits for a partition that gets no later rows.");
 pub(crate) const HISTORY: Setting = Setting::new("table.history", Kind::Boolean, "false")
     .doc("Whether a stored table writes every change in the order of time from its start on. It does so anyway while a stream joins it. The default is `true` if a later statement of the same script has that join.");
+pub(crate) const HISTORY_CHECK: Setting = Setting::new("table.history.check", Kind::Boolean, "true")
+    .doc("Whether a row of a stream fails if the stored table that it joins has not written every change of the row's time. With `false`, it meets the last row that the table had written.");
 pub(crate) const GUARANTEE: Setting = Setting::new("processing.guarantee", Kind::String, "exactly_once_v2")
     .valid(Valid::OneOf(&["exactly_once_v2", "at_least_once"]))
     .doc("How often a record counts in a stored query after a failure.");
@@ -56,7 +58,7 @@ pub(crate) const TOPIC_PREFIX: Setting = Setting::new("ksql.output.topic.name.pr
     .doc("Text before the name of a result's topic, unless `KAFKA_TOPIC` names it.");
 
 /// The settings of a session.
-pub const SETTINGS: [Setting; 17] = [
+pub const SETTINGS: [Setting; 18] = [
     OFFSET_RESET,
     TOLERANCE,
     DEAD_LETTERS,
@@ -64,6 +66,7 @@ pub const SETTINGS: [Setting; 17] = [
     TASKS,
     IDLE,
     HISTORY,
+    HISTORY_CHECK,
     GUARANTEE,
     COMMIT_INTERVAL,
     CACHE,

@@ -105,6 +105,10 @@ impl<K: 'static, F: Flow> Outputs<K, F> {
         Outputs { next: children.iter().filter_map(typed).collect() }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.next.is_empty()
+    }
+
     /// Hands a result to all of them. A failure is reported under the name of the operator in which it occurs.
     pub(crate) fn forward(&self, cx: &Cx, key: &K, item: F::Item<'_>, at: At<'_>) -> Result<(), Fault> {
         for (name, node) in &self.next {

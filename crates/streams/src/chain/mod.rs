@@ -4,6 +4,7 @@ mod calendar;
 mod cx;
 mod fault;
 mod flow;
+mod history;
 mod kinds;
 mod punctuator;
 mod record;
@@ -17,6 +18,7 @@ pub(crate) use cx::{Cx, Handler, JoinTimes, Outgoing, Output, To};
 pub(crate) use fault::Fault;
 pub use fault::{Cause, Decision, Failure, ProcessError};
 pub(crate) use flow::{Act, Change, Changes, Child, Flow, Node, Outputs, Port, Values};
+pub use history::ChangeHistory;
 pub use kinds::{JoinWindows, SessionWindows, SlidingWindows, TimeWindows, UnlimitedWindows};
 pub use punctuator::Timer;
 pub(crate) use punctuator::{Punctuator, Rhythm};
@@ -24,8 +26,8 @@ pub(crate) use record::At;
 pub use record::{Header, Headers, RawRecord, Record};
 pub(crate) use silence::{END_OF_INPUT, IdleClose, Silence};
 pub(crate) use stamp::{
-    RowOrder, STAMP_HEADER, STREAM_RANK, StampHeader, TABLE_RANK, TaskStamps, name_hash, plausible, read_numbers,
-    write_numbers,
+    ChangeStamp, RowOrder, STAMP_HEADER, STREAM_RANK, StampHeader, TABLE_RANK, TaskStamps, name_hash, plausible,
+    read_numbers, write_numbers,
 };
 pub(crate) use windows::ends;
 pub use windows::{Closes, Session, Windowed};

@@ -3,9 +3,11 @@
 //! A row's stamp is the largest time so far in its source partition. It depends only on that partition, so it is the same in every
 //! run. Lateness and order are decided by stamps, never by the moment at which a row arrives.
 
+use super::ChangeHistory;
 use ottla_wire::cursor::Cursor;
 use ottla_wire::encoder::Encoder;
 use std::cell::{Cell, RefCell};
+use std::ops::Range;
 
 /// The header of a stamped record.
 pub(crate) const STAMP_HEADER: &str = "__ottla.time";
@@ -48,6 +50,14 @@ pub(crate) struct StampHeader {
     pub(crate) order: RowOrder,
 }
 
+/// When a row has changed that waits in a cache.
+#[derive(Clone, Copy)]
+pub(crate) struct ChangeStamp {
+    /// The stamp of its first change.
+    since: i64,
+    last: RowOrder,
+}
+
 /// The stamps of a task, as its operators use them.
 pub(crate) struct TaskStamps {
     writer: u32,
@@ -61,6 +71,11 @@ pub(crate) struct TaskStamps {
     pub(crate) result_time: Option<Cell<i64>>,
     /// The number of the row at hand among all rows of the task.
     pub(crate) sequence: Cell<i64>,
+    /// None in a task without state.
+    pub(crate) history: RefCell<Option<ChangeHistory>>,
+    /// Whether a cache hands a change on with the order of its row. With several stores, a later change of a key could then
+    /// stand before an earlier one.
+    pub(crate) keeps_cached_order: Cell<bool>,
     encoder: RefCell<Encoder>,
 }
 
@@ -143,6 +158,8 @@ impl TaskStamps {
             shared_watermark: Cell::new(-1),
             result_time: is_retimed.then(|| Cell::new(-1)),
             sequence: Cell::new(-1),
+            history: RefCell::default(),
+            keeps_cached_order: Cell::new(false),
             encoder: RefCell::new(Encoder::new()),
         }
     }
@@ -168,6 +185,35 @@ impl TaskStamps {
         emitted
     }
 
+    /// Notes that the results show a change only at the end of these stamps.
+    pub(crate) fn note_gap(&self, stamps: Range<i64>) {
+        if let Some(history) = self.history.borrow_mut().as_mut().filter(|_| !stamps.is_empty()) {
+            history.widen(stamps.start..stamps.end.max(self.result_time.as_ref().map_or(-1, Cell::get)));
+        }
+    }
+
+    /// Stamps a change that enters a cache, where it replaces `earlier`.
+    pub(crate) fn cached(&self, earlier: Option<ChangeStamp>) -> ChangeStamp {
+        let last = if self.keeps_cached_order.get() { self.next_order() } else { self.origin.get().0 };
+        ChangeStamp { since: earlier.map_or(last.stamp, |earlier| earlier.since), last }
+    }
+
+    /// Runs the emission of a change that leaves its cache. No commit has come between, so no watermark has passed its stamp.
+    pub(crate) fn uncached<T>(&self, change: ChangeStamp, emit: impl FnOnce() -> T) -> T {
+        let origin = self.keeps_cached_order.get().then(|| self.origin.replace((change.last, 0)));
+        let emitted = emit();
+        self.note_gap(change.since..self.origin.get().0.stamp);
+        origin.into_iter().for_each(|origin| self.origin.set(origin));
+        emitted
+    }
+
+    fn next_order(&self) -> RowOrder {
+        let (order, sent) = self.origin.get();
+        self.origin.set((order, sent + 1));
+        // A result must not stand before its cause, so the number saturates.
+        RowOrder { branch: order.branch.saturating_mul(1 << BRANCH_BITS).saturating_add(sent), ..order }
+    }
+
     /// Passes the header of the next result to `send`. `time` is the plausible time of a result that has a value.
     pub(crate) fn with_header<T>(
         &self,
@@ -175,10 +221,7 @@ impl TaskStamps {
         time: Option<i64>,
         send: impl FnOnce(&[u8]) -> T,
     ) -> T {
-        let (mut order, sent) = self.origin.get();
-        self.origin.set((order, sent + 1));
-        // A result must not stand before its cause, so the number saturates.
-        order.branch = order.branch.saturating_mul(1 << BRANCH_BITS).saturating_add(sent);
+        let mut order = self.next_order();
         if let Some(largest) = &self.result_time {
             largest.set(largest.get().max(time.unwrap_or(0)));
             order.stamp = largest.get();

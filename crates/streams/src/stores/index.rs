@@ -1,7 +1,7 @@
 //! Rows of a store that are in memory, by key.
 
 use super::rows::Row;
-use crate::chain::{At, Cx, Headers, RawRecord};
+use crate::chain::{At, ChangeStamp, Cx, Headers, RawRecord};
 use foldhash::fast::RandomState;
 use ottla_host::CollectTree;
 use std::cell::Cell;
@@ -33,6 +33,8 @@ pub(super) struct Waiting {
     pub(super) cause: RawRecord,
     pub(super) timestamp: i64,
     pub(super) headers: Headers,
+    /// None without stamps.
+    pub(super) stamp: Option<ChangeStamp>,
     /// Whether the row leaves the store once its change is handed on.
     pub(super) is_expired: bool,
 }
@@ -40,13 +42,15 @@ pub(super) struct Waiting {
 impl Waiting {
     pub(super) fn new(number: u64, old: Option<Row>, cx: &Cx, at: At<'_>) -> Box<Waiting> {
         let (cause, timestamp, headers) = (cx.cause(), at.timestamp, at.headers.clone());
-        Box::new(Waiting { number, old, cause, timestamp, headers, is_expired: false })
+        let stamp = cx.stamps.as_ref().map(|stamps| stamps.cached(None));
+        Box::new(Waiting { number, old, cause, timestamp, headers, stamp, is_expired: false })
     }
 
     /// The row has changed again.
     pub(super) fn renew(&mut self, number: u64, cx: &Cx, at: At<'_>) {
         cx.renew_cause(&mut self.cause);
         (self.number, self.timestamp) = (number, at.timestamp);
+        self.stamp = cx.stamps.as_ref().map(|stamps| stamps.cached(self.stamp));
         if self.headers != *at.headers {
             self.headers = at.headers.clone();
         }

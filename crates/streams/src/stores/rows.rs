@@ -1,12 +1,12 @@
 //! Rows of bytes in the order of their keys, with their changelog.
 
 mod committed;
+mod flush;
 mod lost;
 
 use super::base::{Base, Bases, EpochReach, KEY_BYTES_MAX, LogIdentity};
 use super::cache::CacheMemory;
 use super::delta::Delta;
-use super::index::Waiting;
 use super::spans::{Spans, number_before_end, session_end, session_times, window_start};
 use super::usage::{Rates, Usage};
 use super::versions::{Put, Versions};
@@ -60,6 +60,8 @@ pub(crate) struct Store {
     is_cached: bool,
     /// It leads to operators that use this store, so the task removes it at its end.
     listener: RefCell<Option<Listener>>,
+    /// Whether any operator follows the listener.
+    has_readers: Cell<bool>,
     usage: Usage,
 }
 
@@ -88,6 +90,7 @@ impl Store {
             versions,
             is_cached,
             listener: RefCell::default(),
+            has_readers: Cell::new(false),
             usage: Usage::default(),
         }
     }
@@ -124,17 +127,6 @@ impl Store {
     /// Whether changes wait for the next commit.
     pub(crate) fn is_cached(&self) -> bool {
         self.is_cached
-    }
-
-    /// Sets who gets the changes of a cached store at a commit. Of several operators that share a store, the first is enough, as
-    /// the same ones follow all of them.
-    pub(crate) fn on_flush(&self, listener: impl Fn(&Cx, Flushed<'_>) -> Result<(), Fault> + 'static) {
-        self.listener.borrow_mut().get_or_insert_with(|| Rc::new(listener));
-    }
-
-    /// Hands on no further changes, so that nothing keeps the store alive.
-    pub(crate) fn release(&self) {
-        self.listener.take();
     }
 
     /// Reads a row in place.
@@ -335,40 +327,6 @@ impl Store {
     /// Returns the memory that the changes since the last commit take.
     pub(crate) fn uncommitted(&self) -> usize {
         self.rows.borrow().bytes()
-    }
-
-    /// Hands on the changes that wait, in the order in which their keys changed last.
-    pub(crate) fn flush(&self, cx: &Cx) -> Result<(), Fault> {
-        if !self.is_cached {
-            return Ok(());
-        }
-        let mut changes = self.rows.borrow_mut().take_waiting();
-        if self.spec.kind == StoreKind::Withheld {
-            changes.sort_by(|(one, _), (other, _)| one.cmp(other));
-        }
-        let expired: Vec<Rc<[u8]>> =
-            changes.iter().filter(|(_, change)| change.is_expired).map(|(key, _)| key.clone()).collect();
-        let outer = cx.source();
-        let flushed = changes.into_iter().try_for_each(|(key, change)| {
-            let Waiting { old, cause, timestamp, headers, .. } = *change;
-            let new = self.with(&key, Row::clone);
-            if new.is_none() && old.is_none() && self.listener.borrow().is_some() {
-                return Ok(());
-            }
-            cx.take_up(cause);
-            let at = At { timestamp, headers: &headers };
-            self.hand_on(cx, Flushed { key: &key, new: new.as_ref(), old: old.as_ref(), at })
-        });
-        cx.set_source(outer);
-        flushed?;
-        expired.iter().for_each(|key| self.rows.borrow_mut().put(key, None));
-        Ok(())
-    }
-
-    fn hand_on(&self, cx: &Cx, flushed: Flushed<'_>) -> Result<(), Fault> {
-        self.log(cx, flushed.key, flushed.new, flushed.at)?;
-        let listener = self.listener.borrow().clone();
-        listener.map_or(Ok(()), |listener| listener(cx, flushed))
     }
 
     fn log(&self, cx: &Cx, key: &[u8], row: Option<&Row>, at: At<'_>) -> Result<(), Fault> {

@@ -9,15 +9,15 @@ use super::listings::queries_named;
 use super::topics::WAIT_MAX;
 use crate::bare::ResultSink;
 use crate::catalog::Relation;
-use crate::define::{CatalogEntry, Definer, Definition, MissingTopic, TopicCatalog, given_row};
+use crate::define::{CatalogEntry, Definition, MissingTopic, TopicCatalog};
 use crate::error::{Checked, SqlError};
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
 use crate::stored::{REGISTRY_URL, STATEMENTS, StoredQuery, group_of};
-use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind, RowSyntax};
-use crate::topology::{RecordWriter, TargetFraming};
+use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind};
+use crate::topology::TargetFraming;
 use ottla_client::admin::{Group, Members, Operation};
 use ottla_client::data::Part;
-use ottla_client::{At, NewRecord, Offsets, Wait};
+use ottla_client::{At, Offsets, Wait};
 use ottla_net::http::Method;
 use ottla_wire::ErrorCode;
 use serde_json::json;
@@ -102,7 +102,7 @@ impl SqlSession {
             .map_or(Ok(()), |_| self.topics.check_right(&relation.topic, Operation::Read))
     }
 
-    fn check_change(&self, topic: &str, operation: Operation) -> Checked<()> {
+    pub(super) fn check_change(&self, topic: &str, operation: Operation) -> Checked<()> {
         match self.protection.as_ref().and_then(|protection| protection(topic)) {
             Some(why) => Err(SqlError::new(format!("{topic} is protected. {why}"))),
             None => self.topics.check_right(topic, operation),
@@ -130,17 +130,28 @@ impl SqlSession {
         created.has_entry = true;
         let Some(query) = &entry.query else { return Ok(()) };
         if query.settings.is(&OFFSET_RESET, "latest") && definition.replaced.is_none() {
-            // With committed offsets, the query begins here however late its first task starts.
-            let streams = query.sources.iter().filter(|source| source.kind == RelationKind::Stream);
-            let ends = streams.fold(Offsets::of(group_of(&query.name)), |ends, it| ends.topic(&it.topic, At::Latest));
-            self.topics.client.admin().alter(ends).wait()?;
+            self.begin_at_ends(query, snapshot, out)?;
         }
         self.put_connector(query)?;
         if definition.replaced.is_none() { self.await_start(query, out) } else { Ok(()) }
     }
 
+    /// With committed offsets, the query begins here however late its first task starts. Its tables have their history by then.
+    fn begin_at_ends(&self, query: &StoredQuery, snapshot: &CatalogSnapshot, out: &mut dyn ResultSink) -> Checked<()> {
+        let client = &self.topics.client;
+        let tables = snapshot.catalog.chains().checked_tables(query, &self.topics.schemas)?;
+        // The creator may lack the right to read the offsets. The task checks the gaps in any case.
+        if !self.topics.wait_until(|| Ok(tables.iter().all(|it| !matches!(it.final_gaps(client).wait(), Ok(None)))))? {
+            out.warn(&format!("A joined table has not begun to write every change within {WAIT_MAX:?}."));
+        }
+        let streams = query.sources.iter().filter(|source| source.kind == RelationKind::Stream);
+        let ends = streams.fold(Offsets::of(group_of(&query.name)), |ends, it| ends.topic(&it.topic, At::Latest));
+        client.admin().alter(ends).wait()?;
+        Ok(())
+    }
+
     /// The schemas of `target` are registered already.
-    fn framing(&self, target: &Relation, out: &mut dyn ResultSink) -> Checked<TargetFraming> {
+    pub(super) fn framing(&self, target: &Relation, out: &mut dyn ResultSink) -> Checked<TargetFraming> {
         let style = target.style(&self.topics.client).wait();
         style.doubt.iter().for_each(|doubt| out.warn(doubt));
         Ok(TargetFraming::checked(target, style, &*self.topics.schemas)?)
@@ -337,47 +348,6 @@ impl SqlSession {
             };
             out.done(&format!("{} the query {}.", verb.ok_or_else(missing)?, query.name));
         }
-        Ok(())
-    }
-
-    /// Checks all rows before it writes the first.
-    pub(super) fn insert(&self, definer: Definer<'_>, rows: &[RowSyntax], out: &mut dyn ResultSink) -> Checked<()> {
-        let Some(first) = rows.first() else { return Ok(()) };
-        let mut target = definer.with_latest_schemas(definer.writable(&first.target)?)?;
-        let types = definer.catalog.types();
-        let given = rows.iter().map(|row| given_row(row, &target, &types)).collect::<Checked<Vec<_>>>()?;
-        self.check_change(&target.topic, Operation::Write)?;
-        target.register_schemas(definer.schemas)?;
-        let writer = RecordWriter::new(&target, definer.schemas)?;
-        let framing = self.framing(&target, out)?;
-        let mut framed = Vec::new();
-        for row in given {
-            let time = row.time;
-            let (key, value) = row.record(&target).map_err(|why| first.target.span.error(why))?;
-            let mut written = writer.write(&key, &value)?;
-            framed.push((time, framing.frame(&mut written)?, written));
-        }
-        let mut records = Vec::new();
-        for (time, headers, written) in &framed {
-            let record = headers
-                .iter()
-                .fold(NewRecord::to(&target.topic), |record, it| record.raw_header(&it.name, it.value.as_deref()));
-            let record = time.or(written.timestamp).into_iter().fold(record, NewRecord::timestamp);
-            let key = written.key.bytes.as_deref();
-            let chosen = target
-                .partitioner
-                .zip(key)
-                .and_then(|(partitioner, key)| partitioner.partition(key, target.partitions));
-            records.push(chosen.into_iter().fold(record, NewRecord::partition).key(&written.key).value(&written.value));
-        }
-        let producer = self.topics.client.producer().start().wait().map_err(SqlError::new)?;
-        producer.send_all(&records).wait().map_err(SqlError::new)?;
-        out.done(&format!(
-            "Inserted {} {} into {}.",
-            rows.len(),
-            if rows.len() == 1 { "row" } else { "rows" },
-            target.name
-        ));
         Ok(())
     }
 }

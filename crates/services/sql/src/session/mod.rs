@@ -4,6 +4,7 @@ mod by_key;
 mod catalog_topic;
 mod changes;
 mod dispatch;
+mod insert;
 mod listings;
 mod records;
 mod samples;

@@ -27,6 +27,7 @@ pub(super) struct CatalogFollower {
     end: i64,
     /// Whether the worker's login may not read the catalog.
     pub(super) is_denied: bool,
+    has_history: bool,
 }
 
 impl CatalogFollower {
@@ -40,6 +41,7 @@ impl CatalogFollower {
             ended: EndedDelays::default(),
             end: 0,
             is_denied: false,
+            has_history: false,
         };
         follower.catch_up().await?;
         Ok(follower)
@@ -49,7 +51,13 @@ impl CatalogFollower {
         QueryChains { queries: self.queries.values().collect(), ended: &self.ended }
     }
 
-    /// Returns when a query has other writers, or when its need for a history has changed.
+    /// Whether the task writes every change. It keeps doing so until it stops, so a join that is dropped and created anew finds no gap.
+    pub(super) fn keeps_history(&mut self, query: &StoredQuery) -> bool {
+        self.has_history |= self.chains().needs_history(query);
+        self.has_history
+    }
+
+    /// Returns when a query has other writers, or when it begins to need a history.
     pub(super) async fn until_changed(&mut self, query: &StoredQuery) {
         let at_start = self.place_of(query);
         loop {
@@ -72,7 +80,7 @@ impl CatalogFollower {
                 .chain(&chains.present_writers(query))
                 .map(|writer| writer.name.clone())
                 .collect(),
-            chains.needs_history(query),
+            self.has_history || chains.needs_history(query),
             self.is_denied,
         )
     }

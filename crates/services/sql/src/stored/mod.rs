@@ -4,6 +4,7 @@ mod chain;
 mod connector;
 mod delays;
 mod follower;
+mod gaps;
 mod indexer;
 mod keys;
 mod note;

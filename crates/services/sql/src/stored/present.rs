@@ -17,9 +17,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 type PartitionEnds = BTreeMap<TopicPartition, i64>;
 
-/// A query whose rows reach a table that is joined with `AS OF NOW`.
+/// A query whose rows reach a table that a stream joins.
 pub(super) struct TableWriter {
-    name: String,
+    pub(super) name: String,
     inputs: Vec<String>,
 }
 
@@ -29,46 +29,50 @@ impl TableWriter {
         Ok(TableWriter { name: query.name.clone(), inputs })
     }
 
-    async fn ends(&self, client: &Client) -> Result<PartitionEnds, RequestError> {
+    pub(super) async fn places(&self, client: &Client) -> Result<BTreeSet<TopicPartition>, RequestError> {
         let mut places = BTreeSet::new();
         for topic in &self.inputs {
             let partitions = client.admin().describe(Topic::named(topic)).await?.partitions;
             places.extend(partitions.iter().map(|it| TopicPartition::new(topic, it.partition)));
         }
-        let ends = client.admin().describe(LogOffsets::of(places, At::Latest)).await?;
-        ends.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect()
+        Ok(places)
     }
 
-    /// Returns the ends that the query has reached. The status of the task names the query meanwhile.
-    async fn catch_up(&self, client: &Client) -> PartitionEnds {
-        let (mut ends, mut shown) = (None, None);
+    /// Repeats `attempt` until it has a result. The status of the task names the query meanwhile.
+    pub(super) async fn poll<T, F>(&self, purpose: &str, cause: &str, attempt: impl Fn() -> F) -> T
+    where
+        F: Future<Output = Result<Option<T>, RequestError>>,
+    {
+        let mut shown = None;
         loop {
-            let cause = match (self.behind(client, &mut ends).await, &ends) {
-                (Ok(None), Some(ends)) => return ends.clone(),
-                (Ok(_), _) => "which has not processed its sources to their end".to_owned(),
-                (Err(error), _) => format!("whose progress cannot be read: {error}"),
+            let cause = match attempt().await {
+                Ok(Some(result)) => return result,
+                Ok(None) => cause.to_owned(),
+                Err(error) => format!("whose progress cannot be read: {error}"),
             };
             if shown.as_ref().is_none_or(|(old, _)| *old != cause) {
-                let wait = begin_wait(&format!("For AS OF NOW, it waits for the query {}, {cause}.", self.name));
+                let wait = begin_wait(&format!("{purpose}, it waits for the query {}, {cause}.", self.name));
                 shown = Some((cause, wait));
             }
             host().sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Returns a partition whose committed offset is before its end. The first call that succeeds fixes the ends.
-    async fn behind(
-        &self,
-        client: &Client,
-        ends: &mut Option<PartitionEnds>,
-    ) -> Result<Option<TopicPartition>, RequestError> {
-        let ends = match ends {
-            Some(ends) => ends,
-            None => ends.insert(self.ends(client).await?),
+    async fn ends(&self, client: &Client) -> Result<PartitionEnds, RequestError> {
+        let ends = client.admin().describe(LogOffsets::of(self.places(client).await?, At::Latest)).await?;
+        ends.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect()
+    }
+
+    /// Returns the present ends when the query has reached them.
+    async fn catch_up(&self, client: &Client) -> PartitionEnds {
+        let (purpose, cause) = ("For AS OF NOW", "which has not processed its sources to their end");
+        let ends = self.poll(purpose, cause, || async { self.ends(client).await.map(Some) }).await;
+        let reached = || async {
+            let offsets = client.admin().describe(Offsets::of(group_of(&self.name))).await?;
+            Ok(ends.iter().all(|(place, end)| offsets.get(place).map_or(0, |it| it.offset) >= *end).then_some(()))
         };
-        let offsets = client.admin().describe(Offsets::of(group_of(&self.name))).await?;
-        let is_behind = |(place, end): &(&TopicPartition, &i64)| offsets.get(*place).map_or(0, |it| it.offset) < **end;
-        Ok(ends.iter().find(is_behind).map(|(place, _)| place.clone()))
+        self.poll(purpose, cause, reached).await;
+        ends
     }
 }
 

@@ -3,15 +3,15 @@
 //! The instance commits its offsets, its state and its results in one transaction, so a record counts once whenever it is killed.
 //! Its start and its stop block, so a thread of its own does both.
 
-use super::chain::QueryChains;
 use super::follower::{CATALOG_TOPIC, CatalogFollower};
+use super::gaps::await_gaps;
 use super::indexer::start_index;
 use super::note::TaskNote;
 use super::present::{TableWriter, await_tables};
 use super::query::StoredQuery;
 use crate::formats::{RemoteSchemas, SchemaStore};
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
-use crate::topology::{EarlyRows, TaskAdditions, record_failure};
+use crate::topology::{EarlyRows, HistoryGap, TaskAdditions, record_failure};
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
 use ottla_connector::{Done, Fault, begin_wait, host};
 use ottla_host::BoxFuture;
@@ -80,23 +80,24 @@ impl QueryApplication {
     ) -> Done<ControlFlow<()>> {
         let skipped = Arc::new(AtomicU64::new(0));
         let schemas = self.schemas(task)?;
-        if let Some(interrupted) = self.await_present_rows(catalog, &schemas, observer).await? {
-            return Ok(interrupted);
-        }
+        let gaps = match self.await_joined_tables(catalog, &schemas, observer).await? {
+            ControlFlow::Continue(gaps) => gaps,
+            ControlFlow::Break(interrupted) => return Ok(interrupted),
+        };
         let early_rows = Arc::<EarlyRows>::default();
         let input_delay_ms = Some(catalog.chains().input_delay_ms(&self.query).map_err(Fault::stuck)?);
         let result_style = self.query.target.style(&catalog.client).await;
         if let Some(doubt) = &result_style.doubt {
             tracing::warn!("{doubt}");
         }
-        let additions = TaskAdditions { result_style, input_delay_ms, early_rows: early_rows.clone() };
+        let additions = TaskAdditions { result_style, input_delay_ms, early_rows: early_rows.clone(), gaps };
         let topology = self.query.task_topology(schemas.clone(), additions).map_err(Fault::stuck)?;
         let _denial = catalog.is_denied.then(|| begin_wait(&format!(
                 "The worker may not read {CATALOG_TOPIC}, so the query does not wait for queries that write its sources. Give the worker's login the right Read on that topic."
             )));
         let streams =
             self.streams(task, topology, skipped.clone())?.set("ottla.state.memory.bytes", observer.memory_bytes());
-        let streams = self.with_time(streams, &catalog.chains(), &schemas)?;
+        let streams = self.with_time(streams, catalog, &schemas)?;
         let (progress, reports) = watch::channel(InstanceProgress::default());
         let (wake, wakes) = mpsc::channel();
         let (end, mut ended) = oneshot::channel();
@@ -120,25 +121,30 @@ impl QueryApplication {
         ended.await?.map(ControlFlow::Break)
     }
 
-    /// Returns None when the instance may start, and otherwise whether the task goes on with another one.
-    async fn await_present_rows(
+    /// Continues with the gaps of the tables when the instance may start. Breaks with whether the task goes on with another one.
+    async fn await_joined_tables(
         &self,
         catalog: &mut CatalogFollower,
         schemas: &Arc<dyn SchemaStore>,
         observer: &dyn TaskObserver,
-    ) -> Done<Option<ControlFlow<()>>> {
+    ) -> Done<ControlFlow<ControlFlow<()>, Vec<HistoryGap>>> {
         let writers = catalog.chains().present_writers(&self.query).into_iter().map(|it| TableWriter::of(it, schemas));
         let writers: Vec<TableWriter> = writers.collect::<Result<_, _>>().map_err(Fault::stuck)?;
-        if writers.is_empty() {
-            return Ok(None);
+        let tables = catalog.chains().checked_tables(&self.query, schemas).map_err(Fault::stuck)?;
+        if writers.is_empty() && tables.is_empty() {
+            return Ok(ControlFlow::Continue(Vec::new()));
         }
         observer.running(&self.query.topics());
         let client = catalog.client.clone();
+        let ready = async {
+            await_tables(&client, &writers).await;
+            await_gaps(&client, &tables).await
+        };
         Ok(tokio::select! {
             biased;
-            () = observer.stopping() => Some(ControlFlow::Break(())),
-            () = Box::pin(await_tables(&client, &writers)) => None,
-            () = Box::pin(catalog.until_changed(&self.query)) => Some(ControlFlow::Continue(())),
+            () = observer.stopping() => ControlFlow::Break(ControlFlow::Break(())),
+            gaps = Box::pin(ready) => ControlFlow::Continue(gaps),
+            () = Box::pin(catalog.until_changed(&self.query)) => ControlFlow::Break(ControlFlow::Continue(())),
         })
     }
 }
@@ -167,11 +173,16 @@ impl QueryApplication {
         Ok(Arc::new(RemoteSchemas { host: host(), client: client.map_err(Fault::stuck)?.map(Arc::new) }))
     }
 
-    fn with_time(&self, streams: Streams, chains: &QueryChains<'_>, schemas: &Arc<dyn SchemaStore>) -> Done<Streams> {
-        let needs_history = chains.needs_history(&self.query);
+    fn with_time(
+        &self,
+        streams: Streams,
+        catalog: &mut CatalogFollower,
+        schemas: &Arc<dyn SchemaStore>,
+    ) -> Done<Streams> {
+        let needs_history = catalog.keeps_history(&self.query);
         let is_ordered = needs_history || self.query.plan().map_err(Fault::stuck)?.needs_order();
         let streams = streams
-            .lineage(chains.lineage(&self.query, schemas).map_err(Fault::stuck)?)
+            .lineage(catalog.chains().lineage(&self.query, schemas).map_err(Fault::stuck)?)
             .set("ottla.time.model", if is_ordered { "ordered" } else { "watermarks" })
             .set("ottla.time.idle.ms", self.query.settings.text(&IDLE));
         Ok(if needs_history { streams.set(CACHE.name, 0) } else { streams })

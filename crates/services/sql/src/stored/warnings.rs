@@ -24,7 +24,7 @@ impl<'a> QueryChains<'a> {
 
     /// `has_records` returns whether a topic may have records.
     pub(crate) fn join_warnings(&self, query: &StoredQuery, has_records: &dyn Fn(&str) -> bool) -> Vec<String> {
-        let of_tables = self.joined_by(query).into_iter().filter_map(|table| self.inexact_history(table, has_records));
+        let of_tables = self.checked_by(query).into_iter().filter_map(|table| self.inexact_history(table, has_records));
         eager_joins(query).into_iter().chain(of_tables).collect()
     }
 
@@ -34,7 +34,7 @@ impl<'a> QueryChains<'a> {
         // The table's query may not have committed yet what it has read.
         let has_run = table.sources.iter().any(|source| has_records(&source.topic));
         (has_run && !self.needs_history(table)).then(|| format!(
-            "Until now, {name} has written only the last change of each row at each commit, so earlier rows of the stream can miss the row of their time. To have all changes, create {name} anew after SET '{}'='true'.",
+            "Until now, {name} has written only the last change of each row at each commit. The query stops at a row of the stream for whose time a change is missing. To have all changes, create {name} anew after SET '{}'='true'.",
             HISTORY.name
         ))
     }

@@ -119,7 +119,7 @@ impl QueryBuilder<'_> {
             }
         });
         let table = RowFlow::Records(changes).table(store);
-        let history = self.table_history(at);
+        let (records, history) = (self.outside_of_gaps(records, at), self.table_history(at));
         history.iter().for_each(|history| history.record(&announced, &table));
         let records = history.map_or(records.clone(), |history| history.look_back(&records));
         let joined = records.left_join_table(&table, move |key, own, present| {

@@ -3,6 +3,7 @@
 mod builder;
 mod early_rows;
 mod framing;
+mod gaps;
 mod groups;
 mod history;
 mod joins;
@@ -17,6 +18,7 @@ mod steps;
 pub(crate) use builder::{Execution, Surroundings, TaskAdditions, bare_topology, stored_topology};
 pub(crate) use early_rows::EarlyRows;
 pub(crate) use framing::TargetFraming;
+pub(crate) use gaps::HistoryGap;
 pub(crate) use history::history_store;
 pub(crate) use row::SqlRow;
 pub(crate) use sink::RecordWriter;

@@ -2,7 +2,7 @@
 
 use super::SeededDice;
 use super::model::{ChainScenario, ChainStep, InputRecord, ResultRow, partition_of};
-use crate::chain::{Decision, Headers, RawRecord, StampHeader};
+use crate::chain::{ChangeHistory, Decision, Headers, RawRecord, StampHeader};
 use crate::runtime::engine::{Chosen, Common, Engine, Extractor, Idling, Turn, saved_time};
 use crate::runtime::time::{ArrivedRecord, Lineage, ProbeSample, SampleHistory, StageGraph, TimeRules, TopicWriter};
 use crate::runtime::topics::{Shape, TaskId};
@@ -10,6 +10,7 @@ use crate::runtime::writer::Limits;
 use bytes::Bytes;
 use ottla_client::{Committed, TopicPartition};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 const IDLE_MS: i64 = 2000;
@@ -63,8 +64,7 @@ fn application(scenario: &ChainScenario, at: usize, cache_bytes_max: usize) -> A
 }
 
 impl SimulatedCluster {
-    /// Returns the records of the last topic of a chain.
-    pub(super) fn run(scenario: &ChainScenario, mut dice: SeededDice) -> Vec<ResultRow> {
+    pub(super) fn run(scenario: &ChainScenario, mut dice: SeededDice) -> SimulatedCluster {
         let cache_bytes_max = [0, 500, 1 << 20][dice.below(3)];
         let applications = (0..scenario.steps.len()).map(|at| application(scenario, at, cache_bytes_max)).collect();
         let (logs, offsets, workers) = Default::default();
@@ -82,9 +82,21 @@ impl SimulatedCluster {
         }
         (0..300).for_each(|_| cluster.step(20));
         cluster.settle();
-        let last = format!("topic-{}", scenario.steps.len());
-        let records = cluster.logs.iter().filter(|(place, _)| place.topic == last).flat_map(|(_, log)| log);
+        cluster
+    }
+
+    /// Returns the gaps that the tasks of the last application have committed.
+    pub(super) fn gaps(&self) -> Vec<Range<i64>> {
+        let offsets = self.offsets.values().next_back().unwrap();
+        offsets.values().map(|offset| ChangeHistory::committed(offset).gap).collect()
+    }
+
+    /// Returns the records of the last topic up to a stamp.
+    pub(super) fn results(&self, until: i64) -> Vec<ResultRow> {
+        let last = format!("topic-{}", self.applications.len());
+        let records = self.logs.iter().filter(|(place, _)| place.topic == last).flat_map(|(_, log)| log);
         records
+            .filter(|(_, header)| header.is_some_and(|header| header.order.stamp <= until))
             .filter_map(|(it, _)| Some((number(it.key.as_ref()?), number(it.value.as_ref()?), it.timestamp)))
             .collect()
     }

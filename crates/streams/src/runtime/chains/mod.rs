@@ -7,7 +7,7 @@ mod model;
 
 use super::time::TimeBug;
 use cluster::SimulatedCluster;
-use model::ChainScenario;
+use model::{ChainScenario, ChainStep};
 
 const SEEDS: u64 = 160;
 
@@ -31,7 +31,8 @@ impl SeededDice {
 fn difference(seed: u64) -> Option<String> {
     let mut dice = SeededDice(seed);
     let scenario = ChainScenario::draw(&mut dice);
-    let (found, expected) = (scenario.comparable(&SimulatedCluster::run(&scenario, dice)), scenario.expected());
+    let results = SimulatedCluster::run(&scenario, dice).results(i64::MAX);
+    let (found, expected) = (scenario.comparable(&results), scenario.expected(i64::MAX));
     let only = |one: &[_], other: &[_]| Vec::from_iter(one.iter().filter(|row| !other.contains(*row)).copied());
     let text = || format!("extra {:?}, missing {:?}", only(&found, &expected), only(&expected, &found));
     (found != expected)
@@ -42,6 +43,27 @@ fn difference(seed: u64) -> Option<String> {
 fn chains_give_the_rows_of_the_model() {
     let seeds = std::env::var("OTTLA_SEEDS").map_or(SEEDS, |count| count.parse().unwrap());
     assert_eq!((0..seeds).find_map(difference), None);
+}
+
+#[test]
+fn table_has_the_rows_of_each_time_outside_of_its_gaps() {
+    let (mut right_beside_gaps, mut wrong_in_gaps) = (0, 0);
+    for seed in 0..40 {
+        let mut dice = SeededDice(seed);
+        let mut scenario = ChainScenario::draw(&mut dice);
+        scenario.steps =
+            vec![[ChainStep::Fold, ChainStep::Windows { is_final: false, is_rekeyed: true }][dice.below(2)]];
+        let cluster = SimulatedCluster::run(&scenario, dice);
+        let gaps = cluster.gaps();
+        for time in scenario.bursts.iter().map(|burst| burst[0].timestamp) {
+            let is_right = scenario.comparable(&cluster.results(time)) == scenario.expected(time);
+            let is_in_gap = gaps.iter().any(|gap| gap.contains(&time));
+            assert!(is_right || is_in_gap, "seed {seed}: the table of {time} is wrong, outside of {gaps:?}");
+            right_beside_gaps += usize::from(!is_in_gap && gaps.iter().any(|gap| !gap.is_empty()));
+            wrong_in_gaps += usize::from(!is_right);
+        }
+    }
+    assert!(right_beside_gaps > 0 && wrong_in_gaps > 0, "{right_beside_gaps}, {wrong_in_gaps}");
 }
 
 #[test]

@@ -215,8 +215,9 @@ impl ChainScenario {
         self.bursts.iter().flatten().filter(|record| record.topic == topic).map(row).collect()
     }
 
-    pub(super) fn expected(&self) -> Vec<ResultRow> {
-        let mut rows = self.rows_of("topic-0");
+    /// Returns the results of the rows up to a stamp.
+    pub(super) fn expected(&self, until: i64) -> Vec<ResultRow> {
+        let mut rows = Vec::from_iter(self.rows_of("topic-0").into_iter().filter(|row| row.stamp <= until));
         for (at, step) in self.steps.iter().enumerate() {
             rows.sort_by_key(|row| row.stamp);
             let rekeyed = rows.iter().map(|row| ModelRow { key: row.number() % KEYS, ..*row });

@@ -1,4 +1,4 @@
-//! Windows that retention has deleted from a changelog while they were open.
+//! Windows that retention or an operator has deleted from a changelog while they were open.
 //!
 //! Without stamps, the changelog of windows has a retention, which counts from the times of the rows. So a task with old times can
 //! lose open windows. The task notes that when it takes up stamps, and each later row for such a window fails.
@@ -15,6 +15,8 @@ use std::collections::BTreeMap;
 pub(in crate::runtime) struct ShortenedChangelog<'a> {
     pub(in crate::runtime) store: &'a Store,
     pub(in crate::runtime) is_empty: bool,
+    /// When an empty one was last written, if its partition remembers that.
+    pub(in crate::runtime) written_at: Option<i64>,
     /// `windowstore.changelog.additional.retention.ms`.
     pub(in crate::runtime) additional_retention_ms: i64,
 }
@@ -34,7 +36,7 @@ impl Engine {
     pub(in crate::runtime) fn note_expiry(
         &self,
         id: TaskId,
-        &ShortenedChangelog { store, is_empty, additional_retention_ms }: &ShortenedChangelog<'_>,
+        &ShortenedChangelog { store, is_empty, written_at, additional_retention_ms }: &ShortenedChangelog<'_>,
         committed: &BTreeMap<TopicPartition, Committed>,
     ) -> Result<(), IntegrityError> {
         let running = self.tasks.get(&id).filter(|running| running.timeline.is_some());
@@ -42,21 +44,18 @@ impl Engine {
         let offsets = running.inputs.iter().filter_map(|input| committed.get(&input.place()));
         let unstamped = offsets.map(|it| Progress::decode(&it.metadata)).filter(|it| it.stamped.is_none());
         let Some(time) = unstamped.filter_map(|it| it.time).max() else { return Ok(()) };
-        if is_empty {
-            tracing::warn!(
-                topic = %store.topic,
-                "the changelog of windows is empty; unless retention has emptied it, open windows lack rows and need a reset of the application"
-            );
-        }
         // Each window that retention has deleted had closed by this time.
         let closed_by = self.wall_clock.saturating_sub(additional_retention_ms);
-        if time >= closed_by {
+        let expired_until = closed_by.saturating_sub(kept.retention_ms);
+        // Retention would have kept the last change, so somebody has deleted it.
+        let is_deleted = written_at.is_some_and(|written_at| written_at > expired_until);
+        if time >= closed_by && !is_deleted {
             return Ok(());
         }
         if kept.emits_final && is_empty {
             return Err(IntegrityError::Shortened { place: TopicPartition::new(&store.topic, id.partition) });
         }
-        running.task.cx.close_until(&loss_name(store), time.min(closed_by.saturating_sub(kept.retention_ms)));
+        running.task.cx.close_until(&loss_name(store), if is_deleted { time } else { time.min(expired_until) });
         Ok(())
     }
 }

@@ -268,7 +268,7 @@ impl Engine {
     pub(super) fn resume(&mut self, place: &TopicPartition, committed: &Committed) {
         let id = self.common.shape.task_of(&place.topic, place.partition);
         let Some(running) = id.and_then(|id| self.tasks.get_mut(&id)) else { return };
-        let Progress { time, closed, stamped } = Progress::decode(&committed.metadata);
+        let Progress { time, closed, history, stamped } = Progress::decode(&committed.metadata);
         let cx = &running.task.cx;
         // With stamps, `time` also covers rows that were read and have not had their turn.
         let reached = stamped.as_ref().map(SavedTime::stamp).or(time);
@@ -282,10 +282,9 @@ impl Engine {
             let input = &mut running.inputs[index];
             (input.next, input.time) = (Some(committed.offset), time);
             let unstamped = time.map_or(-1, |time| plausible(time, -1, self.wall_clock));
-            running
-                .stamped()
-                .into_iter()
-                .for_each(|task| task.resume(index, committed.offset, stamped.as_ref(), unstamped));
+            let Some(task) = running.stamped() else { return };
+            task.resume_history(history, stamped.as_ref().map_or(unstamped, SavedTime::stamp));
+            task.resume(index, committed.offset, stamped.as_ref(), unstamped);
         }
     }
 
@@ -424,7 +423,8 @@ impl Engine {
                 let Some(next) = input.next else { continue };
                 let (offset, stamped) = time.map(|(timeline, stamps)| timeline.save(index, next, stamps)).unzip();
                 let offset = offset.unwrap_or(next);
-                let progress = Progress { time: input.time, closed: task.cx.closed.borrow().clone(), stamped };
+                let history = time.and_then(|(_, stamps)| stamps.history.borrow().clone());
+                let progress = Progress { time: input.time, closed: task.cx.closed.borrow().clone(), history, stamped };
                 let committed = Committed { offset, leader_epoch: None, metadata: progress.encode() };
                 offsets.insert(input.place(), committed);
             }

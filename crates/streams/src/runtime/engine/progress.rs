@@ -1,9 +1,11 @@
 //! What a committed offset says beside the offset, in Kafka Streams' format: so an application of either kind goes on where the
 //! other has stopped.
 
+use crate::chain::ChangeHistory;
 use crate::runtime::time::SavedTime;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use ottla_client::Committed;
 use std::collections::BTreeMap;
 
 /// Version of the format.
@@ -18,6 +20,8 @@ pub(in crate::runtime) struct Progress {
     pub(in crate::runtime) time: Option<i64>,
     /// Time up to which the windows of stores have been emitted, if that happens only when they close.
     pub(in crate::runtime) closed: BTreeMap<String, i64>,
+    /// It is stored as further entries of `closed`.
+    pub(in crate::runtime) history: Option<ChangeHistory>,
     /// The time of a task with stamps. It stands behind Kafka's part, where Kafka Streams ignores it.
     pub(in crate::runtime) stamped: Option<SavedTime>,
 }
@@ -27,15 +31,25 @@ pub(in crate::runtime) fn saved_time(metadata: &str) -> Option<SavedTime> {
     Progress::decode(metadata).stamped
 }
 
+impl ChangeHistory {
+    /// Returns what a task has committed with one of its offsets. A task without state has no gap.
+    #[must_use]
+    pub fn committed(offset: &Committed) -> ChangeHistory {
+        Progress::decode(&offset.metadata).history.unwrap_or_default()
+    }
+}
+
 impl Progress {
     /// Returns the metadata of a committed offset.
     pub(in crate::runtime) fn encode(&self) -> String {
         let mut bytes = vec![VERSION];
         bytes.extend(self.time.unwrap_or(-1).to_be_bytes());
-        if !self.closed.is_empty() || self.stamped.is_some() {
-            bytes.extend(length(self.closed.len()).to_be_bytes());
+        let mut entries = self.closed.clone();
+        entries.extend(self.history.iter().flat_map(ChangeHistory::entries));
+        if !entries.is_empty() || self.stamped.is_some() {
+            bytes.extend(length(entries.len()).to_be_bytes());
         }
-        for (store, time) in &self.closed {
+        for (store, time) in &entries {
             bytes.extend(length(store.len()).to_be_bytes());
             bytes.extend(store.as_bytes());
             bytes.extend(time.to_be_bytes());
@@ -50,8 +64,8 @@ impl Progress {
         let [version @ (1 | VERSION), rest @ ..] = bytes.as_slice() else { return Progress::default() };
         let Some((time, rest)) = rest.split_first_chunk() else { return Progress::default() };
         let time = Some(i64::from_be_bytes(*time)).filter(|time| *time >= 0);
-        let (closed, rest) = closed(rest).filter(|_| *version == VERSION).unwrap_or_default();
-        Progress { time, closed, stamped: SavedTime::decode(rest) }
+        let (mut closed, rest) = closed(rest).filter(|_| *version == VERSION).unwrap_or_default();
+        Progress { time, history: ChangeHistory::take_from(&mut closed), closed, stamped: SavedTime::decode(rest) }
     }
 }
 
@@ -81,7 +95,7 @@ mod tests {
 
     #[test]
     fn metadata_is_that_of_kafka_streams() {
-        let progress = Progress { time: Some(1000), closed: [("s".to_owned(), 7)].into(), stamped: None };
+        let progress = Progress { time: Some(1000), closed: [("s".to_owned(), 7)].into(), ..Progress::default() };
         assert_eq!(progress.encode(), "AgAAAAAAAAPoAAAAAQAAAAFzAAAAAAAAAAc=");
         assert_eq!(Progress::decode(&progress.encode()), progress);
         let only_time = Progress { time: Some(1000), ..Progress::default() };

@@ -1,7 +1,7 @@
 //! How tasks with stamps take their records, and follow their watermarks.
 
 use super::{Common, Engine, Input, Running, Turn};
-use crate::chain::{Fault, RawRecord, TaskStamps};
+use crate::chain::{ChangeHistory, Fault, RawRecord, TaskStamps};
 use crate::runtime::time::{
     InputClock, InputRole, InputStep, RowTime, SavedTime, StampedRow, TaskTimeline, TimeReport, TimeRules, TimeSurvey,
     writer_id,
@@ -34,6 +34,11 @@ impl Common {
         let has_state = !task.stores.is_empty();
         // The new stamp of a result is the largest time so far, which depends on the order of the rows.
         let is_ordered = task.needs_order || if has_state { *orders_all } else { stages.is_retimed(id.group) };
+        if let Some(stamps) = task.cx.stamps.as_ref().filter(|_| has_state) {
+            let has_cache = task.stores.iter().any(|store| store.merges_changes());
+            stamps.history.replace(Some(ChangeHistory { gap: 0..0, is_merging: has_cache || !is_ordered }));
+            stamps.keeps_cached_order.set(has_cache && task.stores.len() == 1);
+        }
         Some(TaskTimeline::new(inputs.iter().map(clock).collect(), is_ordered, has_state))
     }
 }
@@ -92,6 +97,13 @@ impl StampedTask<'_> {
         match saved {
             Some(saved) => self.timeline.resume(index, offset, saved, self.stamps),
             None => self.timeline.resume_unstamped(index, offset, time, self.stamps),
+        }
+    }
+
+    /// Offsets that say nothing about the history count as those of the task's present settings, up to the time `reached`.
+    pub(super) fn resume_history(&self, saved: Option<ChangeHistory>, reached: i64) {
+        if let Some(history) = &mut *self.stamps.history.borrow_mut() {
+            history.widen(saved.map_or(0..if history.is_merging { reached } else { 0 }, |saved| saved.gap));
         }
     }
 

@@ -284,7 +284,8 @@ fn windows_close_by_the_clock_once_the_inputs_are_read_to_their_end() {
     assert!(rest(160_999, Some(160_999)).is_empty());
     assert_eq!(rest(162_000, Some(162_000)), ["out ByPart(1) 1"]);
     // The commit tells the next owner of the task that the window is closed.
-    let metadata = Progress { time: Some(0), closed: [("counts".to_owned(), 61_000)].into(), stamped: None }.encode();
+    let metadata =
+        Progress { time: Some(0), closed: [("counts".to_owned(), 61_000)].into(), ..Progress::default() }.encode();
     let committed = Committed { offset: 6, leader_epoch: None, metadata };
     assert_eq!(engine.offsets(false), [(TopicPartition::new("words", 1), committed)].into());
 }

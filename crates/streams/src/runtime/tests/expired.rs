@@ -35,11 +35,11 @@ impl Bench {
         super::wait_until(&true, || Ok(offsets().values().any(is_wanted)));
     }
 
-    /// Leaves minute 2 open with one record, and empties the changelog.
-    fn with_lost_window(is_final: bool) -> Bench {
+    /// Leaves a minute open with one record, and empties the changelog.
+    fn with_lost_window(minute: i64, is_final: bool) -> Bench {
         let bench = Bench::new();
         bench.create("old", 1);
-        bench.send_at(2);
+        bench.send_at(minute);
         let running = bench.minutes(is_final, "kafka").start().unwrap();
         bench.wait_for_commit(|committed| committed.offset == 1);
         running.close_with(Closing::Leave).unwrap();
@@ -59,18 +59,27 @@ impl Bench {
 
 #[test]
 fn row_for_a_lost_window_stops_the_application_also_after_a_restart() {
-    let bench = Bench::with_lost_window(false);
+    let bench = Bench::with_lost_window(2, false);
     let running = bench.minutes(false, "watermarks").start().unwrap();
     bench.wait_for_commit(|committed| saved_time(&committed.metadata).is_some());
     running.close_with(Closing::Leave).unwrap();
     bench.send_at(2);
     let error = bench.minutes(false, "watermarks").start().and_then(Running::wait).unwrap_err().to_string();
-    assert!(error.contains("retention has deleted the state of its window from app-counts-changelog"), "{error}");
+    assert!(error.contains("the state of its window was deleted from app-counts-changelog"), "{error}");
+}
+
+#[test]
+fn row_for_a_window_that_is_too_young_for_retention_stops_the_application() {
+    let minute = (std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() / 60).cast_signed();
+    let bench = Bench::with_lost_window(minute, false);
+    bench.send_at(minute);
+    let error = bench.minutes(false, "watermarks").start().and_then(Running::wait).unwrap_err().to_string();
+    assert!(error.contains("the state of its window was deleted"), "{error}");
 }
 
 #[test]
 fn later_windows_are_counted_behind_a_lost_one() {
-    let bench = Bench::with_lost_window(false);
+    let bench = Bench::with_lost_window(2, false);
     [3, 3].into_iter().for_each(|minute| bench.send_at(minute));
     let _running = bench.minutes(false, "watermarks").start().unwrap();
     bench.wait_for("3", 2);
@@ -78,7 +87,7 @@ fn later_windows_are_counted_behind_a_lost_one() {
 
 #[test]
 fn lost_final_row_stops_the_application() {
-    let bench = Bench::with_lost_window(true);
+    let bench = Bench::with_lost_window(2, true);
     assert_lost(&bench.minutes(true, "watermarks").start().and_then(Running::wait));
 }
 

@@ -148,6 +148,11 @@ impl TaskTimeline {
         stamps.begin_row(row.order.stamp.max(self.watermark));
         self.move_origin(row.order, stamps);
         let input = &mut self.inputs[row.input];
+        if !self.is_ordered {
+            stamps.note_gap(
+                if input.is_feedback() { row.order.stamp } else { stamps.row() }..stamps.origin.get().0.stamp,
+            );
+        }
         // A row with the time 0 holds at any time.
         let is_behind = (1..self.watermark).contains(&row.order.stamp) && !input.is_feedback();
         std::mem::take(&mut input.displaced).max(is_behind.into())

@@ -3,9 +3,11 @@
 use super::{PAUSE, Worker};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::{Restoring, ShortenedChangelog};
+use crate::runtime::settings::Role;
 use crate::runtime::state::{Open, Restorer};
 use crate::runtime::topics::{TaskId, integrity};
 use crate::runtime::writer::Ending;
+use ottla_client::admin::Producers;
 use ottla_client::{Committed, ConsumeError, Partitions, Position, Start, TopicPartition};
 use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,12 +80,7 @@ impl Worker {
         let mut open = restorer.find(stores, &committed).await?;
         for (place, open) in open.iter().filter(|(_, open)| open.lacks_start()) {
             let Some(task) = task_of.get(place) else { continue };
-            let changelog = ShortenedChangelog {
-                store: &open.store,
-                is_empty: open.lag() == 0,
-                additional_retention_ms: shared.options.topics.additional_retention_ms,
-            };
-            self.engine.note_expiry(*task, &changelog, &committed)?;
+            self.note_shortened(*task, place, open, &committed).await?;
         }
         // Rows in memory cannot be handed over.
         let is_far = |open: &Open| !open.store.spec.in_memory && open.lag() > shared.options.acceptable_lag;
@@ -96,6 +93,24 @@ impl Worker {
         self.leave_to_follower(&far);
         restorer.read(open, &self.consumer).await?;
         Ok(committed)
+    }
+
+    async fn note_shortened(
+        &self,
+        task: TaskId,
+        place: &TopicPartition,
+        open: &Open,
+        committed: &BTreeMap<TopicPartition, Committed>,
+    ) -> Result<(), StreamsError> {
+        let (is_empty, mut written_at) = (open.lag() == 0, None);
+        if is_empty && self.shared.common.time.is_some() && open.store.spec.kind.kept().is_some() {
+            let mut found =
+                self.shared.clients.of(Role::Restore).admin().describe(Producers::of([place.clone()])).await?;
+            written_at = found.remove(place).transpose()?.iter().flatten().map(|it| it.last_timestamp_ms).max();
+        }
+        let additional_retention_ms = self.shared.options.topics.additional_retention_ms;
+        let changelog = ShortenedChangelog { store: &open.store, is_empty, written_at, additional_retention_ms };
+        Ok(self.engine.note_expiry(task, &changelog, committed)?)
     }
 
     /// Lets go of tasks, of which so many changes are missing.

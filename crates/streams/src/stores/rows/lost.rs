@@ -1,4 +1,4 @@
-//! Refuses the rows of windows whose earlier rows retention has deleted.
+//! Refuses the rows of windows whose earlier rows were deleted from the changelog.
 
 use super::Store;
 use crate::chain::{Cause, Failure, Fault};
@@ -21,7 +21,7 @@ impl Store {
             return Ok(());
         }
         Err(Fault::Open(Cause::Closure(Failure::new(format!(
-            "retention has deleted the state of its window from {}, so only a new query or a reset application gives exact results",
+            "the state of its window was deleted from {}, so only a new query or a reset application gives exact results",
             self.topic
         )))))
     }

@@ -1,0 +1,40 @@
+//! The times for which the results of a task lack the row that its table had then.
+//!
+//! A cache hands on only the last change of a row, and a task that does not order its rows gives a change the stamp of a later row.
+//! The final rows are right in both cases, but a stream that joins them by time is not.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// The names of the three numbers in the metadata of an offset. No store has a space in its name.
+const ENTRIES: [&str; 3] = ["gap from", "gap to", "gap grows"];
+
+/// What a task with stamps commits about the changes of its tables.
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+#[non_exhaustive]
+pub struct ChangeHistory {
+    /// It spans all stamps at which a change had happened that the results show only later, or never.
+    pub gap: Range<i64>,
+    /// Whether the task caches its changes or does not order its rows, so that the gap can grow.
+    pub is_merging: bool,
+}
+
+impl ChangeHistory {
+    pub(crate) fn widen(&mut self, stamps: Range<i64>) {
+        if self.gap.is_empty() {
+            self.gap = stamps;
+        } else if !stamps.is_empty() {
+            self.gap = self.gap.start.min(stamps.start)..self.gap.end.max(stamps.end);
+        }
+    }
+
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (String, i64)> + use<> {
+        ENTRIES.map(str::to_owned).into_iter().zip([self.gap.start, self.gap.end, self.is_merging.into()])
+    }
+
+    /// Returns None for the offsets of a task without state, of Kafka Streams, and of an earlier release.
+    pub(crate) fn take_from(entries: &mut BTreeMap<String, i64>) -> Option<ChangeHistory> {
+        let [start, end, is_merging] = ENTRIES.map(|name| entries.remove(name));
+        Some(ChangeHistory { gap: start?..end?, is_merging: is_merging? != 0 })
+    }
+}
