@@ -29,7 +29,7 @@ CALLGRIND = ("valgrind", "--tool=callgrind", "--instr-atstart=no", "--cache-sim=
              "--compress-strings=no", "--compress-pos=no", "--callgrind-out-file=callgrind.out")
 # Valgrind removes the vDSO, whose address rustix would still get from PR_GET_AUXV. If that call fails, rustix reads Valgrind's vector.
 WITHOUT_PRCTL = ("strace", "--daemonize", "--interruptible=anywhere", "--output=/dev/null", "--trace=prctl", "--inject=prctl:error=EINVAL")
-ALLOCATOR_CALLS = re.compile(r"^cfn=mi_(?:malloc|zalloc|realloc)_aligned\ncalls=(\d+)", re.MULTILINE)
+ALLOCATOR_CALLS = re.compile(r"^cfn=mi_(?:malloc|zalloc|realloc)(?:_aligned)?\ncalls=(\d+)", re.MULTILINE)
 
 
 class RoundCost(NamedTuple):

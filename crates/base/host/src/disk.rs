@@ -59,6 +59,14 @@ pub trait File: Send + Sync + Debug {
     /// Reads at `at`; 0 at the end of the file.
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize>;
 
+    /// Returns what one read of `length` bytes at `at` gives, which may be less.
+    fn read_new(&self, length: usize, at: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; length];
+        let read = self.read_at(&mut bytes, at)?;
+        bytes.truncate(read);
+        Ok(bytes)
+    }
+
     /// Fills the parts one after the other from `at`; may read less than all of it, and 0 at the end of the file.
     fn read_parts_at(&self, parts: &mut [IoSliceMut<'_>], at: u64) -> io::Result<usize> {
         parts.iter_mut().find(|part| !part.is_empty()).map_or(Ok(0), |first| self.read_at(first, at))

@@ -144,6 +144,8 @@ pub struct View {
     home: Home,
     segments: ArcSwap<Vec<Arc<Segment>>>,
     epochs: ArcSwap<Epochs>,
+    /// The latest of `epochs`, which each append and each fetch needs. `i64::MIN` if there is none.
+    latest_epoch: AtomicI64,
     log_start: AtomicI64,
     /// Segments below it were dropped although the log start had not passed them; 0 if there are none. The base of the
     /// first segment cannot tell that, because a follower of a compacted log may begin with a gap.
@@ -169,11 +171,16 @@ impl std::fmt::Debug for Hook {
     }
 }
 
+fn latest_number(epochs: &Epochs) -> i64 {
+    epochs.latest().map_or(i64::MIN, |entry| entry.epoch.0.into())
+}
+
 impl View {
     pub(crate) fn new(home: Home, segments: Vec<Arc<Segment>>, epochs: Epochs, log_start: i64, end: i64) -> View {
         View {
             home,
             segments: ArcSwap::from_pointee(segments),
+            latest_epoch: AtomicI64::new(latest_number(&epochs)),
             epochs: ArcSwap::from_pointee(epochs),
             log_start: AtomicI64::new(log_start),
             tiered_end: AtomicI64::new(0),
@@ -304,7 +311,7 @@ impl View {
     /// Returns the newest leader epoch in this log.
     #[must_use]
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
-        self.epochs.load().latest().map(|entry| entry.epoch)
+        i32::try_from(self.latest_epoch.load(Ordering::SeqCst)).ok().map(LeaderEpoch)
     }
 
     /// Returns the leader epoch of the record at `offset`.
@@ -426,6 +433,7 @@ impl View {
     }
 
     pub(crate) fn set_epochs(&self, epochs: Epochs) {
+        self.latest_epoch.store(latest_number(&epochs), Ordering::SeqCst);
         self.epochs.store(Arc::new(epochs));
     }
 

@@ -11,20 +11,22 @@
 //! The fetcher remembers it, too. An answer counts only if the partition still wants exactly that: after a truncation, or in
 //! another leader epoch, the records of an older answer would not belong at the end of the log.
 
+mod divergence;
 mod session;
 
 #[cfg(test)]
 mod tests;
 
+pub use divergence::{common_end, leader_finds, mirror_finds};
 pub use session::SessionError;
 
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
-use ottla_log::epochs::{EpochEnd, Epochs};
+use ottla_log::epochs::EpochEnd;
 use ottla_wire::ids::{LeaderEpoch, Offset, PartitionIndex};
 use ottla_wire::{ErrorCode, Uuid};
 use session::Session;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 /// Shortest rest of a partition whose leader does not know yet that it leads.
@@ -38,6 +40,9 @@ pub struct PartitionId {
     /// Index in its topic.
     pub index: PartitionIndex,
 }
+
+/// Values by partition. The hash has a fixed seed, so that simulations repeat. Clients cannot choose the ids.
+pub type PartitionMap<T> = HashMap<PartitionId, T, foldhash::fast::FixedState>;
 
 /// Where a log starts and ends, as a follower reports it to its leader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -194,6 +199,8 @@ struct Copied {
     since: Monotonic,
     /// What the leader's session has of it.
     asked: Option<(LeaderEpoch, Position)>,
+    /// Whether it is known to be among the changed partitions.
+    is_listed: bool,
 }
 
 /// All partitions that are copied over one connection to one leader.
@@ -202,9 +209,9 @@ pub struct Fetcher {
     /// How long a partition rests after an error (`replica.fetch.backoff.ms`).
     backoff: Duration,
     session: Session,
-    partitions: BTreeMap<PartitionId, Copied>,
-    /// Partitions that the session may have otherwise than they want to be.
-    changed: BTreeSet<PartitionId>,
+    partitions: PartitionMap<Copied>,
+    /// Partitions that the session may have otherwise than they want to be. One can be listed several times.
+    changed: Vec<PartitionId>,
     /// Resting partitions by the end of their rest. One that has gone on since is skipped.
     resting: BTreeSet<(Monotonic, PartitionId)>,
     /// Requests that named all partitions.
@@ -218,8 +225,8 @@ impl Fetcher {
         Fetcher {
             backoff,
             session: Session::default(),
-            partitions: BTreeMap::new(),
-            changed: BTreeSet::new(),
+            partitions: PartitionMap::default(),
+            changed: Vec::new(),
             resting: BTreeSet::new(),
             full_requests: 0,
         }
@@ -250,26 +257,7 @@ impl Fetcher {
         if self.session.is_new() {
             self.forget_session();
         }
-        let (mut wants, mut forgotten) = (Vec::new(), Vec::new());
-        for id in std::mem::take(&mut self.changed) {
-            let copied = self.partitions.get_mut(&id);
-            let wanted = copied.as_ref().filter(|copied| copied.phase == Phase::Fetching);
-            match wanted.map(|copied| (copied.epoch, copied.at)) {
-                Some((epoch, at)) => {
-                    let copied = copied.expect("it was just looked at");
-                    if copied.asked.replace((epoch, at)) != Some((epoch, at)) {
-                        wants.push(Want { partition: id, epoch, at });
-                    }
-                    self.session.holds(id);
-                }
-                None => {
-                    copied.into_iter().for_each(|copied| copied.asked = None);
-                    if self.session.loses(id) {
-                        forgotten.push(id);
-                    }
-                }
-            }
-        }
+        let (mut wants, forgotten) = self.take_changes();
         if self.session.is_empty() && forgotten.is_empty() {
             return None;
         }
@@ -281,6 +269,32 @@ impl Fetcher {
         }
         let (session_id, session_epoch) = self.session.next();
         Some(Request { session_id, session_epoch, wants, forgotten })
+    }
+
+    /// Returns the partitions to add to the session or to change in it, and those to remove from it.
+    fn take_changes(&mut self) -> (Vec<Want>, Vec<PartitionId>) {
+        self.changed.sort_unstable();
+        let (mut wants, mut forgotten) = (Vec::with_capacity(self.changed.len()), Vec::new());
+        for id in self.changed.drain(..) {
+            if let Some(copied) = self.partitions.get_mut(&id) {
+                copied.is_listed = false;
+                let (asked, Copied { epoch, at, phase, .. }) = (copied.asked.take(), *copied);
+                if phase == Phase::Fetching {
+                    copied.asked = Some((epoch, at));
+                    if asked != copied.asked {
+                        wants.push(Want { partition: id, epoch, at });
+                    }
+                    if asked.is_none() {
+                        self.session.holds(id);
+                    }
+                    continue;
+                }
+            }
+            if self.session.loses(id) {
+                forgotten.push(id);
+            }
+        }
+        (wants, forgotten)
     }
 
     /// The leader has answered the last request as a whole, with the session that it keeps; 0 for none. The answers for the
@@ -300,12 +314,12 @@ impl Fetcher {
             return self.follow(now, id, epoch, at, watermark);
         }
         let copied = self.partitions.get_mut(&id)?;
-        let (before, backoff) = (*copied, self.backoff);
+        let backoff = self.backoff;
         let effect = match event {
             Event::Follow { .. } => None,
             Event::Leave => {
                 self.partitions.remove(&id);
-                self.changed.insert(id);
+                self.changed.push(id);
                 return None;
             }
             // A leader may learn of its epoch, its partition or its topic a moment after its followers, and producers wait
@@ -323,12 +337,11 @@ impl Fetcher {
             Event::Bounds { epoch, start, end } => copied.bounded(epoch, start, end, now + backoff),
             Event::Failed { epoch, at, code } => copied.failed(epoch, at, code, now + backoff),
         };
-        let after = *copied;
-        if let Phase::Resting(until) = after.phase {
+        if let Phase::Resting(until) = copied.phase {
             self.resting.insert((until, id));
         }
-        if after != before {
-            self.changed.insert(id);
+        if !std::mem::replace(&mut copied.is_listed, true) {
+            self.changed.push(id);
         }
         effect
     }
@@ -350,8 +363,8 @@ impl Fetcher {
         let asked = known.and_then(|copied| copied.asked);
         let must_truncate = at.last_epoch.is_none() && watermark < at.end;
         let phase = if must_truncate { Phase::Working } else { Phase::Fetching };
-        self.partitions.insert(id, Copied { epoch, at, phase, since: now, asked });
-        self.changed.insert(id);
+        self.partitions.insert(id, Copied { epoch, at, phase, since: now, asked, is_listed: true });
+        self.changed.push(id);
         must_truncate.then_some(Effect::Truncate { epoch, to: watermark })
     }
 
@@ -360,7 +373,7 @@ impl Fetcher {
             self.resting.pop_first();
             if let Some(copied) = self.partitions.get_mut(&id).filter(|copied| copied.phase == Phase::Resting(until)) {
                 copied.phase = Phase::Fetching;
-                self.changed.insert(id);
+                self.changed.push(id);
             }
         }
     }
@@ -370,7 +383,7 @@ impl Fetcher {
         self.session.clear();
         for (id, copied) in &mut self.partitions {
             copied.asked = None;
-            self.changed.insert(*id);
+            self.changed.push(*id);
         }
     }
 }
@@ -434,45 +447,5 @@ impl Copied {
 
     fn is_work_of(&self, epoch: LeaderEpoch) -> bool {
         self.phase == Phase::Working && self.epoch == epoch
-    }
-}
-
-/// Where the own log, which ends at `end`, parts from the leader's at the latest: the end of the epoch that the leader has
-/// named, in the log where it ends first. If the own log lacks that epoch, the end of the one before it; the next fetch then
-/// asks again (KIP-279).
-#[must_use]
-pub fn common_end(epochs: &Epochs, end: Offset, leader: EpochEnd) -> Offset {
-    match epochs.end_of(leader.epoch, end) {
-        _ if planted::active(Bug::BlindTruncation) => leader.end.min(end),
-        Some(own) if own.epoch != leader.epoch => own.end.min(end),
-        Some(own) => own.end.min(leader.end).min(end),
-        None => leader.end.min(end),
-    }
-}
-
-/// What a leader, whose log goes from `start` to `end`, finds for a follower that stands at `at`. Only a fetch that finds
-/// records, or nothing new, tells how far the follower is.
-#[must_use]
-pub fn leader_finds(epochs: &Epochs, (start, end): (Offset, Offset), at: Position) -> Found {
-    let last = at.last_epoch.map(|last| (last, epochs.end_of(last, end)));
-    match last {
-        // A log that begins anew anyway is not compared.
-        _ if at.end < start => Found::Error(ErrorCode::OFFSET_OUT_OF_RANGE),
-        Some((_, None)) => Found::Error(ErrorCode::OFFSET_OUT_OF_RANGE),
-        Some((last, Some(own))) if own.epoch < last || own.end < at.end => Found::Diverging(own),
-        Some(_) | None if at.end > end => Found::Error(ErrorCode::OFFSET_OUT_OF_RANGE),
-        Some(_) | None => Found::Records,
-    }
-}
-
-/// Like [`leader_finds`] for the leader of a mirror partition. It begins no epoch of its own, so a follower may have a newer one.
-#[must_use]
-pub fn mirror_finds(epochs: &Epochs, (start, end): (Offset, Offset), at: Position) -> Found {
-    match epochs.latest() {
-        None => leader_finds(epochs, (start, end), Position { last_epoch: None, ..at }),
-        Some(latest) if at.end >= start && at.last_epoch > Some(latest.epoch) => {
-            Found::Diverging(EpochEnd { epoch: latest.epoch, end })
-        }
-        Some(_) => leader_finds(epochs, (start, end), at),
     }
 }

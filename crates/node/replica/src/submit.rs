@@ -93,7 +93,7 @@ impl<T: Weigh, W> Submit<T, W> {
         }
     }
 
-    fn has_entries(&self) -> bool {
+    pub(crate) fn has_entries(&self) -> bool {
         self.queued.load(Ordering::SeqCst) > 0
     }
 

@@ -1,12 +1,17 @@
 //! The allocator of the program, and a thread that returns a server's unused memory to Linux.
-#![expect(unsafe_code, reason = "the allocator's crate has no wrapper for its options and for mi_collect")]
+#![expect(unsafe_code, reason = "the allocator's crate has no wrappers for these functions")]
 
+use mimalloc::MiMalloc;
+use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::{c_int, c_long};
 use std::thread;
 use std::time::Duration;
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: ProgramAllocator = ProgramAllocator;
+
+/// Each block of mimalloc has at least this alignment.
+const BLOCK_ALIGNMENT: usize = size_of::<usize>();
 
 /// Time between two returns of free memory.
 const RETURN_EVERY: Duration = Duration::from_secs(2);
@@ -25,6 +30,40 @@ unsafe extern "C" {
     safe fn mi_option_get(option: c_int) -> c_long;
     /// Returns the pages to Linux that have been free for a second, or with `force` all that are free.
     safe fn mi_collect(force: bool);
+    safe fn mi_malloc(size: usize) -> *mut u8;
+    fn mi_realloc(block: *mut u8, size: usize) -> *mut u8;
+}
+
+/// mimalloc. Its crate asks for an alignment in every call, which takes several times the instructions for most sizes.
+struct ProgramAllocator;
+
+// SAFETY: all blocks are mimalloc's, whose functions take each other's blocks. Larger alignments go to the functions that have one.
+unsafe impl GlobalAlloc for ProgramAllocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller keeps the contract of `alloc`.
+        if layout.align() <= BLOCK_ALIGNMENT { mi_malloc(layout.size()) } else { unsafe { MiMalloc.alloc(layout) } }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller keeps the contract of `alloc_zeroed`.
+        unsafe { MiMalloc.alloc_zeroed(layout) }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: the caller keeps the contract of `realloc`.
+        unsafe {
+            if layout.align() <= BLOCK_ALIGNMENT {
+                mi_realloc(block, size)
+            } else {
+                MiMalloc.realloc(block, layout, size)
+            }
+        }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: the caller keeps the contract of `dealloc`.
+        unsafe { MiMalloc.dealloc(block, layout) }
+    }
 }
 
 /// Sets the allocator up. Call it before any thread starts.
@@ -50,6 +89,24 @@ pub(crate) fn return_unused() {
 #[cfg(test)]
 mod tests {
     use super::{PAGE_MAX_RECLAIM, mi_option_get};
+
+    #[test]
+    fn blocks_keep_their_alignment_and_content_when_they_grow() {
+        #[derive(PartialEq)]
+        #[repr(align(64))]
+        struct CacheLine(u64);
+        let (mut words, mut lines) = (Vec::new(), Vec::new());
+        for number in 0..2000 {
+            words.reserve_exact(1);
+            lines.reserve_exact(1);
+            words.push(number);
+            lines.push(CacheLine(number));
+            assert!(
+                std::hint::black_box(words.as_ptr()).is_aligned() && std::hint::black_box(lines.as_ptr()).is_aligned()
+            );
+        }
+        assert!(words.into_iter().eq(0..2000) && lines.into_iter().eq((0..2000).map(CacheLine)));
+    }
 
     /// The numbers change between versions of mimalloc. No other pair of neighbours has these defaults.
     #[test]

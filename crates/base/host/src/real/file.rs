@@ -47,6 +47,14 @@ impl File for RealFile {
         Ok(retry_on_intr(|| rustix::io::pread(&self.file, &mut *buffer, at))?)
     }
 
+    /// The memory is not zeroed first.
+    fn read_new(&self, length: usize, at: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(length);
+        retry_on_intr(|| rustix::io::pread(&self.file, rustix::buffer::spare_capacity(&mut bytes), at))?;
+        bytes.truncate(length);
+        Ok(bytes)
+    }
+
     fn read_parts_at(&self, parts: &mut [IoSliceMut<'_>], at: u64) -> io::Result<usize> {
         Ok(retry_on_intr(|| rustix::io::preadv(&self.file, &mut *parts, at))?)
     }

@@ -263,7 +263,7 @@ impl Connection {
 
     fn begin_all(&mut self, task: &mut Context<'_>) -> bool {
         let mut begun = false;
-        while self.takes_requests() {
+        while !self.inbox.buffer().is_empty() && self.takes_requests() {
             let front = match self.inbox.front(self.server.limits.bounds().request_bytes_max) {
                 Ok(front) => front,
                 Err(error) => {

@@ -59,15 +59,16 @@ pub(crate) struct FileRegion {
 impl Region {
     /// Returns the slice as a region; None when it is empty. `response_bytes` is all record data of the response, if known.
     pub(crate) fn of(slice: &Slice, response_bytes: Option<usize>) -> Option<Region> {
-        let file = slice.file.clone().filter(|_| slice.length > 0)?;
-        if slice.length <= COPIED_BYTES_MAX || response_bytes.is_some_and(|bytes| bytes <= SMALL_RESPONSE) {
-            let mut bytes = vec![0; slice.length as usize];
-            // A read error or a concurrent truncation is detected when the region is sent from the file.
-            if read_exact_at(&*file, &mut bytes, slice.position).is_ok() && slice.is_valid() {
-                return Some(Region::Bytes(bytes));
-            }
+        let file = slice.file.as_ref().filter(|_| slice.length > 0)?;
+        // A read error or a concurrent truncation is detected when the region is sent from the file.
+        if (slice.length <= COPIED_BYTES_MAX || response_bytes.is_some_and(|bytes| bytes <= SMALL_RESPONSE))
+            && let Ok(bytes) = file.read_new(slice.length as usize, slice.position)
+            && bytes.len() == slice.length as usize
+            && slice.is_valid()
+        {
+            return Some(Region::Bytes(bytes));
         }
-        Some(Region::File(FileRegion { slice: slice.clone(), file }))
+        Some(Region::File(FileRegion { slice: slice.clone(), file: file.clone() }))
     }
 
     /// Returns the pieces as one region; None if they cannot be read. Several pieces are copied, so that what lies

@@ -14,12 +14,11 @@ use ottla_log::epochs::EpochEnd;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchResponse, PartitionData};
 use ottla_messages::metadata::MetadataRequest;
-use ottla_replica::fetch::{Effect, Event, Fetcher as Core, Found, PartitionId, SessionError};
+use ottla_replica::fetch::{Effect, Event, Fetcher as Core, Found, PartitionId, PartitionMap, SessionError};
 use ottla_replica::{FetchedRecords, Partition};
 use ottla_wire::batch::StoredBatches;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use ottla_wire::{ApiVersion, DecodeError, ErrorCode, Records};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -70,7 +69,7 @@ pub(super) struct Fetcher {
     inbox: Arc<Inbox<Order>>,
     lags: Arc<Lags>,
     core: Core,
-    copied: BTreeMap<PartitionId, Copied>,
+    copied: PartitionMap<Copied>,
     works: Works<Done>,
     connection: Option<Arc<Connection>>,
     /// Epoch of the leader's registration when the connection was opened.
@@ -98,7 +97,7 @@ impl Fetcher {
             leader,
             inbox,
             lags,
-            copied: BTreeMap::new(),
+            copied: PartitionMap::default(),
             works: Works::new(),
             connection: None,
             registered: None,
@@ -155,7 +154,7 @@ impl Fetcher {
     async fn finish_works(&mut self) {
         let since = self.now();
         while let Some(done) = self.works.next_in_time(&self.around.host, since).await {
-            self.take(done);
+            self.take(since, done);
         }
     }
 
@@ -167,20 +166,21 @@ impl Fetcher {
             () = self.inbox.arrived() => None,
             () = sleep_until(&self.around.host, until) => None,
         };
-        done.into_iter().for_each(|done| self.take(done));
+        done.into_iter().for_each(|done| self.take(self.now(), done));
     }
 
     /// Applies an operation's result, unless the partition was removed or its leader epoch has changed.
-    fn take(&mut self, done: Done) {
-        if self.copied.get(&done.id).is_some_and(|copied| copied.epoch == done.epoch) {
-            let effect = self.core.step(self.now(), done.id, done.event);
+    fn take(&mut self, now: Monotonic, done: Done) {
+        if self.copied.get(&done.id).is_some_and(|copied| copied.epoch == done.epoch)
+            && let Some(effect) = self.core.step(now, done.id, done.event)
+        {
             self.begin(done.id, effect, None);
         }
     }
 
     /// Begins to carry out an effect; `data` is the leader's response if there is a new one.
-    fn begin(&mut self, id: PartitionId, effect: Option<Effect>, data: Option<FetchedRecords>) {
-        let (Some(effect), Some(copied)) = (effect, self.copied.get(&id)) else { return };
+    fn begin(&mut self, id: PartitionId, effect: Effect, data: Option<FetchedRecords>) {
+        let Some(copied) = self.copied.get(&id) else { return };
         let partition = copied.partition.clone();
         let effect = match effect {
             Effect::AskBounds { epoch } if skips_copied(&self.around, &partition) => Effect::StartBehindTier { epoch },
@@ -241,12 +241,13 @@ impl Fetcher {
     }
 
     fn answer(&mut self, response: &FetchResponse<'_>, frame: &Bytes) {
+        let now = self.now();
         for topic in &response.responses {
             for data in &topic.partitions {
                 let id = PartitionId { topic: topic.topic_id, index: PartitionIndex(data.partition_index) };
-                let effect = self.core.step(self.now(), id, Event::Answered(found(data)));
+                let Some(effect) = self.core.step(now, id, Event::Answered(found(data))) else { continue };
                 let fetched = match effect {
-                    Some(Effect::Append { epoch, from }) => Some(FetchedRecords {
+                    Effect::Append { epoch, from } => Some(FetchedRecords {
                         epoch,
                         from,
                         batches: batches(data, frame),
@@ -280,7 +281,7 @@ impl Fetcher {
             match next {
                 Next::Answered(answer) => return Ok(answer),
                 Next::Done(done) => {
-                    self.take(done);
+                    self.take(self.now(), done);
                     self.interrupt();
                 }
                 Next::Ordered => {

@@ -122,13 +122,13 @@ impl Around {
     /// Returns the length of the pause.
     async fn throttle(&self, partition: &Partition, bytes: usize) -> Duration {
         let mut paused = Duration::ZERO;
-        let mut rest = self.throttles.received(partition, self.host.clock.monotonic(), bytes);
+        let mut rest = self.throttles.received(partition, &*self.host.clock, bytes);
         while !rest.is_zero() && !self.is_in_sync(partition) {
             // The limit may be lifted at any time.
             let pause = rest.min(THROTTLE_LOOK_INTERVAL);
             self.host.sleep(pause).await;
             paused += pause;
-            rest = self.throttles.received(partition, self.host.clock.monotonic(), 0);
+            rest = self.throttles.received(partition, &*self.host.clock, 0);
         }
         paused
     }

@@ -3,7 +3,7 @@
 
 use super::Storage;
 use crate::partitions::{Registry, TopicReplicas};
-use ottla_host::Monotonic;
+use ottla_host::{Clock, Monotonic};
 use ottla_metadata::mirror::THROTTLED_RATE;
 use ottla_metadata::quota::Rate;
 use ottla_metadata::settings::config::Windows;
@@ -76,16 +76,16 @@ impl Throttles {
     }
 
     /// Returns whether a follower that is out of sync gets no records of this partition at the moment.
-    pub(crate) fn holds_back(&self, hosted: &TopicReplicas, index: i32, now: Monotonic) -> bool {
+    pub(crate) fn holds_back(&self, hosted: &TopicReplicas, index: i32, clock: &dyn Clock) -> bool {
         self.leader.limit().is_some()
             && hosted.throttled.as_leader.has(index, self.node)
-            && self.leader.record(now, 0) > Duration::ZERO
+            && self.leader.record(clock.monotonic(), 0) > Duration::ZERO
     }
 
     /// Records bytes of a partition sent to followers.
-    pub(crate) fn sent(&self, hosted: &TopicReplicas, index: i32, now: Monotonic, bytes: usize) {
+    pub(crate) fn sent(&self, hosted: &TopicReplicas, index: i32, clock: &dyn Clock, bytes: usize) {
         if hosted.throttled.as_leader.has(index, self.node) {
-            self.leader.record(now, bytes);
+            self.leader.record(clock.monotonic(), bytes);
         }
     }
 
@@ -100,7 +100,7 @@ impl Throttles {
     }
 
     /// Records bytes fetched for a partition. Returns the throttle time that applies if the partition is out of sync.
-    pub(crate) fn received(&self, partition: &Partition, now: Monotonic, bytes: usize) -> Duration {
+    pub(crate) fn received(&self, partition: &Partition, clock: &dyn Clock, bytes: usize) -> Duration {
         let is_throttled = || {
             let hosted = self.registry.by_id(partition.topic_id());
             hosted.is_some_and(|hosted| hosted.throttled.as_follower.has(partition.index().0, self.node))
@@ -108,7 +108,7 @@ impl Throttles {
         if self.follower.limit().is_none() || !is_throttled() {
             return Duration::ZERO;
         }
-        self.follower.record(now, bytes)
+        self.follower.record(clock.monotonic(), bytes)
     }
 }
 

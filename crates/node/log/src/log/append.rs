@@ -13,6 +13,7 @@ use ottla_host::reserves::Shortage;
 use ottla_host::{File, WallClock};
 use ottla_wire::batch::{Stamp, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
+use smallvec::SmallVec;
 use std::io::{self, IoSlice};
 use std::iter::repeat_n;
 use std::ops::Range;
@@ -76,9 +77,9 @@ struct Pending<'a> {
 /// Batches that go into one write.
 #[derive(Default)]
 struct Group<'a> {
-    batches: Vec<Pending<'a>>,
+    batches: SmallVec<[Pending<'a>; 1]>,
     /// Producer data of the idempotent batches, with their base offsets.
-    facts: Vec<(Facts, i64)>,
+    facts: SmallVec<[(Facts, i64); 1]>,
     end: i64,
     position: u64,
 }
@@ -124,7 +125,7 @@ impl Log {
 
     fn new_group<'a>(&self, batches: usize) -> Group<'a> {
         let position = self.active.as_ref().map_or(0, |active| active.segment.size());
-        Group { batches: Vec::with_capacity(batches), facts: Vec::new(), end: self.end(), position }
+        Group { batches: SmallVec::with_capacity(batches), facts: SmallVec::new(), end: self.end(), position }
     }
 
     /// Checks a batch, assigns its offsets and adds it to the group. If the batch needs a new segment or the group is
@@ -220,7 +221,7 @@ impl Log {
     fn write_group(&mut self, epoch: LeaderEpoch, group: &Group<'_>, out: &mut [Appended]) -> Result<(), Refusal> {
         let Some(first) = group.batches.first() else { return Ok(()) };
         let (start, base) = (first.placed.position, self.end());
-        let mut parts = Vec::with_capacity(2 * group.batches.len());
+        let mut parts = SmallVec::<[_; 8]>::with_capacity(2 * group.batches.len());
         for batch in &group.batches {
             parts.push(IoSlice::new(batch.stamp.bytes()));
             parts.push(IoSlice::new(batch.rest));

@@ -9,6 +9,7 @@ use crate::producers::{Facts, Refusal, changes_cluster};
 use ottla_host::WallClock;
 use ottla_wire::batch::{BatchError, StoredBatches, StoredHeader, ValidBatch};
 use ottla_wire::ids::{LeaderEpoch, Offset};
+use smallvec::SmallVec;
 use std::io::IoSlice;
 
 /// Why a follower's append failed. The batches before the failed one are in the log.
@@ -43,9 +44,9 @@ pub struct Followed {
 struct Run {
     /// Their range in the bytes from the leader.
     bytes: std::ops::Range<usize>,
-    placed: Vec<Placed>,
-    facts: Vec<(Facts, i64)>,
-    epochs: Vec<(LeaderEpoch, i64)>,
+    placed: SmallVec<[Placed; 1]>,
+    facts: SmallVec<[(Facts, i64); 1]>,
+    epochs: SmallVec<[(LeaderEpoch, i64); 1]>,
     end: i64,
 }
 
@@ -72,12 +73,12 @@ impl Log {
             let (header, bytes, facts) = match checked {
                 Ok(checked) => checked,
                 Err(error) => {
-                    self.write_run(records, run)?;
+                    self.write_run(records, &run)?;
                     return Err(error);
                 }
             };
             if changes_cluster(header.leader_epoch(), || self.last_epoch_of(&run)) {
-                written += self.write_run(records, run)?;
+                written += self.write_run(records, &run)?;
                 self.producers.forget_idle();
                 run = self.new_run(at);
             }
@@ -90,7 +91,7 @@ impl Log {
                 first_timestamp: first_of(run.placed.first()),
             };
             if self.active.is_none() || self.must_roll(&next, now) {
-                written += self.write_run(records, run)?;
+                written += self.write_run(records, &run)?;
                 // The segment begins where the log ends, even if the batch begins later because the leader has compacted
                 // its log. So a start after a power loss can tell that the end of a segment is missing.
                 let base = self.end().max(header.last_offset().0.saturating_sub(i64::from(i32::MAX)));
@@ -100,7 +101,7 @@ impl Log {
             self.add_to_run(&mut run, &header, facts);
             at += bytes.len();
         }
-        written += self.write_run(records, run)?;
+        written += self.write_run(records, &run)?;
         self.check();
         Ok(Followed { end: Offset(self.end()), batches: written })
     }
@@ -111,7 +112,7 @@ impl Log {
     }
 
     fn new_run(&self, at: usize) -> Run {
-        Run { bytes: at..at, placed: Vec::new(), facts: Vec::new(), epochs: Vec::new(), end: self.end() }
+        Run { bytes: at..at, placed: SmallVec::new(), facts: SmallVec::new(), epochs: SmallVec::new(), end: self.end() }
     }
 
     fn add_to_run(&self, run: &mut Run, batch: &StoredHeader<'_>, facts: Option<Facts>) {
@@ -134,21 +135,21 @@ impl Log {
         run.end = last_offset + 1;
     }
 
-    fn write_run(&mut self, records: &[u8], run: Run) -> Result<usize, FollowError> {
+    fn write_run(&mut self, records: &[u8], run: &Run) -> Result<usize, FollowError> {
         if run.placed.is_empty() {
             return Ok(0);
         }
         let start = run.placed[0].position;
         let size = start + run.bytes.len() as u64;
-        let bytes = &records[run.bytes];
+        let bytes = &records[run.bytes.clone()];
         let mut parts = [IoSlice::new(bytes)];
         let claim = self.claim_of(Claim::Copies, run.placed.len(), &run.facts).map_err(FollowError::Storage)?;
         self.write_batches(claim, &mut parts, start..size).map_err(FollowError::Storage)?;
-        for (epoch, base) in run.epochs {
+        for &(epoch, base) in &run.epochs {
             self.update_epoch_at(epoch, base);
         }
         let (batches, end) = (run.placed.len(), run.end);
-        self.take_in(run.placed.into_iter(), end, size);
+        self.take_in(run.placed.iter().copied(), end, size);
         self.apply_producers(&run.facts);
         self.snapshot_if_due();
         self.journal_append(start, end, |parts| parts.push(IoSlice::new(bytes)));

@@ -100,6 +100,12 @@ impl WriteQueue {
 
     /// Writes what waits: on this thread, or on one of the directory if its appends take long.
     pub(super) fn write_queued(&self, partition: &Partition) {
+        // Reports need no disk. Each look at the queue comes after the writer was unlocked.
+        while !self.submit.has_entries() {
+            if !partition.take_news() {
+                return;
+            }
+        }
         if partition.view.log_dir().appends().take_long(|| partition.clock.monotonic()) {
             self.hand_over(partition);
         } else {

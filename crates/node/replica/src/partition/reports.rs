@@ -23,9 +23,8 @@ struct State {
     answers: Vec<(LeaderEpoch, u64, IsrOutcome)>,
 }
 
-/// What was reported since the last look.
+/// What was reported since the last look, apart from fetches.
 pub(super) struct Reported {
-    pub(super) fetches: Vec<FollowerFetch>,
     pub(super) answers: Vec<(LeaderEpoch, u64, IsrOutcome)>,
     /// Whether followers that lag shall leave.
     pub(super) looks: bool,
@@ -61,14 +60,11 @@ impl Reports {
     }
 
     /// Takes out what was reported.
-    pub(super) fn take(&self) -> Reported {
+    pub(super) fn take(&self, fetches: &mut impl Extend<FollowerFetch>) -> Reported {
         let mut state = self.state.lock();
         self.any.store(false, Ordering::SeqCst);
-        Reported {
-            fetches: state.followers.iter_mut().filter_map(|(_, fetch)| fetch.take()).collect(),
-            answers: std::mem::take(&mut state.answers),
-            looks: std::mem::take(&mut state.looks),
-        }
+        fetches.extend(state.followers.iter_mut().filter_map(|(_, fetch)| fetch.take()));
+        Reported { answers: std::mem::take(&mut state.answers), looks: std::mem::take(&mut state.looks) }
     }
 
     /// Takes over who follows in `epoch`. Fetches of another epoch are void: the log may have been another one.

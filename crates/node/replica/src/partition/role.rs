@@ -6,7 +6,9 @@ use super::watch::Change;
 use super::{NotFollower, Partition};
 use crate::fetch::Position;
 use crate::state::{Assignment, Cut, Effect, Ends, Event, FollowerFetch, IsrOutcome, Moment, Proposal, Role, Stays};
+use ottla_host::Monotonic;
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
+use smallvec::SmallVec;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
 
 /// Of a replica that does not lead: no batch was written in an epoch like this.
@@ -191,6 +193,7 @@ impl Partition {
         epoch: LeaderEpoch,
         (follower, broker_epoch): (BrokerId, i64),
         at: Position,
+        now: Monotonic,
     ) -> Result<(), NotFollower> {
         let registered = self.context.eligible().get(&follower).copied();
         if broker_epoch != -1 && registered.is_some_and(|registered| registered > broker_epoch) {
@@ -201,7 +204,7 @@ impl Partition {
             broker_epoch,
             offset: at.end,
             log_start: at.start,
-            at: self.clock.monotonic(),
+            at: now,
             leader_start: self.view.start(),
             leader_end: self.view.end(),
         };
@@ -239,17 +242,20 @@ impl Partition {
         if !self.reports.are_there() {
             return;
         }
-        let Reported { fetches, answers, looks } = self.reports.take();
-        let epoch = writer.replica.leader_epoch();
-        let answers = answers.into_iter().filter(|(of, ..)| *of == epoch);
-        let answers = answers.map(|(_, number, outcome)| Event::IsrAnswered(number, outcome));
-        let looks = looks.then_some(Event::Tick);
-        let moment = self.moment();
-        for event in answers.chain(fetches.into_iter().map(Event::Fetched)).chain(looks) {
-            let by = if let Event::Fetched(fetch) = &event { fetch.follower } else { BrokerId(-1) };
+        let mut fetches = SmallVec::<[_; 4]>::new();
+        let Reported { answers, looks } = self.reports.take(&mut fetches);
+        let (epoch, moment) = (writer.replica.leader_epoch(), self.moment());
+        let mut tell = |event, by| {
             let before = writer.replica.watermark();
             writer.replica.step(&moment, event, &mut writer.effects);
             self.note_commit(writer, before, by);
+        };
+        for (_, number, outcome) in answers.into_iter().filter(|(of, ..)| *of == epoch) {
+            tell(Event::IsrAnswered(number, outcome), BrokerId(-1));
+        }
+        fetches.iter().for_each(|fetch| tell(Event::Fetched(*fetch), fetch.follower));
+        if looks {
+            tell(Event::Tick, BrokerId(-1));
         }
         self.publish_followers(writer, &moment);
         self.do_effects(writer);

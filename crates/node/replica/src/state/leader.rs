@@ -193,7 +193,7 @@ impl Leader {
     /// Whether the ISR is smaller than `min.insync.replicas`, with those that are about to join or to leave.
     #[must_use]
     pub fn lacks_replicas(&self) -> bool {
-        self.isr.union(&self.proposed).count() < self.min_insync
+        self.isr.len() < self.min_insync && self.isr.union(&self.proposed).count() < self.min_insync
     }
 
     /// Least log start among the followers that are alive: no one of them has a record before it. `i64::MAX` without any.

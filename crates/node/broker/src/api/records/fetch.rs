@@ -21,8 +21,9 @@ use crate::api::session::Stage;
 use crate::partitions::{TopicReplicas, read_ahead};
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
-use look::{Follower, Look, Looked, Place, Replicas, Tiered, look, note_progress, reading};
+use look::{Follower, Look, Looked, Place, Replicas, Tiered, note_progress, reading};
 use nearest::ConsumerRack;
+use ottla_host::Monotonic;
 use ottla_messages::fetch::{self, FetchRequest, FetchResponse};
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
@@ -113,7 +114,7 @@ fn note_sent(cx: &RequestContext, looked: &[Looked]) {
     for one in looked.iter().filter(|one| one.look.size() > 0) {
         if let Ok(place) = &one.place {
             let index = place.partition.index().0;
-            cx.partitions.storage.throttles().sent(&place.hosted, index, cx.host.clock.monotonic(), one.look.size());
+            cx.partitions.storage.throttles().sent(&place.hosted, index, &*cx.host.clock, one.look.size());
         }
     }
 }
@@ -143,20 +144,15 @@ async fn take(
     turn: &Turn,
     rack: Option<&ConsumerRack<'_>>,
 ) -> Vec<Looked> {
-    let items = turn.take();
-    let mut looked: Vec<Looked> = Vec::with_capacity(items.len());
-    for item in items {
-        // All readers of a topic write its reference count, so each partition takes only one reference.
-        let hosted = match looked.last().filter(|last| item.wanted.is_of_topic(&last.item.wanted)) {
-            Some(Looked { place: Ok(place), .. }) => Ok(place.hosted.clone()),
-            Some(Looked { place: Err(code @ ErrorCode::TOPIC_AUTHORIZATION_FAILED), .. }) => Err(*code),
-            Some(_) | None => locate(cx, call, &item.wanted),
-        };
-        let place = hosted.and_then(|hosted| {
-            let partition = hosted.find(item.wanted.spec.index)?.clone();
-            Ok(Place { hosted, partition })
-        });
-        looked.push(Looked { item, place, withheld: None, look: Look::failed(ErrorCode::NONE) });
+    let mut looked = turn.take(Looked::unread);
+    for of_topic in looked.chunk_by_mut(|one, next| one.item.wanted.is_of_topic(&next.item.wanted)) {
+        let hosted = locate(cx, call, &of_topic[0].item.wanted);
+        for one in of_topic {
+            one.place = hosted.clone().and_then(|hosted| {
+                let partition = hosted.find(one.item.wanted.spec.index)?.clone();
+                Ok(Place { hosted, partition })
+            });
+        }
     }
     withheld::find(cx, call, rack, &mut looked).await;
     looked
@@ -218,7 +214,7 @@ async fn look_or_wait(
     let max_wait = Duration::from_millis(u64::try_from(call.request.max_wait_ms).unwrap_or(0));
     let mut looked = take(cx, call, turn, rack).await;
     if let Some(follower) = follower {
-        note_all(&mut looked, follower);
+        note_all(&mut looked, follower, cx.host.clock.monotonic());
     }
     let mut remote = RemoteReads::new(cx.partitions.remote.as_ref());
     look_all(&limits, &mut looked, &mut remote);
@@ -270,9 +266,10 @@ async fn look_or_wait(
 
 /// Records a follower's position in all partitions, then advances their high watermarks. This completes waiting produce
 /// requests, and this response carries the new high watermarks.
-fn note_all(looked: &mut [Looked], follower: Follower) {
+fn note_all(looked: &mut [Looked], follower: Follower, now: Monotonic) {
     for one in looked.iter_mut() {
-        let noted = one.place.as_ref().map(|place| note_progress(&place.partition, &one.item.wanted.spec, follower));
+        let noted =
+            one.place.as_ref().map(|place| note_progress(&place.partition, &one.item.wanted.spec, follower, now));
         if let Ok(Err(code)) = noted {
             one.place = Err(code);
         }
@@ -301,14 +298,16 @@ fn look_all(limits: &Limits, looked: &mut [Looked], remote: &mut RemoteReads<'_>
         // The first batch of the first partition that has one is sent whatever its size (KIP-74).
         let reading = reading(spec, limits.upto, left, !any);
         let found = one.place.as_ref().map_err(|code| *code);
-        let found = found.and_then(|place| {
-            let look = look(&place.partition, spec, reading, (limits.replicas, one.withheld))?;
-            match look.tiered {
-                Tiered::Awaited => remote.complete(&place.partition, reading, look),
-                Tiered::No | Tiered::Read(_) => Ok(look),
+        let read = found.and_then(|place| {
+            one.look.renew(&place.partition, spec, reading, (limits.replicas, one.withheld))?;
+            match one.look.tiered {
+                Tiered::Awaited => remote.complete(&place.partition, reading, &mut one.look),
+                Tiered::No | Tiered::Read(_) => Ok(()),
             }
         });
-        one.look = found.unwrap_or_else(Look::failed);
+        if let Err(code) = read {
+            one.look = Look::failed(code);
+        }
         any |= one.look.size() > 0;
         left = left.saturating_sub(one.look.size());
     }

@@ -76,8 +76,7 @@ pub(crate) async fn handle<'a>(
     }
     let topics = call.request.topic_data.len();
     let response = ProduceResponse { responses: Vec::with_capacity(topics), ..ProduceResponse::default() };
-    let mut request =
-        Request { response, batches: Vec::with_capacity(topics), openings: Vec::new(), asking_since: None };
+    let mut request = Request { response, batches: Vec::new(), openings: Vec::new(), asking_since: None };
     for topic in &call.request.topic_data {
         submit_topic(cx, &call, topic, &mut request).await;
     }
@@ -90,7 +89,7 @@ pub(crate) async fn handle<'a>(
         Box::pin(open_transactions(cx, &call, &mut response, &mut batches, &openings)).await;
     }
     call.set_stage(Stage::Settled);
-    let urgency = if call.peer.pipeline.is_pipelined() { Urgency::Pipelined } else { Urgency::Blocked };
+    let urgency = Urgency::of(call.peer.pipeline.is_pipelined(), batches.len());
     cx.partitions.rounds.note_request(|| cx.host.clock.monotonic(), call.frame.len(), urgency);
     for batch in batches.iter().filter(|batch| matches!(batch.progress, Progress::Written(_))) {
         call.peer.presence.add(batch.partition.topic(), batch.volume);
@@ -152,6 +151,7 @@ async fn submit_topic<'a>(
         conditions.hold(cx, call, topic).await;
     }
     let place = request.response.responses.len();
+    request.batches.reserve(topic.partition_data.len());
     let mut answers = Vec::with_capacity(topic.partition_data.len());
     for data in &topic.partition_data {
         let admitted = match &found {

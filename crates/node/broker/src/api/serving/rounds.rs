@@ -12,8 +12,10 @@ use tokio::sync::Notify;
 
 /// The first request after this time ends a round.
 const ROUND: Duration = Duration::from_millis(2);
-/// The time after which a round ends without a request.
-const ROUND_MAX: Duration = Duration::from_millis(4);
+/// The same for requests with one partition. The mean request waits half of a round.
+const LONG_ROUND: Duration = Duration::from_millis(4);
+/// A round ends without a request so long after it was due.
+const OVERTIME: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// So many bytes are worth a round of their own.
 pub(crate) const ROUND_BYTES: usize = 96 << 10;
@@ -25,6 +27,18 @@ pub(crate) enum Urgency {
     Blocked,
     /// It goes on sending meanwhile.
     Pipelined,
+    /// It goes on sending, with a request for each partition, as librdkafka does. Those of its other partitions follow soon.
+    Scattered,
+}
+
+impl Urgency {
+    pub(crate) fn of(is_pipelined: bool, partitions: usize) -> Urgency {
+        match (is_pipelined, partitions) {
+            (false, _) => Urgency::Blocked,
+            (true, 1) => Urgency::Scattered,
+            (true, _) => Urgency::Pipelined,
+        }
+    }
 }
 
 /// The rounds of one broker. All followers share them, so that their acknowledgements come together.
@@ -32,7 +46,7 @@ pub(crate) enum Urgency {
 pub(crate) struct ReplicationRounds {
     /// A leaf of the lock order.
     pace: Mutex<RoundPace>,
-    /// A copy of `pace.is_held`, which spares other requests the lock.
+    /// Whether `pace` has a deadline. It spares other requests the lock.
     is_held: AtomicBool,
     released: Notify,
 }
@@ -42,7 +56,8 @@ struct RoundPace {
     /// When the last round ended.
     since: Monotonic,
     bytes: usize,
-    is_held: bool,
+    /// None unless the round is held.
+    deadline: Option<Monotonic>,
     pause: Duration,
     paused_until: Monotonic,
 }
@@ -50,7 +65,7 @@ struct RoundPace {
 impl ReplicationRounds {
     /// Notes a produce request whose batches are in their logs.
     pub(crate) fn note_request(&self, now: impl FnOnce() -> Monotonic, bytes: usize, urgency: Urgency) {
-        if urgency == Urgency::Pipelined || self.is_held() {
+        if urgency != Urgency::Blocked || self.is_held() {
             self.change(|pace| pace.note_request(now(), bytes, urgency));
         }
     }
@@ -60,13 +75,13 @@ impl ReplicationRounds {
         self.is_held.load(Ordering::SeqCst)
     }
 
-    /// Waits until the round that is held now has ended, which takes at most `ROUND_MAX`.
+    /// Waits until the round that is held now has ended, which takes at most `LONG_ROUND` and `OVERTIME`.
     pub(crate) async fn until_released(&self, host: &Host) {
         if !self.is_held() {
             return;
         }
         let released = self.released.notified();
-        let Some(deadline) = self.pace.lock().deadline() else { return };
+        let Some(deadline) = self.pace.lock().deadline else { return };
         tokio::select! {
             biased;
             () = released => {}
@@ -77,7 +92,7 @@ impl ReplicationRounds {
     fn change(&self, change: impl FnOnce(&mut RoundPace)) {
         let mut pace = self.pace.lock();
         change(&mut pace);
-        let has_ended = self.is_held.swap(pace.is_held, Ordering::SeqCst) && !pace.is_held;
+        let has_ended = self.is_held.swap(pace.deadline.is_some(), Ordering::SeqCst) && pace.deadline.is_none();
         drop(pace);
         if has_ended {
             self.released.notify_waiters();
@@ -86,18 +101,15 @@ impl ReplicationRounds {
 }
 
 impl RoundPace {
-    fn deadline(&self) -> Option<Monotonic> {
-        self.is_held.then(|| self.since + ROUND_MAX)
-    }
-
     fn note_request(&mut self, now: Monotonic, bytes: usize, urgency: Urgency) {
         self.bytes += bytes;
-        let is_due = now.since(self.since) >= ROUND || self.bytes >= ROUND_BYTES;
-        if !is_due && urgency == Urgency::Pipelined && now >= self.paused_until {
-            self.is_held = true;
+        let length = if urgency == Urgency::Scattered { LONG_ROUND } else { ROUND };
+        let is_due = now.since(self.since) >= length || self.bytes >= ROUND_BYTES;
+        if !is_due && urgency != Urgency::Blocked && now >= self.paused_until {
+            self.deadline.get_or_insert(self.since + length + OVERTIME);
             return;
         }
-        if self.is_held && is_due {
+        if self.deadline.is_some() && is_due {
             self.pause /= 2;
         }
         self.end_round(now);
@@ -105,7 +117,7 @@ impl RoundPace {
 
     /// Ends the round with this deadline, unless a request or another follower has ended it.
     fn expire(&mut self, deadline: Monotonic) {
-        if self.deadline() == Some(deadline) {
+        if self.deadline == Some(deadline) {
             self.pause = (self.pause * 4 + ROUND).min(PAUSE_MAX);
             self.paused_until = deadline + self.pause;
             self.end_round(deadline);
@@ -113,7 +125,7 @@ impl RoundPace {
     }
 
     fn end_round(&mut self, now: Monotonic) {
-        (self.since, self.bytes, self.is_held) = (now, 0, false);
+        (self.since, self.bytes, self.deadline) = (now, 0, None);
     }
 }
 
@@ -131,7 +143,7 @@ mod tests {
         let mut pace = RoundPace::default();
         micros.map(|micros| {
             pace.note_request(at(micros), bytes, urgency);
-            pace.is_held
+            pace.deadline.is_some()
         })
     }
 
@@ -139,6 +151,11 @@ mod tests {
     fn dense_requests_share_a_round_that_a_later_request_ends() {
         let held = holds([0, 700, 1400, 2100, 2800, 4200], 1000, Urgency::Pipelined);
         assert_eq!(held, [false, true, true, false, true, false]);
+    }
+
+    #[test]
+    fn requests_for_single_partitions_share_a_longer_round() {
+        assert_eq!(holds([0, 1400, 2800, 4200, 9000], 1000, Urgency::of(true, 1)), [false, true, true, false, false]);
     }
 
     #[test]
@@ -153,15 +170,15 @@ mod tests {
         let mut pace = RoundPace::default();
         [0, 100].into_iter().for_each(|micros| pace.note_request(at(micros), 1000, Urgency::Pipelined));
         pace.note_request(at(200), 1000, Urgency::Blocked);
-        assert!(!pace.is_held);
+        assert!(pace.deadline.is_none());
     }
 
     #[test]
     fn producer_that_waits_for_its_two_requests_loses_under_a_hundredth_of_its_rate() {
         let (mut pace, mut now, mut rounds) = (RoundPace::default(), at(0), 0);
         while now < at(10_000_000) {
-            (0..2).for_each(|_| pace.note_request(now, 1000, Urgency::Pipelined));
-            if let Some(deadline) = pace.deadline() {
+            (0..2).for_each(|_| pace.note_request(now, 1000, Urgency::Scattered));
+            if let Some(deadline) = pace.deadline {
                 pace.expire(deadline);
                 now = deadline;
             }

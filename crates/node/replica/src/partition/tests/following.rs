@@ -82,7 +82,7 @@ pub(super) fn answer(leader: &Partition, from: Offset) -> FetchedRecords {
 /// One fetch: the leader counts it, and the follower takes over what it is answered.
 async fn fetch(leader: &Partition, follower: &Arc<Partition>) {
     let at = follower.promised().await.expect("the follower is readable");
-    leader.fetched(leader.leader_epoch(), (OTHER, 1), at).expect("it is a follower");
+    leader.fetched(leader.leader_epoch(), (OTHER, 1), at, leader.clock.monotonic()).expect("it is a follower");
     leader.write_queued();
     follower.append_fetched(answer(leader, at.end)).await.expect("records of its leader");
 }
@@ -161,14 +161,18 @@ fn a_new_leader_knows_the_end_only_after_its_watermark_has_reached_its_epoch() {
         submit(&leader, 2).await;
         fetch(&leader, &follower).await;
         // The follower has both records, and has not heard that they are committed.
-        leader.fetched(LeaderEpoch(1), (OTHER, 1), follower.position()).expect("it is a follower");
+        leader
+            .fetched(LeaderEpoch(1), (OTHER, 1), follower.position(), leader.clock.monotonic())
+            .expect("it is a follower");
         leader.write_queued();
         assert_eq!((leader.watermark(), follower.watermark()), (Offset(2), Offset(0)));
         for partition in [&leader, &follower] {
             partition.assign(&assignment(OTHER, 2, &[ME, OTHER])).await;
         }
         assert!(!follower.knows_committed());
-        follower.fetched(LeaderEpoch(2), (ME, 1), leader.position()).expect("it is a follower");
+        follower
+            .fetched(LeaderEpoch(2), (ME, 1), leader.position(), follower.clock.monotonic())
+            .expect("it is a follower");
         follower.write_queued();
         assert!(follower.knows_committed());
     });
@@ -185,7 +189,9 @@ fn a_leader_says_when_fewer_replicas_are_in_sync_than_the_topic_demands() {
         let fewer = Assignment { leader_epoch: LeaderEpoch(1), ..demanding(2, &[ME]) };
         leader.assign(&fewer).await;
         assert!(leader.lacks_replicas());
-        leader.fetched(LeaderEpoch(1), (OTHER, 1), leader.position()).expect("it is a follower");
+        leader
+            .fetched(LeaderEpoch(1), (OTHER, 1), leader.position(), leader.clock.monotonic())
+            .expect("it is a follower");
         leader.write_queued();
         assert!(!leader.lacks_replicas(), "the follower may be in sync by now");
     });
@@ -198,10 +204,20 @@ fn a_follower_that_has_caught_up_is_proposed_and_holds_back_the_watermark() {
         let leader = replica(&sim.node("a").host(), ME, false, &asked).await;
         leader.assign(&assignment(ME, 1, &[ME])).await;
         let at = Position { start: Offset(0), end: Offset(0), last_epoch: None };
-        assert_eq!(leader.fetched(LeaderEpoch(0), (OTHER, 1), at), Err(NotFollower::Unassigned), "an older epoch");
-        assert_eq!(leader.fetched(LeaderEpoch(1), (BrokerId(3), 1), at), Err(NotFollower::Unassigned));
-        assert_eq!(leader.fetched(LeaderEpoch(1), (OTHER, 0), at), Err(NotFollower::Outdated));
-        assert_eq!(leader.fetched(LeaderEpoch(1), (OTHER, 1), at), Ok(()));
+        assert_eq!(
+            leader.fetched(LeaderEpoch(0), (OTHER, 1), at, leader.clock.monotonic()),
+            Err(NotFollower::Unassigned),
+            "an older epoch"
+        );
+        assert_eq!(
+            leader.fetched(LeaderEpoch(1), (BrokerId(3), 1), at, leader.clock.monotonic()),
+            Err(NotFollower::Unassigned)
+        );
+        assert_eq!(
+            leader.fetched(LeaderEpoch(1), (OTHER, 0), at, leader.clock.monotonic()),
+            Err(NotFollower::Outdated)
+        );
+        assert_eq!(leader.fetched(LeaderEpoch(1), (OTHER, 1), at, leader.clock.monotonic()), Ok(()));
         leader.write_queued();
         let proposal = asked.0.lock().remove(0);
         assert_eq!(proposal.isr, [(ME, 1), (OTHER, 1)]);

@@ -29,6 +29,10 @@ impl Partition {
     /// Returns what this leader finds for a reader that stands at `at`.
     #[must_use]
     pub fn finds(&self, at: Position) -> Found {
+        let is_in_latest_epoch = at.last_epoch.is_some() && at.last_epoch == self.view.latest_epoch();
+        if is_in_latest_epoch && (self.view.start()..=self.view.end()).contains(&at.end) {
+            return Found::Records;
+        }
         let finds = if self.published.mirrors() { mirror_finds } else { leader_finds };
         finds(&self.view.epochs(), (self.view.start(), self.view.end()), at)
     }

@@ -5,6 +5,7 @@ use crate::api::records::outcome;
 use crate::api::serving::sessions::{Item, Seen, Spec, Told};
 use crate::partitions::TopicReplicas;
 use bytes::Bytes;
+use ottla_host::Monotonic;
 use ottla_messages::fetch::{AbortedTransaction, EpochEndOffset};
 use ottla_replica::NotFollower;
 use ottla_replica::fetch::{Found, Position};
@@ -54,6 +55,11 @@ pub(super) struct Looked {
 }
 
 impl Looked {
+    pub(super) fn unread(item: Item) -> Looked {
+        let place = Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+        Looked { item, place, withheld: None, look: Look::failed(ErrorCode::NONE) }
+    }
+
     /// Returns the part of the result that the fetch session needs.
     pub(super) fn seen(&self) -> Seen<'_> {
         let look = &self.look;
@@ -146,58 +152,59 @@ impl Look {
     pub(super) fn is_urgent(&self) -> bool {
         self.code != ErrorCode::NONE || self.diverging.is_some() || self.preferred.is_some()
     }
-}
 
-/// Reads a partition according to `spec`.
-pub(super) fn look(
-    partition: &Partition,
-    spec: &Spec,
-    reading: ReadOptions,
-    (replicas, withheld): (Replicas, Option<Withheld>),
-) -> Result<Look, ErrorCode> {
-    let serves = match replicas {
-        Replicas::Leader => partition.leads(),
-        Replicas::All => partition.is_readable(),
-    };
-    serves.map_err(outcome::unavailable)?;
-    check_epoch(partition, spec.current_leader_epoch)?;
-    let empty = Look::without_records(partition);
-    if let Some(withheld) = withheld {
-        let preferred = match withheld {
-            Withheld::Nearer(replica) => Some(replica),
-            Withheld::Throttled => None,
+    /// Reads a partition according to `spec`.
+    pub(super) fn renew(
+        &mut self,
+        partition: &Partition,
+        spec: &Spec,
+        reading: ReadOptions,
+        (replicas, withheld): (Replicas, Option<Withheld>),
+    ) -> Result<(), ErrorCode> {
+        let serves = match replicas {
+            Replicas::Leader => partition.leads(),
+            Replicas::All => partition.is_readable(),
         };
-        return Ok(Look { preferred, ..empty });
-    }
-    if spec.offset == i64::MAX
-        && spec.last_fetched_epoch >= 0
-        && let Some(watermark) = partition.lost_watermark()
-    {
-        // The controller surveys the logs for an election, and must learn that this one has lost committed records.
-        let found = divergence(partition, spec);
-        let look = found.map_or_else(Look::failed, |diverging| Look { diverging, ..Look::failed(ErrorCode::NONE) });
-        return Ok(Look { told: Told { watermark: watermark.0, ..empty.told }, ..look });
-    }
-    if let Some(diverging) = divergence(partition, spec)? {
-        return Ok(Look { diverging: Some(diverging), ..empty });
-    }
-    read_local(partition, reading, empty)
-}
-
-/// Adds the local records to `look`, or notes that they are remote.
-pub(super) fn read_local(partition: &Partition, reading: ReadOptions, look: Look) -> Result<Look, ErrorCode> {
-    let read = partition.read(reading).and_then(|slice| match reading.upto {
-        ReadLimit::Stable => Ok((Some(aborted(partition, &slice)?), slice)),
-        ReadLimit::Watermark | ReadLimit::End => Ok((None, slice)),
-    });
-    match read {
-        Ok((aborted, slice)) => Ok(Look { slice: Some(slice), tiered: Tiered::No, aborted, ..look }),
-        // A follower does not copy remote records: it starts behind them.
-        Err(FetchError::Read(ReadError::Tiered { .. })) if reading.upto == ReadLimit::End => {
-            Ok(Look { code: ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE, ..look })
+        serves.map_err(outcome::unavailable)?;
+        check_epoch(partition, spec.current_leader_epoch)?;
+        *self = Look::without_records(partition);
+        if let Some(withheld) = withheld {
+            self.preferred = if let Withheld::Nearer(replica) = withheld { Some(replica) } else { None };
+            return Ok(());
         }
-        Err(FetchError::Read(ReadError::Tiered { .. })) => Ok(Look { tiered: Tiered::Awaited, ..look }),
-        Err(error) => Err(outcome::fetch(&error)),
+        if spec.offset == i64::MAX
+            && spec.last_fetched_epoch >= 0
+            && let Some(watermark) = partition.lost_watermark()
+        {
+            // The controller surveys the logs for an election, and must learn that this one has lost committed records.
+            let found = divergence(partition, spec);
+            let look = found.map_or_else(Look::failed, |diverging| Look { diverging, ..Look::failed(ErrorCode::NONE) });
+            *self = Look { told: Told { watermark: watermark.0, ..self.told }, ..look };
+            return Ok(());
+        }
+        self.diverging = divergence(partition, spec)?;
+        if self.diverging.is_some() { Ok(()) } else { self.read_local(partition, reading) }
+    }
+
+    /// Adds the local records, or notes that they are remote.
+    pub(super) fn read_local(&mut self, partition: &Partition, reading: ReadOptions) -> Result<(), ErrorCode> {
+        let read = partition.read(reading).and_then(|slice| {
+            if reading.upto == ReadLimit::Stable {
+                self.aborted = Some(aborted(partition, &slice)?);
+            }
+            self.slice = Some(slice);
+            Ok(())
+        });
+        match read {
+            Ok(()) => self.tiered = Tiered::No,
+            // A follower does not copy remote records: it starts behind them.
+            Err(FetchError::Read(ReadError::Tiered { .. })) if reading.upto == ReadLimit::End => {
+                self.code = ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE;
+            }
+            Err(FetchError::Read(ReadError::Tiered { .. })) => self.tiered = Tiered::Awaited,
+            Err(error) => return Err(outcome::fetch(&error)),
+        }
+        Ok(())
     }
 }
 
@@ -237,14 +244,19 @@ fn position(spec: &Spec) -> Position {
 
 /// Records a follower's progress: it has all records below its fetch offset. An offset that exists only in the
 /// follower's log does not count.
-pub(super) fn note_progress(partition: &Partition, spec: &Spec, follower: Follower) -> Result<(), ErrorCode> {
+pub(super) fn note_progress(
+    partition: &Partition,
+    spec: &Spec,
+    follower: Follower,
+    now: Monotonic,
+) -> Result<(), ErrorCode> {
     partition.leads().map_err(outcome::unavailable)?;
     let epoch = partition.leader_epoch();
     check_epoch(partition, spec.current_leader_epoch)?;
     if compare(partition, spec) != Found::Records {
         return Ok(());
     }
-    partition.fetched(epoch, (follower.id, follower.epoch), position(spec)).map_err(|why| match why {
+    partition.fetched(epoch, (follower.id, follower.epoch), position(spec), now).map_err(|why| match why {
         // The replica may be so new that this leader does not know of it yet.
         NotFollower::Unassigned if spec.current_leader_epoch >= 0 => ErrorCode::UNKNOWN_LEADER_EPOCH,
         NotFollower::Unassigned | NotFollower::Outdated => ErrorCode::NOT_LEADER_OR_FOLLOWER,

@@ -1,6 +1,6 @@
 //! The reads from remote storage within one fetch. A look never waits for them: it takes what has arrived.
 
-use super::look::{Look, Tiered, listed, read_local};
+use super::look::{Look, Tiered, listed};
 use crate::api::context::{Partition, ReadLimit, ReadOptions};
 use crate::tier::fetch::{Remote, RemoteFault, RemoteReader};
 use futures_util::FutureExt;
@@ -49,18 +49,19 @@ impl<'a> RemoteReads<'a> {
         &mut self,
         partition: &Arc<Partition>,
         reading: ReadOptions,
-        look: Look,
-    ) -> Result<Look, ErrorCode> {
+        look: &mut Look,
+    ) -> Result<(), ErrorCode> {
         match self.outcome(partition, reading) {
             Some(Ok(Remote::Records(records))) => {
                 if records.bytes.len() > reading.max_bytes as usize && !reading.at_least_one {
-                    return Ok(look);
+                    return Ok(());
                 }
-                let aborted = (reading.upto == ReadLimit::Stable).then(|| listed(&records.aborted));
-                Ok(Look { tiered: Tiered::Read(records.bytes.clone()), aborted, ..look })
+                look.aborted = (reading.upto == ReadLimit::Stable).then(|| listed(&records.aborted));
+                look.tiered = Tiered::Read(records.bytes.clone());
+                Ok(())
             }
-            Some(Ok(Remote::Passed(from))) => read_local(partition, ReadOptions { from: *from, ..reading }, look),
-            None | Some(Err(RemoteFault::Later)) => Ok(look),
+            Some(Ok(Remote::Passed(from))) => look.read_local(partition, ReadOptions { from: *from, ..reading }),
+            None | Some(Err(RemoteFault::Later)) => Ok(()),
             Some(Err(fault)) => Err(fault.code()),
         }
     }

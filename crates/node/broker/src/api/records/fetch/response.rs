@@ -5,7 +5,7 @@ use super::traffic;
 use crate::api::call::Call;
 use crate::api::context::RequestContext;
 use crate::api::records::leaders::{Leaders, Node};
-use crate::api::serving::sessions::Wanted;
+use crate::api::serving::sessions::Item;
 use crate::partitions::region::Region;
 use ottla_messages::fetch::{
     self, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
@@ -16,18 +16,23 @@ pub(super) fn respond<'a>(
     cx: &RequestContext,
     call: &Call<'a, FetchRequest<'a>>,
     session_id: i32,
-    looked: Vec<Looked>,
+    mut looked: Vec<Looked>,
 ) -> FetchResponse<'a> {
     let mut response = FetchResponse { session_id, ..FetchResponse::default() };
     let mut regions = call.regions.lock();
     let mut leaders = Leaders::new(cx, call.peer);
     let response_bytes = looked.iter().map(|one| one.look.size()).sum();
-    for one in looked {
-        traffic::count_fetched(cx, call, &one);
-        let records = records(&one.look, response_bytes, &mut regions);
-        let data = partition_data(call, &one.item.wanted, one.look, &mut leaders);
-        let data = PartitionData { records: Some(records), ..data };
-        push(&mut response, call, &one.item.wanted, data);
+    regions.reserve(looked.iter().filter(|one| one.look.size() > 0).count());
+    for of_topic in looked.chunk_by_mut(|one, next| one.item.wanted.is_of_topic(&next.item.wanted)) {
+        let partitions = of_topic.iter_mut().map(|one| {
+            traffic::count_fetched(cx, call, one);
+            let records = records(&one.look, response_bytes, &mut regions);
+            partition_data(call, one, records, &mut leaders)
+        });
+        let partitions = partitions.collect();
+        let wanted = &of_topic[0].item.wanted;
+        let topic = wanted.name().to_owned().into();
+        response.responses.push(FetchableTopicResponse { topic, topic_id: wanted.topic_id, partitions });
     }
     let endpoint = |node: Node| NodeEndpoint {
         node_id: node.id,
@@ -39,30 +44,10 @@ pub(super) fn respond<'a>(
     response
 }
 
-/// Adds a partition to the topic that came last, or begins a topic.
-fn push<'a>(
-    response: &mut FetchResponse<'a>,
-    call: &Call<'a, FetchRequest<'a>>,
-    wanted: &Wanted,
-    data: PartitionData<'a>,
-) {
-    let by_id = call.version.can(fetch::TOPIC_IDS);
-    match response.responses.last_mut() {
-        Some(last) if last.topic_id == wanted.topic_id && (by_id || *last.topic == *wanted.name()) => {
-            last.partitions.push(data);
-        }
-        Some(_) | None => response.responses.push(FetchableTopicResponse {
-            topic: if by_id { "".into() } else { wanted.name().to_owned().into() },
-            topic_id: wanted.topic_id,
-            partitions: vec![data],
-        }),
-    }
-}
-
 fn partition_data<'a>(
     call: &Call<'a, FetchRequest<'a>>,
-    wanted: &Wanted,
-    look: Look,
+    Looked { item: Item { wanted, .. }, look, .. }: &mut Looked,
+    records: Records<'a>,
     leaders: &mut Leaders<'_>,
 ) -> PartitionData<'a> {
     // Clients older than KIP-112 do not know storage errors, so they are sent to find another leader.
@@ -76,10 +61,11 @@ fn partition_data<'a>(
         high_watermark: look.told.watermark,
         last_stable_offset: look.stable,
         log_start_offset: look.told.log_start,
-        aborted_transactions: look.aborted,
+        aborted_transactions: look.aborted.take(),
+        records: Some(records),
         ..PartitionData::default()
     };
-    if let Some(diverging) = look.diverging.filter(|_| call.version.can(fetch::DIVERGING_EPOCH)) {
+    if let Some(diverging) = look.diverging.take().filter(|_| call.version.can(fetch::DIVERGING_EPOCH)) {
         data.diverging_epoch = diverging;
     }
     if let Some(preferred) = look.preferred {

@@ -48,11 +48,11 @@ fn refuse_draining(call: &Call<'_, FetchRequest<'_>>, looked: &mut [Looked]) -> 
 }
 
 fn hold_back(cx: &RequestContext, follower: Follower, looked: &mut [Looked]) {
-    let (throttles, now) = (cx.partitions.storage.throttles(), cx.host.clock.monotonic());
+    let throttles = cx.partitions.storage.throttles();
     for one in looked {
         let Ok(place) = &one.place else { continue };
         let index = place.partition.index();
-        if throttles.holds_back(&place.hosted, index.0, now) {
+        if throttles.holds_back(&place.hosted, index.0, &*cx.host.clock) {
             let image = cx.cluster.image();
             let fact = image.partition(&place.hosted.name, index);
             let is_in_sync = fact.is_some_and(|fact| fact.isr.contains(follower.id));

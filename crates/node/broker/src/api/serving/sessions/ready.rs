@@ -41,9 +41,14 @@ impl Queue {
     fn enter(&mut self, slot: u32) -> bool {
         let at = slot as usize;
         if at >= self.is_in.len() {
-            self.is_in.resize(at + 1, false);
+            self.grow(at + 1);
         }
         !std::mem::replace(&mut self.is_in[at], true)
+    }
+
+    #[cold]
+    fn grow(&mut self, slots: usize) {
+        self.is_in.resize(slots, false);
     }
 
     fn push(&mut self, slot: u32) {
@@ -80,10 +85,11 @@ impl Ready {
     }
 
     /// Takes the list. A partition that changes from now on enters it again.
-    pub(super) fn take(&self) -> VecDeque<u32> {
+    pub(super) fn take(&self) -> Vec<u32> {
         let mut queue = self.queue.lock();
         queue.has_rung = false;
-        let slots = std::mem::take(&mut queue.slots);
+        let slots: Vec<u32> = queue.slots.iter().copied().collect();
+        queue.slots.clear();
         for slot in &slots {
             queue.is_in[*slot as usize] = false;
         }

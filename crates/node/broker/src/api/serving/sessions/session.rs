@@ -55,8 +55,8 @@ impl Kept {
     }
 }
 
-/// Topic name or id, and index.
-type Place = (Option<Arc<str>>, Uuid, i32);
+/// Index, and topic id or name. The part that is quickest to compare is first.
+type Place = (i32, Uuid, Option<Arc<str>>);
 
 #[derive(Default)]
 struct List {
@@ -105,14 +105,12 @@ impl Session {
     /// Applies the changes of an incremental request.
     pub(super) fn take_in(&self, request: &FetchRequest<'_>) {
         let mut list = self.list.lock();
-        let mut named = Vec::new();
-        for wanted in listed(request) {
-            named.push(list.name(wanted));
-        }
+        let mut named = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
+        listed(request).for_each(|wanted| named.push(list.name(wanted)));
         for topic in &request.forgotten_topics_data {
             let name = (!topic.topic.is_empty()).then(|| Arc::from(&*topic.topic));
             for index in &topic.partitions {
-                list.forget(&(name.clone(), topic.topic_id, *index));
+                list.forget(&(*index, topic.topic_id, name.clone()));
             }
         }
         self.partitions.store(list.places.len(), Ordering::Relaxed);
@@ -144,11 +142,6 @@ impl List {
             self.slots[slot as usize] = None;
             self.free.push(slot);
         }
-    }
-
-    fn take(&self, slot: u32) -> Option<Item> {
-        let kept = self.slots.get(slot as usize)?.as_ref()?;
-        Some(Item { slot, wanted: kept.wanted.clone() })
     }
 
     /// Returns the entry of the partition that was read, unless it has been removed meanwhile.
@@ -186,21 +179,20 @@ impl Turn {
     }
 
     /// Takes the partitions that the request must read.
-    pub(crate) fn take(&self) -> Vec<Item> {
+    pub(crate) fn take<T>(&self, unread: impl Fn(Item) -> T) -> Vec<T> {
         let list = self.session.list.lock();
-        if self.is_full {
-            let slots = 0..list.slots.len() as u32;
-            return slots.filter_map(|slot| list.take(slot)).collect();
-        }
-        let ready = self.session.ready.take();
-        ready.into_iter().filter_map(|slot| list.take(slot)).collect()
+        let mut slots = if self.is_full { (0..list.slots.len() as u32).collect() } else { self.session.ready.take() };
+        let kept = |slot: u32| list.slots.get(slot as usize)?.as_ref();
+        slots.retain(|slot| kept(*slot).is_some());
+        let item = |slot| Item { slot, wanted: kept(slot).expect("the others were removed").wanted.clone() };
+        slots.into_iter().map(item).map(unread).collect()
     }
 
     /// Puts partitions back before a wait; unchanged ones become idle. Returns true if one was not watched before and
     /// must be read again before the wait.
     pub(crate) fn rest<T>(&self, looked: &[T], seen: impl Fn(&T) -> Seen<'_>) -> bool {
         let mut list = self.session.list.lock();
-        let (mut any_new, mut awake) = (false, Vec::new());
+        let (mut any_new, mut awake) = (false, Vec::with_capacity(looked.len()));
         for seen in looked.iter().map(seen) {
             let Some(kept) = list.seen(seen.item) else { continue };
             let is_new = kept.watch(seen.item.slot, seen.partition, &self.session.ready);
@@ -219,7 +211,7 @@ impl Turn {
     pub(crate) fn wake_all(&self) {
         if self.is_incremental() {
             let list = self.session.list.lock();
-            self.session.ready.add(list.places.values().copied());
+            self.session.ready.add(0..list.slots.len() as u32);
         }
     }
 
@@ -245,7 +237,7 @@ impl Turn {
             return;
         }
         let mut list = self.session.list.lock();
-        let (mut unserved, mut served) = (Vec::new(), Vec::new());
+        let (mut unserved, mut served) = (Vec::new(), Vec::with_capacity(looked.len()));
         looked.retain(|one| {
             let seen = seen(one);
             let Some(kept) = list.seen(seen.item) else { return self.is_full };
@@ -268,7 +260,7 @@ impl Turn {
 
 impl Wanted {
     fn place(&self) -> Place {
-        (self.topic.clone(), self.topic_id, self.spec.index)
+        (self.spec.index, self.topic_id, self.topic.clone())
     }
 
     fn is_of(&self, other: &Wanted) -> bool {

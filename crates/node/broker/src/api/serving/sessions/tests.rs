@@ -102,7 +102,7 @@ fn look(turn: &Turn, partitions: &[Arc<Partition>], shows: impl Fn(i32) -> Shows
         let index = item.wanted.spec.index;
         Shown { item, partition: partitions[index as usize].clone(), shows: shows(index) }
     };
-    turn.take().into_iter().map(shown).collect()
+    turn.take(shown)
 }
 
 fn indexes(shown: &[Shown]) -> Vec<i32> {
