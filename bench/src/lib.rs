@@ -36,6 +36,10 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// All figures of the README: three nodes under thirteen loads of real clients, and the starts.
+    Headline(production::defaults::HeadlineOptions),
+    /// Runs the work whose profile decides the layout of the packaged program.
+    Train,
     /// Runs works on several servers in turn and prints medians and ratios.
     Compare(compare::Options),
     /// Sends produce load to a broker that already runs.
@@ -54,13 +58,13 @@ enum Command {
     Kill9(proof::kill9::Options),
     /// Three nodes: CPU and latency of replicated records, and how long writing stands still when a node ends.
     Cluster(cluster::Options),
-    /// Three nodes, three replicas: the real Java client and librdkafka with their default settings, at a steady rate.
+    /// Three nodes, three replicas: single loads of the real Java client and librdkafka.
     Defaults(production::defaults::Options),
     /// Three nodes, three replicas: CPU for each gigabyte written and read, in plaintext, with TLS, and with TLS and lz4.
     Replicated(production::replicated::Options),
     /// Three nodes: the workloads of the OpenMessaging Benchmark that fit one machine.
     Openmessaging(production::openmessaging::Options),
-    /// Draws SVG plots from the results of `replicated` or `openmessaging`.
+    /// Draws SVG plots from the results of `headline`, `replicated` or `openmessaging`.
     Plot(production::plot::Options),
     /// Clients of Kafka in several languages beside each other.
     Clients(clients::Options),
@@ -154,6 +158,8 @@ pub fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<()> {
     match command {
+        Command::Headline(options) => production::defaults::headline(options),
+        Command::Train => production::train::run(),
         Command::Compare(options) => compare::run(&options),
         Command::Produce(options) => produce(&options),
         Command::Startup(options) => proof::startup::run(&options),

@@ -1,5 +1,6 @@
 //! Three nodes of one server, with one topic at a time.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,7 @@ use ottla_wire::ids::{ProducerEpoch, ProducerId};
 use crate::cluster::{NODES, TopicShape, create_replicated};
 use crate::failure::{Doing, Result, said};
 use crate::load::traffic::{Partition, Target};
-use crate::protocol::link::tls::Tls;
+use crate::protocol::link::tls::{TRUST_STORE, Tls};
 use crate::protocol::topics;
 use crate::server::contender::Contender;
 use crate::server::layout::Seat;
@@ -24,7 +25,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 pub(super) struct Cluster {
     pub(super) contender: Contender,
     folder: PathBuf,
-    certificates: Option<PathBuf>,
+    certificates: PathBuf,
+    is_all_tls: bool,
     seats: Vec<Seat>,
     nodes: Nodes,
     /// Topics so far. The last one is the current one.
@@ -41,9 +43,15 @@ enum Nodes {
 }
 
 impl Cluster {
-    /// Starts the nodes in `folder`. With `certificates`, clients and nodes use TLS.
-    pub(super) fn start(contender: &Contender, folder: PathBuf, certificates: Option<&Path>) -> Result<Cluster> {
-        let seats: Vec<Seat> = Seat::of_cluster(NODES)?.into_iter().map(|seat| seat.with_tls(certificates)).collect();
+    /// Starts the nodes in `folder`. Clients may always use TLS. With `is_all_tls`, the nodes and the built-in loads do.
+    pub(super) fn start(
+        contender: &Contender,
+        folder: PathBuf,
+        certificates: &Path,
+        is_all_tls: bool,
+    ) -> Result<Cluster> {
+        let seats: Vec<Seat> =
+            Seat::of_cluster(NODES)?.into_iter().map(|seat| seat.with_tls(certificates, is_all_tls)).collect();
         let nodes = if contender.kind.is_broker() {
             let servers = Server::start_cluster(contender, &folder, &seats)?;
             let addresses: Vec<String> = servers.iter().map(|server| server.address().to_string()).collect();
@@ -51,8 +59,31 @@ impl Cluster {
         } else {
             Nodes::Floor(Vec::new())
         };
-        let certificates = certificates.map(Path::to_owned);
-        Ok(Cluster { contender: contender.clone(), folder, certificates, seats, nodes, topics: 0 })
+        let certificates = certificates.to_owned();
+        Ok(Cluster { contender: contender.clone(), folder, certificates, is_all_tls, seats, nodes, topics: 0 })
+    }
+
+    /// Stops the brokers cleanly, all at once, because the last one would otherwise wait for a quorum.
+    pub(super) fn stop(mut self) -> Result<()> {
+        let Nodes::Brokers { servers, .. } = &mut self.nodes else { return Ok(()) };
+        std::thread::scope(|scope| {
+            let stops: Vec<_> = servers.iter_mut().map(|server| scope.spawn(|| server.stop())).collect();
+            stops.into_iter().try_for_each(|stop| stop.join().map_err(|_| said("the thread of a stop panicked"))?)
+        })
+    }
+
+    pub(super) fn client_address(&self, has_tls: bool) -> SocketAddr {
+        self.seats[0].address(has_tls)
+    }
+
+    /// Returns the properties that a client needs for that address.
+    pub(super) fn client_settings(&self, has_tls: bool) -> Vec<String> {
+        let location = format!("ssl.truststore.location={}", self.certificates.join(TRUST_STORE).display());
+        if has_tls {
+            vec!["security.protocol=SSL".into(), "ssl.truststore.type=PEM".into(), location]
+        } else {
+            Vec::new()
+        }
     }
 
     /// Returns the process ids of the nodes.
@@ -75,7 +106,7 @@ impl Cluster {
         let partitions = shape.partitions;
         self.topics += 1;
         let topic = self.topic();
-        let tls = self.certificates.as_deref().map(Tls::open).transpose()?;
+        let tls = self.is_all_tls.then(|| Tls::open(&self.certificates)).transpose()?;
         let Nodes::Brokers { admin, servers } = &mut self.nodes else {
             self.nodes = Nodes::Floor(self.start_floor()?);
             let partition = |seat: &Seat| Partition { leader: seat.records_address(), start: 0, written: 0 };
@@ -141,7 +172,7 @@ impl Cluster {
             arguments.push(format!("--port={}", own.port()));
             let peers = self.seats.iter().map(Seat::records_address).filter(|peer| *peer != own);
             arguments.extend(peers.map(|peer| format!("--peers={peer}")));
-            arguments.extend(self.certificates.iter().map(|folder| format!("--certificates={}", folder.display())));
+            arguments.extend(self.is_all_tls.then(|| format!("--certificates={}", self.certificates.display())));
             floors.push(Floor::start(&arguments)?);
         }
         Ok(floors)

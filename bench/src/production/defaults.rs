@@ -1,79 +1,83 @@
-//! What the real Java client and librdkafka cost three nodes with their default settings: keyed records at a steady rate.
+//! What the real Java client and librdkafka cost three nodes.
 
 use std::cell::RefCell;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use clap::ValueEnum;
-
+use super::loads::{self, ClientLoad, OfferedRate};
 use super::results::{Figure, Figures, Results};
 use super::stage::{self, Trial, Work, positive};
 use crate::cluster::TopicShape;
 use crate::failure::{Result, said};
+use crate::proof::startup;
+use crate::server::busy::BusySample;
 use crate::server::jvm::LineProgram;
 use crate::server::layout;
 use crate::server::process::output;
 
 /// Bytes of each value.
 const SIZE: usize = 1 << 10;
+/// A run at the highest rate has so many records for each second of `--seconds`.
+const HIGHEST_RECORDS: f64 = 50_000.0;
 
 /// Arguments of `defaults`.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Options {
-    /// Rows of the table.
-    #[arg(default_values = ["java", "librdkafka", "java-1000p"])]
-    rows: Vec<Row>,
-    /// Megabytes of records a second. The rows with 1,000 partitions and with ten groups get a quarter of it.
+    /// Rows of the table. bench/README.md lists them.
+    #[arg(default_values = ["java", "librdkafka", "java-1000p"], value_parser = loads::named)]
+    rows: Vec<ClientLoad>,
+    /// Megabytes of records a second in the rows java and librdkafka. java-1000p and java-10g get a quarter of it.
     #[arg(long, default_value_t = 20.0, value_parser = positive)]
     megabytes: f64,
     #[command(flatten)]
     stage: stage::Options,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Row {
-    /// The Java client, 16 partitions and one group.
-    Java,
-    /// librdkafka, 16 partitions and one group. `cc` has to find its header and library (Debian's librdkafka-dev).
-    Librdkafka,
-    /// The Java client, 1,000 partitions and one group.
-    #[value(name = "java-1000p")]
-    JavaManyPartitions,
-    /// The Java client, 16 partitions and ten groups.
-    #[value(name = "java-10g")]
-    JavaManyGroups,
+/// Arguments of `headline`.
+#[derive(clap::Args, Clone, Debug)]
+pub(crate) struct HeadlineOptions {
+    /// Megabytes of records a second in the rows java and librdkafka.
+    #[arg(long, default_value_t = 0.25, value_parser = positive)]
+    megabytes: f64,
+    #[command(flatten)]
+    stage: stage::Options,
 }
 
-struct DefaultClients {
-    row: Row,
-    partitions: i32,
-    groups: u32,
+struct RealClients<'a> {
+    load: ClientLoad,
     records_a_second: f64,
-    /// It lives through all runs of the row, so that a JVM stays warm.
-    program: RefCell<LineProgram>,
+    /// It lives through all runs of all rows, so that a JVM stays warm.
+    program: &'a RefCell<LineProgram>,
+}
+
+/// Prints all figures of the README.
+pub(crate) fn headline(HeadlineOptions { megabytes, stage }: HeadlineOptions) -> Result<()> {
+    let options = Options { rows: loads::HEADLINE.into(), megabytes, stage: stage.without_floor() };
+    run(&options)?;
+    startup::run(&options.stage.of_starts())
 }
 
 /// Measures the rows and prints the table.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let folder = crate::scratch_folder(None)?;
-    let mut works = Vec::new();
-    for &row in &options.rows {
-        let (partitions, groups, share) = match row {
-            Row::Java | Row::Librdkafka => (16, 1, 1.0),
-            Row::JavaManyPartitions => (1000, 1, 0.25),
-            Row::JavaManyGroups => (16, 10, 0.25),
+    let needs = |is_librdkafka| options.rows.iter().any(|load| load.is_librdkafka == is_librdkafka);
+    let java = needs(false).then(|| LineProgram::java("broker", "java", "Steady")).transpose()?.map(RefCell::new);
+    let librdkafka = needs(true).then(|| librdkafka(folder.path())).transpose()?.map(RefCell::new);
+    let work = |&load: &ClientLoad| {
+        let records_a_second = match load.rate {
+            OfferedRate::Share(share) => options.megabytes * share * 1e6 / SIZE as f64,
+            OfferedRate::Records(records) => records,
+            OfferedRate::Highest => HIGHEST_RECORDS,
         };
-        let program = match row {
-            Row::Librdkafka => librdkafka(folder.path())?,
-            Row::Java | Row::JavaManyPartitions | Row::JavaManyGroups => LineProgram::java("broker", "java", "Steady")?,
-        };
-        let records_a_second = options.megabytes * share * 1e6 / SIZE as f64;
-        works.push(DefaultClients { row, partitions, groups, records_a_second, program: program.into() });
-    }
-    let load =
-        format!("Three replicas, clients with their defaults, keyed records of 1 KB, {} MB/s", options.megabytes);
-    stage::run(&options.stage, &works, Results::new(load))
+        Some(RealClients {
+            load,
+            records_a_second,
+            program: if load.is_librdkafka { &librdkafka } else { &java }.as_ref()?,
+        })
+    };
+    let results = Results::new("Three nodes, three replicas, real clients, keyed records of 1 KB".to_owned());
+    stage::run(&options.stage.clone().without_floor(), &Vec::from_iter(options.rows.iter().filter_map(work)), results)
 }
 
 fn librdkafka(folder: &Path) -> Result<LineProgram> {
@@ -82,47 +86,68 @@ fn librdkafka(folder: &Path) -> Result<LineProgram> {
     LineProgram::start(&mut Command::new(program))
 }
 
-impl DefaultClients {
-    fn send(&self, words: &[&dyn ToString]) -> Result<String> {
-        self.program.borrow_mut().run(&words.iter().map(|word| word.to_string()).collect::<Vec<_>>())
+impl RealClients<'_> {
+    fn send(&self, words: &[&dyn ToString], more: Vec<String>) -> Result<String> {
+        self.program.borrow_mut().run(&Vec::from_iter(words.iter().map(|word| word.to_string()).chain(more)))
+    }
+
+    fn join(&self, trial: &Trial<'_>) -> Result<String> {
+        let ClientLoad { partitions, groups, has_tls, codec, options, .. } = self.load;
+        let mut pairs: Vec<String> = options.iter().map(ToString::to_string).collect();
+        for setting in trial.cluster.client_settings(has_tls) {
+            pairs.extend([format!("producer.{setting}"), format!("consumer.{setting}")]);
+        }
+        if let Some(codec) = codec {
+            let settings = [&format!("compression.type={codec}"), "linger.ms=100", "batch.size=262144"];
+            pairs.extend(settings.map(|setting| format!("producer.{setting}")));
+        }
+        self.send(&[&"join", &trial.cluster.client_address(has_tls), &trial.target.topic, &partitions, &groups], pairs)
     }
 }
 
-impl Work for DefaultClients {
+impl Work for RealClients<'_> {
     /// Thirty seconds of it count for the latency.
     const DURATION: Duration = Duration::from_secs(34);
-    const WARM_UP: Duration = Duration::from_secs(5);
+    const WARM_UP: Duration = Duration::from_secs(2);
 
     fn name(&self) -> String {
-        self.row.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+        self.load.name.to_owned()
     }
 
     fn has_tls(&self) -> bool {
         false
     }
 
+    /// A shorter run rolls no more often than one of the usual length.
     fn topic(&self, duration: Duration) -> TopicShape {
-        TopicShape::rolling(self.partitions, self.records_a_second * SIZE as f64 * duration.as_secs_f64())
+        let seconds = duration.max(Self::DURATION).as_secs_f64();
+        TopicShape::rolling(self.load.partitions, self.records_a_second * SIZE as f64 * seconds)
     }
 
     fn measure(&self, trial: &Trial<'_>) -> Result<Figures> {
-        let address = trial.target.partitions[0].leader;
-        self.send(&[&"join", &address, &trial.target.topic, &self.partitions, &self.groups])?;
+        self.join(trial)?;
         let count = (self.records_a_second * trial.duration.as_secs_f64()).ceil() as u64;
-        let before = trial.cpu()?;
-        let line = self.send(&[&"run", &self.records_a_second, &count, &SIZE])?;
-        let cpu = trial.cpu()?.since(before).total();
-        self.send(&[&"leave"])?;
+        let is_steady = !matches!(self.load.rate, OfferedRate::Highest);
+        let rate = if is_steady { self.records_a_second } else { 1e9 };
+        let (cpu_before, before) = (trial.cpu()?, BusySample::of(&trial.cluster.pids()?)?);
+        let line = self.send(&[&"run", &rate, &count, &SIZE], Vec::new())?;
+        if count == 0 {
+            std::thread::sleep(trial.duration);
+        }
+        let (after, cpu) = (BusySample::of(&trial.cluster.pids()?)?, trial.cpu()?.since(cpu_before).total());
+        self.send(&[&"leave"], Vec::new())?;
         let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
         let Some((seconds, latencies)) = numbers.split_first() else {
             return Err(said(format_args!("a client has measured {line:?}")));
         };
         let megabytes = count as f64 * SIZE as f64 / 1e6;
         let mut figures = Figures::from([
-            (Figure::Cpu, cpu.as_secs_f64() * 1e3 / megabytes),
+            (Figure::Busy, after.busy_since(&before)),
+            (Figure::Idle, after.idle_since(&before)),
             (Figure::WriteMegabytes, megabytes / seconds),
         ]);
-        if trial.shows_latency(trial.duration) {
+        figures.extend((count > 0).then(|| (Figure::Cpu, cpu.as_secs_f64() * 1e3 / megabytes)));
+        if is_steady && trial.shows_latency(trial.duration) {
             let names = [Figure::AckP50, Figure::AckP99, Figure::EndToEndP50, Figure::EndToEndP99];
             figures.extend(names.into_iter().zip(latencies.iter().copied()));
         }

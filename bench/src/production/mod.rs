@@ -2,8 +2,10 @@
 
 mod cluster;
 pub(crate) mod defaults;
+mod loads;
 pub(crate) mod openmessaging;
 pub(crate) mod plot;
 pub(crate) mod replicated;
 mod results;
 mod stage;
+pub(crate) mod train;

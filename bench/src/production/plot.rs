@@ -24,7 +24,7 @@ const FLOOR_COLOR: &str = "#8c8c8c";
 /// Arguments of `plot`.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Options {
-    /// A file from `replicated --json` or `openmessaging --json`. The names of the plots begin with its name.
+    /// A file that `--json` has written. The names of the plots begin with its name.
     results: PathBuf,
     /// Folder for the plots.
     #[arg(long, default_value = ".")]
@@ -38,7 +38,8 @@ struct Chart {
     figures: [Figure; 2],
 }
 
-const CHARTS: [Chart; 6] = [
+const CHARTS: [Chart; 7] = [
+    Chart { name: "clients", mode: None, figures: [Figure::Busy, Figure::WriteMegabytes] },
     Chart { name: "cpu", mode: None, figures: [Figure::WriteCpu, Figure::ReadCpu] },
     Chart { name: "latency", mode: None, figures: [Figure::AckP50, Figure::AckP99] },
     Chart { name: "fixed", mode: Some(Mode::Fixed), figures: [Figure::AckP99, Figure::EndToEndP99] },

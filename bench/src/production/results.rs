@@ -15,6 +15,9 @@ use crate::server::Kind;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Figure {
+    /// CPU of the nodes' own threads in each second.
+    Busy,
+    Idle,
     WriteCpu,
     WriteUser,
     WriteSystem,
@@ -43,6 +46,8 @@ pub(super) struct Column {
 impl Figure {
     pub(super) fn column(self) -> Column {
         let [heading, unit, caption] = match self {
+            Figure::Busy => ["busy", "ms/s", "CPU of all nodes"],
+            Figure::Idle => ["idle", "%", "idle share of the machine"],
             Figure::WriteCpu => ["write CPU", "s/GB", "CPU of all nodes to write"],
             Figure::ReadCpu => ["read CPU", "s/GB", "CPU of all nodes to read"],
             Figure::Cpu => ["CPU", "s/GB", "CPU of all nodes"],
@@ -65,7 +70,7 @@ impl Figure {
 
     /// Returns whether it is the whole CPU of a part of a run.
     pub(super) fn is_cpu(self) -> bool {
-        [Figure::WriteCpu, Figure::ReadCpu, Figure::Cpu].contains(&self)
+        [Figure::Busy, Figure::WriteCpu, Figure::ReadCpu, Figure::Cpu].contains(&self)
     }
 }
 
@@ -80,9 +85,9 @@ pub(super) fn latencies(histogram: &Histogram, figures: [Figure; 2]) -> Figures 
 
 /// Returns the figures of CPU, rate and p99 in one line.
 pub(super) fn summary(figures: &Figures) -> String {
-    let shown = figures
-        .iter()
-        .filter(|(figure, _)| figure.is_cpu() || [Figure::WriteMegabytes, Figure::AckP99].contains(figure));
+    let shown = figures.iter().filter(|(figure, _)| {
+        figure.is_cpu() || [Figure::Idle, Figure::WriteMegabytes, Figure::AckP99].contains(figure)
+    });
     let part = |(figure, value): (&Figure, &f64)| {
         let Column { heading, unit, .. } = figure.column();
         format!("{heading} {} {unit}", rounded(*value))
@@ -145,7 +150,7 @@ impl Results {
         (!values.is_empty()).then(|| median(values))
     }
 
-    /// Returns a table of the medians. Each figure of CPU has its ratio to the floor beside it.
+    /// Returns a table of the medians. Each figure of CPU has a ratio beside it.
     pub(super) fn text(&self) -> String {
         let mut figures = distinct(self.runs.iter().flat_map(|run| run.figures.keys().copied()));
         figures.sort_unstable();
@@ -155,13 +160,18 @@ impl Results {
             lines[1].push(figure.column().unit.to_owned());
             if figure.is_cpu() {
                 lines[0].push("ratio".to_owned());
-                lines[1].push("to floor".to_owned());
+                lines[1].push(format!("to {}", self.base()));
             }
         }
         for work in self.works() {
             lines.extend(self.servers().into_iter().map(|server| self.line(work, server, &figures)));
         }
         format!("\n{}\n{}", self.load, aligned(&lines))
+    }
+
+    /// Returns the server that ratios refer to: the floor, or else the first one.
+    fn base(&self) -> &str {
+        self.servers().into_iter().min_by_key(|server| *server != Kind::Floor.name()).unwrap_or_default()
     }
 
     fn line(&self, work: &str, server: &str, figures: &[Figure]) -> Vec<String> {
@@ -171,8 +181,8 @@ impl Results {
             let value = self.median(work, server, figure);
             cells.push(cell(value));
             if figure.is_cpu() {
-                let floor = self.median(work, Kind::Floor.name(), figure);
-                cells.push(cell(value.zip(floor).map(|(value, floor)| value / floor)));
+                let base = self.median(work, self.base(), figure);
+                cells.push(cell(value.zip(base).map(|(value, base)| value / base)));
             }
         }
         cells

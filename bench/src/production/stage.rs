@@ -11,6 +11,7 @@ use crate::cluster::{NODES, TopicShape};
 use crate::failure::{Result, said};
 use crate::load::LATENCY_RUN;
 use crate::load::traffic::{Batches, Packing, Schedule, Target};
+use crate::proof::startup;
 use crate::protocol::link::tls;
 use crate::server::Kind;
 use crate::server::ballast::Ballast;
@@ -20,10 +21,12 @@ use crate::server::warm_up::{ROUND, WarmUp};
 
 /// The clusters are quiet if all their nodes together use at most `QUIET_CPU` during `QUIET_WINDOW`.
 const QUIET_WINDOW: Duration = Duration::from_millis(200);
-const QUIET_CPU: Duration = Duration::from_millis(20);
+const QUIET_CPU: Duration = Duration::from_millis(40);
 const QUIET_WITHIN: Duration = Duration::from_secs(3);
 /// The share of a run with a fixed rate whose latencies do not count.
 const WARM_UP_SHARE: f64 = 0.1;
+/// Starts vary little, and those of a JVM take long.
+const STARTS_MAX: u32 = 3;
 const BALLAST_GIGABYTES_MAX: f64 = 16.0;
 
 /// Options of all measurements of clusters.
@@ -38,7 +41,7 @@ pub(super) struct Options {
     /// Rounds; the report shows medians.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Seconds of each run, unless it reaches the limit of the disk before [default: 5, for defaults and openmessaging 34].
+    /// Seconds of each run, unless it reaches the limit of the disk before [default: 5, for headline, defaults and openmessaging 34].
     #[arg(long, value_parser = seconds)]
     seconds: Option<Duration>,
     /// Gigabytes that all replicas of a run may write together [default: one for each second].
@@ -58,6 +61,22 @@ pub(super) struct Options {
     /// Also writes every run to this file, from which `plot` draws.
     #[arg(long)]
     json: Option<PathBuf>,
+}
+
+impl Options {
+    /// Real clients cannot talk to the floor.
+    pub(super) fn without_floor(mut self) -> Options {
+        self.servers.retain(|kind| kind.is_broker());
+        self
+    }
+
+    pub(super) fn of_starts(&self) -> startup::Options {
+        startup::Options {
+            servers: self.servers.clone(),
+            rounds: self.rounds.min(STARTS_MAX),
+            folder: self.folder.clone(),
+        }
+    }
 }
 
 /// Parses a number above zero.
@@ -180,12 +199,11 @@ impl Stage<'_> {
     /// Replaces the clusters with those that `work` needs.
     fn start(&mut self, contenders: &[Contender], work: &impl Work) -> Result<()> {
         self.clusters.clear();
-        let certificates = work.has_tls().then(|| self.folder.path());
         for (number, contender) in contenders.iter().enumerate() {
             let protocol = if work.has_tls() { "tls" } else { "plaintext" };
             eprintln!("starting {} ({protocol})", contender.label);
             let folder = self.folder.path().join(format!("{protocol}-{number}"));
-            self.clusters.push(Cluster::start(contender, folder, certificates)?);
+            self.clusters.push(Cluster::start(contender, folder, self.folder.path(), work.has_tls())?);
         }
         Ok(())
     }

@@ -15,13 +15,13 @@ const IDLE: Duration = Duration::from_secs(5);
 pub(crate) struct Options {
     /// Servers.
     #[arg(long, value_delimiter = ',', default_value = "ottla,kafka")]
-    servers: Vec<Kind>,
+    pub(crate) servers: Vec<Kind>,
     /// Starts of each kind; medians are shown.
     #[arg(long, default_value_t = 5)]
-    rounds: u32,
+    pub(crate) rounds: u32,
     /// Folder for the servers' data.
     #[arg(long)]
-    folder: Option<PathBuf>,
+    pub(crate) folder: Option<PathBuf>,
 }
 
 /// Measures and prints.

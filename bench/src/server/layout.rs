@@ -24,8 +24,10 @@ pub(crate) struct Seat {
     port: u16,
     controller: u16,
     tls_port: u16,
-    /// The folder of the certificates, if nodes use TLS.
+    /// The folder of the certificates, if the node has a listener with TLS.
     certificates: Option<PathBuf>,
+    /// Whether other nodes use that listener too.
+    is_all_tls: bool,
     voters: String,
     nodes: usize,
 }
@@ -43,30 +45,34 @@ impl Seat {
             controller,
             tls_port,
             certificates: None,
+            is_all_tls: false,
             voters: voters.clone(),
             nodes,
         };
         Ok(ports.iter().zip(1..).map(seat).collect())
     }
 
-    /// Adds a listener with TLS, which other nodes use too. The plaintext listener stays for administration.
-    pub(crate) fn with_tls(self, certificates: Option<&Path>) -> Seat {
-        Seat { certificates: certificates.map(Path::to_owned), ..self }
+    /// Adds a listener with TLS. The plaintext listener stays for administration.
+    pub(crate) fn with_tls(self, certificates: &Path, is_all_tls: bool) -> Seat {
+        Seat { certificates: Some(certificates.to_owned()), is_all_tls, ..self }
     }
 
-    /// Returns the address that records are sent to: that of TLS if the node has it.
+    pub(crate) fn address(&self, has_tls: bool) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], if has_tls { self.tls_port } else { self.port }))
+    }
+
+    /// Returns the address that other nodes send records to.
     pub(crate) fn records_address(&self) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], if self.certificates.is_some() { self.tls_port } else { self.port }))
+        self.address(self.is_all_tls)
     }
 
     fn listeners(&self) -> String {
         let Seat { port, controller, tls_port, .. } = self;
         let mut advertised = format!("PLAINTEXT://127.0.0.1:{port}");
-        let mut protocol = "PLAINTEXT";
+        let protocol = if self.is_all_tls { "SSL" } else { "PLAINTEXT" };
         let mut stores = String::new();
         if let Some(folder) = &self.certificates {
             advertised = format!("{advertised},SSL://127.0.0.1:{tls_port}");
-            protocol = "SSL";
             stores = format!(
                 "ssl.keystore.type=PEM\nssl.keystore.location={}\nssl.truststore.type=PEM\nssl.truststore.location={}\n",
                 folder.join(tls::KEY_STORE).display(),

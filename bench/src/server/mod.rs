@@ -1,6 +1,7 @@
 //! Servers to measure: Ottla, Apache Kafka, the floor; started in folders of their own, stopped and killed.
 
 pub(crate) mod ballast;
+pub(crate) mod busy;
 pub(crate) mod contender;
 pub(crate) mod jvm;
 pub(crate) mod layout;
