@@ -36,6 +36,9 @@ jobs:
           apt-get update -q
           apt-get install -qy rpm python3 python3-venv bash-static busybox-static ca-certificates tzdata zstd maven openjdk-17-jdk-headless
           git config --global --add safe.directory "$PWD"
+      - name: Install BOLT, which lays the program out by a profile
+        if: runner.arch == 'X64'
+        run: apt-get install -qy bolt-22 libbolt-22-dev
       - run: cargo xtask package
       - name: Try the programs of the archive, the deb and the wheel
         run: |

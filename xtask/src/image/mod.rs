@@ -25,7 +25,7 @@ pub fn image(root: &Path, words: &[&str]) -> Result<String, String> {
     shell::run(Command::new("zstd").arg("--version"))?;
     let (epoch, work) = (archive::epoch(root)?, options.out.join("image.partial"));
     shell::remove(&work)?;
-    let program = binary::program(root, options.binary.as_deref(), &work)?.stripped;
+    let program = binary::program(root, &options, &work)?.stripped;
     let tree = Tree { dir: work.join("tree") };
     tree.add_program(&program, &licences::text(root)?)?;
     tree.add_conventions(&root.join("packaging/image"))?;

@@ -1,5 +1,7 @@
 //! The program that is shipped: linked statically, built reproducibly, and parted from its debug information.
 
+use super::Options;
+use super::layout::{self, CodeLayout};
 use super::shell::{self, run};
 use std::env;
 use std::path::{Path, PathBuf};
@@ -9,9 +11,9 @@ use std::process::Command;
 const PROFILE: &str = "shipped";
 /// The optional parts that packages have.
 pub(super) const FEATURES: &str = "--features=mongodb";
-/// The linker packs relocations, which saves megabytes.
-const FLAGS: [&str; 3] =
-    ["-Ctarget-feature=+crt-static", "-Clink-arg=-Wl,-z,pack-relative-relocs", "-Clink-arg=-Wl,--build-id"];
+const FLAGS: [&str; 2] = ["-Ctarget-feature=+crt-static", "-Clink-arg=-Wl,--build-id"];
+/// It saves two megabytes. BOLT breaks a static program that has it.
+const PACKED_RELOCATIONS: &str = "-Clink-arg=-Wl,-z,pack-relative-relocs";
 /// Folds equal functions. Only LLD has this option, and Rust links with LLD only on x86-64. GNU ld refuses the option.
 const LLD_FLAGS: &[&str] = if cfg!(target_arch = "x86_64") { &["-Clink-arg=-Wl,--icf=all"] } else { &[] };
 
@@ -24,15 +26,23 @@ pub(crate) struct Program {
 }
 
 /// Writes `ottla` and `ottla.debug` to `dir`. Builds the program, unless one is given.
-pub(crate) fn program(root: &Path, given: Option<&Path>, dir: &Path) -> Result<Program, String> {
-    let built = given.map_or_else(|| build(root), |path| Ok(path.to_owned()))?;
+pub(crate) fn program(root: &Path, options: &Options, dir: &Path) -> Result<Program, String> {
+    if let Some(given) = &options.binary {
+        return split(given, dir);
+    }
+    let Some(layout) = CodeLayout::find(root) else { return split(&build(root, PACKED_RELOCATIONS)?, dir) };
+    let program = split(&layout.apply(&build(root, layout::LINK_FLAG)?, dir, &options.out)?, dir)?;
+    layout.finish(&program.stripped).map(|()| program)
+}
+
+fn split(built: &Path, dir: &Path) -> Result<Program, String> {
     let program = Program { stripped: dir.join("ottla"), debug: dir.join("ottla.debug") };
     shell::write(&program.debug, "", 0o644)?;
     run(Command::new("objcopy")
         .args(["--only-keep-debug", "--compress-debug-sections"])
-        .args([&built, &program.debug]))?;
+        .args([built, &program.debug]))?;
     let link = format!("--add-gnu-debuglink={}", program.debug.display());
-    run(Command::new("objcopy").args(["--strip-all", &link]).args([&built, &program.stripped]))?;
+    run(Command::new("objcopy").args(["--strip-all", &link]).args([built, &program.stripped]))?;
     Ok(program)
 }
 
@@ -41,7 +51,7 @@ fn triple() -> String {
     format!("{}-unknown-linux-gnu", env::consts::ARCH)
 }
 
-fn build(root: &Path) -> Result<PathBuf, String> {
+fn build(root: &Path, link_flag: &str) -> Result<PathBuf, String> {
     let target = root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
     let home = env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cargo")));
     let home = home.ok_or("neither CARGO_HOME nor HOME is set")?;
@@ -53,7 +63,8 @@ fn build(root: &Path) -> Result<PathBuf, String> {
     let mapped = |flag: &str| -> Vec<String> {
         places.iter().map(|(path, name)| format!("{flag}={}={name}", path.display())).collect()
     };
-    let mut flags: Vec<String> = FLAGS.iter().chain(LLD_FLAGS).map(|flag| (*flag).to_owned()).collect();
+    let mut flags: Vec<String> =
+        FLAGS.iter().chain(LLD_FLAGS).chain([&link_flag]).map(|flag| (*flag).to_owned()).collect();
     flags.extend(mapped("--remap-path-prefix"));
     let mut command = Command::new("cargo");
     command.args([

@@ -30,7 +30,7 @@ pub fn test_packages(root: &Path, words: &[&str]) -> Result<String, String> {
     let program = match options.binary.as_deref() {
         // The binutils of Linux cannot strip it.
         Some(given) if Platform::of(given)?.is_macos => given.to_owned(),
-        given => binary::program(root, given, &work)?.stripped,
+        Some(_) | None => binary::program(root, &options, &work)?.stripped,
     };
     let contents =
         Contents { root, options: &options, work: &work, program: &program, licences: &licences, epoch, wheel_version };

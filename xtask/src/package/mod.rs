@@ -1,10 +1,11 @@
 //! `cargo xtask package`: the tar.gz, the deb, the rpm, the wheel and the npm packages, with checksums and licences.
-//! Two builds of a commit are equal.
+//! Two builds of a commit with the same profile are equal.
 
 pub(crate) mod archive;
 pub(crate) mod binary;
 mod for_tests;
 mod formats;
+mod layout;
 pub(crate) mod licences;
 mod manual;
 mod platform;
@@ -83,7 +84,7 @@ pub fn package(root: &Path, words: &[&str]) -> Result<String, String> {
     let level = options.level();
     let work = options.out.join("package.partial");
     shell::remove(&work)?;
-    let program = binary::program(root, options.binary.as_deref(), &work)?;
+    let program = binary::program(root, &options, &work)?;
     let manual = manual::page(root, &program.stripped)?;
     let contents = Contents {
         root,

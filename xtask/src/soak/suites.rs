@@ -60,6 +60,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("share-kills", "interop/run share --only kills --rounds 30"),
     ("readme-picture", "kept=$(mktemp); cp docs/console.png $kept; trap 'cp $kept docs/console.png; rm $kept' EXIT; interop/run readme-picture"),
     ("same-packages", "set -e; cargo xtask package; other=$(mktemp -d); git clone -q . $other; \
+        mkdir -p $other/target/package; find target/package -name '*.fdata' -exec cp -t $other/target/package {} +; \
         (cd $other; CARGO_TARGET_DIR=$other/target cargo xtask package); cmp target/package/SHA256SUMS $other/target/package/SHA256SUMS; rm -rf $other"),
     ("broker-figures", "cargo run --release -p ottla-bench -- compare --rounds 5"),
 ];
