@@ -358,11 +358,18 @@ impl Follower {
 
     /// Returns what stands for the source's response if it has no batch from the fetch offset to `watermark`: a batch without
     /// records over those offsets. It ends at a high watermark that was known before that fetch, so it covers no later record.
+    ///
+    /// `last` is where the source ends the epoch of our last batch. Offsets before that keep their epoch, or a mirror in the other
+    /// direction would find that the logs part there.
     #[must_use]
-    pub fn filler(&self, log: &Log, watermark: Offset) -> Vec<u8> {
-        let end = self.source.map(|source| source.watermark.min(watermark));
-        let gap = end.zip(self.route).filter(|(end, _)| *end > log.end && self.comparing.is_none());
-        gap.map(|(end, route)| batches::filler(log.end..end, route.epoch)).unwrap_or_default()
+    pub fn filler(&self, log: &Log, watermark: Offset, last: Option<(LeaderEpoch, Offset)>) -> Vec<u8> {
+        let Some((source, route)) = self.source.zip(self.route).filter(|_| self.comparing.is_none()) else {
+            return Vec::new();
+        };
+        let last = last.filter(|(epoch, end)| log.last_epoch == Some(*epoch) && *end > log.end);
+        let (epoch, end) = last.unwrap_or((route.epoch, watermark));
+        let end = end.min(watermark).min(source.watermark);
+        if end > log.end { batches::filler(log.end..end, epoch) } else { Vec::new() }
     }
 
     /// Takes in that the batches of a response are in the log. Returns whether that ends a trouble or a failure.

@@ -197,10 +197,20 @@ fn empty_tail_of_a_compacted_log_is_filled_up_to_the_earlier_high_watermark() {
     let mut follower = agreed(Rules { tombstone_time: Some(Duration::from_secs(60)), ..RULES });
     fetched(&mut follower, &LOG, 12, &[]);
     assert_eq!([(); 3].map(|()| follower.silent_at(&LOG)), [None, None, Some(Offset(10))]);
-    let filler = follower.filler(&LOG, Offset(15));
+    let filler = follower.filler(&LOG, Offset(15), None);
     let header = ottla_wire::batch::BatchHeader::read(&filler).unwrap();
     assert_eq!((header.base_offset(), header.last_offset(), header.record_count()), (Offset(10), Offset(11), 0));
     assert!(matches!(fetched(&mut follower, &LOG, 15, &filler), Step::Append { skip: 0, .. }));
+}
+
+#[test]
+fn empty_tail_keeps_the_epoch_that_it_has_on_the_source() {
+    let mut follower = agreed(Rules { tombstone_time: Some(Duration::from_secs(60)), ..RULES });
+    fetched(&mut follower, &LOG, 12, &[]);
+    let older = LeaderEpoch(1);
+    let filler = follower.filler(&Log { last_epoch: Some(older), ..LOG }, Offset(12), Some((older, Offset(11))));
+    let header = ottla_wire::batch::BatchHeader::read(&filler).unwrap();
+    assert_eq!((header.last_offset(), header.leader_epoch()), (Offset(10), older));
 }
 
 #[test]

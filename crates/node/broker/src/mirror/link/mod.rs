@@ -23,7 +23,7 @@ use ottla_mirror::status::Trouble;
 use ottla_replica::fetch::{Event, Fetcher as Session, PartitionId, Position, Request, SessionError, common_end};
 use ottla_wire::ids::{BrokerId, Offset, PartitionIndex};
 use ottla_wire::{ApiVersion, ErrorCode, Records, Uuid};
-use requests::{Named, Results, refused, unreachable};
+use requests::{Named, refused, unreachable};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -183,14 +183,7 @@ impl Link {
 
     /// Asks the source where its log parts from each of ours.
     async fn align(&mut self, connection: &Connection) -> Result<(), Trouble> {
-        let mut ends = Results::new();
-        if connection.versions(ApiKey::OffsetForLeaderEpoch).is_some() {
-            let question = |held| Some((held, Held::decide(held, |follower, log| follower.question(log))??));
-            let asked: Vec<_> = self.aligning.iter().filter_map(question).collect();
-            if !asked.is_empty() {
-                ends = requests::epoch_ends(&self.around, connection, &asked).await?;
-            }
-        }
+        let mut ends = requests::epoch_ends(&self.around, connection, &self.aligning).await?;
         for mut held in std::mem::take(&mut self.aligning) {
             let partition = &held.copy.partition;
             let end = match ends.remove(&(partition.topic().to_string(), partition.index().0)) {
@@ -254,7 +247,14 @@ impl Link {
             let is_served = data.error_code == 0 && data.preferred_read_replica < 0 && response.throttle_time_ms == 0;
             if is_served
                 && data.records.is_none_or(|records| records.bytes().is_empty())
-                && let Some(filler) = held.decide(|follower, log| follower.filler(log, Offset(data.high_watermark)))
+                && let last = requests::epoch_ends(&self.around, connection, std::slice::from_ref(held))
+                    .await?
+                    .into_values()
+                    .flatten()
+                    .next()
+                && let last = last.map(|last| (last.epoch, last.end))
+                && let Some(filler) =
+                    held.decide(|follower, log| follower.filler(log, Offset(data.high_watermark), last))
                 && let Some(held) = self.take_out(id)
             {
                 self.answer_one(held, data, filler.into(), true);

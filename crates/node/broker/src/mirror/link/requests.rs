@@ -3,6 +3,7 @@
 use super::held::{Around, Held};
 use ottla_client::{Connection, Reply};
 use ottla_log::epochs::EpochEnd;
+use ottla_messages::api::ApiKey;
 use ottla_messages::api::Request;
 use ottla_messages::fetch::{self, FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
@@ -81,13 +82,17 @@ fn result<T>(code: i16, value: T) -> Result<T, ErrorCode> {
 pub(super) async fn epoch_ends(
     around: &Around,
     connection: &Connection,
-    asked: &[(&Held, LeaderEpoch)],
+    asked: &[Held],
 ) -> Result<Results<EpochEnd>, Trouble> {
     let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    for (held, epoch) in asked {
+    for held in asked {
+        let Some(Some(epoch)) = held.decide(|follower, log| follower.question(log)) else { continue };
         let (partition, current_leader_epoch) = (held.copy.partition.index().0, held.route.epoch.0);
         let one = OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch: epoch.0 };
         topics.entry(held.copy.partition.topic()).or_default().push(one);
+    }
+    if topics.is_empty() || connection.versions(ApiKey::OffsetForLeaderEpoch).is_none() {
+        return Ok(Results::new());
     }
     let topics = topics.into_iter().map(|(name, partitions)| OffsetForLeaderTopic { topic: name.into(), partitions });
     let request = OffsetForLeaderEpochRequest { replica_id: CONSUMER, topics: topics.collect() };
