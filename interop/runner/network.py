@@ -7,8 +7,8 @@ from collections.abc import Iterable
 
 from . import processes
 
-# Addresses for tests of network devices (RFC 2544). They exist on the bridge alone.
-SUBNET = "198.18.77"
+# Addresses for tests of network devices (RFC 2544). They exist on the bridge alone, and lanes that run at once need different ones.
+SUBNET = f"198.{18 + os.getpid() // 256 % 2}.{os.getpid() % 256}"
 HOST = f"{SUBNET}.254"
 # A hardware address that no interface has: what is sent there is lost without an error.
 NOWHERE = "02:00:00:00:00:01"

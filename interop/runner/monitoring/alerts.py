@@ -73,7 +73,10 @@ class Story:
         usage = shutil.disk_usage(folder)
         self.ignored = {"KafkaDiskNearlyFull"} if usage.free < usage.total * 0.15 else set()
         stack.enter_context(processes.scope())
+        # A transaction that its coordinator allows is then late on broker 2 after five minutes.
+        cluster.node(2).add_settings({"transaction.max.timeout.ms": "1000"})
         cluster.start()
+        cluster.create("__transaction_state", "3:4", "cleanup.policy=compact")
         cluster.create("orders", ",".join(["2:3:4", "2:4:3", "3:2:4", "4:2:3"] * (ORDERS // 4)))
         cluster.create("strict", "2:3:4", "min.insync.replicas=3")
         cluster.create("single", "4")
@@ -161,16 +164,17 @@ class Story:
 
     @contextlib.contextmanager
     def clients(self) -> Iterator[None]:
-        """An hour-old transaction stays open, a group has not read an hour-old record, and strangers knock."""
+        """A transaction stays open, a group has not read an hour-old record, and strangers knock."""
         old = int(time.time() * 1000) - HOUR_MS
-        plain, open_one = self.cluster.producer(), self.cluster.producer({"transactional.id": "forgotten", "transaction.timeout.ms": 600_000})
+        plain, open_one = self.cluster.producer(), self.cluster.producer({"transactional.id": "forgotten", "transaction.timeout.ms": 900_000})
         plain.produce("strict", b"old", timestamp=old)
         plain.flush(60)
         self.cluster.tool("consumer-groups", "--group", "late", "--topic", "strict", "--reset-offsets", "--to-earliest", "--execute")
         open_one.init_transactions(60)
         open_one.begin_transaction()
-        open_one.produce("strict", b"open", timestamp=old)
+        open_one.produce("strict", b"open")
         open_one.flush(60)
+        until("the transaction is late", lambda: self.prometheus.query("ottla_late_transaction_start_offset"), within_s=600, pause_s=5)
 
         def knock() -> None:
             with socket.create_connection(("127.0.0.1", self.cluster.node(2).port)) as connection, contextlib.suppress(ConnectionResetError):

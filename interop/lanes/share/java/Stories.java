@@ -215,7 +215,8 @@ public class Stories {
 
     void testLsoMovementByRecordsDeletion() throws Exception {
         queue.send("a");
-        var member = queue.join();
+        // In the default mode, the client may fetch the next records before they are deleted.
+        var member = queue.join("share.acquire.mode=record_limit", "max.poll.records=1");
         var held = Queue.poll(member).get(0);
         queue.send("b", "c");
         queue.send("d");
