@@ -23,6 +23,7 @@ mod running_settings;
 mod sasl;
 mod shares;
 mod streams_groups;
+mod three_nodes;
 mod timings;
 mod topics;
 mod transactional_offsets;

@@ -1,79 +1,19 @@
 //! Three brokers with 32 workers each, under concurrent idempotent producers and consumer groups.
 #![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
-use ottla_broker::Broker;
+use crate::three_nodes::{PATIENCE, ThreeNodes};
 use ottla_client::{Client, NewRecord, Start, Topic};
 use ottla_host::Runtime;
-use ottla_metadata::BrokerConfig;
-use ottla_raft::format::{Plan, Quorum, format};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::time::Duration;
-use tempfile::TempDir;
-use tokio::net::TcpSocket;
 use tokio::task::JoinSet;
 
 const WORKERS: usize = 32;
 const PRODUCERS: usize = 16;
 const GROUPS: usize = 4;
 const PARTITIONS: usize = 6;
-/// Longer than any machine takes for one round.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The values of each partition, by offset.
 type Logs = BTreeMap<(i32, i64), String>;
-
-struct Node {
-    broker: Broker,
-    runtime: Runtime,
-    _dir: TempDir,
-}
-
-impl Node {
-    /// Starts a broker. The one with id 1 is the controller too, at the address `controller`.
-    fn start(id: usize, controller: SocketAddr, durable: bool) -> Node {
-        let dir = tempfile::tempdir().unwrap();
-        let is_controller = id == 1;
-        let own_listener = if is_controller { format!(",CONTROLLER://{controller}") } else { String::new() };
-        let pairs = [
-            ("process.roles", if is_controller { "broker,controller" } else { "broker" }.to_owned()),
-            ("node.id", id.to_string()),
-            ("listeners", format!("PLAINTEXT://127.0.0.1:0{own_listener}")),
-            ("controller.listener.names", "CONTROLLER".to_owned()),
-            ("controller.quorum.voters", format!("1@{controller}")),
-            ("log.dirs", dir.path().display().to_string()),
-            ("num.replica.fetchers", "3".to_owned()),
-            ("min.insync.replicas", "2".to_owned()),
-            ("offsets.topic.num.partitions", "3".to_owned()),
-            ("group.initial.rebalance.delay.ms", "0".to_owned()),
-            ("ottla.durable.acks", durable.to_string()),
-            ("ottla.http.listener", String::new()),
-        ];
-        let config = BrokerConfig::parse(&pairs.map(|(name, value)| (name.to_owned(), value)).into()).unwrap();
-        let runtime = Runtime::start_sharded(WORKERS).unwrap();
-        let host = runtime.host();
-        let plan = Plan {
-            cluster_id: "AAAAAAAAAAAAAAAAAAAAAQ".to_owned(),
-            node_id: config.node_id,
-            log_dirs: vec![dir.path().to_owned()],
-            metadata_dir: dir.path().to_owned(),
-            controller: is_controller,
-            release: None,
-            features: BTreeMap::new(),
-            quorum: Quorum::Static,
-            ignore_formatted: false,
-            records: Vec::new(),
-        };
-        format(&*host.disk, &*host.chance, host.clock.wall(), &plan).unwrap();
-        let started = runtime.block_on(host.within(PATIENCE, Box::pin(Broker::start(host.clone(), config))));
-        Node { broker: started.expect("the broker joins its cluster").unwrap(), runtime, _dir: dir }
-    }
-
-    fn stop(self) {
-        self.runtime.block_on(self.broker.stop());
-        self.runtime.stop(PATIENCE);
-    }
-}
 
 /// Sends `count` records in small batches, several at a time. Returns the acknowledged values with their places.
 async fn produce(bootstrap: String, number: usize, count: usize) -> Logs {
@@ -134,16 +74,11 @@ fn each_acknowledged_record_is_read_once_and_in_order() {
     let rounds: usize = std::env::var("OTTLA_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
     for round in 0..rounds {
         let durable = round % 2 == 1;
-        // The socket keeps the port from other tests. It does not listen, so the controller can bind the port too.
-        let reserved = TcpSocket::new_v4().unwrap();
-        reserved.set_reuseaddr(true).unwrap();
-        reserved.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let nodes = [1, 2, 3].map(|id| Node::start(id, reserved.local_addr().unwrap(), durable));
-        let (_, bootstrap) = *nodes[1].broker.addresses().first().unwrap();
+        let nodes = ThreeNodes::start(WORKERS, durable);
         let clients = Runtime::start(4).unwrap();
-        let load = Box::pin(load(bootstrap.to_string(), 300));
+        let load = Box::pin(load(nodes.address(2).to_string(), 300));
         clients.block_on(clients.host().within(PATIENCE, load)).expect("a request was left behind");
         drop(clients);
-        nodes.into_iter().rev().for_each(Node::stop);
+        nodes.stop();
     }
 }
