@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn manual_has_each_name() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operate/health.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/findings.md");
         let manual = std::fs::read_to_string(path).unwrap();
         for name in Kind::PLAIN.iter().map(|kind| kind.name()) {
             assert!(manual.contains(&format!("`{name}`")), "{name}");
