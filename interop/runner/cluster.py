@@ -155,8 +155,9 @@ class Story:
         """Loses what a leader sends to one of its followers, so that the follower's requests arrive and the answers do not."""
         leader = self.cluster.leader("orders")
         follower = next(node for node in self.cluster.brokers if node is not leader)
+        # If both still reach the controller, both keep leading. A coordinator on one then cannot send its markers to the other.
         self._during(lambda: self.network.cut(leader.number, follower.number),
-                     lambda: self.network.mend(leader.number, follower.number))
+                     lambda: self.network.mend(leader.number, follower.number), self.copier)
 
     def deafen_leader(self):
         """Loses what the active controller sends to a leader: it is fenced and does not know it."""
@@ -172,11 +173,11 @@ class Story:
         leader = self.cluster.leader("readings")
         self._during(lambda: self.network.slow(leader.number, SLOW), lambda: self.network.quicken(leader.number))
 
-    def _during(self, begin, end):
+    def _during(self, begin, end, blocked=None):
         """Waits until the clients go on in spite of a fault, and until all replicas are in sync after it."""
         begin()
         time.sleep(FROZEN_S)
-        self._go_on()
+        self._go_on(blocked)
         end()
         self.cluster.wait_until_whole()
         self._go_on()
@@ -229,9 +230,9 @@ class Story:
         self.cluster.wait_until_whole()
         self._go_on()
 
-    def _go_on(self):
-        """Waits until every client has done something new."""
-        before = {program: program.progress() for program in self.programs}
+    def _go_on(self, blocked: "Program | None" = None) -> None:
+        """Waits until every client but the blocked one has done something new."""
+        before = {program: program.progress() for program in self.programs if program is not blocked}
         handled = sum(len(member.handled) for member in self.members)
         self._wait("all clients go on", lambda: all(program.progress() > count for program, count in before.items())
                    and sum(len(member.handled) for member in self.members) > handled,

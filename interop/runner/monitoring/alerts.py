@@ -53,6 +53,21 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
         return all(tally.check(name, check) for name, check in checks.items())
 
 
+def optional_metrics(folder: pathlib.Path, names: set[str]) -> None:
+    """A node with a rack, a backup, an audit topic and client telemetry has these metrics."""
+    port, collector = free_ports(2)
+    (folder / "backup").mkdir(parents=True)
+    node = Node(folder / "node", {"ottla.http.listener": f"127.0.0.1:{port}", "broker.rack": "a", "ottla.audit.enable": "true",
+                                  "ottla.backup.location": str(folder / "backup"), "ottla.telemetry.endpoint": f"http://127.0.0.1:{collector}"})
+    node.start_new("ottla")
+    node.tool("console-producer", "--topic", "orders", input_text="first\n")
+
+    def missing() -> set[str]:
+        return names - set(re.findall(r"^\w+", scrape(port, "/metrics"), re.MULTILINE))
+
+    until("the node has the other metrics", lambda: not missing(), missing, pause_s=0.5)
+
+
 class Story:
     """One cluster that gets into one trouble after the other."""
 
@@ -160,7 +175,7 @@ class Story:
         # This cluster has no share groups and no traces.
         documented = re.findall(r"^\| `(\w+)`", MANUAL.read_text().split("## All metrics")[1], re.MULTILINE)
         unseen = {name for name in documented if "share" not in name and not self.prometheus.query(f"last_over_time({name}[1h])")}
-        assert unseen == {"ottla_traces_total"}, unseen
+        optional_metrics(self.folder / "optional", unseen - {"ottla_traces_total"})
 
     @contextlib.contextmanager
     def clients(self) -> Iterator[None]:
