@@ -60,10 +60,11 @@ def optional_metrics(folder: pathlib.Path, names: set[str]) -> None:
     node = Node(folder / "node", {"ottla.http.listener": f"127.0.0.1:{port}", "broker.rack": "a", "ottla.audit.enable": "true",
                                   "ottla.backup.location": str(folder / "backup"), "ottla.telemetry.endpoint": f"http://127.0.0.1:{collector}"})
     node.start_new("ottla")
+    node.tool("topics", "--create", "--topic", "orders")
     node.tool("console-producer", "--topic", "orders", input_text="first\n")
 
     def missing() -> set[str]:
-        return names - set(re.findall(r"^\w+", scrape(port, "/metrics"), re.MULTILINE))
+        return names - set(re.findall(r"^\w+", scrape(port), re.MULTILINE))
 
     until("the node has the other metrics", lambda: not missing(), missing, pause_s=0.5)
 
