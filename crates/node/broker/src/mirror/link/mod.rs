@@ -23,7 +23,7 @@ use ottla_mirror::status::Trouble;
 use ottla_replica::fetch::{Event, Fetcher as Session, PartitionId, Position, Request, SessionError, common_end};
 use ottla_wire::ids::{BrokerId, Offset, PartitionIndex};
 use ottla_wire::{ApiVersion, ErrorCode, Records, Uuid};
-use requests::{Named, refused, unreachable};
+use requests::{Named, known_end, refused, unreachable};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -186,11 +186,9 @@ impl Link {
         let mut ends = requests::epoch_ends(&self.around, connection, &self.aligning).await?;
         for mut held in std::mem::take(&mut self.aligning) {
             let partition = &held.copy.partition;
-            let end = match ends.remove(&(partition.topic().to_string(), partition.index().0)) {
-                // Before Kafka 2.3 only brokers may ask.
-                None | Some(Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)) => None,
-                Some(Ok(end)) => Some(end).filter(|end| end.epoch.0 >= 0 && end.end >= Offset(0)),
-                Some(Err(code)) => {
+            let end = match known_end(ends.remove(&(partition.topic().to_string(), partition.index().0))) {
+                Ok(end) => end,
+                Err(code) => {
                     held.give_up(&refused(code));
                     continue;
                 }
@@ -247,12 +245,8 @@ impl Link {
             let is_served = data.error_code == 0 && data.preferred_read_replica < 0 && response.throttle_time_ms == 0;
             if is_served
                 && data.records.is_none_or(|records| records.bytes().is_empty())
-                && let last = requests::epoch_ends(&self.around, connection, std::slice::from_ref(held))
-                    .await?
-                    .into_values()
-                    .flatten()
-                    .next()
-                && let last = last.map(|last| (last.epoch, last.end))
+                && let ends = requests::epoch_ends(&self.around, connection, std::slice::from_ref(held)).await?
+                && let Ok(last) = known_end(ends.into_values().next()).map(|end| end.map(|it| (it.epoch, it.end)))
                 && let Some(filler) =
                     held.decide(|follower, log| follower.filler(log, Offset(data.high_watermark), last))
                 && let Some(held) = self.take_out(id)

@@ -107,6 +107,15 @@ pub(super) async fn epoch_ends(
     Ok(ends)
 }
 
+/// Returns None if the source cannot say where an epoch ends.
+pub(super) fn known_end(result: Option<Result<EpochEnd, ErrorCode>>) -> Result<Option<EpochEnd>, ErrorCode> {
+    match result.transpose() {
+        // Before Kafka 2.3 only brokers may ask.
+        Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED) => Ok(None),
+        end => Ok(end?.filter(|end| end.epoch.0 >= 0 && end.end >= Offset(0))),
+    }
+}
+
 /// Asks for the log start of each partition.
 pub(super) async fn starts(
     around: &Around,
