@@ -141,13 +141,11 @@ impl Work for RealClients<'_> {
             return Err(said(format_args!("a client has measured {line:?}")));
         };
         let megabytes = count as f64 * SIZE as f64 / 1e6;
-        let mut figures = Figures::from([
-            (Figure::Busy, after.busy_since(&before)),
-            (Figure::Idle, after.idle_since(&before)),
-            (Figure::WriteMegabytes, megabytes / seconds),
-        ]);
+        let mut figures =
+            Figures::from([(Figure::Idle, after.idle_since(&before)), (Figure::WriteMegabytes, megabytes / seconds)]);
+        figures.extend(is_steady.then(|| (Figure::Busy, after.busy_since(&before))));
         figures.extend((count > 0).then(|| (Figure::Cpu, cpu.as_secs_f64() * 1e3 / megabytes)));
-        if is_steady && trial.shows_latency(trial.duration) {
+        if is_steady && trial.duration >= Self::DURATION {
             let names = [Figure::AckP50, Figure::AckP99, Figure::EndToEndP50, Figure::EndToEndP99];
             figures.extend(names.into_iter().zip(latencies.iter().copied()));
         }
