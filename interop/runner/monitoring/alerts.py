@@ -64,7 +64,7 @@ def optional_metrics(folder: pathlib.Path, names: set[str]) -> None:
     node.tool("console-producer", "--topic", "orders", input_text="first\n")
 
     def missing() -> set[str]:
-        return names - set(re.findall(r"^\w+", scrape(port), re.MULTILINE))
+        return names - set(re.findall(r"^\w+", scrape(f"127.0.0.1:{port}"), re.MULTILINE))
 
     until("the node has the other metrics", lambda: not missing(), missing, pause_s=0.5)
 
