@@ -119,8 +119,13 @@ class PartnerStory:
         self.site.until_rows("SELECT * FROM from_now", [("tea", 502, 399)])
         self.site.sql(f"SET 'table.history.check'='false'; CREATE STREAM inexact {join('merged')}")
         self.site.until_rows("SELECT * FROM inexact WHERE sold > 1", [("rum", 500, 2), ("tea", 501, 399), ("tea", 502, 399)])
-        created = self.site.try_sql(f"CREATE STREAM stopped {join('merged')}")
-        until("the join has stopped", lambda: "MERGED has not written every change" in created.stderr + str(self.site.queries()), self.site.queries)
+        self._stops("STOPPED", join("merged"))
+        self.site.sql("TERMINATE merged")
+        self._stops("STOPPED_TOO", join("merged"))
+
+    def _stops(self, name: str, select: str) -> None:
+        created = self.site.try_sql(f"CREATE STREAM {name} {select}")
+        until(f"{name} has stopped", lambda: "MERGED has not written every change" in f"{created.stderr}{self.site.queries().get(name)}", self.site.queries)
 
     def _ms(self, minute: int) -> int:
         return self.start_ms + minute * MINUTE_MS

@@ -185,17 +185,19 @@ impl TaskStamps {
         emitted
     }
 
-    /// Notes that the results show a change only at the end of these stamps.
+    /// Notes that the results show a change only at the end of these stamps. If results are stamped anew, it can have any time so far.
     pub(crate) fn note_gap(&self, stamps: Range<i64>) {
         if let Some(history) = self.history.borrow_mut().as_mut().filter(|_| !stamps.is_empty()) {
-            history.widen(stamps.start..stamps.end.max(self.result_time.as_ref().map_or(-1, Cell::get)));
+            history.widen(self.result_time.as_ref().map_or(stamps.clone(), |largest| 0..stamps.end.max(largest.get())));
         }
     }
 
     /// Stamps a change that enters a cache, where it replaces `earlier`.
     pub(crate) fn cached(&self, earlier: Option<ChangeStamp>) -> ChangeStamp {
         let last = if self.keeps_cached_order.get() { self.next_order() } else { self.origin.get().0 };
-        ChangeStamp { since: earlier.map_or(last.stamp, |earlier| earlier.since), last }
+        // Two changes with one stamp can get different new stamps.
+        let since = earlier.map_or(last.stamp, |earlier| if self.result_time.is_some() { -1 } else { earlier.since });
+        ChangeStamp { since, last }
     }
 
     /// Runs the emission of a change that leaves its cache. No commit has come between, so no watermark has passed its stamp.

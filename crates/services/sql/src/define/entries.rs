@@ -2,12 +2,12 @@
 //!
 //! The key of a record is `relation NAME`, `type NAME` or `insert QUERY`. Its value is JSON: `statement` is what was typed,
 //! `definition` is a statement that needs no registry and no setting, and `query` is the config of the connector.
-//! [`EndedDelays`] has the records `delay TOPIC`.
+//! [`EndedQueries`] has the records `delay TOPIC`.
 
 use crate::catalog::{Relation, declared};
 use crate::error::{Checked, SqlError, suggestion};
 use crate::settings::QuerySettings;
-use crate::stored::{EndedDelays, QueryChains, StoredQuery};
+use crate::stored::{EndedQueries, QueryChains, StoredQuery};
 use crate::syntax::tree::{CreateRelation, Identifier, IfExists, StatementTree};
 use crate::syntax::{parse, quoted_name};
 use crate::types::{NamedTypes, SqlType};
@@ -27,7 +27,7 @@ pub(crate) struct CatalogEntry {
 pub(crate) struct SqlCatalog {
     /// An entry that cannot be read fails only the statements that use it.
     entries: BTreeMap<String, Checked<CatalogEntry>>,
-    ended: EndedDelays,
+    ended: EndedQueries,
 }
 
 impl CatalogEntry {

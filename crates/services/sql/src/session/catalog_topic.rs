@@ -4,10 +4,11 @@ use super::topics::ClusterTopics;
 use crate::define::{SqlCatalog, TopicShape};
 use crate::error::{Checked, SqlError};
 pub use crate::stored::CATALOG_TOPIC;
-use crate::stored::{EndedDelays, StoredQuery};
+use crate::stored::{EndedQueries, StoredQuery};
 use ottla_client::{NewRecord, Wait};
 use ottla_search::Cursor;
 use std::ops::ControlFlow;
+use std::ops::Range;
 
 const REPLICAS: usize = 3;
 
@@ -53,22 +54,28 @@ impl ClusterTopics {
         Ok(())
     }
 
-    /// Notes the delay of a query that ends. The catalog still has the query, so readers know the delay at each moment.
-    pub(super) fn keep_delay(&self, snapshot: &mut CatalogSnapshot, query: &StoredQuery) -> Checked<()> {
+    /// Notes the delay and the gap of a query that has stopped. The catalog still has the query, so readers know them at each moment.
+    pub(super) fn keep_ended(
+        &self,
+        snapshot: &mut CatalogSnapshot,
+        query: &StoredQuery,
+        gap: Option<Range<i64>>,
+    ) -> Checked<()> {
         let (chains, topic) = (snapshot.catalog.chains(), &query.target.topic);
-        let delay_ms = chains.result_delay_ms(query)?;
-        if delay_ms <= chains.ended.of(topic) {
+        let known = (chains.ended.delay_ms(topic), chains.ended.gap(topic));
+        let new = (chains.result_delay_ms(query)?.max(known.0), gap.unwrap_or(known.1.clone()));
+        if new == known {
             return Ok(());
         }
-        self.write_catalog(snapshot, &EndedDelays::key(topic), Some(&EndedDelays::value(delay_ms)))
+        self.write_catalog(snapshot, &EndedQueries::key(topic), Some(&EndedQueries::value(new.0, &new.1)))
     }
 
-    /// Removes the delay of a topic that does not exist.
-    pub(super) fn forget_delay(&self, snapshot: &mut CatalogSnapshot, topic: &str) -> Checked<()> {
-        if snapshot.catalog.chains().ended.of(topic) == 0 {
+    /// Removes that note of a topic that does not exist.
+    pub(super) fn forget_ended(&self, snapshot: &mut CatalogSnapshot, topic: &str) -> Checked<()> {
+        if !snapshot.catalog.chains().ended.has(topic) {
             return Ok(());
         }
-        self.write_catalog(snapshot, &EndedDelays::key(topic), None)
+        self.write_catalog(snapshot, &EndedQueries::key(topic), None)
     }
 
     fn append(&self, key: &str, value: Option<&[u8]>) -> Checked<Option<i64>> {

@@ -15,16 +15,11 @@ use crate::settings::{DEAD_LETTERS, OFFSET_RESET};
 use crate::stored::{REGISTRY_URL, STATEMENTS, StoredQuery, group_of};
 use crate::syntax::tree::{DropRelation, Identifier, QueryAction, RelationKind};
 use crate::topology::TargetFraming;
-use ottla_client::admin::{Group, Members, Operation};
+use ottla_client::admin::Operation;
 use ottla_client::data::Part;
 use ottla_client::{At, Offsets, Wait};
 use ottla_net::http::Method;
-use ottla_wire::ErrorCode;
 use serde_json::json;
-use std::time::Duration;
-
-/// The wait for the other tasks of a query that has failed to leave their group.
-const FAILED_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// What a statement has created so far.
 #[derive(Default)]
@@ -117,7 +112,7 @@ impl SqlSession {
         out: &mut dyn ResultSink,
     ) -> Checked<()> {
         if let Some(topic) = &definition.topic {
-            self.topics.forget_delay(snapshot, &topic.name)?;
+            self.topics.forget_ended(snapshot, &topic.name)?;
             self.create_topic(topic, created)?;
         }
         if let Some(query) = &definition.entry.query {
@@ -141,7 +136,7 @@ impl SqlSession {
         let client = &self.topics.client;
         let tables = snapshot.catalog.chains().checked_tables(query, &self.topics.schemas)?;
         // The creator may lack the right to read the offsets. The task checks the gaps in any case.
-        if !self.topics.wait_until(|| Ok(tables.iter().all(|it| !matches!(it.final_gaps(client).wait(), Ok(None)))))? {
+        if !self.topics.wait_until(|| Ok(tables.iter().all(|it| !matches!(it.gaps(client).wait(), Ok((_, false))))))? {
             out.warn(&format!("A joined table has not begun to write every change within {WAIT_MAX:?}."));
         }
         let streams = query.sources.iter().filter(|source| source.kind == RelationKind::Stream);
@@ -218,7 +213,7 @@ impl SqlSession {
             if let (Some(query), None) = (&entry.query, replaced) {
                 // A login that may not create the connector may not delete it either.
                 if self.connect.call(Method::GET, &query.name, "", None)?.is_some() {
-                    self.terminate(query, out)?;
+                    self.terminate(query, snapshot, out)?;
                 }
             }
             self.topics.write_catalog(snapshot, &entry.key(), replaced.as_ref().map(CatalogEntry::json).as_deref())?;
@@ -232,43 +227,6 @@ impl SqlSession {
             self.topics.schemas.delete(&query.target.topic, part)?;
         }
         created.topics.iter().try_for_each(|topic| self.topics.delete(topic))
-    }
-
-    /// Deletes the connector of a query, and then its group and its internal topics. Their names have the query's random one.
-    fn terminate(&self, query: &StoredQuery, out: &mut dyn ResultSink) -> Checked<()> {
-        let group = group_of(&query.name);
-        let admin = self.topics.client.admin();
-        // A login that may not describe these topics would not find them, and nobody would ever delete them.
-        for topic in query.topology(self.topics.schemas.clone())?.changelogs(&group) {
-            if self.topics.describe(&topic)?.is_some() {
-                self.topics.check_right(&topic, Operation::Delete)?;
-            }
-        }
-        // A task that has failed does not leave its group.
-        let has_failed = self.connect.state(&query.name)?.state == "FAILED";
-        self.connect.call(Method::DELETE, &query.name, "", None)?;
-        let members = || match admin.describe(Group::named(&group)).wait() {
-            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(Vec::new()),
-            described => described.map(|group| group.members),
-        };
-        let clean_up = || {
-            let deadline = self.topics.client.host().clock.monotonic() + FAILED_WAIT_MAX;
-            let is_over = || has_failed && self.topics.client.host().clock.monotonic() >= deadline;
-            self.topics.wait_until(|| Ok(is_over() || members()?.is_empty()))?;
-            if !members()?.is_empty() {
-                admin.delete(members()?.iter().fold(Members::of(&group), Members::with)).wait()?;
-            }
-            let is_internal = |topic: &&String| topic.strip_prefix(&group).is_some_and(|rest| rest.starts_with('-'));
-            self.topics.names()?.iter().filter(is_internal).try_for_each(|topic| self.topics.delete(topic))?;
-            match admin.delete(Group::named(&group)).wait() {
-                Err(error) if error.code() != Some(ErrorCode::GROUP_ID_NOT_FOUND) => Err(SqlError::from(error)),
-                _ => Ok(()),
-            }
-        };
-        if let Err(why) = clean_up() {
-            out.warn(&format!("The query has ended, but its group {group} and the topics that begin with that name may be left: {why}."));
-        }
-        Ok(())
     }
 
     pub(super) fn drop_relation(
@@ -289,13 +247,12 @@ impl SqlSession {
             self.check_change(topic, Operation::Delete)?;
         }
         if let Some(query) = &entry.query {
-            self.terminate(query, out)?;
-            self.topics.keep_delay(snapshot, query)?;
+            self.terminate(query, snapshot, out)?;
         }
         if drop.deletes_topic {
             parts_with_schemas(relation).try_for_each(|part| self.topics.schemas.delete(topic, part))?;
             self.topics.delete(topic)?;
-            self.topics.forget_delay(snapshot, topic)?;
+            self.topics.forget_ended(snapshot, topic)?;
         }
         self.topics.write_catalog(snapshot, &entry.key(), None)?;
         let fate = if drop.deletes_topic { "is deleted" } else { "stays" };
@@ -340,8 +297,7 @@ impl SqlSession {
                 }
                 QueryAction::Terminate => {
                     self.topics.check_right(super::CATALOG_TOPIC, Operation::Write)?;
-                    self.terminate(query, out)?;
-                    self.topics.keep_delay(snapshot, query)?;
+                    self.terminate(query, snapshot, out)?;
                     let rest = entry.relation.as_ref().map(|_| CatalogEntry { query: None, ..entry.clone() }.json());
                     self.topics.write_catalog(snapshot, &entry.key(), rest.as_deref()).map(|()| Some("Terminated"))?
                 }

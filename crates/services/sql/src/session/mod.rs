@@ -9,6 +9,7 @@ mod listings;
 mod records;
 mod samples;
 mod select;
+mod terminate;
 mod topics;
 mod workers;
 

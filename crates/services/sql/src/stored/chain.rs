@@ -1,6 +1,6 @@
 //! The place of a stored query among the others: which queries write its sources, and whether a stream joins its result.
 
-use super::delays::EndedDelays;
+use super::ended::EndedQueries;
 use super::query::StoredQuery;
 use crate::error::Checked;
 use crate::formats::SchemaStore;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// All stored queries of a cluster.
 pub(crate) struct QueryChains<'a> {
     pub(crate) queries: Vec<&'a StoredQuery>,
-    pub(crate) ended: &'a EndedDelays,
+    pub(crate) ended: &'a EndedQueries,
 }
 
 impl StoredQuery {
@@ -30,7 +30,7 @@ impl StoredQuery {
     }
 
     /// Returns the topics of the tables in which the rows of a stream look up the row of their time.
-    fn joined_tables(&self) -> Vec<String> {
+    pub(super) fn joined_tables(&self) -> Vec<String> {
         let Ok(plan) = self.plan() else { return Vec::new() };
         let joins = plan
             .joins
@@ -70,7 +70,7 @@ impl<'a> QueryChains<'a> {
         for (at, reader) in streams.into_iter().enumerate() {
             let own_ms = if at == 0 { 0 } else { reader.own_delay_ms()? };
             total_ms = own_ms.saturating_add(total_ms);
-            ended_ms = reader.sources.iter().map(|source| self.ended.of(&source.topic)).fold(ended_ms, i64::max);
+            ended_ms = reader.sources.iter().map(|source| self.ended.delay_ms(&source.topic)).fold(ended_ms, i64::max);
             least_ms = own_ms.saturating_add(reader.input_delay_ms).max(least_ms);
         }
         Ok(total_ms.saturating_add(ended_ms).max(least_ms))
@@ -87,7 +87,7 @@ impl<'a> QueryChains<'a> {
     /// Whether some rows of a topic may be written long after their time.
     pub(crate) fn delays(&self, topic: &str) -> bool {
         let mut writers = self.queries.iter().filter(|it| it.target.topic == topic);
-        self.ended.of(topic) > 0 || writers.any(|it| !matches!(self.result_delay_ms(it), Ok(0)))
+        self.ended.delay_ms(topic) > 0 || writers.any(|it| !matches!(self.result_delay_ms(it), Ok(0)))
     }
 
     /// Returns the queries whose rows reach the tables that a query joins with `AS OF NOW`.
@@ -114,8 +114,12 @@ impl<'a> QueryChains<'a> {
 
     /// Returns the queries of the tables that the stream of a new query joins, and of the tables before those.
     pub(super) fn joined_by(&self, query: &StoredQuery) -> Vec<&'a StoredQuery> {
-        let topics = query.joined_tables();
-        let joined = self.queries.iter().filter(|writer| topics.contains(&writer.target.topic));
+        query.joined_tables().iter().flat_map(|topic| self.tables_before(topic)).collect()
+    }
+
+    /// Returns the queries that write a topic, and those of the tables before them.
+    pub(super) fn tables_before(&self, topic: &str) -> Vec<&'a StoredQuery> {
+        let joined = self.queries.iter().filter(|writer| writer.target.topic == topic);
         let before = |reader: &StoredQuery, writer: &StoredQuery| {
             reader.reads(writer) && writer.target.kind == RelationKind::Table
         };

@@ -1,7 +1,7 @@
 //! Follows the catalog for a running query, which has to wait for the queries that write its sources.
 
 use super::chain::QueryChains;
-use super::delays::EndedDelays;
+use super::ended::EndedQueries;
 use super::query::StoredQuery;
 use crate::error::SqlError;
 use ottla_client::admin::LogOffsets;
@@ -23,7 +23,7 @@ pub(super) struct CatalogFollower {
     pub(super) client: Client,
     /// By the keys of their entries.
     queries: BTreeMap<Vec<u8>, StoredQuery>,
-    ended: EndedDelays,
+    ended: EndedQueries,
     end: i64,
     /// Whether the worker's login may not read the catalog.
     pub(super) is_denied: bool,
@@ -38,7 +38,7 @@ impl CatalogFollower {
         let mut follower = CatalogFollower {
             client,
             queries: BTreeMap::new(),
-            ended: EndedDelays::default(),
+            ended: EndedQueries::default(),
             end: 0,
             is_denied: false,
             has_history: false,

@@ -2,7 +2,7 @@
 
 mod chain;
 mod connector;
-mod delays;
+mod ended;
 mod follower;
 mod gaps;
 mod indexer;
@@ -17,7 +17,7 @@ mod warnings;
 pub(crate) use chain::QueryChains;
 pub(crate) use connector::REGISTRY_URL;
 pub use connector::connector;
-pub(crate) use delays::EndedDelays;
+pub(crate) use ended::EndedQueries;
 pub use follower::CATALOG_TOPIC;
 pub(crate) use indexer::INDEXING_TASK;
 pub(crate) use keys::{KeyLocation, TableKeys};

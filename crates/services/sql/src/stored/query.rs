@@ -22,7 +22,7 @@ pub(super) const VERSION: &str = "sql.version";
 /// The version of a new query. Before it, a join by a foreign key has a cycle of sub-topologies, and no JSON is refused as mixed.
 pub(crate) const NEWEST_VERSION: u8 = 3;
 /// A query of version 1 has the plan of this one. It gets stamps at its next start.
-const VERSION_WITH_STAMPS: u8 = 2;
+pub(super) const VERSION_WITH_STAMPS: u8 = 2;
 pub(crate) const STATEMENTS: &str = "sql.statements";
 pub(super) const INPUT_DELAY: &str = "sql.input.delay.ms";
 

@@ -11,7 +11,7 @@ use super::present::{TableWriter, await_tables};
 use super::query::StoredQuery;
 use crate::formats::{RemoteSchemas, SchemaStore};
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
-use crate::topology::{EarlyRows, HistoryGap, TaskAdditions, record_failure};
+use crate::topology::{EarlyRows, HistoryGaps, TaskAdditions, record_failure};
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
 use ottla_connector::{Done, Fault, begin_wait, host};
 use ottla_host::BoxFuture;
@@ -127,12 +127,12 @@ impl QueryApplication {
         catalog: &mut CatalogFollower,
         schemas: &Arc<dyn SchemaStore>,
         observer: &dyn TaskObserver,
-    ) -> Done<ControlFlow<ControlFlow<()>, Vec<HistoryGap>>> {
+    ) -> Done<ControlFlow<ControlFlow<()>, HistoryGaps>> {
         let writers = catalog.chains().present_writers(&self.query).into_iter().map(|it| TableWriter::of(it, schemas));
         let writers: Vec<TableWriter> = writers.collect::<Result<_, _>>().map_err(Fault::stuck)?;
         let tables = catalog.chains().checked_tables(&self.query, schemas).map_err(Fault::stuck)?;
         if writers.is_empty() && tables.is_empty() {
-            return Ok(ControlFlow::Continue(Vec::new()));
+            return Ok(ControlFlow::Continue(HistoryGaps::new()));
         }
         observer.running(&self.query.topics());
         let client = catalog.client.clone();

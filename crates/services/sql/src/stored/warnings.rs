@@ -24,7 +24,11 @@ impl<'a> QueryChains<'a> {
 
     /// `has_records` returns whether a topic may have records.
     pub(crate) fn join_warnings(&self, query: &StoredQuery, has_records: &dyn Fn(&str) -> bool) -> Vec<String> {
-        let of_tables = self.checked_by(query).into_iter().filter_map(|table| self.inexact_history(table, has_records));
+        let of_tables = self
+            .joined_by(query)
+            .into_iter()
+            .filter(|_| query.checks_history())
+            .filter_map(|table| self.inexact_history(table, has_records));
         eager_joins(query).into_iter().chain(of_tables).collect()
     }
 

@@ -7,28 +7,27 @@ use crate::settings::{HISTORY, HISTORY_CHECK};
 use crate::types::bad;
 use crate::types::time::timestamp_text;
 use ottla_streams::Record;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The times in which a table has written some changes late or not at all.
-#[derive(Clone, Debug)]
-pub(crate) struct HistoryGap {
-    pub(crate) table: String,
-    pub(crate) times: Range<i64>,
-}
+/// The times in which tables have written some changes late or not at all, by their topics.
+pub(crate) type HistoryGaps = BTreeMap<String, Vec<Range<i64>>>;
 
 impl QueryBuilder<'_> {
     /// Checks the rows that join the table at a position.
     pub(super) fn outside_of_gaps(&self, records: RowStream, at: usize) -> RowStream {
-        if self.additions.gaps.is_empty() || self.evaluator.plan.sources[at].is_present {
+        let source = &self.evaluator.plan.sources[at];
+        let gaps = self.additions.gaps.get(&source.relation.topic).cloned().unwrap_or_default();
+        if gaps.is_empty() || source.is_present {
             return records;
         }
-        let (gaps, delay_ms) = (self.additions.gaps.clone(), self.added_grace_ms(at - 1));
+        let (table, delay_ms) = (source.relation.name.clone(), self.added_grace_ms(at - 1));
         let check = move |record: Record<'_, SqlRow, SqlRow>, out: &mut RowSink| {
             let time = record.timestamp.clamp(out.stream_time().saturating_sub(delay_ms), out.stream_time());
-            if let Some(HistoryGap { table, times }) = gaps.iter().find(|gap| gap.times.contains(&time)) {
+            if gaps.iter().any(|gap| gap.contains(&time)) {
                 return Err(bad(format!(
-                    "{table} has not written every change before {}, so its row of this record's time is unknown. Create {table} and this query anew after SET '{}'='true', or join it AS OF NOW, or accept older rows with SET '{}'='false'",
-                    timestamp_text(times.end),
+                    "{table} has not written every change, so its row of {} is unknown. DROP it and the stored tables before it with DELETE TOPIC, and create them and this query anew after SET '{}'='true', or join it AS OF NOW, or accept older rows with SET '{}'='false'",
+                    timestamp_text(time),
                     HISTORY.name,
                     HISTORY_CHECK.name
                 )));

@@ -40,13 +40,13 @@ fn number(bytes: &Bytes) -> i64 {
     i64::from_be_bytes(bytes[..].try_into().unwrap())
 }
 
-fn application(scenario: &ChainScenario, at: usize, cache_bytes_max: usize) -> Arc<Common> {
+fn application(scenario: &ChainScenario, at: usize, cache_bytes_max: usize, has_history: bool) -> Arc<Common> {
     let name = |at: usize| format!("app{at}");
     let writer = |at| TopicWriter { application: name(at), title: name(at), topology: scenario.topology(at) };
     let lineage = Lineage { writers: (0..at).map(writer).collect(), ..Lineage::default() };
     let topology = scenario.topology(at);
     let stages = StageGraph::new(&topology.0, &name(at), &lineage);
-    let orders_all = matches!(scenario.steps[at], ChainStep::Fold | ChainStep::JoinForeignTable);
+    let orders_all = has_history || matches!(scenario.steps[at], ChainStep::Fold | ChainStep::JoinForeignTable);
     Arc::new(Common {
         shape: Shape::new(&topology.0, &name(at), &|_| Some(scenario.partitions)).unwrap(),
         topology,
@@ -64,13 +64,35 @@ fn application(scenario: &ChainScenario, at: usize, cache_bytes_max: usize) -> A
 }
 
 impl SimulatedCluster {
-    pub(super) fn run(scenario: &ChainScenario, mut dice: SeededDice) -> SimulatedCluster {
+    fn start(scenario: &ChainScenario, mut dice: SeededDice) -> SimulatedCluster {
         let cache_bytes_max = [0, 500, 1 << 20][dice.below(3)];
-        let applications = (0..scenario.steps.len()).map(|at| application(scenario, at, cache_bytes_max)).collect();
+        let applications =
+            (0..scenario.steps.len()).map(|at| application(scenario, at, cache_bytes_max, false)).collect();
         let (logs, offsets, workers) = Default::default();
         let mut cluster =
             SimulatedCluster { dice, partitions: scenario.partitions, now: 0, logs, offsets, applications, workers };
         (0..scenario.steps.len()).for_each(|at| cluster.restart(at));
+        cluster
+    }
+
+    /// Lets the only application of a scenario begin to write every change, at any moment of its backlog. Returns its gaps then.
+    pub(super) fn with_later_history(
+        scenario: &ChainScenario,
+        dice: SeededDice,
+    ) -> (SimulatedCluster, Vec<Range<i64>>) {
+        let mut cluster = SimulatedCluster::start(scenario, dice);
+        scenario.bursts.iter().flatten().for_each(|record| cluster.produce(record));
+        (0..cluster.dice.below(300)).for_each(|_| cluster.step(20));
+        cluster.applications[0] = application(scenario, 0, 0, true);
+        cluster.restart(0);
+        (0..cluster.workers.len()).for_each(|worker| cluster.commit(worker));
+        let gaps = cluster.gaps();
+        cluster.settle();
+        (cluster, gaps)
+    }
+
+    pub(super) fn run(scenario: &ChainScenario, dice: SeededDice) -> SimulatedCluster {
+        let mut cluster = SimulatedCluster::start(scenario, dice);
         // While a left join is idle, the other input of a later join moves time on. Its rows without a partner then come behind that time.
         let is_join =
             |step: &ChainStep| matches!(step, ChainStep::LeftJoin | ChainStep::JoinTable | ChainStep::JoinForeignTable);
@@ -86,7 +108,7 @@ impl SimulatedCluster {
     }
 
     /// Returns the gaps that the tasks of the last application have committed.
-    pub(super) fn gaps(&self) -> Vec<Range<i64>> {
+    fn gaps(&self) -> Vec<Range<i64>> {
         let offsets = self.offsets.values().next_back().unwrap();
         offsets.values().map(|offset| ChangeHistory::committed(offset).gap).collect()
     }

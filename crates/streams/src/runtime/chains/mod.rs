@@ -48,13 +48,12 @@ fn chains_give_the_rows_of_the_model() {
 #[test]
 fn table_has_the_rows_of_each_time_outside_of_its_gaps() {
     let (mut right_beside_gaps, mut wrong_in_gaps) = (0, 0);
-    for seed in 0..40 {
+    for seed in 0..SEEDS {
         let mut dice = SeededDice(seed);
         let mut scenario = ChainScenario::draw(&mut dice);
         scenario.steps =
             vec![[ChainStep::Fold, ChainStep::Windows { is_final: false, is_rekeyed: true }][dice.below(2)]];
-        let cluster = SimulatedCluster::run(&scenario, dice);
-        let gaps = cluster.gaps();
+        let (cluster, gaps) = SimulatedCluster::with_later_history(&scenario, dice);
         for time in scenario.bursts.iter().map(|burst| burst[0].timestamp) {
             let is_right = scenario.comparable(&cluster.results(time)) == scenario.expected(time);
             let is_in_gap = gaps.iter().any(|gap| gap.contains(&time));

@@ -44,6 +44,12 @@ impl Engine {
         let offsets = running.inputs.iter().filter_map(|input| committed.get(&input.place()));
         let unstamped = offsets.map(|it| Progress::decode(&it.metadata)).filter(|it| it.stamped.is_none());
         let Some(time) = unstamped.filter_map(|it| it.time).max() else { return Ok(()) };
+        if is_empty && written_at.is_none() {
+            tracing::warn!(
+                topic = %store.topic,
+                "the changelog of windows is empty; unless retention has emptied it, open windows lack rows and need a reset of the application"
+            );
+        }
         // Each window that retention has deleted had closed by this time.
         let closed_by = self.wall_clock.saturating_sub(additional_retention_ms);
         let expired_until = closed_by.saturating_sub(kept.retention_ms);

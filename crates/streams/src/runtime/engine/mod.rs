@@ -283,7 +283,7 @@ impl Engine {
             (input.next, input.time) = (Some(committed.offset), time);
             let unstamped = time.map_or(-1, |time| plausible(time, -1, self.wall_clock));
             let Some(task) = running.stamped() else { return };
-            task.resume_history(history, stamped.as_ref().map_or(unstamped, SavedTime::stamp));
+            task.resume_history(history, stamped.as_ref(), unstamped);
             task.resume(index, committed.offset, stamped.as_ref(), unstamped);
         }
     }

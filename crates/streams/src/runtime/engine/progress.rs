@@ -35,7 +35,10 @@ impl ChangeHistory {
     /// Returns what a task has committed with one of its offsets. A task without state has no gap.
     #[must_use]
     pub fn committed(offset: &Committed) -> ChangeHistory {
-        Progress::decode(&offset.metadata).history.unwrap_or_default()
+        let Progress { time, history, stamped, .. } = Progress::decode(&offset.metadata);
+        // Without stamps, nothing is known about the rows so far.
+        let unknown = || stamped.is_none().then(|| ChangeHistory { gap: 0..time.unwrap_or(0), is_merging: true });
+        history.or_else(unknown).unwrap_or_default()
     }
 }
 

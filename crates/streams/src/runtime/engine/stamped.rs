@@ -100,10 +100,15 @@ impl StampedTask<'_> {
         }
     }
 
-    /// Offsets that say nothing about the history count as those of the task's present settings, up to the time `reached`.
-    pub(super) fn resume_history(&self, saved: Option<ChangeHistory>, reached: i64) {
-        if let Some(history) = &mut *self.stamps.history.borrow_mut() {
-            history.widen(saved.map_or(0..if history.is_merging { reached } else { 0 }, |saved| saved.gap));
+    /// Takes over the gap of a committed offset. `time` is as in `resume`.
+    pub(super) fn resume_history(&self, saved: Option<ChangeHistory>, stamped: Option<&SavedTime>, time: i64) {
+        let Some(history) = &mut *self.stamps.history.borrow_mut() else { return };
+        let Some(stamped) = stamped else { return history.widen(0..time) };
+        // An offset with stamps and without a history counts as one of the present settings.
+        history.widen(saved.map_or(0..if history.is_merging { stamped.stamp() } else { 0 }, |saved| saved.gap));
+        if self.timeline.is_ordered() {
+            // If the task has not ordered its rows before, those in between come out with the later stamp.
+            history.widen(stamped.watermark()..stamped.stamp());
         }
     }
 

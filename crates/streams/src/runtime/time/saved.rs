@@ -45,6 +45,10 @@ impl SavedTime {
         self.task.origin.0.stamp
     }
 
+    pub(in crate::runtime) fn watermark(&self) -> i64 {
+        self.task.watermark
+    }
+
     pub(in crate::runtime) fn encode(&self) -> Vec<u8> {
         let SavedTask { promise, watermark, is_idle, origin: (order, sent), sequence } = self.task;
         let SavedInput { read_end, foreign_done: (next, stamp), largest, table_floor, last_writer, .. } = self.input;

@@ -2,7 +2,7 @@
 
 use super::{PAUSE, Worker};
 use crate::runtime::StreamsError;
-use crate::runtime::engine::{Restoring, ShortenedChangelog};
+use crate::runtime::engine::{Restoring, ShortenedChangelog, saved_time};
 use crate::runtime::settings::Role;
 use crate::runtime::state::{Open, Restorer};
 use crate::runtime::topics::{TaskId, integrity};
@@ -103,7 +103,9 @@ impl Worker {
         committed: &BTreeMap<TopicPartition, Committed>,
     ) -> Result<(), StreamsError> {
         let (is_empty, mut written_at) = (open.lag() == 0, None);
-        if is_empty && self.shared.common.time.is_some() && open.store.spec.kind.kept().is_some() {
+        let takes_up_stamps =
+            self.shared.common.time.is_some() && committed.values().any(|it| saved_time(&it.metadata).is_none());
+        if is_empty && takes_up_stamps && open.store.spec.kind.kept().is_some() {
             let mut found =
                 self.shared.clients.of(Role::Restore).admin().describe(Producers::of([place.clone()])).await?;
             written_at = found.remove(place).transpose()?.iter().flatten().map(|it| it.last_timestamp_ms).max();
