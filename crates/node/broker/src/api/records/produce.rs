@@ -89,7 +89,7 @@ pub(crate) async fn handle<'a>(
         Box::pin(open_transactions(cx, &call, &mut response, &mut batches, &openings)).await;
     }
     call.set_stage(Stage::Settled);
-    let urgency = Urgency::of(call.peer.pipeline.is_pipelined(), batches.len());
+    let urgency = if call.peer.pipeline.is_pipelined() { Urgency::Pipelined } else { Urgency::Blocked };
     cx.partitions.rounds.note_request(|| cx.host.clock.monotonic(), call.frame.len(), urgency);
     for batch in batches.iter().filter(|batch| matches!(batch.progress, Progress::Written(_))) {
         call.peer.presence.add(batch.partition.topic(), batch.volume);

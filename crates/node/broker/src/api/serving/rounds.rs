@@ -1,8 +1,8 @@
 //! Lets dense produce requests share a round of replication, by holding the followers' fetches for a moment.
 //!
-//! A round costs the same for one small batch as for several. A hold usually ends with a later request, which then waits for
-//! nothing and shows that the producers were not blocked. If no request ends it, the producers may have waited for their
-//! responses, so holds pause for a time that grows with each such case. A hold only delays a fetch, so no promise depends on it.
+//! A round costs the same for one small batch as for several, and librdkafka sends a request for each partition. A request that
+//! comes well after the start of a hold shows that holds pay. Without such requests, the producers are slow or wait for their
+//! responses, so holds pause. A hold only delays a fetch, so no promise depends on it.
 
 use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
@@ -10,13 +10,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// The first request after this time ends a round.
-const ROUND: Duration = Duration::from_millis(2);
-/// The same for requests with one partition. The mean request waits half of a round.
-const LONG_ROUND: Duration = Duration::from_millis(4);
-/// A round ends without a request so long after it was due.
-const OVERTIME: Duration = Duration::from_millis(2);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Timers tick once a millisecond, so a hold with this deadline takes about one.
+const HOLD: Duration = Duration::from_micros(400);
+/// Requests that are closer together than this share a round anyway.
+const SPREAD_MIN: Duration = Duration::from_micros(250);
+/// A request that comes so long after the first one does not wait for the timer.
+const ROUND: Duration = Duration::from_millis(1);
+/// So many holds in a row may gain nothing: after one that has, and after a pause.
+const MISSES_MAX: u32 = 24;
+const PROBES: u32 = 4;
+const PAUSE: Duration = Duration::from_secs(1);
 /// So many bytes are worth a round of their own.
 pub(crate) const ROUND_BYTES: usize = 96 << 10;
 
@@ -27,18 +30,6 @@ pub(crate) enum Urgency {
     Blocked,
     /// It goes on sending meanwhile.
     Pipelined,
-    /// It goes on sending, with a request for each partition, as librdkafka does. Those of its other partitions follow soon.
-    Scattered,
-}
-
-impl Urgency {
-    pub(crate) fn of(is_pipelined: bool, partitions: usize) -> Urgency {
-        match (is_pipelined, partitions) {
-            (false, _) => Urgency::Blocked,
-            (true, 1) => Urgency::Scattered,
-            (true, _) => Urgency::Pipelined,
-        }
-    }
 }
 
 /// The rounds of one broker. All followers share them, so that their acknowledgements come together.
@@ -46,26 +37,25 @@ impl Urgency {
 pub(crate) struct ReplicationRounds {
     /// A leaf of the lock order.
     pace: Mutex<RoundPace>,
-    /// Whether `pace` has a deadline. It spares other requests the lock.
+    /// A copy of `pace.is_held`, which spares other requests the lock.
     is_held: AtomicBool,
     released: Notify,
 }
 
 #[derive(Default, Debug)]
 struct RoundPace {
-    /// When the last round ended.
+    /// When the round got its first request.
     since: Monotonic,
     bytes: usize,
-    /// None unless the round is held.
-    deadline: Option<Monotonic>,
-    pause: Duration,
+    is_held: bool,
+    misses: u32,
     paused_until: Monotonic,
 }
 
 impl ReplicationRounds {
     /// Notes a produce request whose batches are in their logs.
     pub(crate) fn note_request(&self, now: impl FnOnce() -> Monotonic, bytes: usize, urgency: Urgency) {
-        if urgency != Urgency::Blocked || self.is_held() {
+        if urgency == Urgency::Pipelined || self.is_held() {
             self.change(|pace| pace.note_request(now(), bytes, urgency));
         }
     }
@@ -75,13 +65,13 @@ impl ReplicationRounds {
         self.is_held.load(Ordering::SeqCst)
     }
 
-    /// Waits until the round that is held now has ended, which takes at most `LONG_ROUND` and `OVERTIME`.
+    /// Waits until the round that is held now has ended.
     pub(crate) async fn until_released(&self, host: &Host) {
         if !self.is_held() {
             return;
         }
         let released = self.released.notified();
-        let Some(deadline) = self.pace.lock().deadline else { return };
+        let Some(deadline) = self.pace.lock().deadline() else { return };
         tokio::select! {
             biased;
             () = released => {}
@@ -92,7 +82,7 @@ impl ReplicationRounds {
     fn change(&self, change: impl FnOnce(&mut RoundPace)) {
         let mut pace = self.pace.lock();
         change(&mut pace);
-        let has_ended = self.is_held.swap(pace.deadline.is_some(), Ordering::SeqCst) && pace.deadline.is_none();
+        let has_ended = self.is_held.swap(pace.is_held, Ordering::SeqCst) && !pace.is_held;
         drop(pace);
         if has_ended {
             self.released.notify_waiters();
@@ -101,37 +91,37 @@ impl ReplicationRounds {
 }
 
 impl RoundPace {
+    fn deadline(&self) -> Option<Monotonic> {
+        self.is_held.then(|| self.since + HOLD)
+    }
+
     fn note_request(&mut self, now: Monotonic, bytes: usize, urgency: Urgency) {
+        if !self.is_held {
+            (self.since, self.bytes) = (now, 0);
+        }
         self.bytes += bytes;
-        let length = if urgency == Urgency::Scattered { LONG_ROUND } else { ROUND };
-        let is_due = now.since(self.since) >= length || self.bytes >= ROUND_BYTES;
-        if !is_due && urgency != Urgency::Blocked && now >= self.paused_until {
-            self.deadline.get_or_insert(self.since + length + OVERTIME);
-            return;
+        let waited = now.since(self.since);
+        if waited >= SPREAD_MIN {
+            self.misses = 0;
         }
-        if self.deadline.is_some() && is_due {
-            self.pause /= 2;
-        }
-        self.end_round(now);
+        self.is_held =
+            urgency == Urgency::Pipelined && waited < ROUND && self.bytes < ROUND_BYTES && now >= self.paused_until;
     }
 
     /// Ends the round with this deadline, unless a request or another follower has ended it.
     fn expire(&mut self, deadline: Monotonic) {
-        if self.deadline == Some(deadline) {
-            self.pause = (self.pause * 4 + ROUND).min(PAUSE_MAX);
-            self.paused_until = deadline + self.pause;
-            self.end_round(deadline);
+        if self.deadline() == Some(deadline) {
+            (self.is_held, self.misses) = (false, self.misses + 1);
+            if self.misses >= MISSES_MAX {
+                (self.paused_until, self.misses) = (deadline + PAUSE, MISSES_MAX - PROBES);
+            }
         }
-    }
-
-    fn end_round(&mut self, now: Monotonic) {
-        (self.since, self.bytes, self.deadline) = (now, 0, None);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Monotonic, ROUND_BYTES, RoundPace, Urgency};
+    use super::{Monotonic, ROUND, ROUND_BYTES, RoundPace, Urgency};
     use std::time::Duration;
 
     fn at(micros: u64) -> Monotonic {
@@ -143,26 +133,32 @@ mod tests {
         let mut pace = RoundPace::default();
         micros.map(|micros| {
             pace.note_request(at(micros), bytes, urgency);
-            pace.deadline.is_some()
+            pace.is_held
         })
     }
 
     #[test]
     fn dense_requests_share_a_round_that_a_later_request_ends() {
-        let held = holds([0, 700, 1400, 2100, 2800, 4200], 1000, Urgency::Pipelined);
-        assert_eq!(held, [false, true, true, false, true, false]);
+        let held = holds([0, 700, 1400, 2100, 2800, 3100], 1000, Urgency::Pipelined);
+        assert_eq!(held, [true, true, false, true, true, false]);
     }
 
     #[test]
-    fn requests_for_single_partitions_share_a_longer_round() {
-        assert_eq!(holds([0, 1400, 2800, 4200, 9000], 1000, Urgency::of(true, 1)), [false, true, true, false, false]);
-    }
-
-    #[test]
-    fn sparse_large_and_blocked_requests_are_never_held() {
-        assert_eq!(holds([0, 2000, 7000], 1000, Urgency::Pipelined), [false; 3]);
+    fn large_and_blocked_requests_are_never_held() {
         assert_eq!(holds([0, 100, 200], ROUND_BYTES, Urgency::Pipelined), [false; 3]);
         assert_eq!(holds([0, 100, 200], 1000, Urgency::Blocked), [false; 3]);
+    }
+
+    #[test]
+    fn holds_go_on_while_some_of_them_gain_a_request() {
+        let mut pace = RoundPace::default();
+        for round in 0..1000 {
+            pace.note_request(at(round * 3000), 1000, Urgency::Pipelined);
+            if round % 10 == 0 {
+                pace.note_request(at(round * 3000 + 300), 1000, Urgency::Pipelined);
+            }
+            pace.expire(pace.deadline().expect("the round is held"));
+        }
     }
 
     #[test]
@@ -170,17 +166,17 @@ mod tests {
         let mut pace = RoundPace::default();
         [0, 100].into_iter().for_each(|micros| pace.note_request(at(micros), 1000, Urgency::Pipelined));
         pace.note_request(at(200), 1000, Urgency::Blocked);
-        assert!(pace.deadline.is_none());
+        assert!(!pace.is_held);
     }
 
     #[test]
     fn producer_that_waits_for_its_two_requests_loses_under_a_hundredth_of_its_rate() {
         let (mut pace, mut now, mut rounds) = (RoundPace::default(), at(0), 0);
         while now < at(10_000_000) {
-            (0..2).for_each(|_| pace.note_request(now, 1000, Urgency::Scattered));
-            if let Some(deadline) = pace.deadline {
+            (0..2).for_each(|_| pace.note_request(now, 1000, Urgency::Pipelined));
+            if let Some(deadline) = pace.deadline() {
                 pace.expire(deadline);
-                now = deadline;
+                now = now + ROUND;
             }
             (now, rounds) = (now + Duration::from_micros(500), rounds + 1);
         }
