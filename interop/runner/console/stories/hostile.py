@@ -2,6 +2,7 @@
 
 Each page is read twice: with a harmless text in all those places, and with the case. It must have the same elements both
 times. Left out are the elements that colour a text, and the figures and findings, which change with time.
+The console offers the fields of a JSON object as columns, so the harmless text for such a case is an object too.
 """
 import dataclasses
 import json
@@ -47,6 +48,10 @@ class Case:
         """The content as far as Kafka's clients take it as a name."""
         return self.content[:4 * NAME_LETTERS_MAX].decode(errors="replace").replace("\0", "\1")[:NAME_LETTERS_MAX].strip() or self.topic
 
+    @property
+    def is_object(self) -> bool:
+        return self.content.startswith(b'{"')
+
 
 @story("hostile records and names change no page's elements, open no dialog and reach no other host", ways=[Way.MOUSE])
 def _(stage: Stage) -> None:
@@ -55,9 +60,11 @@ def _(stage: Stage) -> None:
     site = stage.site()
     me = stage.visit(site.url)
     me.checks_accessibility = False
-    harmless = _trees(stage, site, me, Case("harmless", b"harmless"))
+    of_text = _trees(stage, site, me, Case("harmless", b"harmless"))
+    of_object = _trees(stage, site, me, Case("fields", b'{"a":"harmless","b":{"c":"harmless"}}'))
     for file in sorted(CASES.glob("*.json")):
         case = _read(file, other)
+        harmless = of_object if case.is_object else of_text
         for page, tree in _trees(stage, site, me, case).items():
             assert tree is not None, f"{case.topic}: {page} has a hidden character"
             lost = set() if len(case.content) > SHOWN_BYTES_MAX else set(harmless[page]) - set(tree)

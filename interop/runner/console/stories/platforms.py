@@ -47,7 +47,7 @@ def _(stage: Stage) -> None:
     me.sees(re.compile(r"lines-0\s+[1-9]"))
     me.press("Pause")
     worker.wait_for("out", "PAUSED", "PAUSED")
-    run(shown(me).replace("/out/", "/in/"))
+    run(re.sub(r"\bout\b", "in", shown(me)))
     worker.wait_for("in", "PAUSED", "PAUSED")
     me.sees("1 task, paused")
     me.press("Resume")

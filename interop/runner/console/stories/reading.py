@@ -15,6 +15,9 @@ from ..visitor import PATIENCE_MS
 # 2023-07-14 22:00 UTC, which is midnight in Berlin's summer time.
 SUMMER_MS = 1_689_372_000_000
 BASE = "/tools/kafka"
+# A healthy cluster leaves no gap in a plot, so this empties the first point in each later update of the page.
+BEGIN_WITH_GAP = """() => addEventListener("ottla:markup", ({detail}) => detail.querySelectorAll(".frame")
+    .forEach(({dataset}) => dataset.values = dataset.values.replace(/^[^|]*/, "")))"""
 
 
 @story("times are shown and typed in the browser's zone, until the person chooses UTC", [Way.MOUSE, Way.KEYS])
@@ -50,22 +53,28 @@ def _(stage: Stage) -> None:
     site.write("orders", [{"value": "order"}] * 77)
     tool(site.node.address, "consumer-groups", "--group billing --reset-offsets --topic orders --to-earliest --execute")
     me = stage.visit(site.url, "/groups/billing", zone="Asia/Kolkata")
-    expect, plot = playwright().expect, me.page.get_by_role("group", name="Lag, last 10 min")
+    expect, plot = playwright().expect, me.page.get_by_role("group", name="Lag, last ")
+    # A young plot begins at its first value, and grows by a point with each step of time.
+    expect(plot).to_have_attribute("data-values", re.compile(r"^77\|"), timeout=PATIENCE_MS)
     value, width = plot.locator("output"), plot.bounding_box()["width"]
     plot.hover(position={"x": width - 1, "y": 40})
     expect(value).to_have_text(re.compile(r"\d\d:\d\d:\d0 77$"), timeout=PATIENCE_MS)
+    # The pointer rests at the right edge, so it is over the newest point also after the plot has grown.
+    expect(plot).not_to_have_attribute("aria-label", plot.get_attribute("aria-label"), timeout=PATIENCE_MS)
     site.write("orders", [{"value": "order"}])
     expect(value).to_have_text(re.compile(r" 78$"), timeout=PATIENCE_MS)
     me.page.mouse.move(0, 0)
     expect(value).to_be_empty()
     plot.focus()
     me.page.keyboard.press("Home")
-    expect(value).to_contain_text("unknown")
+    expect(value).to_contain_text(" 77")
+    me.page.evaluate(BEGIN_WITH_GAP)
+    expect(value).to_contain_text("unknown", timeout=PATIENCE_MS)
     me.page.keyboard.press("End")
     expect(value).to_contain_text(" 78")
     plot.blur()
     box, device = plot.bounding_box(), me.context.new_cdp_session(me.page)
-    device.send("Input.dispatchTouchEvent", {"type": "touchStart", "touchPoints": [{"x": box["x"] + width / 2, "y": box["y"] + 40}]})
+    device.send("Input.dispatchTouchEvent", {"type": "touchStart", "touchPoints": [{"x": box["x"] + 2, "y": box["y"] + 40}]})
     device.send("Input.dispatchTouchEvent", {"type": "touchEnd", "touchPoints": []})
     expect(value).to_contain_text("unknown")
 
