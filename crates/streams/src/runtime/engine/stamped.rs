@@ -143,7 +143,8 @@ impl StampedTask<'_> {
     }
 
     fn process(&mut self, row: StampedRow) -> Result<(), Fault> {
-        if self.timeline.is_ordered() {
+        // A task that has just begun to order its rows takes those before its origin at once. Older ones can still follow them.
+        if self.timeline.is_ordered() && row.order > self.stamps.origin.get().0 {
             self.raise(row.order.stamp)?;
         }
         let displaced = self.timeline.begin(&row, self.stamps);
