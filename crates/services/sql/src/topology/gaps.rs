@@ -26,7 +26,7 @@ impl QueryBuilder<'_> {
             let time = record.timestamp.clamp(out.stream_time().saturating_sub(delay_ms), out.stream_time());
             if gaps.iter().any(|gap| gap.contains(&time)) {
                 return Err(bad(format!(
-                    "{table} has not written every change, so its row of {} is unknown. DROP it and the stored tables before it with DELETE TOPIC, and create them and this query anew after SET '{}'='true', or join it AS OF NOW, or accept older rows with SET '{}'='false'",
+                    "{table} has not written every change in the order of time, so its row of {} is unknown. DROP this query, and join the table AS OF NOW. For the rows of each time, also DROP the table and the stored tables before it with DELETE TOPIC, and create them anew after SET '{}'='true'. SET '{}'='false' accepts an older row or none",
                     timestamp_text(time),
                     HISTORY.name,
                     HISTORY_CHECK.name
