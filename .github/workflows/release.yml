@@ -36,7 +36,7 @@ jobs:
           apt-get update -q
           apt-get install -qy rpm python3 python3-venv bash-static busybox-static ca-certificates tzdata zstd maven openjdk-17-jdk-headless
           git config --global --add safe.directory "$PWD"
-      - name: Install BOLT, which lays the program out by a profile
+      - name: Install BOLT, which lays the program out by a profile on a runner with 20 GB
         if: runner.arch == 'X64'
         run: apt-get install -qy bolt-22 libbolt-22-dev
       - run: cargo xtask package

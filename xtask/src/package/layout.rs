@@ -15,6 +15,9 @@ const FUNCTIONS: &str = "--funcs=_ZN.*,_R.*,_?mi_.*";
 const LAYOUT: &str = "-reorder-blocks=ext-tsp -reorder-functions=cdsort -split-functions -split-all-cold -split-eh -jump-tables=move \
     -no-huge-pages -update-debug-sections -use-gnu-stack";
 
+/// BOLT takes 15 GB while it adds its counters to the program.
+const MEMORY_GB_MIN: u64 = 20;
+
 /// The places and values of ELF's first program header.
 const FIRST_HEADER: std::ops::Range<usize> = 64..120;
 const PT_PHDR: u32 = 6;
@@ -30,11 +33,13 @@ impl CodeLayout<'_> {
     /// Returns None, and says so, if the program has to keep the linker's layout.
     pub(super) fn find(root: &Path) -> Option<CodeLayout<'_>> {
         let has_tools = [BOLT, MERGE].iter().all(|tool| Command::new(tool).arg("--version").output().is_ok());
-        if has_tools && cfg!(target_arch = "x86_64") {
+        let facts = shell::read(Path::new("/proc/meminfo")).unwrap_or_default();
+        let total_kb = facts.split_whitespace().nth(1).and_then(|total| total.parse::<u64>().ok());
+        if has_tools && total_kb >= Some(MEMORY_GB_MIN * 1_000_000) && cfg!(target_arch = "x86_64") {
             return Some(CodeLayout { root });
         }
         eprintln!(
-            "The program is not laid out by a profile, so it needs more CPU. That takes x86-64, and Debian's bolt-22 and libbolt-22-dev."
+            "The program is not laid out by a profile, so it needs more CPU. That takes x86-64, {MEMORY_GB_MIN} GB of memory, and Debian's bolt-22 and libbolt-22-dev."
         );
         None
     }
