@@ -3,6 +3,7 @@
 //! A broker runs hundreds of short functions between two system calls, so misses of the instruction cache take much of its time.
 
 use super::shell::{self, run};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -53,7 +54,8 @@ impl CodeLayout<'_> {
         // BOLT copies its command line into the program, so that has no path of this machine.
         shell::copy(built, &work.join("linked"), 0o755)?;
         shell::copy(&profile, &work.join("profile"), 0o644)?;
-        let files = ["linked", "-data=profile", "-o=laid-out", FUNCTIONS];
+        shell::write(&work.join("functions"), used_functions(&shell::read(&profile)?), 0o644)?;
+        let files = ["linked", "-data=profile", "-funcs-file-no-regex=functions", "-o=laid-out"];
         run(Command::new(BOLT).args(files).args(LAYOUT.split(' ')).current_dir(work))?;
         Ok(work.join("laid-out"))
     }
@@ -84,6 +86,13 @@ impl CodeLayout<'_> {
     }
 }
 
+/// Returns a line for each function that has run. BOLT adds a copy of each function that it moves, so the others stay in place.
+fn used_functions(profile: &str) -> String {
+    let branches = profile.lines().filter(|line| !line.ends_with(" 0"));
+    let sources: BTreeSet<&str> = branches.filter_map(|line| line.split(' ').nth(1)).collect();
+    Vec::from_iter(sources).join("\n")
+}
+
 /// objcopy breaks a program whose table of headers BOLT has moved, so BOLT takes the entry `PT_GNU_STACK` for its code. Without that
 /// entry, the stacks of threads would be executable. It gets the place of `PT_PHDR`, which only a dynamic linker reads.
 fn protect_stacks(program: &mut [u8]) -> Result<(), String> {
@@ -97,7 +106,15 @@ fn protect_stacks(program: &mut [u8]) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use super::protect_stacks;
+    use super::{protect_stacks, used_functions};
+
+    #[test]
+    fn only_functions_with_counted_branches_are_moved() {
+        assert_eq!(
+            used_functions("1 b 4 1 memcpy 0 0 10\n1 cold 0 1 cold 8 0 0\n1 a/1 0 1 b 0 0 3\n1 b 9 1 b 4 0 1"),
+            "a/1\nb"
+        );
+    }
 
     #[test]
     fn only_the_header_of_the_table_becomes_that_of_the_stack() {
