@@ -1,8 +1,8 @@
 //! Lets dense produce requests share a round of replication, by holding the followers' fetches for a moment.
 //!
-//! A round costs the same for one small batch as for several, and librdkafka sends a request for each partition. A request that
-//! comes well after the start of a hold shows that holds pay. Without such requests, the producers are slow or wait for their
-//! responses, so holds pause. A hold only delays a fetch, so no promise depends on it.
+//! A round costs the same for one small batch as for several. A hold usually ends with a later request, which then waits for
+//! nothing and shows that the producers were not blocked. If no request ends it, the producers may have waited for their
+//! responses, so holds pause for a time that grows with each such case. A hold only delays a fetch, so no promise depends on it.
 
 use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
@@ -10,16 +10,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Timers tick once a millisecond, so a hold with this deadline takes about one.
-const HOLD: Duration = Duration::from_micros(400);
-/// Requests that are closer together than this share a round anyway.
-const SPREAD_MIN: Duration = Duration::from_micros(250);
-/// A request that comes so long after the first one does not wait for the timer.
-const ROUND: Duration = Duration::from_millis(1);
-/// So many holds in a row may gain nothing: after one that has, and after a pause.
-const MISSES_MAX: u32 = 24;
-const PROBES: u32 = 4;
-const PAUSE: Duration = Duration::from_secs(1);
+/// The first request after this time ends a round.
+const ROUND: Duration = Duration::from_millis(2);
+/// The time after which a round ends without a request.
+const ROUND_MAX: Duration = Duration::from_millis(4);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// So many bytes are worth a round of their own.
 pub(crate) const ROUND_BYTES: usize = 96 << 10;
 
@@ -44,11 +39,11 @@ pub(crate) struct ReplicationRounds {
 
 #[derive(Default, Debug)]
 struct RoundPace {
-    /// When the round got its first request.
+    /// When the last round ended.
     since: Monotonic,
     bytes: usize,
     is_held: bool,
-    misses: u32,
+    pause: Duration,
     paused_until: Monotonic,
 }
 
@@ -65,7 +60,7 @@ impl ReplicationRounds {
         self.is_held.load(Ordering::SeqCst)
     }
 
-    /// Waits until the round that is held now has ended.
+    /// Waits until the round that is held now has ended, which takes at most `ROUND_MAX`.
     pub(crate) async fn until_released(&self, host: &Host) {
         if !self.is_held() {
             return;
@@ -92,36 +87,39 @@ impl ReplicationRounds {
 
 impl RoundPace {
     fn deadline(&self) -> Option<Monotonic> {
-        self.is_held.then(|| self.since + HOLD)
+        self.is_held.then(|| self.since + ROUND_MAX)
     }
 
     fn note_request(&mut self, now: Monotonic, bytes: usize, urgency: Urgency) {
-        if !self.is_held {
-            (self.since, self.bytes) = (now, 0);
-        }
         self.bytes += bytes;
-        let waited = now.since(self.since);
-        if waited >= SPREAD_MIN {
-            self.misses = 0;
+        let is_due = now.since(self.since) >= ROUND || self.bytes >= ROUND_BYTES;
+        if !is_due && urgency == Urgency::Pipelined && now >= self.paused_until {
+            self.is_held = true;
+            return;
         }
-        self.is_held =
-            urgency == Urgency::Pipelined && waited < ROUND && self.bytes < ROUND_BYTES && now >= self.paused_until;
+        if self.is_held && is_due {
+            self.pause /= 2;
+        }
+        self.end_round(now);
     }
 
     /// Ends the round with this deadline, unless a request or another follower has ended it.
     fn expire(&mut self, deadline: Monotonic) {
         if self.deadline() == Some(deadline) {
-            (self.is_held, self.misses) = (false, self.misses + 1);
-            if self.misses >= MISSES_MAX {
-                (self.paused_until, self.misses) = (deadline + PAUSE, MISSES_MAX - PROBES);
-            }
+            self.pause = (self.pause * 4 + ROUND).min(PAUSE_MAX);
+            self.paused_until = deadline + self.pause;
+            self.end_round(deadline);
         }
+    }
+
+    fn end_round(&mut self, now: Monotonic) {
+        (self.since, self.bytes, self.is_held) = (now, 0, false);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Monotonic, ROUND, ROUND_BYTES, RoundPace, Urgency};
+    use super::{Monotonic, ROUND_BYTES, RoundPace, Urgency};
     use std::time::Duration;
 
     fn at(micros: u64) -> Monotonic {
@@ -139,26 +137,15 @@ mod tests {
 
     #[test]
     fn dense_requests_share_a_round_that_a_later_request_ends() {
-        let held = holds([0, 700, 1400, 2100, 2800, 3100], 1000, Urgency::Pipelined);
-        assert_eq!(held, [true, true, false, true, true, false]);
+        let held = holds([0, 700, 1400, 2100, 2800, 4200], 1000, Urgency::Pipelined);
+        assert_eq!(held, [false, true, true, false, true, false]);
     }
 
     #[test]
-    fn large_and_blocked_requests_are_never_held() {
+    fn sparse_large_and_blocked_requests_are_never_held() {
+        assert_eq!(holds([0, 2000, 7000], 1000, Urgency::Pipelined), [false; 3]);
         assert_eq!(holds([0, 100, 200], ROUND_BYTES, Urgency::Pipelined), [false; 3]);
         assert_eq!(holds([0, 100, 200], 1000, Urgency::Blocked), [false; 3]);
-    }
-
-    #[test]
-    fn holds_go_on_while_some_of_them_gain_a_request() {
-        let mut pace = RoundPace::default();
-        for round in 0..1000 {
-            pace.note_request(at(round * 3000), 1000, Urgency::Pipelined);
-            if round % 10 == 0 {
-                pace.note_request(at(round * 3000 + 300), 1000, Urgency::Pipelined);
-            }
-            pace.expire(pace.deadline().expect("the round is held"));
-        }
     }
 
     #[test]
@@ -176,7 +163,7 @@ mod tests {
             (0..2).for_each(|_| pace.note_request(now, 1000, Urgency::Pipelined));
             if let Some(deadline) = pace.deadline() {
                 pace.expire(deadline);
-                now = now + ROUND;
+                now = deadline;
             }
             (now, rounds) = (now + Duration::from_micros(500), rounds + 1);
         }
