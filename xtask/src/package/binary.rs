@@ -51,8 +51,12 @@ fn triple() -> String {
     format!("{}-unknown-linux-gnu", env::consts::ARCH)
 }
 
+pub(crate) fn target_folder(root: &Path) -> PathBuf {
+    root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+}
+
 fn build(root: &Path, link_flag: &str) -> Result<PathBuf, String> {
-    let target = root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
+    let target = target_folder(root);
     let home = env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cargo")));
     let home = home.ok_or("neither CARGO_HOME nor HOME is set")?;
     let sysroot = PathBuf::from(run(Command::new("rustc").args(["--print", "sysroot"]).current_dir(root))?.trim());

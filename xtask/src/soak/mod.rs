@@ -6,6 +6,7 @@ mod suites;
 #[cfg(test)]
 mod tests;
 
+use crate::package::binary::target_folder;
 use results::{LatestResults, SuiteResult, counted_checks, due_suites, result_of};
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -19,6 +20,10 @@ const PAGE: &str = "docs/internals/results.md";
 const LOGS: &str = "target/soak";
 /// The suites of `ottla-bench` start this program.
 const BUILD: &str = "cargo build --release --workspace --features ottla-cli/mongodb --bin ottla";
+/// The build of the gate.
+const UNOPTIMIZED_BUILD: &str = "cargo build --workspace --features ottla-cli/mongodb --bins --tests";
+/// It follows the commit of a result.
+const UNOPTIMIZED: &str = ", unoptimized";
 
 /// The exit code of a suite that lacks its input. It gets no result.
 const NOT_RUN: i32 = 77;
@@ -36,6 +41,10 @@ struct SoakRecord<'a> {
 
 /// Runs the named suites, or else all that have no result for this commit. An error names those that have failed at this commit.
 pub fn soak(root: &Path, words: &[&str]) -> Result<String, String> {
+    let (build, mark, words) = match words {
+        ["--unoptimized", words @ ..] => (UNOPTIMIZED_BUILD, UNOPTIMIZED, words),
+        words => (BUILD, "", words),
+    };
     let (time_max, names) = match words {
         ["--hours", hours, names @ ..] => {
             let time = hours.parse().ok().and_then(|hours: f64| Duration::try_from_secs_f64(hours * 3600.0).ok());
@@ -44,11 +53,11 @@ pub fn soak(root: &Path, words: &[&str]) -> Result<String, String> {
         names => (Duration::MAX, names),
     };
     let mut record = SoakRecord::of_lanes(root)?;
-    let commit = tree_name(root)?;
+    let commit = tree_name(root)? + mark;
     let due = record.chosen(names, &commit)?;
     if !due.is_empty() {
-        println!("== {BUILD}");
-        output(root, BUILD)?;
+        println!("== {build}");
+        output(root, build)?;
     }
     record.run(&due, &commit, time_max)?;
     record.summary(&commit)
@@ -137,22 +146,24 @@ fn saved_results(root: &Path) -> Result<LatestResults, String> {
     }
 }
 
+fn suite_command(root: &Path, suite: &SoakSuite, commit: &str) -> Command {
+    let mut command = Command::new("timeout");
+    command.args(["--foreground", "--verbose", "--kill-after=2m", SUITE_TIME_MAX, "bash", "-c", &suite.command]);
+    // Another program than that of this commit would get its results.
+    command.env_remove("OTTLA_BIN").current_dir(root).stdin(Stdio::null());
+    if commit.ends_with(UNOPTIMIZED) {
+        command.env("OTTLA_BIN", target_folder(root).join("debug/ottla"));
+    }
+    command
+}
+
 /// Returns None for a suite that lacks its input. A suite whose filter matches no test fails.
 fn run_suite(root: &Path, suite: &SoakSuite, commit: &str) -> Result<Option<SuiteResult>, String> {
     let log = root.join(LOGS).join(format!("{}.log", suite.name));
     let start = Instant::now();
-    let status = fs::create_dir_all(root.join(LOGS)).and_then(|()| File::create(&log)).and_then(|file| {
-        let mut command = Command::new("timeout");
-        command.args(["--foreground", "--verbose", "--kill-after=2m", SUITE_TIME_MAX, "bash", "-c", &suite.command]);
-        // Another program than that of this commit would get its results.
-        command
-            .env_remove("OTTLA_BIN")
-            .current_dir(root)
-            .stdin(Stdio::null())
-            .stdout(file.try_clone()?)
-            .stderr(file)
-            .status()
-    });
+    let status = fs::create_dir_all(root.join(LOGS))
+        .and_then(|()| File::create(&log))
+        .and_then(|file| suite_command(root, suite, commit).stdout(file.try_clone()?).stderr(file).status());
     let status = status.map_err(|error| format!("start {}: {error}", suite.name))?;
     if status.code() == Some(NOT_RUN) {
         println!("not run, because its input is missing");
