@@ -12,6 +12,7 @@ MINUTE_MS = 60_000
 # More deletions than a task takes before it pauses their partition.
 DELETIONS = 3000
 OPTIONS = "VALUE_FORMAT='JSON', PARTITIONS=1"
+RATED = "SELECT s.item AS item, s.n AS sold, r.n AS rate FROM trades s JOIN {} r ON s.item = r.item"
 UNPAID = "LEFT JOIN paid p WITHIN 1 HOUR GRACE PERIOD 1 MINUTE ON o.id = p.id"
 
 
@@ -87,9 +88,8 @@ class PartnerStory:
         self._until_note("EARLY", "older than its row in the table: 1")
 
     def present_rows(self) -> None:
-        self.site.sql("CREATE TABLE counted AS SELECT item, COUNT(*) AS n FROM placed GROUP BY item; PAUSE counted")
-        name = self.site.queries()["COUNTED"]["QUERY"]
-        until(f"{name} has paused", lambda: self.site.workers[0].call("GET", f"/connectors/{name}/tasks/0/status").body["state"] == "PAUSED")
+        self.site.sql("CREATE TABLE counted AS SELECT item, COUNT(*) AS n FROM placed GROUP BY item")
+        name = self._pause("COUNTED")
         self.site.sql(f"""INSERT INTO placed (ROWTIME, id, item) VALUES ({self._ms(301)}, '6', 'rum');
             CREATE STREAM shares AS SELECT o.item AS item, n FROM placed o JOIN counted AS OF NOW c ON o.item = c.item""")
         self._until_note("SHARES", f"it waits for the query {name}")
@@ -111,7 +111,7 @@ class PartnerStory:
         self.site.until_rows("SELECT * FROM merged", [("rum", 2), ("tea", 399)])
         self.site.until_rows("SELECT * FROM unmerged", [("rum", 2), ("tea", 0)])
         self._load("trades", [("tea", 501)])
-        join = "AS SELECT s.item AS item, s.n AS sold, r.n AS rate FROM trades s JOIN {} r ON s.item = r.item".format
+        join = f"AS {RATED}".format
         self.site.sql(f"CREATE STREAM rated {join('unmerged')}")
         self.site.until_rows("SELECT * FROM rated", [("rum", 500, 2), ("tea", 1, 0), ("tea", 501, 0)])
         self.site.sql(f"SET 'auto.offset.reset'='latest'; CREATE STREAM from_now {join('merged')}")
@@ -119,13 +119,53 @@ class PartnerStory:
         self.site.until_rows("SELECT * FROM from_now", [("tea", 502, 399)])
         self.site.sql(f"SET 'table.history.check'='false'; CREATE STREAM inexact {join('merged')}")
         self.site.until_rows("SELECT * FROM inexact WHERE sold > 1", [("rum", 500, 2), ("tea", 501, 399), ("tea", 502, 399)])
-        self._stops("STOPPED", join("merged"))
+        self._stops("STOPPED", "MERGED")
         self.site.sql("TERMINATE merged")
-        self._stops("STOPPED_TOO", join("merged"))
+        self._stops("STOPPED_TOO", "MERGED")
 
-    def _stops(self, name: str, select: str) -> None:
-        created = self.site.try_sql(f"CREATE STREAM {name} {select}")
-        until(f"{name} has stopped", lambda: "MERGED has not written every change" in f"{created.stderr}{self.site.queries().get(name)}", self.site.queries)
+    def bare_join_in_a_gap(self) -> None:
+        """Two trades are older than the table's last change."""
+        done = self.site.try_sql(RATED.format("merged"))
+        equal(done.returncode, 0)
+        contains(done.stderr, "every change of their time: 2")
+        assert "every change" not in self.site.try_sql(RATED.format("unmerged")).stderr
+        contains(self.site.refused(f"SET 'table.history.check'='true'; {RATED.format('merged')}"), "MERGED has not written every change")
+
+    def gap_before_a_new_timestamp(self) -> None:
+        self.site.sql("CREATE TABLE newest AS SELECT item, MAX(n) AS n, MAX(t) AS t FROM rates GROUP BY item")
+        self.site.until_rows("SELECT item, n FROM newest", [("rum", 2), ("tea", 399)])
+        self.site.sql(f"""CREATE TABLE retimed WITH (TIMESTAMP='t') AS SELECT * FROM newest;
+            SET 'auto.offset.reset'='latest'; CREATE STREAM live AS {RATED.format("retimed")}""")
+        self.site.sql(f"INSERT INTO trades (item, n, t) VALUES ('tea', 600, {time.time_ns() // 1_000_000})")
+        self.site.until_rows("SELECT * FROM live", [("tea", 600, 399)])
+        self._stops("STOPPED_BEHIND", "RETIMED")
+
+    def history_outlasts_its_join(self) -> None:
+        """The table reads a backlog with several changes of a key while no stream joins it."""
+        self.site.sql("DROP STREAM rated")
+        self._pause("UNMERGED")
+        self.site.sql(f"INSERT INTO rates (item, n, t) VALUES ('rum', 1, {self._ms(499)}), ('rum', 0, {self._ms(510)}); RESUME unmerged")
+        self.site.until_rows("SELECT * FROM unmerged", [("rum", 0), ("tea", 0)])
+        self.site.sql(f"CREATE STREAM rated_again AS {RATED.format('unmerged')}")
+        self.site.until_rows("SELECT * FROM rated_again WHERE item = 'rum'", [("rum", 500, 1)])
+
+    def gap_after_a_reset(self) -> None:
+        group = f"connect-{self._pause('NEWEST')}"
+        reset = ("consumer-groups", "--group", group, "--reset-offsets", "--all-topics", "--to-latest", "--execute")
+        until(f"{group} is reset", lambda: self.site.attempt(*reset).returncode == 0)
+        self.site.sql("RESUME newest")
+        self._stops("STOPPED_AFTER_RESET", "NEWEST")
+
+    def _pause(self, result: str) -> str:
+        """Returns the name of the query."""
+        self.site.sql(f"PAUSE {result}")
+        name: str = self.site.queries()[result]["QUERY"]
+        until(f"{name} has paused", lambda: self.site.workers[0].call("GET", f"/connectors/{name}/tasks/0/status").body["state"] == "PAUSED")
+        return name
+
+    def _stops(self, name: str, table: str) -> None:
+        created = self.site.try_sql(f"CREATE STREAM {name} AS {RATED.format(table)}")
+        until(f"{name} has stopped", lambda: f"{table} has not written every change" in f"{created.stderr}{self.site.queries().get(name)}", self.site.queries)
 
     def _ms(self, minute: int) -> int:
         return self.start_ms + minute * MINUTE_MS
@@ -152,4 +192,8 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "rows that are older than their partner are counted": story.early_rows,
             "AS OF NOW waits for the query of its table": story.present_rows,
             "CREATE warns of an outer join without a grace": story.warnings,
-            "a join that is created after its table gives the right rows, or stops where a change is missing": story.missing_history}
+            "a join that is created after its table gives the right rows, or stops where a change is missing": story.missing_history,
+            "a bare join counts the rows in a gap of its table, or stops if it is asked to": story.bare_join_in_a_gap,
+            "a gap before a table with TIMESTAMP stops old rows, and no new ones": story.gap_before_a_new_timestamp,
+            "a table that was joined writes every change also after a restart": story.history_outlasts_its_join,
+            "a reset of a table's offsets does not hide its gap": story.gap_after_a_reset}

@@ -25,9 +25,9 @@ pub(crate) const IDLE: Setting = Setting::new("source.idle.ms", Kind::Int, "2000
     .valid(Valid::AtLeast(0))
     .doc("Time after which a stored query no longer waits for a partition that gets no later rows.");
 pub(crate) const HISTORY: Setting = Setting::new("table.history", Kind::Boolean, "false")
-    .doc("Whether a stored table writes every change in the order of time from its start on. It does so anyway while a stream joins it. The default is `true` if a later statement of the same script has that join.");
+    .doc("Whether a stored table writes every change in the order of time from its start on. It does so anyway once a stream has joined it, until that join has ended and this is set to `false`. The default is `true` if a later statement of the same script has that join.");
 pub(crate) const HISTORY_CHECK: Setting = Setting::new("table.history.check", Kind::Boolean, "true")
-    .doc("Whether a row of a stream fails if the stored table that it joins has not written every change of the row's time. With `false`, it meets the last row that the table had written.");
+    .doc("Whether a row of a stream fails if the stored table that it joins has not written every change of the row's time. With `false`, it meets the last row that the table had written. Unless this is set, a bare query and a query that an earlier build has stored do that too, and count such rows.");
 pub(crate) const GUARANTEE: Setting = Setting::new("processing.guarantee", Kind::String, "exactly_once_v2")
     .valid(Valid::OneOf(&["exactly_once_v2", "at_least_once"]))
     .doc("How often a record counts in a stored query after a failure.");

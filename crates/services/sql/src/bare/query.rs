@@ -186,9 +186,7 @@ impl BareQuery {
             out.warn(&format!("Records that failed were skipped: {skipped}. The first: {first}."));
         }
         let is_cut_short = if self.execution == Execution::Following { self.rows_left == 0 } else { !self.is_finished };
-        if let Some(warning) = self.early_rows.warning().or_else(|| self.early_rows.doubt().filter(|_| is_cut_short)) {
-            out.warn(&warning);
-        }
+        self.early_rows.warnings(is_cut_short).iter().for_each(|warning| out.warn(warning));
         if let dropped @ 1.. = self.operators.dropped().saturating_sub(*skipped) {
             out.warn(&format!(
                 "Records were left out, because they came late or their key or group is NULL: {dropped}."

@@ -5,13 +5,14 @@ use super::entries::{CatalogEntry, SqlCatalog};
 use crate::catalog::{Partitioner, Relation, RelationOptions, check_relation, declared};
 use crate::error::Checked;
 use crate::formats::{RecordFormat, SchemaStore};
-use crate::plan::{Purpose, check_running, plan};
+use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan};
 use crate::settings::{HISTORY, QuerySettings};
-use crate::stored::{NEWEST_VERSION, StoredQuery};
+use crate::stored::{NEWEST_VERSION, QueryChains, StoredQuery};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
 use crate::types::SqlType;
 use ottla_client::data::Part;
+use ottla_streams::ChangeHistory;
 use std::hash::{BuildHasher, RandomState};
 
 /// The most characters of a relation's name in that of its query. The names of internal topics are longer still.
@@ -30,6 +31,9 @@ pub(crate) trait TopicCatalog {
     fn shape(&self, topic: &str) -> Checked<Option<TopicShape>>;
 
     fn has_records(&self, topic: &str) -> Checked<bool>;
+
+    /// Returns the gaps of the stored tables whose rows reach a topic. If they cannot be read, all time until now is one.
+    fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> Vec<ChangeHistory>;
 
     /// Returns a stream for a topic that no statement has declared, or None if no topic has this name.
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>>;
@@ -97,6 +101,17 @@ impl Definer<'_> {
             sources.push(relation);
         }
         Ok(sources)
+    }
+
+    /// Completes the plan of a bare query. Its reader sees a warning beside the rows, so a gap does not stop it by default.
+    pub(crate) fn with_gaps(&self, mut plan: QueryPlan) -> QueryPlan {
+        let rule = GapRule::Count.unless_set(self.settings);
+        plan.gaps.rule = rule;
+        for topic in plan.joined_tables().into_iter().filter(|_| rule != GapRule::Ignore) {
+            let histories = self.topics.gapped_histories(&topic, &self.catalog.chains());
+            plan.gaps.times.insert(topic, histories.into_iter().map(|history| history.gap).collect());
+        }
+        plan
     }
 
     pub(crate) fn create(&self, statement: &Statement<'_>, create: &CreateRelation) -> Checked<Definition> {

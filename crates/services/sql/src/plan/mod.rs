@@ -7,6 +7,7 @@
 //! A stored query is planned anew at each start, from its text and the definitions that it was created with. Its state depends on
 //! the plan, so a change here that gives such a query other rows, stores or topics needs a new `sql.version`.
 
+mod gaps;
 mod grouping;
 mod joins;
 mod outputs;
@@ -14,6 +15,7 @@ mod planner;
 mod sources;
 mod time_texts;
 
+pub(crate) use gaps::{GapRule, HistoryGaps};
 pub(crate) use grouping::{Grouping, group_keys};
 pub(crate) use joins::{JoinMethod, JoinSide, KeyPlacement, PlannedJoin};
 pub(crate) use outputs::{OutputColumn, Projector};

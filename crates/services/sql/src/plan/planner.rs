@@ -1,5 +1,6 @@
 //! Puts the clauses of a `SELECT` together.
 
+use super::gaps::HistoryGaps;
 use super::grouping::{Grouping, group_keys, has_member_rows};
 use super::joins::{JoinMethod, JoinedRecords, KeyPlacement, PlannedJoin};
 use super::outputs::{OutputColumn, Projector};
@@ -34,6 +35,8 @@ pub(crate) struct QueryPlan {
     pub(crate) input_kind: RelationKind,
     /// Whether the changes of a join by a foreign key keep the stamps of their causes.
     pub(crate) has_timely_foreign_joins: bool,
+    /// They are read from the cluster when the query starts.
+    pub(crate) gaps: HistoryGaps,
 }
 
 /// Refuses the clauses that the operators of a stream lack.
@@ -198,6 +201,7 @@ impl QueryPlan {
             filter: None,
             exploded: Vec::new(),
             has_timely_foreign_joins: false,
+            gaps: HistoryGaps::default(),
             new_key: None,
             grouping: None,
             having: None,

@@ -1,14 +1,14 @@
 //! The compacted topic that has the catalog of a cluster.
 
 use super::topics::ClusterTopics;
-use crate::define::{SqlCatalog, TopicShape};
+use crate::define::{SqlCatalog, TopicCatalog, TopicShape};
 use crate::error::{Checked, SqlError};
 pub use crate::stored::CATALOG_TOPIC;
 use crate::stored::{EndedQueries, StoredQuery};
+use crate::syntax::tree::RelationKind;
 use ottla_client::{NewRecord, Wait};
 use ottla_search::Cursor;
 use std::ops::ControlFlow;
-use std::ops::Range;
 
 const REPLICAS: usize = 3;
 
@@ -55,15 +55,13 @@ impl ClusterTopics {
     }
 
     /// Notes the delay and the gap of a query that has stopped. The catalog still has the query, so readers know them at each moment.
-    pub(super) fn keep_ended(
-        &self,
-        snapshot: &mut CatalogSnapshot,
-        query: &StoredQuery,
-        gap: Option<Range<i64>>,
-    ) -> Checked<()> {
+    pub(super) fn keep_ended(&self, snapshot: &mut CatalogSnapshot, query: &StoredQuery) -> Checked<()> {
         let (chains, topic) = (snapshot.catalog.chains(), &query.target.topic);
-        let known = (chains.ended.delay_ms(topic), chains.ended.gap(topic));
-        let new = (chains.result_delay_ms(query)?.max(known.0), gap.unwrap_or(known.1.clone()));
+        let known = (chains.ended.delay_ms(topic), chains.ended.history(topic));
+        let mut new = (chains.result_delay_ms(query)?.max(known.0), known.1.clone());
+        if query.target.kind == RelationKind::Table {
+            self.gapped_histories(topic, &chains).iter().for_each(|history| new.1.include(history));
+        }
         if new == known {
             return Ok(());
         }

@@ -10,13 +10,16 @@ use crate::formats::{
     named_message, read_json, sql_type, unsampled_parts, with_texts_for_unsampled,
 };
 use crate::plan::Purpose;
+use crate::stored::QueryChains;
 use crate::syntax::tree::{Identifier, RelationKind};
 use crate::types::SqlType;
+use ottla_client::Wait;
 use ottla_client::admin::TopicDescription;
 use ottla_client::data::Part;
 use ottla_connector::Value;
 use ottla_schema::client::{SchemaId, read_message_path};
 use ottla_search::Cursor;
+use ottla_streams::ChangeHistory;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -233,6 +236,12 @@ impl TopicCatalog for ClusterTopics {
 
     fn has_records(&self, topic: &str) -> Checked<bool> {
         self.describe(topic)?.map_or(Ok(false), |topic| Ok(!self.offsets(&topic)?.wanted.is_empty()))
+    }
+
+    fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> Vec<ChangeHistory> {
+        let read = chains.origins(topic.to_owned(), &self.schemas).and_then(|it| Ok(it.gaps(&self.client).wait()?.0));
+        let now = self.client.host().clock.wall().0;
+        read.unwrap_or_else(|_| vec![ChangeHistory::merging(0..now, now)])
     }
 
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {

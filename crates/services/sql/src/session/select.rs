@@ -74,7 +74,7 @@ impl SqlSession {
             };
             return run.select(&self.finite_planner(definer), select, out);
         }
-        let plan = self.following_plan(definer, select)?;
+        let plan = definer.with_gaps(self.following_plan(definer, select)?);
         let mut topics = Vec::new();
         for source in &plan.sources {
             let (description, offsets) = records.start_of(&source.relation.topic)?;

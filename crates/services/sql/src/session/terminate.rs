@@ -5,12 +5,10 @@ use super::dispatch::SqlSession;
 use crate::bare::ResultSink;
 use crate::error::{Checked, SqlError};
 use crate::stored::{StoredQuery, group_of};
-use crate::syntax::tree::RelationKind;
 use ottla_client::Wait;
 use ottla_client::admin::{Group, Members, Operation};
 use ottla_net::http::Method;
 use ottla_wire::ErrorCode;
-use std::ops::Range;
 use std::time::Duration;
 
 /// The wait for the other tasks of a query that has failed to leave their group.
@@ -34,8 +32,7 @@ impl SqlSession {
         let has_failed = self.connect.state(&query.name)?.state == "FAILED";
         self.connect.call(Method::DELETE, &query.name, "", None)?;
         let emptied = self.empty_group(&group, has_failed);
-        let gap = self.last_gap(query, snapshot);
-        self.topics.keep_ended(snapshot, query, gap)?;
+        self.topics.keep_ended(snapshot, query)?;
         if let Err(why) = emptied.and_then(|()| self.delete_state(&group)) {
             out.warn(&format!("The query has ended, but its group {group} and the topics that begin with that name may be left: {why}."));
         }
@@ -54,16 +51,6 @@ impl SqlSession {
             admin.delete(members()?.iter().fold(Members::of(group), Members::with)).wait()?;
         }
         Ok(())
-    }
-
-    /// Returns the time that spans all gaps of a table. If they cannot be read, that is all time until now.
-    fn last_gap(&self, query: &StoredQuery, snapshot: &CatalogSnapshot) -> Option<Range<i64>> {
-        let topic = (query.target.kind == RelationKind::Table).then(|| query.target.topic.clone())?;
-        let origins = snapshot.catalog.chains().origins(topic, &self.topics.schemas);
-        match origins.and_then(|origins| Ok(origins.gaps(&self.topics.client).wait()?)) {
-            Ok((gaps, _)) => gaps.into_iter().reduce(|all, gap| all.start.min(gap.start)..all.end.max(gap.end)),
-            Err(_) => Some(0..self.topics.client.host().clock.wall().0),
-        }
     }
 
     fn delete_state(&self, group: &str) -> Checked<()> {

@@ -4,7 +4,6 @@ use super::ended::EndedQueries;
 use super::query::StoredQuery;
 use crate::error::Checked;
 use crate::formats::SchemaStore;
-use crate::plan::JoinMethod;
 use crate::settings::HISTORY;
 use crate::syntax::tree::RelationKind;
 use crate::topology::history_store;
@@ -29,15 +28,8 @@ impl StoredQuery {
         Ok(self.plan().map_err(|why| self.unplanned(&why))?.delay_ms(usize::MAX))
     }
 
-    /// Returns the topics of the tables in which the rows of a stream look up the row of their time.
     pub(super) fn joined_tables(&self) -> Vec<String> {
-        let Ok(plan) = self.plan() else { return Vec::new() };
-        let joins = plan
-            .joins
-            .iter()
-            .zip(&plan.sources[1..])
-            .filter(|(join, table)| join.method == JoinMethod::StreamTable && !table.is_present);
-        joins.map(|(_, table)| table.relation.topic.clone()).collect()
+        self.plan().map(|plan| plan.joined_tables()).unwrap_or_default()
     }
 }
 

@@ -3,15 +3,15 @@
 //! An outer join writes a row without a partner long after its time. Such rows stay in the topic, so later readers need the delay.
 //! A table keeps the gap in its history.
 
+use ottla_streams::ChangeHistory;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 const PREFIX: &str = "delay ";
 
 /// The delay in milliseconds and the gap, by the names of topics.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct EndedQueries(BTreeMap<String, (i64, Range<i64>)>);
+pub(crate) struct EndedQueries(BTreeMap<String, (i64, ChangeHistory)>);
 
 impl EndedQueries {
     pub(crate) fn key(topic: &str) -> String {
@@ -19,8 +19,8 @@ impl EndedQueries {
     }
 
     /// Earlier releases take a record without a statement for a damaged one.
-    pub(crate) fn value(delay_ms: i64, gap: &Range<i64>) -> String {
-        json!({ "statement": "", "delay_ms": delay_ms, "gap": [gap.start, gap.end] }).to_string()
+    pub(crate) fn value(delay_ms: i64, ChangeHistory { gap, grown_at, .. }: &ChangeHistory) -> String {
+        json!({ "statement": "", "delay_ms": delay_ms, "gap": [gap.start, gap.end, grown_at] }).to_string()
     }
 
     /// Applies a record of the catalog topic. Returns false if the record is of another kind.
@@ -29,7 +29,8 @@ impl EndedQueries {
         let number = |json: &Json| json.as_i64().unwrap_or(0);
         match value.and_then(|bytes| serde_json::from_slice::<Json>(bytes).ok()) {
             Some(it) => {
-                self.0.insert(topic.to_owned(), (number(&it["delay_ms"]), number(&it["gap"][0])..number(&it["gap"][1])))
+                let [start, end, grown_at] = [0, 1, 2].map(|at| number(&it["gap"][at]));
+                self.0.insert(topic.to_owned(), (number(&it["delay_ms"]), ChangeHistory::merging(start..end, grown_at)))
             }
             None => self.0.remove(topic),
         };
@@ -44,7 +45,7 @@ impl EndedQueries {
         self.0.get(topic).map_or(0, |(delay_ms, _)| *delay_ms)
     }
 
-    pub(crate) fn gap(&self, topic: &str) -> Range<i64> {
-        self.0.get(topic).map_or(0..0, |(_, gap)| gap.clone())
+    pub(crate) fn history(&self, topic: &str) -> ChangeHistory {
+        self.0.get(topic).map(|(_, history)| history.clone()).unwrap_or_default()
     }
 }

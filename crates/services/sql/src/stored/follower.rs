@@ -27,7 +27,7 @@ pub(super) struct CatalogFollower {
     end: i64,
     /// Whether the worker's login may not read the catalog.
     pub(super) is_denied: bool,
-    has_history: bool,
+    pub(super) has_history: bool,
 }
 
 impl CatalogFollower {
@@ -51,7 +51,7 @@ impl CatalogFollower {
         QueryChains { queries: self.queries.values().collect(), ended: &self.ended }
     }
 
-    /// Whether the task writes every change. It keeps doing so until it stops, so a join that is dropped and created anew finds no gap.
+    /// Whether the task writes every change. It keeps doing so after the join has ended, so a join that is dropped and created anew finds no gap.
     pub(super) fn keeps_history(&mut self, query: &StoredQuery) -> bool {
         self.has_history |= self.chains().needs_history(query);
         self.has_history

@@ -8,14 +8,17 @@ use super::present::TableWriter;
 use super::query::{StoredQuery, VERSION_WITH_STAMPS, group_of};
 use crate::error::Checked;
 use crate::formats::SchemaStore;
-use crate::settings::HISTORY_CHECK;
-use crate::topology::HistoryGaps;
+use crate::plan::{GapRule, HistoryGaps};
+use crate::settings::HISTORY;
+use crate::syntax::tree::RelationKind;
 use ottla_client::{Client, Offsets, RequestError};
+use ottla_connector::{Done, Fault};
 use ottla_streams::ChangeHistory;
-use std::ops::Range;
+use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
-type TimeRanges = Vec<Range<i64>>;
+/// The histories that have a gap.
+type GappedHistories = Vec<ChangeHistory>;
 
 /// The topic of a table, with all stored tables whose rows reach it.
 pub(crate) struct TableOrigins {
@@ -23,24 +26,38 @@ pub(crate) struct TableOrigins {
     /// Each with whether the `TIMESTAMP` of a later table gives its rows other times.
     writers: Vec<(TableWriter, bool)>,
     /// The gaps of those whose queries have ended.
-    ended: TimeRanges,
+    ended: GappedHistories,
 }
 
 impl StoredQuery {
-    /// A query of an earlier release goes on with the rows that its tables have written.
-    pub(super) fn checks_history(&self) -> bool {
-        self.version > VERSION_WITH_STAMPS && self.settings.is(&HISTORY_CHECK, "true")
+    /// The table of a busy join has a gap at nearly every upgrade, and an upgrade must not stop a query of an earlier release.
+    pub(super) fn gap_rule(&self) -> GapRule {
+        if self.version > VERSION_WITH_STAMPS { GapRule::Fail } else { GapRule::Count }.unless_set(&self.settings)
+    }
+
+    /// Whether the last commits of this table tell a join that its gaps are final. The table has to go on writing every change then,
+    /// because a new join can read those commits before the table sees it in the catalog.
+    pub(super) async fn has_promised_history(&self, client: &Client, schemas: &Arc<dyn SchemaStore>) -> Done<bool> {
+        let is_turned_off = self.settings.is_set(&HISTORY) && self.settings.is(&HISTORY, "false");
+        if self.target.kind != RelationKind::Table || is_turned_off {
+            return Ok(false);
+        }
+        match committed(client, &(TableWriter::of(self, schemas).map_err(Fault::stuck)?, false)).await {
+            // The instance reports a missing topic with its remedy.
+            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(false),
+            read => Ok(read?.1),
+        }
     }
 }
 
 impl QueryChains<'_> {
-    /// Returns the tables whose gaps stop a query.
+    /// Returns the tables whose gaps matter to a query.
     pub(crate) fn checked_tables(
         &self,
         query: &StoredQuery,
         schemas: &Arc<dyn SchemaStore>,
     ) -> Checked<Vec<TableOrigins>> {
-        let topics = query.joined_tables().into_iter().filter(|_| query.checks_history());
+        let topics = query.joined_tables().into_iter().filter(|_| query.gap_rule() != GapRule::Ignore);
         let all: Vec<_> = topics.map(|topic| self.origins(topic, schemas)).collect::<Checked<_>>()?;
         Ok(all.into_iter().filter(|it| !it.writers.is_empty() || !it.ended.is_empty()).collect())
     }
@@ -52,32 +69,37 @@ impl QueryChains<'_> {
             retiming.flat_map(|it| self.tables_before(&it.target.topic)).flat_map(|it| &it.sources).collect();
         let is_retimed = |topic: &str| retimed.iter().any(|source| source.topic == topic);
         let topics = tables.iter().flat_map(|table| &table.sources).map(|source| &source.topic).chain([&topic]);
-        let ended = topics.filter_map(|topic| placed(self.ended.gap(topic), is_retimed(topic))).collect();
+        let ended = topics.filter_map(|topic| placed(self.ended.history(topic), is_retimed(topic))).collect();
         let writers =
             tables.iter().map(|table| Ok((TableWriter::of(table, schemas)?, is_retimed(&table.target.topic))));
         Ok(TableOrigins { writers: writers.collect::<Checked<_>>()?, topic, ended })
     }
 }
 
-/// Returns None for an empty gap. After a new `TIMESTAMP`, the missing changes can have any time.
-fn placed(gap: Range<i64>, is_retimed: bool) -> Option<Range<i64>> {
-    (!gap.is_empty()).then_some(if is_retimed { 0..i64::MAX } else { gap })
+/// Returns None for an empty gap. After a new `TIMESTAMP`, a missing change can have any time before it has happened.
+fn placed(mut history: ChangeHistory, is_retimed: bool) -> Option<ChangeHistory> {
+    let has_gap = !history.gap.is_empty();
+    if is_retimed {
+        history.gap = 0..history.gap.end.max(history.grown_at);
+    }
+    has_gap.then_some(history)
 }
 
 /// Returns the gaps that the tasks of a query have committed, and whether they are final.
 async fn committed(
     client: &Client,
     (writer, is_retimed): &(TableWriter, bool),
-) -> Result<(TimeRanges, bool), RequestError> {
+) -> Result<(GappedHistories, bool), RequestError> {
     let offsets = client.admin().describe(Offsets::of(group_of(&writer.name))).await?;
-    let is_whole = |place| offsets.get(place).is_some_and(|it| !ChangeHistory::committed(it).is_merging);
+    let history = |offset| ChangeHistory::committed(offset, client.host().clock.wall().0);
+    let is_whole = |place| offsets.get(place).is_some_and(|it| !history(it).is_merging);
     let is_final = !offsets.is_empty() && writer.places(client).await?.iter().all(is_whole);
-    Ok((offsets.values().filter_map(|it| placed(ChangeHistory::committed(it).gap, *is_retimed)).collect(), is_final))
+    Ok((offsets.values().filter_map(|it| placed(history(it), *is_retimed)).collect(), is_final))
 }
 
 impl TableOrigins {
     /// Returns the gaps so far, and whether they are final.
-    pub(crate) async fn gaps(&self, client: &Client) -> Result<(TimeRanges, bool), RequestError> {
+    pub(crate) async fn gaps(&self, client: &Client) -> Result<(GappedHistories, bool), RequestError> {
         let (mut all, mut are_final) = (self.ended.clone(), true);
         for writer in &self.writers {
             let (gaps, is_final) = committed(client, writer).await?;
@@ -88,15 +110,15 @@ impl TableOrigins {
     }
 }
 
-pub(super) async fn await_gaps(client: &Client, tables: &[TableOrigins]) -> HistoryGaps {
-    let mut found = HistoryGaps::new();
+pub(super) async fn await_gaps(client: &Client, tables: &[TableOrigins], rule: GapRule) -> HistoryGaps {
+    let mut found = HistoryGaps { rule, ..HistoryGaps::default() };
     for table in tables {
         let mut all = table.ended.clone();
         for writer in &table.writers {
             let last = || async { committed(client, writer).await.map(|(gaps, is_final)| is_final.then_some(gaps)) };
             all.extend(writer.0.poll("Before its join", "which does not write every change yet", last).await);
         }
-        found.insert(table.topic.clone(), all);
+        found.times.insert(table.topic.clone(), all.into_iter().map(|history| history.gap).collect());
     }
     found
 }

@@ -19,13 +19,7 @@ pub(super) struct TaskNote {
 }
 
 impl TaskNote {
-    pub(super) fn update(
-        &mut self,
-        counts: RecordCounts,
-        time: &TimeReport,
-        early_rows: Option<String>,
-        now: Monotonic,
-    ) {
+    pub(super) fn update(&mut self, counts: RecordCounts, time: &TimeReport, early_rows: Vec<String>, now: Monotonic) {
         let counts = counts_text(counts, time.behind_watermark, early_rows);
         let has_lasted = |interval| self.shown.as_ref().is_none_or(|(since, _)| now >= *since + interval);
         let interval = if self.counts.is_empty() { WAIT_INTERVAL } else { COUNTS_INTERVAL };
@@ -43,7 +37,7 @@ impl TaskNote {
 fn counts_text(
     RecordCounts { skipped, dropped, .. }: RecordCounts,
     behind_watermark: u64,
-    early_rows: Option<String>,
+    early_rows: Vec<String>,
 ) -> String {
     let left_out = (skipped + dropped > 0).then(|| {
         format!("Since its start, the task has left out records: {skipped} that failed, and {dropped} that were late or had no key.")

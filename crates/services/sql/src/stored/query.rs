@@ -4,7 +4,7 @@ use crate::catalog::{Relation, declared};
 use crate::error::{Checked, SqlError};
 use crate::expression::BindingRules;
 use crate::formats::SchemaStore;
-use crate::plan::{QueryPlan, plan_by};
+use crate::plan::{HistoryGaps, QueryPlan, plan_by};
 use crate::settings::{self, QuerySettings};
 use crate::syntax::tree::{Select, StatementTree};
 use crate::syntax::{parse, quoted_name};
@@ -179,7 +179,7 @@ impl StoredQuery {
     }
 
     pub(crate) fn topology(&self, schemas: Arc<dyn SchemaStore>) -> Checked<Topology> {
-        self.task_topology(schemas, TaskAdditions::default())
+        self.task_topology(schemas, TaskAdditions::default(), HistoryGaps::default())
     }
 
     /// Returns the topology for a later query, which cannot wait for this one without it.
@@ -191,10 +191,15 @@ impl StoredQuery {
         SqlError::new(format!("the query {}, which writes a source, cannot be planned: {why}", self.name))
     }
 
-    pub(super) fn task_topology(&self, schemas: Arc<dyn SchemaStore>, additions: TaskAdditions) -> Checked<Topology> {
+    pub(super) fn task_topology(
+        &self,
+        schemas: Arc<dyn SchemaStore>,
+        additions: TaskAdditions,
+        gaps: HistoryGaps,
+    ) -> Checked<Topology> {
         let is_lenient = self.settings.is(&settings::ERRORS_AS_NULL, "true");
         stored_topology(
-            Arc::new(self.plan()?),
+            Arc::new(QueryPlan { gaps, ..self.plan()? }),
             &self.target,
             &Surroundings { schemas, masks: None, is_lenient },
             additions,
@@ -205,6 +210,19 @@ impl StoredQuery {
 #[cfg(test)]
 mod tests {
     use super::{STATEMENTS, StoredQuery, VERSION};
+    use crate::plan::GapRule;
+
+    #[test]
+    fn gap_stops_a_query_of_an_earlier_release_only_if_it_asks_for_that() {
+        let rules = |setting: &str| {
+            let stream = "CREATE STREAM s (v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1)";
+            let query = StoredQuery::of_script(&format!("{setting} {stream}; {stream}; SELECT v FROM s"), "q").unwrap();
+            [2, 3].map(|version| StoredQuery { version, ..query.clone() }.gap_rule())
+        };
+        assert_eq!(rules(""), [GapRule::Count, GapRule::Fail]);
+        assert_eq!(rules("SET 'table.history.check'='true';"), [GapRule::Fail; 2]);
+        assert_eq!(rules("SET 'table.history.check'='false';"), [GapRule::Ignore; 2]);
+    }
 
     #[test]
     fn only_a_new_query_is_refused_for_mixed_json() {

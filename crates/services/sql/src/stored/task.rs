@@ -9,9 +9,11 @@ use super::indexer::start_index;
 use super::note::TaskNote;
 use super::present::{TableWriter, await_tables};
 use super::query::StoredQuery;
+use crate::error::Checked;
 use crate::formats::{RemoteSchemas, SchemaStore};
+use crate::plan::HistoryGaps;
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
-use crate::topology::{EarlyRows, HistoryGaps, TaskAdditions, record_failure};
+use crate::topology::{EarlyRows, TaskAdditions, record_failure};
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
 use ottla_connector::{Done, Fault, begin_wait, host};
 use ottla_host::BoxFuture;
@@ -55,7 +57,7 @@ impl Application for QueryApplication {
             let mut catalog = tokio::select! {
                 biased;
                 () = observer.stopping() => return Ok(()),
-                catalog = Box::pin(CatalogFollower::start(&task)) => catalog?,
+                catalog = Box::pin(self.follow_catalog(&task)) => catalog?,
             };
             let index = start_index(&self.query.target, &task, observer)?;
             let mut ran = Ok(ControlFlow::Continue(()));
@@ -71,6 +73,12 @@ impl Application for QueryApplication {
 }
 
 impl QueryApplication {
+    async fn follow_catalog(&self, task: &ApplicationTask) -> Done<CatalogFollower> {
+        let mut catalog = CatalogFollower::start(task).await?;
+        catalog.has_history = self.query.has_promised_history(&catalog.client, &self.schemas(task)?).await?;
+        Ok(catalog)
+    }
+
     /// Runs one instance. It is started anew if the query gets another place in its chain.
     async fn run_until_changed(
         &self,
@@ -80,9 +88,12 @@ impl QueryApplication {
     ) -> Done<ControlFlow<()>> {
         let skipped = Arc::new(AtomicU64::new(0));
         let schemas = self.schemas(task)?;
-        let gaps = match self.await_joined_tables(catalog, &schemas, observer).await? {
-            ControlFlow::Continue(gaps) => gaps,
-            ControlFlow::Break(interrupted) => return Ok(interrupted),
+        let tables = self.await_joined_tables(catalog, &schemas, observer).map_err(Fault::stuck)?;
+        let gaps = tokio::select! {
+            biased;
+            () = observer.stopping() => return Ok(ControlFlow::Break(())),
+            gaps = tables => gaps,
+            () = Box::pin(catalog.until_changed(&self.query)) => return Ok(ControlFlow::Continue(())),
         };
         let early_rows = Arc::<EarlyRows>::default();
         let input_delay_ms = Some(catalog.chains().input_delay_ms(&self.query).map_err(Fault::stuck)?);
@@ -90,8 +101,8 @@ impl QueryApplication {
         if let Some(doubt) = &result_style.doubt {
             tracing::warn!("{doubt}");
         }
-        let additions = TaskAdditions { result_style, input_delay_ms, early_rows: early_rows.clone(), gaps };
-        let topology = self.query.task_topology(schemas.clone(), additions).map_err(Fault::stuck)?;
+        let additions = TaskAdditions { result_style, input_delay_ms, early_rows: early_rows.clone() };
+        let topology = self.query.task_topology(schemas.clone(), additions, gaps).map_err(Fault::stuck)?;
         let _denial = catalog.is_denied.then(|| begin_wait(&format!(
                 "The worker may not read {CATALOG_TOPIC}, so the query does not wait for queries that write its sources. Give the worker's login the right Read on that topic."
             )));
@@ -121,31 +132,24 @@ impl QueryApplication {
         ended.await?.map(ControlFlow::Break)
     }
 
-    /// Continues with the gaps of the tables when the instance may start. Breaks with whether the task goes on with another one.
-    async fn await_joined_tables(
+    /// The future returns the gaps of the tables when the instance may start.
+    fn await_joined_tables(
         &self,
-        catalog: &mut CatalogFollower,
+        catalog: &CatalogFollower,
         schemas: &Arc<dyn SchemaStore>,
         observer: &dyn TaskObserver,
-    ) -> Done<ControlFlow<ControlFlow<()>, HistoryGaps>> {
+    ) -> Checked<BoxFuture<'static, HistoryGaps>> {
         let writers = catalog.chains().present_writers(&self.query).into_iter().map(|it| TableWriter::of(it, schemas));
-        let writers: Vec<TableWriter> = writers.collect::<Result<_, _>>().map_err(Fault::stuck)?;
-        let tables = catalog.chains().checked_tables(&self.query, schemas).map_err(Fault::stuck)?;
-        if writers.is_empty() && tables.is_empty() {
-            return Ok(ControlFlow::Continue(HistoryGaps::new()));
+        let writers: Vec<TableWriter> = writers.collect::<Checked<_>>()?;
+        let tables = catalog.chains().checked_tables(&self.query, schemas)?;
+        if !writers.is_empty() || !tables.is_empty() {
+            observer.running(&self.query.topics());
         }
-        observer.running(&self.query.topics());
-        let client = catalog.client.clone();
-        let ready = async {
+        let (client, rule) = (catalog.client.clone(), self.query.gap_rule());
+        Ok(Box::pin(async move {
             await_tables(&client, &writers).await;
-            await_gaps(&client, &tables).await
-        };
-        Ok(tokio::select! {
-            biased;
-            () = observer.stopping() => ControlFlow::Break(ControlFlow::Break(())),
-            gaps = Box::pin(ready) => ControlFlow::Continue(gaps),
-            () = Box::pin(catalog.until_changed(&self.query)) => ControlFlow::Break(ControlFlow::Continue(())),
-        })
+            await_gaps(&client, &tables, rule).await
+        }))
     }
 }
 
@@ -238,7 +242,7 @@ impl QueryApplication {
                 skipped: skipped.saturating_sub(last.counts.skipped),
                 dropped: dropped.saturating_sub(last.counts.dropped),
             });
-            note.update(now.counts, &now.time, early_rows.warning(), clock.monotonic());
+            note.update(now.counts, &now.time, early_rows.warnings(false), clock.monotonic());
             last = now;
         }
     }

@@ -3,7 +3,7 @@
 use super::chain::QueryChains;
 use super::query::StoredQuery;
 use crate::error::Checked;
-use crate::plan::{JoinMethod, PlannedJoin, QueryPlan};
+use crate::plan::{GapRule, JoinMethod, PlannedJoin, QueryPlan};
 use crate::settings::HISTORY;
 use crate::syntax::tree::JoinKind;
 
@@ -27,7 +27,7 @@ impl<'a> QueryChains<'a> {
         let of_tables = self
             .joined_by(query)
             .into_iter()
-            .filter(|_| query.checks_history())
+            .filter(|_| query.gap_rule() == GapRule::Fail)
             .filter_map(|table| self.inexact_history(table, has_records));
         eager_joins(query).into_iter().chain(of_tables).collect()
     }

@@ -2,7 +2,6 @@
 
 use super::early_rows::EarlyRows;
 use super::framing::TargetFraming;
-use super::gaps::HistoryGaps;
 use super::joins::{ENDLESS_MS, KeyPartitioner};
 use super::row::SqlRow;
 use super::sink::{RecordWriter, WrittenKey};
@@ -50,7 +49,6 @@ pub(crate) struct TaskAdditions {
     /// How long after their time rows can come from earlier queries. None if the rows have no stamps.
     pub(crate) input_delay_ms: Option<i64>,
     pub(crate) early_rows: Arc<EarlyRows>,
-    pub(crate) gaps: HistoryGaps,
 }
 
 pub(super) struct QueryBuilder<'a> {

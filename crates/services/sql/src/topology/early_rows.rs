@@ -1,4 +1,4 @@
-//! Counts the rows of a stream that miss their partner, because the table gets it only at a later time.
+//! Counts the rows of a stream that miss their partner, because the table gets or writes it only at a later time.
 
 use super::row::SqlRow;
 use crate::types::{RowKey, row_bytes};
@@ -17,23 +17,34 @@ pub(crate) struct EarlyRows {
     unmatched: Mutex<HashMap<RowKey, u64>>,
     /// The number of those rows for which the table has got a row later.
     count: AtomicU64,
+    /// The number of rows whose time is in a gap of their table.
+    in_gaps: AtomicU64,
 }
 
 impl EarlyRows {
-    /// Returns None unless there were such rows.
-    pub(crate) fn warning(&self) -> Option<String> {
-        let count = self.count.load(Ordering::Relaxed);
-        (count > 0).then(|| format!(
-            "Rows found no partner, because they are older than its row in the table: {count}. To join the present rows, write AS OF NOW behind the table."
-        ))
+    /// Returns a text for each kind of such rows. A query that `is_cut_short` has not read the rest of its tables.
+    pub(crate) fn warnings(&self, is_cut_short: bool) -> Vec<String> {
+        let unmatched = match self.count.load(Ordering::Relaxed) {
+            0 if is_cut_short => (
+                "Rows had found no partner when the query stopped, and may be older than its row in the table",
+                self.unmatched.lock().values().sum(),
+            ),
+            count => ("Rows found no partner, because they are older than its row in the table", count),
+        };
+        let in_gaps = (
+            "Rows may have met an outdated partner or none, because the table is not known to have written every change of their time",
+            self.in_gaps.load(Ordering::Relaxed),
+        );
+        let counted = [unmatched, in_gaps].into_iter().filter(|(_, count)| *count > 0);
+        counted
+            .map(|(rows, count)| {
+                format!("{rows}: {count}. To join the present rows, write AS OF NOW behind the table.")
+            })
+            .collect()
     }
 
-    /// Returns the warning of a query that has not read the rest of its tables, if rows are still without a partner.
-    pub(crate) fn doubt(&self) -> Option<String> {
-        let count: u64 = self.unmatched.lock().values().sum();
-        (count > 0).then(|| format!(
-            "Rows had found no partner when the query stopped, and may be older than its row in the table: {count}. To join the present rows, write AS OF NOW behind the table."
-        ))
+    pub(super) fn note_row_in_gap(&self) {
+        self.in_gaps.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(super) fn note_unmatched(&self, join: usize, key: &SqlRow) {

@@ -28,8 +28,8 @@ pub(crate) fn history_store(at: usize) -> String {
 }
 
 impl QueryBuilder<'_> {
-    /// Returns None if the rows of the stream meet the table at a position without a delay.
-    pub(super) fn table_history(&self, at: usize) -> Option<TableHistory> {
+    /// Returns how long after their time the rows of the stream can meet the table at a position.
+    pub(super) fn join_delay_ms(&self, at: usize) -> i64 {
         let plan = &self.evaluator.plan;
         let is_outer =
             |join: &PlannedJoin| matches!(join.method, JoinMethod::Streams(_)) && join.kind != JoinKind::Inner;
@@ -37,8 +37,13 @@ impl QueryBuilder<'_> {
             plan.joins[..at].iter().any(is_outer) || plan.sources[..at].iter().any(|it| it.relation.has_delayed_rows);
         // Without stamps, nothing bounds the delay.
         let is_endless = self.additions.input_delay_ms.is_none() && is_delayed;
-        let delay_ms = if is_endless { ENDLESS_MS } else { self.added_grace_ms(at - 1) };
-        (delay_ms > 0 && !plan.sources[at].is_present).then(|| {
+        if is_endless { ENDLESS_MS } else { self.added_grace_ms(at - 1) }
+    }
+
+    /// Returns None if the rows of the stream meet the table at a position without a delay.
+    pub(super) fn table_history(&self, at: usize) -> Option<TableHistory> {
+        let delay_ms = self.join_delay_ms(at);
+        (delay_ms > 0 && !self.evaluator.plan.sources[at].is_present).then(|| {
             let (name, kept) = (history_store(at), TimeWindows::tumbling(duration(1)).grace(duration(delay_ms)));
             TableHistory { replaced: self.streams.window_store(&name, kept), name, delay_ms }
         })

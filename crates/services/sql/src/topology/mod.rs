@@ -18,7 +18,6 @@ mod steps;
 pub(crate) use builder::{Execution, Surroundings, TaskAdditions, bare_topology, stored_topology};
 pub(crate) use early_rows::EarlyRows;
 pub(crate) use framing::TargetFraming;
-pub(crate) use gaps::HistoryGaps;
 pub(crate) use history::history_store;
 pub(crate) use row::SqlRow;
 pub(crate) use sink::RecordWriter;

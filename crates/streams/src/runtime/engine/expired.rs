@@ -14,7 +14,8 @@ use std::collections::BTreeMap;
 /// The changelog of a store, whose first records were deleted.
 pub(in crate::runtime) struct ShortenedChangelog<'a> {
     pub(in crate::runtime) store: &'a Store,
-    pub(in crate::runtime) is_empty: bool,
+    /// The timestamp of its first record. None if it is empty.
+    pub(in crate::runtime) begins_at: Option<i64>,
     /// When an empty one was last written, if its partition remembers that.
     pub(in crate::runtime) written_at: Option<i64>,
     /// `windowstore.changelog.additional.retention.ms`.
@@ -36,7 +37,7 @@ impl Engine {
     pub(in crate::runtime) fn note_expiry(
         &self,
         id: TaskId,
-        &ShortenedChangelog { store, is_empty, written_at, additional_retention_ms }: &ShortenedChangelog<'_>,
+        &ShortenedChangelog { store, begins_at, written_at, additional_retention_ms }: &ShortenedChangelog<'_>,
         committed: &BTreeMap<TopicPartition, Committed>,
     ) -> Result<(), IntegrityError> {
         let running = self.tasks.get(&id).filter(|running| running.timeline.is_some());
@@ -44,10 +45,11 @@ impl Engine {
         let offsets = running.inputs.iter().filter_map(|input| committed.get(&input.place()));
         let unstamped = offsets.map(|it| Progress::decode(&it.metadata)).filter(|it| it.stamped.is_none());
         let Some(time) = unstamped.filter_map(|it| it.time).max() else { return Ok(()) };
-        if is_empty && written_at.is_none() {
+        // Retention leaves such a changelog too, after a pause in the input.
+        if written_at.is_none() && begins_at.is_none_or(|at| at.saturating_add(kept.retention_ms) > time) {
             tracing::warn!(
                 topic = %store.topic,
-                "the changelog of windows is empty; unless retention has emptied it, open windows lack rows and need a reset of the application"
+                "the changelog of windows lacks its first records; unless retention has deleted them, open windows lack rows and need a reset of the application"
             );
         }
         // Each window that retention has deleted had closed by this time.
@@ -58,7 +60,7 @@ impl Engine {
         if time >= closed_by && !is_deleted {
             return Ok(());
         }
-        if kept.emits_final && is_empty {
+        if kept.emits_final && begins_at.is_none() {
             return Err(IntegrityError::Shortened { place: TopicPartition::new(&store.topic, id.partition) });
         }
         running.task.cx.close_until(&loss_name(store), if is_deleted { time } else { time.min(expired_until) });

@@ -1,7 +1,7 @@
 //! What a committed offset says beside the offset, in Kafka Streams' format: so an application of either kind goes on where the
 //! other has stopped.
 
-use crate::chain::ChangeHistory;
+use crate::chain::{ChangeHistory, plausible};
 use crate::runtime::time::SavedTime;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -34,15 +34,23 @@ pub(in crate::runtime) fn saved_time(metadata: &str) -> Option<SavedTime> {
 impl ChangeHistory {
     /// Returns what a task has committed with one of its offsets. A task without state has no gap.
     #[must_use]
-    pub fn committed(offset: &Committed) -> ChangeHistory {
-        let Progress { time, history, stamped, .. } = Progress::decode(&offset.metadata);
-        // Without stamps, nothing is known about the rows so far.
-        let unknown = || stamped.is_none().then(|| ChangeHistory { gap: 0..time.unwrap_or(0), is_merging: true });
-        history.or_else(unknown).unwrap_or_default()
+    pub fn committed(offset: &Committed, now: i64) -> ChangeHistory {
+        Progress::decode(&offset.metadata).known_history(now).unwrap_or_default()
     }
 }
 
 impl Progress {
+    /// Returns the stamp of the rows so far, for an offset that was committed without stamps.
+    pub(super) fn unstamped_time(&self, now: i64) -> i64 {
+        self.time.map_or(-1, |time| plausible(time, -1, now))
+    }
+
+    /// Without stamps, any change so far may have been merged.
+    pub(super) fn known_history(&self, now: i64) -> Option<ChangeHistory> {
+        let unstamped = || self.stamped.is_none().then(|| ChangeHistory::merging(0..self.unstamped_time(now), now));
+        self.history.clone().or_else(unstamped)
+    }
+
     /// Returns the metadata of a committed offset.
     pub(in crate::runtime) fn encode(&self) -> String {
         let mut bytes = vec![VERSION];

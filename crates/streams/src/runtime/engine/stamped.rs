@@ -1,15 +1,16 @@
 //! How tasks with stamps take their records, and follow their watermarks.
 
-use super::{Common, Engine, Input, Running, Turn};
+use super::{Common, Engine, Input, Progress, Running, Turn};
 use crate::chain::{ChangeHistory, Fault, RawRecord, TaskStamps};
 use crate::runtime::time::{
-    InputClock, InputRole, InputStep, RowTime, SavedTime, StampedRow, TaskTimeline, TimeReport, TimeRules, TimeSurvey,
-    writer_id,
+    InputClock, InputRole, InputStep, RowTime, StampedRow, TaskTimeline, TimeReport, TimeRules, TimeSurvey, writer_id,
 };
 use crate::runtime::topics::TaskId;
-use crate::stores::{CacheMemory, StateError};
+use crate::stores::{CacheMemory, StateError, Store};
 use crate::task::Task;
 use std::io;
+use std::ops::Bound;
+use std::rc::Rc;
 
 impl Common {
     /// Returns the stamps for the context of a task, if the application has stamps.
@@ -36,7 +37,9 @@ impl Common {
         let is_ordered = task.needs_order || if has_state { *orders_all } else { stages.is_retimed(id.group) };
         if let Some(stamps) = task.cx.stamps.as_ref().filter(|_| has_state) {
             let has_cache = task.stores.iter().any(|store| store.merges_changes());
-            stamps.history.replace(Some(ChangeHistory { gap: 0..0, is_merging: has_cache || !is_ordered }));
+            stamps
+                .history
+                .replace(Some(ChangeHistory { is_merging: has_cache || !is_ordered, ..ChangeHistory::default() }));
             stamps.keeps_cached_order.set(has_cache && task.stores.len() == 1);
         }
         Some(TaskTimeline::new(inputs.iter().map(clock).collect(), is_ordered, has_state))
@@ -92,24 +95,28 @@ impl StampedTask<'_> {
         Ok(steps)
     }
 
-    /// `time` is the largest time of the partition, for an offset that was committed without stamps.
-    pub(super) fn resume(self, index: usize, offset: i64, saved: Option<&SavedTime>, time: i64) {
-        match saved {
+    pub(super) fn resume(self, index: usize, offset: i64, progress: &Progress, now: i64) {
+        self.resume_history(progress, now);
+        match &progress.stamped {
             Some(saved) => self.timeline.resume(index, offset, saved, self.stamps),
-            None => self.timeline.resume_unstamped(index, offset, time, self.stamps),
+            None => self.timeline.resume_unstamped(index, offset, progress.unstamped_time(now), self.stamps),
         }
     }
 
-    /// Takes over the gap of a committed offset. `time` is as in `resume`.
-    pub(super) fn resume_history(&self, saved: Option<ChangeHistory>, stamped: Option<&SavedTime>, time: i64) {
+    fn resume_history(&self, progress: &Progress, now: i64) {
         let Some(history) = &mut *self.stamps.history.borrow_mut() else { return };
-        let Some(stamped) = stamped else { return history.widen(0..time) };
-        // An offset with stamps and without a history counts as one of the present settings.
-        history.widen(saved.map_or(0..if history.is_merging { stamped.stamp() } else { 0 }, |saved| saved.gap));
-        if self.timeline.is_ordered() {
+        history.include(&progress.known_history(now).unwrap_or_default());
+        let has_rows = |store: &Rc<Store>| !store.page(&Bound::Unbounded, &Bound::Unbounded, 1).is_empty();
+        let further = match &progress.stamped {
+            // An offset with stamps and without a history counts as one of the present settings.
+            Some(saved) if progress.history.is_none() && history.is_merging => 0..saved.stamp(),
             // If the task has not ordered its rows before, those in between come out with the later stamp.
-            history.widen(stamped.watermark()..stamped.stamp());
-        }
+            Some(saved) if self.timeline.is_ordered() => saved.watermark()..saved.stamp(),
+            // A reset of the offsets has removed the gap of the rows so far.
+            None if progress.time.is_none() && self.task.stores.iter().any(has_rows) => 0..now,
+            _ => return,
+        };
+        history.include(&ChangeHistory::merging(further, now));
     }
 
     pub(super) fn note_commit(self) {

@@ -7,8 +7,8 @@ use crate::runtime::settings::Role;
 use crate::runtime::state::{Open, Restorer};
 use crate::runtime::topics::{TaskId, integrity};
 use crate::runtime::writer::Ending;
-use ottla_client::admin::Producers;
-use ottla_client::{Committed, ConsumeError, Partitions, Position, Start, TopicPartition};
+use ottla_client::admin::{LogOffsets, Producers};
+use ottla_client::{At, Committed, ConsumeError, Partitions, Position, Start, TopicPartition};
 use ottla_host::CollectTree;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -102,16 +102,22 @@ impl Worker {
         open: &Open,
         committed: &BTreeMap<TopicPartition, Committed>,
     ) -> Result<(), StreamsError> {
-        let (is_empty, mut written_at) = (open.lag() == 0, None);
         let takes_up_stamps =
             self.shared.common.time.is_some() && committed.values().any(|it| saved_time(&it.metadata).is_none());
-        if is_empty && takes_up_stamps && open.store.spec.kind.kept().is_some() {
-            let mut found =
-                self.shared.clients.of(Role::Restore).admin().describe(Producers::of([place.clone()])).await?;
+        if !takes_up_stamps || open.store.spec.kind.kept().is_none() {
+            return Ok(());
+        }
+        let admin = self.shared.clients.of(Role::Restore).admin();
+        let (mut begins_at, mut written_at) = (None, None);
+        if open.lag() == 0 {
+            let mut found = admin.describe(Producers::of([place.clone()])).await?;
             written_at = found.remove(place).transpose()?.iter().flatten().map(|it| it.last_timestamp_ms).max();
+        } else {
+            let mut found = admin.describe(LogOffsets::of([place.clone()], At::Time(0))).await?;
+            begins_at = found.remove(place).transpose()?.flatten().and_then(|first| first.timestamp);
         }
         let additional_retention_ms = self.shared.options.topics.additional_retention_ms;
-        let changelog = ShortenedChangelog { store: &open.store, is_empty, written_at, additional_retention_ms };
+        let changelog = ShortenedChangelog { store: &open.store, begins_at, written_at, additional_retention_ms };
         Ok(self.engine.note_expiry(task, &changelog, committed)?)
     }
 
