@@ -153,6 +153,7 @@ class PartnerStory:
         group = f"connect-{self._pause('NEWEST')}"
         reset = ("consumer-groups", "--group", group, "--reset-offsets", "--all-topics", "--to-latest", "--execute")
         until(f"{group} is reset", lambda: self.site.attempt(*reset).returncode == 0)
+        contains(self.site.try_sql(RATED.format("newest")).stderr, "every change of their time")
         self.site.sql("RESUME newest")
         self._stops("STOPPED_AFTER_RESET", "NEWEST")
 

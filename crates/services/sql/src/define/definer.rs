@@ -32,7 +32,7 @@ pub(crate) trait TopicCatalog {
 
     fn has_records(&self, topic: &str) -> Checked<bool>;
 
-    /// Returns the gaps of the stored tables whose rows reach a topic. If they cannot be read, all time until now is one.
+    /// Returns the gaps of the stored tables whose rows reach a topic.
     fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> Vec<ChangeHistory>;
 
     /// Returns a stream for a topic that no statement has declared, or None if no topic has this name.

@@ -10,7 +10,7 @@ use crate::formats::{
     named_message, read_json, sql_type, unsampled_parts, with_texts_for_unsampled,
 };
 use crate::plan::Purpose;
-use crate::stored::QueryChains;
+use crate::stored::{QueryChains, unknown_gaps};
 use crate::syntax::tree::{Identifier, RelationKind};
 use crate::types::SqlType;
 use ottla_client::Wait;
@@ -239,9 +239,8 @@ impl TopicCatalog for ClusterTopics {
     }
 
     fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> Vec<ChangeHistory> {
-        let read = chains.origins(topic.to_owned(), &self.schemas).and_then(|it| Ok(it.gaps(&self.client).wait()?.0));
-        let now = self.client.host().clock.wall().0;
-        read.unwrap_or_else(|_| vec![ChangeHistory::merging(0..now, now)])
+        let origins = chains.origins(topic.to_owned(), &self.schemas);
+        origins.map_or_else(|_| unknown_gaps(&self.client), |origins| origins.present_gaps(&self.client).wait())
     }
 
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>> {

@@ -16,9 +16,10 @@ use ottla_connector::{Done, Fault};
 use ottla_streams::ChangeHistory;
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
+use std::time::Duration;
 
-/// The histories that have a gap.
-type GappedHistories = Vec<ChangeHistory>;
+/// A query that only counts the rows in gaps waits so long for the offsets of their tables.
+const READ_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The topic of a table, with all stored tables whose rows reach it.
 pub(crate) struct TableOrigins {
@@ -26,7 +27,7 @@ pub(crate) struct TableOrigins {
     /// Each with whether the `TIMESTAMP` of a later table gives its rows other times.
     writers: Vec<(TableWriter, bool)>,
     /// The gaps of those whose queries have ended.
-    ended: GappedHistories,
+    ended: Vec<ChangeHistory>,
 }
 
 impl StoredQuery {
@@ -42,10 +43,10 @@ impl StoredQuery {
         if self.target.kind != RelationKind::Table || is_turned_off {
             return Ok(false);
         }
-        match committed(client, &(TableWriter::of(self, schemas).map_err(Fault::stuck)?, false)).await {
+        match committed(client, &TableWriter::of(self, schemas).map_err(Fault::stuck)?).await {
             // The instance reports a missing topic with its remedy.
             Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(false),
-            read => Ok(read?.1),
+            read => Ok(read.map(|(histories, is_final)| is_final && !histories.is_empty())?),
         }
     }
 }
@@ -85,39 +86,56 @@ fn placed(mut history: ChangeHistory, is_retimed: bool) -> Option<ChangeHistory>
     has_gap.then_some(history)
 }
 
-/// Returns the gaps that the tasks of a query have committed, and whether they are final.
-async fn committed(
-    client: &Client,
-    (writer, is_retimed): &(TableWriter, bool),
-) -> Result<(GappedHistories, bool), RequestError> {
+/// Returns the histories that the tasks of a query have committed, and whether their gaps are final.
+async fn committed(client: &Client, writer: &TableWriter) -> Result<(Vec<ChangeHistory>, bool), RequestError> {
     let offsets = client.admin().describe(Offsets::of(group_of(&writer.name))).await?;
-    let history = |offset| ChangeHistory::committed(offset, client.host().clock.wall().0);
-    let is_whole = |place| offsets.get(place).is_some_and(|it| !history(it).is_merging);
-    let is_final = !offsets.is_empty() && writer.places(client).await?.iter().all(is_whole);
-    Ok((offsets.values().filter_map(|it| placed(history(it), *is_retimed)).collect(), is_final))
+    let now = client.host().clock.wall().0;
+    let histories: Vec<_> = offsets.values().filter_map(|offset| ChangeHistory::committed(offset, now)).collect();
+    let is_final = !offsets.is_empty()
+        && histories.iter().all(|history| !history.is_merging)
+        && writer.places(client).await?.iter().all(|place| offsets.contains_key(place));
+    Ok((histories, is_final))
 }
 
 impl TableOrigins {
     /// Returns the gaps so far, and whether they are final.
-    pub(crate) async fn gaps(&self, client: &Client) -> Result<(GappedHistories, bool), RequestError> {
+    pub(crate) async fn gaps(&self, client: &Client) -> Result<(Vec<ChangeHistory>, bool), RequestError> {
         let (mut all, mut are_final) = (self.ended.clone(), true);
-        for writer in &self.writers {
-            let (gaps, is_final) = committed(client, writer).await?;
-            all.extend(gaps);
+        for (writer, is_retimed) in &self.writers {
+            let (histories, is_final) = committed(client, writer).await?;
+            all.extend(histories.into_iter().filter_map(|history| placed(history, *is_retimed)));
             are_final &= is_final;
         }
         Ok((all, are_final))
     }
+
+    /// Returns the gaps so far, without waiting for the tables.
+    pub(crate) async fn present_gaps(&self, client: &Client) -> Vec<ChangeHistory> {
+        let read = client.host().within(READ_WAIT_MAX, Box::pin(self.gaps(client))).await;
+        read.and_then(Result::ok).map_or_else(|| unknown_gaps(client), |(all, _)| all)
+    }
+
+    async fn final_gaps(&self, client: &Client) -> Vec<ChangeHistory> {
+        let mut all = self.ended.clone();
+        for (writer, is_retimed) in &self.writers {
+            let last = || async { committed(client, writer).await.map(|(all, is_final)| is_final.then_some(all)) };
+            let histories = writer.poll("Before its join", "which does not write every change yet", last).await;
+            all.extend(histories.into_iter().filter_map(|history| placed(history, *is_retimed)));
+        }
+        all
+    }
+}
+
+/// If the gaps of a table cannot be read, all time until now is one.
+pub(crate) fn unknown_gaps(client: &Client) -> Vec<ChangeHistory> {
+    let now = client.host().clock.wall().0;
+    vec![ChangeHistory::merging(0..now, now)]
 }
 
 pub(super) async fn await_gaps(client: &Client, tables: &[TableOrigins], rule: GapRule) -> HistoryGaps {
     let mut found = HistoryGaps { rule, ..HistoryGaps::default() };
     for table in tables {
-        let mut all = table.ended.clone();
-        for writer in &table.writers {
-            let last = || async { committed(client, writer).await.map(|(gaps, is_final)| is_final.then_some(gaps)) };
-            all.extend(writer.0.poll("Before its join", "which does not write every change yet", last).await);
-        }
+        let all = if rule == GapRule::Fail { table.final_gaps(client).await } else { table.present_gaps(client).await };
         found.times.insert(table.topic.clone(), all.into_iter().map(|history| history.gap).collect());
     }
     found

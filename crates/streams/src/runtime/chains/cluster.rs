@@ -110,7 +110,7 @@ impl SimulatedCluster {
     /// Returns the gaps that the tasks of the last application have committed.
     fn gaps(&self) -> Vec<Range<i64>> {
         let offsets = self.offsets.values().next_back().unwrap();
-        offsets.values().map(|offset| ChangeHistory::committed(offset, 0).gap).collect()
+        offsets.values().filter_map(|offset| Some(ChangeHistory::committed(offset, 0)?.gap)).collect()
     }
 
     /// Returns the records of the last topic up to a stamp.

@@ -32,23 +32,23 @@ pub(in crate::runtime) fn saved_time(metadata: &str) -> Option<SavedTime> {
 }
 
 impl ChangeHistory {
-    /// Returns what a task has committed with one of its offsets. A task without state has no gap.
+    /// Returns what a task has committed with one of its offsets. A task without state has no history.
     #[must_use]
-    pub fn committed(offset: &Committed, now: i64) -> ChangeHistory {
-        Progress::decode(&offset.metadata).known_history(now).unwrap_or_default()
+    pub fn committed(offset: &Committed, now: i64) -> Option<ChangeHistory> {
+        Progress::decode(&offset.metadata).known_history(now)
     }
 }
 
 impl Progress {
     /// Returns the stamp of the rows so far, for an offset that was committed without stamps.
-    pub(super) fn unstamped_time(&self, now: i64) -> i64 {
-        self.time.map_or(-1, |time| plausible(time, -1, now))
+    pub(super) fn unstamped_time(&self, now: i64) -> Option<i64> {
+        self.time.map(|time| plausible(time, -1, now))
     }
 
-    /// Without stamps, any change so far may have been merged.
+    /// Without stamps, any change so far may have been merged. After a reset, an offset does not even have a time.
     pub(super) fn known_history(&self, now: i64) -> Option<ChangeHistory> {
-        let unstamped = || self.stamped.is_none().then(|| ChangeHistory::merging(0..self.unstamped_time(now), now));
-        self.history.clone().or_else(unstamped)
+        let until = self.unstamped_time(now).unwrap_or(now);
+        self.history.clone().or_else(|| self.stamped.is_none().then(|| ChangeHistory::merging(0..until, now)))
     }
 
     /// Returns the metadata of a committed offset.

@@ -99,23 +99,25 @@ impl StampedTask<'_> {
         self.resume_history(progress, now);
         match &progress.stamped {
             Some(saved) => self.timeline.resume(index, offset, saved, self.stamps),
-            None => self.timeline.resume_unstamped(index, offset, progress.unstamped_time(now), self.stamps),
+            None => {
+                self.timeline.resume_unstamped(index, offset, progress.unstamped_time(now).unwrap_or(-1), self.stamps)
+            }
         }
     }
 
     fn resume_history(&self, progress: &Progress, now: i64) {
         let Some(history) = &mut *self.stamps.history.borrow_mut() else { return };
-        history.include(&progress.known_history(now).unwrap_or_default());
         let has_rows = |store: &Rc<Store>| !store.page(&Bound::Unbounded, &Bound::Unbounded, 1).is_empty();
         let further = match &progress.stamped {
             // An offset with stamps and without a history counts as one of the present settings.
             Some(saved) if progress.history.is_none() && history.is_merging => 0..saved.stamp(),
             // If the task has not ordered its rows before, those in between come out with the later stamp.
             Some(saved) if self.timeline.is_ordered() => saved.watermark()..saved.stamp(),
-            // A reset of the offsets has removed the gap of the rows so far.
-            None if progress.time.is_none() && self.task.stores.iter().any(has_rows) => 0..now,
-            _ => return,
+            // These offsets were set before the first start.
+            None if progress.time.is_none() && !self.task.stores.iter().any(has_rows) => return,
+            _ => 0..0,
         };
+        history.include(&progress.known_history(now).unwrap_or_default());
         history.include(&ChangeHistory::merging(further, now));
     }
 

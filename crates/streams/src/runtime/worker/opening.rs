@@ -114,7 +114,7 @@ impl Worker {
             written_at = found.remove(place).transpose()?.iter().flatten().map(|it| it.last_timestamp_ms).max();
         } else {
             let mut found = admin.describe(LogOffsets::of([place.clone()], At::Time(0))).await?;
-            begins_at = found.remove(place).transpose()?.flatten().and_then(|first| first.timestamp);
+            begins_at = found.remove(place).transpose()?.flatten().and_then(|first| first.timestamp).or(Some(i64::MAX));
         }
         let additional_retention_ms = self.shared.options.topics.additional_retention_ms;
         let changelog = ShortenedChangelog { store: &open.store, begins_at, written_at, additional_retention_ms };

@@ -72,8 +72,11 @@ impl FinitePlanner<'_> {
                     scope.columns.iter().chain(&scope.fallbacks).map(|it| it.value.clone()).collect();
                 values.retain(|value| value.column().is_some());
                 values.sort_by_key(Expression::column);
-                let input =
-                    FromInput::Topology(plan.into(), Select::all_of(SourceRows::One, select.span).into(), values);
+                let input = FromInput::Topology(
+                    self.definer.with_gaps(plan).into(),
+                    Select::all_of(SourceRows::One, select.span).into(),
+                    values,
+                );
                 Ok(Some((FromClause { inputs: vec![(input, 0..scope.width)], joins: Vec::new() }, scope)))
             }
             (Some(Err(error)), Some(clause)) if clause.within.is_some() => Err(error),
