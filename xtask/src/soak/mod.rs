@@ -42,6 +42,7 @@ struct SoakRecord<'a> {
 /// Runs the named suites, or else all that have no result for this commit. An error names those that have failed at this commit.
 pub fn soak(root: &Path, words: &[&str]) -> Result<String, String> {
     let (build, mark, words) = match words {
+        ["--unoptimized"] => return Err("--unoptimized needs the names of suites".to_owned()),
         ["--unoptimized", words @ ..] => (UNOPTIMIZED_BUILD, UNOPTIMIZED, words),
         words => (BUILD, "", words),
     };
@@ -133,7 +134,8 @@ impl<'a> SoakRecord<'a> {
         if failed.is_empty() {
             Ok(counts)
         } else {
-            Err(format!("{counts}\nrepeat them with: cargo xtask soak {}", failed.join(" ")))
+            let option = if commit.ends_with(UNOPTIMIZED) { " --unoptimized" } else { "" };
+            Err(format!("{counts}\nrepeat them with: cargo xtask soak{option} {}", failed.join(" ")))
         }
     }
 }
@@ -148,11 +150,13 @@ fn saved_results(root: &Path) -> Result<LatestResults, String> {
 
 fn suite_command(root: &Path, suite: &SoakSuite, commit: &str) -> Command {
     let mut command = Command::new("timeout");
-    command.args(["--foreground", "--verbose", "--kill-after=2m", SUITE_TIME_MAX, "bash", "-c", &suite.command]);
+    command.args(["--foreground", "--verbose", "--kill-after=2m", SUITE_TIME_MAX, "bash", "-c"]);
     // Another program than that of this commit would get its results.
     command.env_remove("OTTLA_BIN").current_dir(root).stdin(Stdio::null());
     if commit.ends_with(UNOPTIMIZED) {
-        command.env("OTTLA_BIN", target_folder(root).join("debug/ottla"));
+        command.env("OTTLA_BIN", target_folder(root).join("debug/ottla")).arg(suite.command.replace(" --release", ""));
+    } else {
+        command.arg(&suite.command);
     }
     command
 }

@@ -46,6 +46,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("hostile-clients", "cargo test --release -p ottla-cli --test tools hostile::"),
     ("many-threads", "OTTLA_ROUNDS=100 cargo test --release -p ottla-broker --test sockets many_threads"),
     ("fuzz", "OTTLA_FUZZ_ROUNDS=1000000 cargo test --release -p ottla-fuzz"),
+    ("drill", "interop/run drill --seed 5 --rounds 3 --minutes 2"),
     ("kill9-moved", "cargo run --release -p ottla-bench -- kill9 --rounds 20 --end move"),
     ("tier-figures", "interop/run tier-figures --megabytes 2000"),
     ("streams-kills", "cargo test --release -p ottla-streams --test streams -- --ignored after_50_kills"),

@@ -257,7 +257,7 @@ impl Connection {
             answered |= self.queue_answers();
             if !self.begin_all(task) {
                 // A held round waits for a further request, which a client with Nagle's algorithm sends only after an ACK.
-                if self.peer.pipeline.take_held() {
+                if self.peer.pipeline.take_held() && self.outbox.is_empty() {
                     self.socket.acknowledge_now();
                 }
                 return answered;

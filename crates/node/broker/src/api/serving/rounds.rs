@@ -1,7 +1,7 @@
 //! Lets dense produce requests share a round of replication, by holding the followers' fetches for a moment.
 //!
 //! A round costs the same for one small batch as for several. A hold usually ends with a later request, which then waits for
-//! nothing and shows that the producers were not blocked. If several holds in a row end without a request, the producers may wait
+//! nothing and shows that the producers were not blocked. If most holds end without a request, the producers may wait
 //! for their responses, so holds pause for a growing time. A hold only delays a fetch, so no promise depends on it.
 
 use ottla_host::{Host, Monotonic};
@@ -47,7 +47,7 @@ struct RoundPace {
     since: Monotonic,
     bytes: usize,
     is_held: bool,
-    /// The holds in a row that no request has ended.
+    /// How many more holds have lately ended without a request than with one.
     misses: u8,
     pause: Duration,
     paused_until: Monotonic,
@@ -110,7 +110,7 @@ impl RoundPace {
             return;
         }
         if self.is_held && is_due {
-            (self.pause, self.misses) = (self.pause / 2, 0);
+            (self.pause, self.misses) = (self.pause / 2, self.misses.saturating_sub(1));
         }
         self.end_round(now);
     }
@@ -118,7 +118,7 @@ impl RoundPace {
     /// Ends the round with this deadline, unless a request or another follower has ended it.
     fn expire(&mut self, deadline: Monotonic) {
         if self.deadline() == Some(deadline) {
-            self.misses = self.misses.saturating_add(1);
+            self.misses = self.misses.min(MISSES_MAX) + 1;
             if self.misses > MISSES_MAX {
                 self.pause = (self.pause * 4 + ROUND).min(PAUSE_MAX);
                 self.paused_until = deadline + self.pause;
