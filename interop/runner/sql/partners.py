@@ -134,6 +134,7 @@ class PartnerStory:
     def gap_before_a_new_timestamp(self) -> None:
         self.site.sql("CREATE TABLE newest AS SELECT item, MAX(n) AS n, MAX(t) AS t FROM rates GROUP BY item")
         self.site.until_rows("SELECT item, n FROM newest", [("rum", 2), ("tea", 399)])
+        contains(self.site.try_sql(f"{RATED.format('newest')} EMIT CHANGES LIMIT 1").stderr, "NEWEST may lack some changes")
         self.site.sql(f"""CREATE TABLE retimed WITH (TIMESTAMP='t') AS SELECT * FROM newest;
             SET 'auto.offset.reset'='latest'; CREATE STREAM live AS {RATED.format("retimed")}""")
         self.site.sql(f"INSERT INTO trades (item, n, t) VALUES ('tea', 600, {time.time_ns() // 1_000_000})")
@@ -156,6 +157,10 @@ class PartnerStory:
         contains(self.site.try_sql(RATED.format("newest")).stderr, "every change of their time")
         self.site.sql("RESUME newest")
         self._stops("STOPPED_AFTER_RESET", "NEWEST")
+        self._pause("NEWEST")
+        until(f"{group} is deleted", lambda: self.site.attempt("consumer-groups", "--group", group, "--delete").returncode == 0)
+        self.site.sql("TERMINATE newest")
+        self._stops("STOPPED_WITHOUT_OFFSETS", "NEWEST")
 
     def _pause(self, result: str) -> str:
         """Returns the name of the query."""

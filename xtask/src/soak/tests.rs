@@ -90,13 +90,13 @@ fn suite_that_finds_no_test_fails() {
 
 #[test]
 fn each_lane_is_a_suite_and_judges_from_outside_come_first() {
-    let suites = all_suites(&["a-new-lane", "drill", "java", "readme-picture", "sql-short"]);
+    let suites = all_suites(&["a-new-lane", "java", "kill9", "readme-picture", "sql-short"]);
     let commands = |name: &str| Vec::from_iter(suites.iter().filter(|it| it.name == name).map(|it| &*it.command));
 
     assert_eq!(suites[0].name, "java");
     assert_eq!(commands("a-new-lane"), ["interop/run a-new-lane"]);
-    assert_eq!(commands("drill"), ["interop/run drill"]);
-    assert_eq!(commands("drill-long"), ["interop/run drill --rounds 20"]);
+    assert_eq!(commands("kill9"), ["interop/run kill9"]);
+    assert_eq!(commands("kill9-long"), ["interop/run kill9 --rounds 100"]);
     assert!(commands("sql-short").is_empty());
     assert_eq!(commands("readme-picture").len(), 1);
 }

@@ -7,12 +7,11 @@ use crate::error::Checked;
 use crate::formats::{RecordFormat, SchemaStore};
 use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan};
 use crate::settings::{HISTORY, QuerySettings};
-use crate::stored::{NEWEST_VERSION, QueryChains, StoredQuery};
+use crate::stored::{NEWEST_VERSION, QueryChains, StoredQuery, TableHistories};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
 use crate::types::SqlType;
 use ottla_client::data::Part;
-use ottla_streams::ChangeHistory;
 use std::hash::{BuildHasher, RandomState};
 
 /// The most characters of a relation's name in that of its query. The names of internal topics are longer still.
@@ -33,7 +32,7 @@ pub(crate) trait TopicCatalog {
     fn has_records(&self, topic: &str) -> Checked<bool>;
 
     /// Returns the gaps of the stored tables whose rows reach a topic.
-    fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> Vec<ChangeHistory>;
+    fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> TableHistories;
 
     /// Returns a stream for a topic that no statement has declared, or None if no topic has this name.
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>>;
@@ -104,12 +103,14 @@ impl Definer<'_> {
     }
 
     /// Completes the plan of a bare query. Its reader sees a warning beside the rows, so a gap does not stop it by default.
-    pub(crate) fn with_gaps(&self, mut plan: QueryPlan) -> QueryPlan {
+    pub(crate) fn with_gaps(&self, mut plan: QueryPlan, select: &Select) -> QueryPlan {
         let rule = GapRule::Count.unless_set(self.settings);
         plan.gaps.rule = rule;
         for topic in plan.joined_tables().into_iter().filter(|_| rule != GapRule::Ignore) {
-            let histories = self.topics.gapped_histories(&topic, &self.catalog.chains());
-            plan.gaps.times.insert(topic, histories.into_iter().map(|history| history.gap).collect());
+            let (histories, are_final) = self.topics.gapped_histories(&topic, &self.catalog.chains());
+            // A bare query does not make a table write every change, so one that follows it can meet a new gap at any time.
+            let later = (select.emit.is_some() && !are_final).then_some(0..i64::MAX);
+            plan.gaps.times.insert(topic, histories.into_iter().map(|history| history.gap).chain(later).collect());
         }
         plan
     }

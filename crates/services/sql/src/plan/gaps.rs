@@ -21,6 +21,18 @@ pub(crate) struct HistoryGaps {
     pub(crate) times: BTreeMap<String, Vec<Range<i64>>>,
 }
 
+impl HistoryGaps {
+    /// Returns what a query without an end says at its start, because it reports its counts only when it stops.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        let gapped = self.times.iter().filter(|(_, times)| self.rule == GapRule::Count && !times.is_empty());
+        gapped.map(|(topic, _)| {
+            format!(
+                "The topic {topic} may lack some changes of its table, so rows can meet an outdated partner or none."
+            )
+        })
+    }
+}
+
 impl GapRule {
     /// Returns the rule that `table.history.check` gives, or this one if it is not set.
     pub(crate) fn unless_set(self, settings: &QuerySettings) -> GapRule {

@@ -60,7 +60,7 @@ impl ClusterTopics {
         let known = (chains.ended.delay_ms(topic), chains.ended.history(topic));
         let mut new = (chains.result_delay_ms(query)?.max(known.0), known.1.clone());
         if query.target.kind == RelationKind::Table {
-            self.gapped_histories(topic, &chains).iter().for_each(|history| new.1.include(history));
+            self.gapped_histories(topic, &chains).0.iter().for_each(|history| new.1.include(history));
         }
         if new == known {
             return Ok(());

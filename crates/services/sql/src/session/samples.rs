@@ -10,7 +10,7 @@ use crate::formats::{
     named_message, read_json, sql_type, unsampled_parts, with_texts_for_unsampled,
 };
 use crate::plan::Purpose;
-use crate::stored::{QueryChains, unknown_gaps};
+use crate::stored::{QueryChains, TableHistories, unknown_gaps};
 use crate::syntax::tree::{Identifier, RelationKind};
 use crate::types::SqlType;
 use ottla_client::Wait;
@@ -19,7 +19,6 @@ use ottla_client::data::Part;
 use ottla_connector::Value;
 use ottla_schema::client::{SchemaId, read_message_path};
 use ottla_search::Cursor;
-use ottla_streams::ChangeHistory;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -238,7 +237,7 @@ impl TopicCatalog for ClusterTopics {
         self.describe(topic)?.map_or(Ok(false), |topic| Ok(!self.offsets(&topic)?.wanted.is_empty()))
     }
 
-    fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> Vec<ChangeHistory> {
+    fn gapped_histories(&self, topic: &str, chains: &QueryChains<'_>) -> TableHistories {
         let origins = chains.origins(topic.to_owned(), &self.schemas);
         origins.map_or_else(|_| unknown_gaps(&self.client), |origins| origins.present_gaps(&self.client).wait())
     }

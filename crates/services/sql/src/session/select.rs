@@ -74,7 +74,8 @@ impl SqlSession {
             };
             return run.select(&self.finite_planner(definer), select, out);
         }
-        let plan = definer.with_gaps(self.following_plan(definer, select)?);
+        let plan = definer.with_gaps(self.following_plan(definer, select)?, select);
+        plan.gaps.warnings().for_each(|warning| out.warn(&warning));
         let mut topics = Vec::new();
         for source in &plan.sources {
             let (description, offsets) = records.start_of(&source.relation.topic)?;

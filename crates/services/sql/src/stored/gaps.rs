@@ -4,7 +4,7 @@
 //! has committed in that way, so the join waits for those commits.
 
 use super::chain::QueryChains;
-use super::present::TableWriter;
+use super::present::{TableWriter, ends_of, partitions_of};
 use super::query::{StoredQuery, VERSION_WITH_STAMPS, group_of};
 use crate::error::Checked;
 use crate::formats::SchemaStore;
@@ -20,6 +20,9 @@ use std::time::Duration;
 
 /// A query that only counts the rows in gaps waits so long for the offsets of their tables.
 const READ_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// The histories of tasks, and whether their gaps are final.
+pub(crate) type TableHistories = (Vec<ChangeHistory>, bool);
 
 /// The topic of a table, with all stored tables whose rows reach it.
 pub(crate) struct TableOrigins {
@@ -86,20 +89,24 @@ fn placed(mut history: ChangeHistory, is_retimed: bool) -> Option<ChangeHistory>
     has_gap.then_some(history)
 }
 
-/// Returns the histories that the tasks of a query have committed, and whether their gaps are final.
-async fn committed(client: &Client, writer: &TableWriter) -> Result<(Vec<ChangeHistory>, bool), RequestError> {
+/// Returns the histories that the tasks of a query have committed.
+async fn committed(client: &Client, writer: &TableWriter) -> Result<TableHistories, RequestError> {
     let offsets = client.admin().describe(Offsets::of(group_of(&writer.name))).await?;
+    if offsets.is_empty() {
+        // Results without offsets mean that somebody has deleted the offsets, and the gaps with them.
+        let has_results = ends_of(client, std::slice::from_ref(&writer.result)).await?.values().any(|end| *end > 0);
+        return Ok(if has_results { unknown_gaps(client) } else { (Vec::new(), false) });
+    }
     let now = client.host().clock.wall().0;
     let histories: Vec<_> = offsets.values().filter_map(|offset| ChangeHistory::committed(offset, now)).collect();
-    let is_final = !offsets.is_empty()
-        && histories.iter().all(|history| !history.is_merging)
-        && writer.places(client).await?.iter().all(|place| offsets.contains_key(place));
+    let is_final = histories.iter().all(|history| !history.is_merging)
+        && partitions_of(client, &writer.inputs).await?.iter().all(|place| offsets.contains_key(place));
     Ok((histories, is_final))
 }
 
 impl TableOrigins {
-    /// Returns the gaps so far, and whether they are final.
-    pub(crate) async fn gaps(&self, client: &Client) -> Result<(Vec<ChangeHistory>, bool), RequestError> {
+    /// Returns the gaps so far.
+    pub(crate) async fn gaps(&self, client: &Client) -> Result<TableHistories, RequestError> {
         let (mut all, mut are_final) = (self.ended.clone(), true);
         for (writer, is_retimed) in &self.writers {
             let (histories, is_final) = committed(client, writer).await?;
@@ -109,10 +116,10 @@ impl TableOrigins {
         Ok((all, are_final))
     }
 
-    /// Returns the gaps so far, without waiting for the tables.
-    pub(crate) async fn present_gaps(&self, client: &Client) -> Vec<ChangeHistory> {
+    /// Like `gaps`, for a reader that has to go on during an outage.
+    pub(crate) async fn present_gaps(&self, client: &Client) -> TableHistories {
         let read = client.host().within(READ_WAIT_MAX, Box::pin(self.gaps(client))).await;
-        read.and_then(Result::ok).map_or_else(|| unknown_gaps(client), |(all, _)| all)
+        read.and_then(Result::ok).unwrap_or_else(|| unknown_gaps(client))
     }
 
     async fn final_gaps(&self, client: &Client) -> Vec<ChangeHistory> {
@@ -127,15 +134,16 @@ impl TableOrigins {
 }
 
 /// If the gaps of a table cannot be read, all time until now is one.
-pub(crate) fn unknown_gaps(client: &Client) -> Vec<ChangeHistory> {
+pub(crate) fn unknown_gaps(client: &Client) -> TableHistories {
     let now = client.host().clock.wall().0;
-    vec![ChangeHistory::merging(0..now, now)]
+    (vec![ChangeHistory::merging(0..now, now)], false)
 }
 
 pub(super) async fn await_gaps(client: &Client, tables: &[TableOrigins], rule: GapRule) -> HistoryGaps {
     let mut found = HistoryGaps { rule, ..HistoryGaps::default() };
     for table in tables {
-        let all = if rule == GapRule::Fail { table.final_gaps(client).await } else { table.present_gaps(client).await };
+        let all =
+            if rule == GapRule::Fail { table.final_gaps(client).await } else { table.present_gaps(client).await.0 };
         found.times.insert(table.topic.clone(), all.into_iter().map(|history| history.gap).collect());
     }
     found

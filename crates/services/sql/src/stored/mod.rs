@@ -19,7 +19,7 @@ pub(crate) use connector::REGISTRY_URL;
 pub use connector::connector;
 pub(crate) use ended::EndedQueries;
 pub use follower::CATALOG_TOPIC;
-pub(crate) use gaps::unknown_gaps;
+pub(crate) use gaps::{TableHistories, unknown_gaps};
 pub(crate) use indexer::INDEXING_TASK;
 pub(crate) use keys::{KeyLocation, TableKeys};
 pub use query::CONNECTOR_CLASS;

@@ -20,22 +20,14 @@ type PartitionEnds = BTreeMap<TopicPartition, i64>;
 /// A query whose rows reach a table that a stream joins.
 pub(super) struct TableWriter {
     pub(super) name: String,
-    inputs: Vec<String>,
+    pub(super) inputs: Vec<String>,
+    pub(super) result: String,
 }
 
 impl TableWriter {
     pub(super) fn of(query: &StoredQuery, schemas: &Arc<dyn SchemaStore>) -> Checked<TableWriter> {
         let inputs = query.topology_as_writer(schemas)?.inputs(&group_of(&query.name));
-        Ok(TableWriter { name: query.name.clone(), inputs })
-    }
-
-    pub(super) async fn places(&self, client: &Client) -> Result<BTreeSet<TopicPartition>, RequestError> {
-        let mut places = BTreeSet::new();
-        for topic in &self.inputs {
-            let partitions = client.admin().describe(Topic::named(topic)).await?.partitions;
-            places.extend(partitions.iter().map(|it| TopicPartition::new(topic, it.partition)));
-        }
-        Ok(places)
+        Ok(TableWriter { name: query.name.clone(), inputs, result: query.target.topic.clone() })
     }
 
     /// Repeats `attempt` until it has a result. The status of the task names the query meanwhile.
@@ -58,15 +50,10 @@ impl TableWriter {
         }
     }
 
-    async fn ends(&self, client: &Client) -> Result<PartitionEnds, RequestError> {
-        let ends = client.admin().describe(LogOffsets::of(self.places(client).await?, At::Latest)).await?;
-        ends.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect()
-    }
-
     /// Returns the present ends when the query has reached them.
     async fn catch_up(&self, client: &Client) -> PartitionEnds {
         let (purpose, cause) = ("For AS OF NOW", "which has not processed its sources to their end");
-        let ends = self.poll(purpose, cause, || async { self.ends(client).await.map(Some) }).await;
+        let ends = self.poll(purpose, cause, || async { ends_of(client, &self.inputs).await.map(Some) }).await;
         let reached = || async {
             let offsets = client.admin().describe(Offsets::of(group_of(&self.name))).await?;
             Ok(ends.iter().all(|(place, end)| offsets.get(place).map_or(0, |it| it.offset) >= *end).then_some(()))
@@ -74,6 +61,23 @@ impl TableWriter {
         self.poll(purpose, cause, reached).await;
         ends
     }
+}
+
+pub(super) async fn partitions_of(
+    client: &Client,
+    topics: &[String],
+) -> Result<BTreeSet<TopicPartition>, RequestError> {
+    let mut places = BTreeSet::new();
+    for topic in topics {
+        let partitions = client.admin().describe(Topic::named(topic)).await?.partitions;
+        places.extend(partitions.iter().map(|it| TopicPartition::new(topic, it.partition)));
+    }
+    Ok(places)
+}
+
+pub(super) async fn ends_of(client: &Client, topics: &[String]) -> Result<PartitionEnds, RequestError> {
+    let ends = client.admin().describe(LogOffsets::of(partitions_of(client, topics).await?, At::Latest)).await?;
+    ends.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect()
 }
 
 pub(super) async fn await_tables(client: &Client, writers: &[TableWriter]) {

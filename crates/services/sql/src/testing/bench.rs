@@ -6,14 +6,14 @@ use crate::error::{Checked, SqlError};
 use crate::formats::{MemorySchemas, SchemaStore};
 use crate::plan::Purpose;
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET, QuerySettings, TOLERANCE};
-use crate::stored::{QueryChains, StoredQuery};
+use crate::stored::{QueryChains, StoredQuery, TableHistories};
 use crate::syntax::Statement;
 use crate::syntax::tree::{Identifier, RelationKind, RowSyntax, StatementTree};
 use crate::topology::{RecordReader, RecordWriter, SourceRow, SqlRow, record_failure};
 use crate::types::{SqlType, is_same};
 use bytes::Bytes;
 use ottla_connector::Value;
-use ottla_streams::{ChangeHistory, Decision, Headers, InProcess, RawRecord, Record, TestSettings};
+use ottla_streams::{Decision, Headers, InProcess, RawRecord, Record, TestSettings};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -48,8 +48,8 @@ impl TopicCatalog for TestTopics {
         Ok(false)
     }
 
-    fn gapped_histories(&self, _: &str, _: &QueryChains<'_>) -> Vec<ChangeHistory> {
-        Vec::new()
+    fn gapped_histories(&self, _: &str, _: &QueryChains<'_>) -> TableHistories {
+        (Vec::new(), true)
     }
 
     fn undeclared(&self, _: &Identifier, _: Purpose) -> Checked<Option<Relation>> {

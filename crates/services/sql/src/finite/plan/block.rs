@@ -58,7 +58,7 @@ impl FinitePlanner<'_> {
             positions.push(known.unwrap_or(names.len() + further));
             inner.items.extend(known.is_none().then(|| hidden_item(term, further)));
         }
-        let plan = self.definer.with_gaps(planned(&inner)?);
+        let plan = self.definer.with_gaps(planned(&inner)?, select);
         let column = |at: usize| OutputColumn { name: String::new(), value: plan.outputs[at].value.as_column(at) };
         let values = positions.iter().copied().chain(0..names.len()).map(column).collect();
         let order = ResultOrder { keys: positions.into_iter().map(column).collect() };

@@ -73,7 +73,7 @@ impl FinitePlanner<'_> {
                 values.retain(|value| value.column().is_some());
                 values.sort_by_key(Expression::column);
                 let input = FromInput::Topology(
-                    self.definer.with_gaps(plan).into(),
+                    self.definer.with_gaps(plan, select).into(),
                     Select::all_of(SourceRows::One, select.span).into(),
                     values,
                 );
