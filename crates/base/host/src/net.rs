@@ -79,9 +79,6 @@ pub trait Stream: Send {
         let _ = hold;
     }
 
-    /// Sends TCP's acknowledgement of the received bytes now, instead of with the next response.
-    fn acknowledge_now(&self) {}
-
     /// Returns the size of pieces from which holding them back costs more than it saves.
     fn held_piece_bytes_max(&self) -> usize {
         usize::MAX

@@ -185,10 +185,6 @@ impl Stream for RealStream {
         platform::cork(self.stream.as_fd(), hold);
     }
 
-    fn acknowledge_now(&self) {
-        platform::quick_ack(self.stream.as_fd());
-    }
-
     fn held_piece_bytes_max(&self) -> usize {
         CORKED_PIECE_MAX
     }

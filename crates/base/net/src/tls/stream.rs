@@ -257,10 +257,6 @@ impl Stream for TlsStream {
         self.poll_take(cx, len, &mut |rooms| file.read_parts_at(rooms, at))
     }
 
-    fn acknowledge_now(&self) {
-        self.inner.acknowledge_now();
-    }
-
     fn hold_back(&mut self, hold: bool) {
         self.is_holding = hold;
     }

@@ -256,10 +256,6 @@ impl Connection {
             self.peer.writes.write_queued();
             answered |= self.queue_answers();
             if !self.begin_all(task) {
-                // A held round waits for a further request, which a client with Nagle's algorithm sends only after an ACK.
-                if self.peer.pipeline.take_held() && self.outbox.is_empty() {
-                    self.socket.acknowledge_now();
-                }
                 return answered;
             }
         }

@@ -52,11 +52,6 @@ impl ListedSocket {
         }
     }
 
-    /// See [`Stream::acknowledge_now`].
-    pub(super) fn acknowledge_now(&self) {
-        self.shared.stream.lock().iter().for_each(|stream| stream.acknowledge_now());
-    }
-
     /// See [`Stream::room_for`].
     pub(super) fn room_for(&self, bytes: usize) -> usize {
         self.shared.stream.lock().as_ref().map_or(bytes, |stream| stream.room_for(bytes))

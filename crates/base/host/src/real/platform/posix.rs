@@ -107,8 +107,6 @@ pub(crate) fn send_file(_socket: BorrowedFd<'_>, _file: BorrowedFd<'_>, _at: u64
     Err(ErrorKind::Unsupported.into())
 }
 
-pub(crate) fn quick_ack(_: BorrowedFd<'_>) {}
-
 pub(crate) fn cork(_: BorrowedFd<'_>, _is_corked: bool) {}
 
 /// Returns the address of a Unix socket of this user in the temporary directory.

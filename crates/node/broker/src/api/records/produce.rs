@@ -91,7 +91,6 @@ pub(crate) async fn handle<'a>(
     call.set_stage(Stage::Settled);
     let urgency = if call.peer.pipeline.is_pipelined() { Urgency::Pipelined } else { Urgency::Blocked };
     cx.partitions.rounds.note_request(|| cx.host.clock.monotonic(), call.frame.len(), urgency);
-    call.peer.pipeline.set_held(cx.partitions.rounds.is_awaited());
     for batch in batches.iter().filter(|batch| matches!(batch.progress, Progress::Written(_))) {
         call.peer.presence.add(batch.partition.topic(), batch.volume);
     }

@@ -1,8 +1,8 @@
 //! Lets dense produce requests share a round of replication, by holding the followers' fetches for a moment.
 //!
 //! A round costs the same for one small batch as for several. A hold usually ends with a later request, which then waits for
-//! nothing and shows that the producers were not blocked. If most holds end without a request, the producers may wait
-//! for their responses, so holds pause for a growing time. A hold only delays a fetch, so no promise depends on it.
+//! nothing and shows that the producers were not blocked. If no request ends it, the producers may have waited for their
+//! responses, so holds pause for a time that grows with each such case. A hold only delays a fetch, so no promise depends on it.
 
 use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
@@ -14,8 +14,6 @@ use tokio::sync::Notify;
 const ROUND: Duration = Duration::from_millis(2);
 /// The time after which a round ends without a request.
 const ROUND_MAX: Duration = Duration::from_millis(4);
-/// So many holds in a row can end without a request by chance.
-const MISSES_MAX: u8 = 3;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// So many bytes are worth a round of their own.
 pub(crate) const ROUND_BYTES: usize = 96 << 10;
@@ -36,8 +34,6 @@ pub(crate) struct ReplicationRounds {
     pace: Mutex<RoundPace>,
     /// A copy of `pace.is_held`, which spares other requests the lock.
     is_held: AtomicBool,
-    /// Whether a fetch has ever waited for a round.
-    has_followers: AtomicBool,
     released: Notify,
 }
 
@@ -47,8 +43,6 @@ struct RoundPace {
     since: Monotonic,
     bytes: usize,
     is_held: bool,
-    /// How many more holds have lately ended without a request than with one.
-    misses: u8,
     pause: Duration,
     paused_until: Monotonic,
 }
@@ -66,17 +60,11 @@ impl ReplicationRounds {
         self.is_held.load(Ordering::SeqCst)
     }
 
-    /// Returns whether a round is held in a cluster with followers.
-    pub(crate) fn is_awaited(&self) -> bool {
-        self.is_held() && self.has_followers.load(Ordering::Relaxed)
-    }
-
     /// Waits until the round that is held now has ended, which takes at most `ROUND_MAX`.
     pub(crate) async fn until_released(&self, host: &Host) {
         if !self.is_held() {
             return;
         }
-        self.has_followers.store(true, Ordering::Relaxed);
         let released = self.released.notified();
         let Some(deadline) = self.pace.lock().deadline() else { return };
         tokio::select! {
@@ -110,7 +98,7 @@ impl RoundPace {
             return;
         }
         if self.is_held && is_due {
-            (self.pause, self.misses) = (self.pause / 2, self.misses.saturating_sub(1));
+            self.pause /= 2;
         }
         self.end_round(now);
     }
@@ -118,11 +106,8 @@ impl RoundPace {
     /// Ends the round with this deadline, unless a request or another follower has ended it.
     fn expire(&mut self, deadline: Monotonic) {
         if self.deadline() == Some(deadline) {
-            self.misses = self.misses.min(MISSES_MAX) + 1;
-            if self.misses > MISSES_MAX {
-                self.pause = (self.pause * 4 + ROUND).min(PAUSE_MAX);
-                self.paused_until = deadline + self.pause;
-            }
+            self.pause = (self.pause * 4 + ROUND).min(PAUSE_MAX);
+            self.paused_until = deadline + self.pause;
             self.end_round(deadline);
         }
     }
@@ -161,17 +146,6 @@ mod tests {
         assert_eq!(holds([0, 2000, 7000], 1000, Urgency::Pipelined), [false; 3]);
         assert_eq!(holds([0, 100, 200], ROUND_BYTES, Urgency::Pipelined), [false; 3]);
         assert_eq!(holds([0, 100, 200], 1000, Urgency::Blocked), [false; 3]);
-    }
-
-    #[test]
-    fn holds_go_on_if_every_other_one_ends_without_a_request() {
-        let mut pace = RoundPace::default();
-        for start in (0..100).map(|round| round * 6500) {
-            [0, 500].into_iter().for_each(|micros| pace.note_request(at(start + micros), 1000, Urgency::Pipelined));
-            pace.expire(pace.deadline().expect("the second request is held"));
-            pace.note_request(at(start + 4500), 1000, Urgency::Pipelined);
-            assert!(pace.is_held, "at {start}");
-        }
     }
 
     #[test]

@@ -29,7 +29,6 @@ pub(crate) struct Pipeline {
     /// The slot of the request that has begun last.
     newest: AtomicUsize,
     is_short_of_memory: AtomicBool,
-    is_held: AtomicBool,
     /// What is left of `PIPELINED_REQUESTS`.
     pipelined_for: AtomicU8,
     /// The most requests that one has ever found in flight. The client may have no room for more.
@@ -61,16 +60,6 @@ impl Pipeline {
     /// Returns whether the client has lately sent requests without waiting for responses, and has room for further ones.
     pub(crate) fn is_pipelined(&self) -> bool {
         self.pipelined_for.load(Ordering::Relaxed) > 0
-    }
-
-    /// Notes whether the replication of the newest produce request waits for further requests.
-    pub(crate) fn set_held(&self, is_held: bool) {
-        self.is_held.store(is_held, Ordering::Relaxed);
-    }
-
-    /// Returns true once for such a request.
-    pub(crate) fn take_held(&self) -> bool {
-        self.is_held.swap(false, Ordering::Relaxed)
     }
 
     /// Gives `slot` to a request that begins.

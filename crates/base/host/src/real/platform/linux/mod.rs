@@ -93,11 +93,6 @@ pub(crate) fn send_file(socket: BorrowedFd<'_>, file: BorrowedFd<'_>, mut at: u6
     Ok(rustix::fs::sendfile(socket, file, Some(&mut at), len)?)
 }
 
-pub(crate) fn quick_ack(socket: BorrowedFd<'_>) {
-    // If this fails, the acknowledgement leaves with the next response.
-    let _ = rustix::net::sockopt::set_tcp_quickack(socket, true);
-}
-
 pub(crate) fn cork(socket: BorrowedFd<'_>, is_corked: bool) {
     // Without it the pieces leave one by one, which is slower and nothing else.
     let _ = rustix::net::sockopt::set_tcp_cork(socket, is_corked);
