@@ -1,12 +1,13 @@
 //! Runs the suites that the gate has no time for. Each result is saved at once, so a run goes on where another was interrupted.
 
 mod page;
+mod program;
 mod results;
 mod suites;
 #[cfg(test)]
 mod tests;
 
-use crate::package::binary::target_folder;
+use program::SoakProgram;
 use results::{LatestResults, SuiteResult, counted_checks, due_suites, result_of};
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -18,12 +19,6 @@ use suites::{SoakSuite, all_suites};
 const RESULTS: &str = "xtask/soak.json";
 const PAGE: &str = "docs/internals/results.md";
 const LOGS: &str = "target/soak";
-/// The suites of `ottla-bench` start this program.
-const BUILD: &str = "cargo build --release --workspace --features ottla-cli/mongodb --bin ottla";
-/// The build of the gate.
-const UNOPTIMIZED_BUILD: &str = "cargo build --workspace --features ottla-cli/mongodb --bins --tests";
-/// It follows the commit of a result.
-const UNOPTIMIZED: &str = ", unoptimized";
 
 /// The exit code of a suite that lacks its input. It gets no result.
 const NOT_RUN: i32 = 77;
@@ -35,17 +30,14 @@ const LINES_SHOWN: usize = 20;
 /// The suites and their results in one working tree.
 struct SoakRecord<'a> {
     root: &'a Path,
+    program: SoakProgram<'a>,
     suites: Vec<SoakSuite>,
     results: LatestResults,
 }
 
 /// Runs the named suites, or else all that have no result for this commit. An error names those that have failed at this commit.
 pub fn soak(root: &Path, words: &[&str]) -> Result<String, String> {
-    let (build, mark, words) = match words {
-        ["--unoptimized"] => return Err("--unoptimized needs the names of suites".to_owned()),
-        ["--unoptimized", words @ ..] => (UNOPTIMIZED_BUILD, UNOPTIMIZED, words),
-        words => (BUILD, "", words),
-    };
+    let (program, words) = SoakProgram::parse(words)?;
     let (time_max, names) = match words {
         ["--hours", hours, names @ ..] => {
             let time = hours.parse().ok().and_then(|hours: f64| Duration::try_from_secs_f64(hours * 3600.0).ok());
@@ -53,10 +45,10 @@ pub fn soak(root: &Path, words: &[&str]) -> Result<String, String> {
         }
         names => (Duration::MAX, names),
     };
-    let mut record = SoakRecord::of_lanes(root)?;
-    let commit = tree_name(root)? + mark;
+    let mut record = SoakRecord { program, ..SoakRecord::of_lanes(root)? };
+    let commit = tree_name(root)? + &program.label();
     let due = record.chosen(names, &commit)?;
-    if !due.is_empty() {
+    if let Some(build) = program.build_command().filter(|_| !due.is_empty()) {
         println!("== {build}");
         output(root, build)?;
     }
@@ -76,7 +68,7 @@ impl<'a> SoakRecord<'a> {
     }
 
     fn open(root: &'a Path, suites: Vec<SoakSuite>) -> Result<SoakRecord<'a>, String> {
-        Ok(SoakRecord { root, suites, results: saved_results(root)? })
+        Ok(SoakRecord { root, program: SoakProgram::Release, suites, results: saved_results(root)? })
     }
 
     fn chosen(&self, names: &[&str], commit: &str) -> Result<Vec<SoakSuite>, String> {
@@ -95,7 +87,7 @@ impl<'a> SoakRecord<'a> {
         let start = Instant::now();
         for (suite, number) in due.iter().zip(1..).take_while(|_| start.elapsed() < time_max) {
             println!("== {number} of {}, {}: {}", due.len(), suite.name, suite.command);
-            let result = run_suite(self.root, suite, commit)?;
+            let result = run_suite(self.root, suite, commit, self.program)?;
             // Another run may have saved the results of other suites meanwhile.
             let locked = File::open(self.root.join(LOGS)).and_then(|folder| folder.lock().map(|()| folder));
             let _locked = locked.map_err(|error| format!("lock {LOGS}: {error}"))?;
@@ -134,8 +126,7 @@ impl<'a> SoakRecord<'a> {
         if failed.is_empty() {
             Ok(counts)
         } else {
-            let option = if commit.ends_with(UNOPTIMIZED) { " --unoptimized" } else { "" };
-            Err(format!("{counts}\nrepeat them with: cargo xtask soak{option} {}", failed.join(" ")))
+            Err(format!("{counts}\nto repeat the failed suites, name them: {}", failed.join(" ")))
         }
     }
 }
@@ -148,26 +139,28 @@ fn saved_results(root: &Path) -> Result<LatestResults, String> {
     }
 }
 
-fn suite_command(root: &Path, suite: &SoakSuite, commit: &str) -> Command {
+fn suite_command(root: &Path, suite: &SoakSuite, program: SoakProgram<'_>) -> Result<Command, String> {
+    let (line, binary) = program.command(root, suite)?;
     let mut command = Command::new("timeout");
-    command.args(["--foreground", "--verbose", "--kill-after=2m", SUITE_TIME_MAX, "bash", "-c"]);
-    // Another program than that of this commit would get its results.
-    command.env_remove("OTTLA_BIN").current_dir(root).stdin(Stdio::null());
-    if commit.ends_with(UNOPTIMIZED) {
-        command.env("OTTLA_BIN", target_folder(root).join("debug/ottla")).arg(suite.command.replace(" --release", ""));
-    } else {
-        command.arg(&suite.command);
-    }
-    command
+    command.args(["--foreground", "--verbose", "--kill-after=2m", SUITE_TIME_MAX, "bash", "-c", &line]);
+    // A program from the caller's environment would get the results of this commit.
+    command.env_remove("OTTLA_BIN").envs(binary.map(|path| ("OTTLA_BIN", path)));
+    command.current_dir(root).stdin(Stdio::null());
+    Ok(command)
 }
 
 /// Returns None for a suite that lacks its input. A suite whose filter matches no test fails.
-fn run_suite(root: &Path, suite: &SoakSuite, commit: &str) -> Result<Option<SuiteResult>, String> {
+fn run_suite(
+    root: &Path,
+    suite: &SoakSuite,
+    commit: &str,
+    program: SoakProgram<'_>,
+) -> Result<Option<SuiteResult>, String> {
     let log = root.join(LOGS).join(format!("{}.log", suite.name));
-    let start = Instant::now();
+    let (mut command, start) = (suite_command(root, suite, program)?, Instant::now());
     let status = fs::create_dir_all(root.join(LOGS))
         .and_then(|()| File::create(&log))
-        .and_then(|file| suite_command(root, suite, commit).stdout(file.try_clone()?).stderr(file).status());
+        .and_then(|file| command.stdout(file.try_clone()?).stderr(file).status());
     let status = status.map_err(|error| format!("start {}: {error}", suite.name))?;
     if status.code() == Some(NOT_RUN) {
         println!("not run, because its input is missing");

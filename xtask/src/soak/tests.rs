@@ -83,9 +83,20 @@ fn suite_that_finds_no_test_fails() {
     let tree = ScratchTree::new("empty");
     let command = "echo 'test result: ok. 0 passed; 0 failed; 9 filtered out'".to_owned();
 
-    let result = run_suite(&tree.0, &SoakSuite { name: "a".into(), command, judge: None }, "one");
+    let result = run_suite(&tree.0, &SoakSuite { name: "a".into(), command, judge: None }, "one", SoakProgram::Release);
 
     assert!(!result.unwrap().unwrap().has_passed);
+}
+
+#[test]
+fn given_program_gets_the_results_of_lanes_alone() {
+    let (program, _) = SoakProgram::parse(&["--binary", "/", "the package", "java"]).unwrap();
+    let suites = all_suites(&["java"]);
+    let command = |name: &str| program.command(Path::new("."), suites.iter().find(|it| it.name == name).unwrap());
+
+    assert_eq!(command("java").unwrap(), ("interop/run java".to_owned(), Some("/".into())));
+    assert!(command("fuzz").unwrap_err().contains("without --binary"));
+    assert_eq!(program.label(), ", with the package");
 }
 
 #[test]
