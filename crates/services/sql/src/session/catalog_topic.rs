@@ -1,10 +1,11 @@
 //! The compacted topic that has the catalog of a cluster.
 
 use super::topics::ClusterTopics;
-use crate::define::{SqlCatalog, TopicCatalog, TopicShape};
+use crate::bare::ResultSink;
+use crate::define::{SqlCatalog, TopicShape};
 use crate::error::{Checked, SqlError};
 pub use crate::stored::CATALOG_TOPIC;
-use crate::stored::{EndedQueries, StoredQuery};
+use crate::stored::{EndedQueries, StoredQuery, unknown_gaps};
 use crate::syntax::tree::RelationKind;
 use ottla_client::{NewRecord, Wait};
 use ottla_search::Cursor;
@@ -55,12 +56,23 @@ impl ClusterTopics {
     }
 
     /// Notes the delay and the gap of a query that has stopped. The catalog still has the query, so readers know them at each moment.
-    pub(super) fn keep_ended(&self, snapshot: &mut CatalogSnapshot, query: &StoredQuery) -> Checked<()> {
+    pub(super) fn keep_ended(
+        &self,
+        snapshot: &mut CatalogSnapshot,
+        query: &StoredQuery,
+        out: &mut dyn ResultSink,
+    ) -> Checked<()> {
         let (chains, topic) = (snapshot.catalog.chains(), &query.target.topic);
         let known = (chains.ended.delay_ms(topic), chains.ended.history(topic));
         let mut new = (chains.result_delay_ms(query)?.max(known.0), known.1.clone());
         if query.target.kind == RelationKind::Table {
-            self.gapped_histories(topic, &chains).0.iter().for_each(|history| new.1.include(history));
+            // The note stays for ever, so this waits through an outage as long as any other request.
+            let read = chains.origins(topic.clone(), &self.schemas).and_then(|it| Ok(it.gaps(&self.client).wait()?));
+            let (histories, _) = read.unwrap_or_else(|why| {
+                out.warn(&format!("It is unknown whether {topic} has every change of its table, so joins by time will not rely on it for the time until now: {why}."));
+                unknown_gaps(&self.client)
+            });
+            histories.iter().for_each(|history| new.1.include(history));
         }
         if new == known {
             return Ok(());

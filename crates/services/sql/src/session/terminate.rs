@@ -32,7 +32,7 @@ impl SqlSession {
         let has_failed = self.connect.state(&query.name)?.state == "FAILED";
         self.connect.call(Method::DELETE, &query.name, "", None)?;
         let emptied = self.empty_group(&group, has_failed);
-        self.topics.keep_ended(snapshot, query)?;
+        self.topics.keep_ended(snapshot, query, out)?;
         if let Err(why) = emptied.and_then(|()| self.delete_state(&group)) {
             out.warn(&format!("The query has ended, but its group {group} and the topics that begin with that name may be left: {why}."));
         }
