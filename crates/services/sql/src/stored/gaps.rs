@@ -148,3 +148,40 @@ pub(super) async fn await_gaps(client: &Client, tables: &[TableOrigins], rule: G
     }
     found
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Arc, GapRule, HistoryGaps, StoredQuery, VERSION_WITH_STAMPS};
+    use crate::formats::MemorySchemas;
+    use crate::testing::TestBench;
+    use crate::topology::TaskAdditions;
+
+    /// A gap can appear between two starts of a query, which then has to find its state.
+    #[test]
+    fn check_for_gaps_changes_no_topic_of_a_query() {
+        let mut bench = TestBench::default();
+        bench.run_all(
+            "CREATE STREAM s (k STRING KEY, v STRING) WITH (VALUE_FORMAT='JSON');
+            CREATE STREAM z (k STRING KEY, x STRING) WITH (VALUE_FORMAT='JSON');
+            CREATE TABLE t (k STRING PRIMARY KEY, w STRING) WITH (VALUE_FORMAT='JSON');
+            CREATE TABLE u (k STRING PRIMARY KEY, y STRING) WITH (VALUE_FORMAT='JSON');
+            CREATE STREAM a AS SELECT w, y FROM s JOIN t ON s.v = t.k LEFT JOIN u ON t.w = u.k;
+            CREATE STREAM b AS SELECT w, x FROM s JOIN t ON s.k = t.k LEFT JOIN z WITHIN 1 HOUR GRACE PERIOD 1 HOUR ON t.w = z.k;
+            CREATE TABLE c AS SELECT w, COUNT_DISTINCT(v) n FROM s JOIN t ON s.k = t.k GROUP BY w;
+            CREATE TABLE d AS SELECT w, COUNT(*) n FROM s JOIN t ON s.k = t.k WINDOW SESSION (1 HOUR) GROUP BY w EMIT FINAL",
+        );
+        assert_eq!(bench.catalog.queries().count(), 4);
+        for (_, new) in bench.catalog.queries() {
+            for query in [new.clone(), StoredQuery { version: VERSION_WITH_STAMPS, ..new.clone() }] {
+                let times = query.joined_tables().into_iter().map(|topic| (topic, vec![0..1, 2..3])).collect();
+                let [plain, checked] =
+                    [HistoryGaps::default(), HistoryGaps { rule: GapRule::Count, times }].map(|gaps| {
+                        query.task_topology(Arc::new(MemorySchemas::default()), TaskAdditions::default(), gaps).unwrap()
+                    });
+                assert!(checked.svg().contains("join-1-gaps"), "{}", query.text);
+                assert_eq!(checked.changelogs("q"), plain.changelogs("q"));
+                assert_eq!(checked.inputs("q"), plain.inputs("q"));
+            }
+        }
+    }
+}

@@ -30,7 +30,7 @@ pub(super) struct TestTopics {
 
 #[derive(Default)]
 pub(crate) struct TestBench {
-    pub(super) catalog: SqlCatalog,
+    pub(crate) catalog: SqlCatalog,
     pub(super) settings: QuerySettings,
     pub(super) schemas: Arc<MemorySchemas>,
     pub(super) topics: TestTopics,
