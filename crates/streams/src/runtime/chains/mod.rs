@@ -75,6 +75,7 @@ fn each_planted_bug_changes_a_result() {
     let of_order = [NoOrder, StreamsFirst, PassedRows, RepeatedRows];
     for bug in of_stamps.into_iter().chain(of_order).chain([FastestTask, EarlyAdoption, UnverifiedIdleness]) {
         bug.plant();
-        assert!((0..SEEDS).any(|seed| difference(seed).is_some()), "{bug:?} is not found");
+        let seed = (0..SEEDS).find(|seed| difference(*seed).is_some());
+        println!("{bug:?} is found by the seed {}", seed.unwrap_or_else(|| panic!("{bug:?} is not found")));
     }
 }

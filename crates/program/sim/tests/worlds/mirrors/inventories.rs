@@ -28,13 +28,13 @@ struct Fact {
 
 #[test]
 fn clusters_are_equal_or_each_difference_is_reported() {
-    search(1..4);
+    search(1..2);
 }
 
 #[test]
 #[ignore = "the soak runs it"]
 fn many_seeds_leave_no_silent_difference() {
-    search(4..60);
+    search(2..60);
 }
 
 fn search(seeds: Range<u64>) {
