@@ -171,11 +171,11 @@ fn add(sum: &mut Met, more: &Met) {
     }
 }
 
-/// The seeds of a suite: `count` of them, or as many as the environment's `OTTLA_SEEDS` says; from 0, or from
-/// `OTTLA_SEED_FIRST`.
+/// Returns `count` seeds, from 0 or from the environment's `OTTLA_SEED_FIRST`. `OTTLA_SEEDS` replaces the count, and
+/// `OTTLA_SEED_FACTOR` multiplies it.
 #[must_use]
 pub fn seeds(count: u64) -> std::ops::Range<u64> {
     let from_env = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
     let first = from_env("OTTLA_SEED_FIRST").unwrap_or(0);
-    first..first + from_env("OTTLA_SEEDS").unwrap_or(count)
+    first..first + from_env("OTTLA_SEEDS").unwrap_or(count) * from_env("OTTLA_SEED_FACTOR").unwrap_or(1)
 }

@@ -3,7 +3,7 @@
 
 use super::{DIR, NAMES, SECOND, ask, format_disk, start};
 use ottla_client::Connection;
-use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use ottla_messages::init_producer_id::InitProducerIdRequest;
 use ottla_messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -35,12 +35,19 @@ pub(super) async fn partitions(sim: &Sim, connection: &Connection) -> Option<Vec
 
 /// Creates the topic, however often that takes.
 pub(super) async fn create(sim: &Sim, client: &Node) {
+    create_with(sim, client, None).await;
+}
+
+async fn create_with(sim: &Sim, client: &Node, min_insync: Option<&'static str>) {
+    let config =
+        |count: &'static str| CreatableTopicConfig { name: "min.insync.replicas".into(), value: Some(count.into()) };
     loop {
         if let Some(connection) = ask(sim, client, NAMES[0]).await {
             let topic = CreatableTopic {
                 name: "t".into(),
                 num_partitions: PARTITIONS,
                 replication_factor: 3,
+                configs: Vec::from_iter(min_insync.map(config)),
                 ..CreatableTopic::default()
             };
             let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, validate_only: false };
@@ -150,14 +157,14 @@ pub(super) fn log_of(node: &Node, index: i32) -> Vec<u8> {
     node.host().disk.read(&path, 64 << 20).expect("a disk that works").expect("the partition has a log")
 }
 
-async fn story(sim: Sim) -> i64 {
+async fn story(sim: Sim, min_insync: Option<&'static str>) -> i64 {
     let nodes = NAMES.map(|name| sim.node(name));
     for (node, id) in nodes.iter().zip(1..) {
         format_disk(node, id);
         start(node, id);
     }
     let (client, watcher) = (sim.node("client"), sim.node("watcher"));
-    create(&sim, &watcher).await;
+    create_with(&sim, &watcher, min_insync).await;
     let acknowledged = Arc::new(Mutex::new([0; 3]));
     for index in 0..PARTITIONS {
         client.spawn("producer", write(sim.clone(), client.clone(), index, acknowledged.clone()));
@@ -198,7 +205,8 @@ async fn story(sim: Sim) -> i64 {
 #[test]
 fn acknowledged_records_outlive_every_fault_once_and_in_order() {
     for seed in seeds(2) {
-        let count = Sim::run(seed, story).answer;
+        let min_insync = seed.is_multiple_of(2).then_some("2");
+        let count = Sim::run(seed, async |sim| story(sim, min_insync).await).answer;
         assert!(count > 300, "seed {seed}: only {count} records were acknowledged");
     }
 }

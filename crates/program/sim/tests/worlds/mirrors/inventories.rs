@@ -4,9 +4,8 @@
 use super::site::{SECOND, Site};
 use ottla_client::admin::{Acl, AclFilter, At, Configs, Group, Quota, QuotaFilter, ResourceKind, Topic};
 use ottla_client::{Offsets, RequestError};
-use ottla_sim::{Random, Sim};
+use ottla_sim::{Random, Sim, seeds};
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 const BROKERS: &str =
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer super.users=User:ANONYMOUS";
@@ -28,17 +27,7 @@ struct Fact {
 
 #[test]
 fn clusters_are_equal_or_each_difference_is_reported() {
-    search(1..2);
-}
-
-#[test]
-#[ignore = "the soak runs it"]
-fn many_seeds_leave_no_silent_difference() {
-    search(2..60);
-}
-
-fn search(seeds: Range<u64>) {
-    seeds.for_each(|seed| drop(Sim::run(seed, async |sim| Box::pin(story(sim)).await)));
+    seeds(1).for_each(|seed| drop(Sim::run(seed, async |sim| Box::pin(story(sim)).await)));
 }
 
 async fn story(sim: Sim) {
