@@ -216,9 +216,8 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "promises": promises.run,
     "streams-groups": streams_groups.run,
     "streams-groups-figures": streams_groups.run_figures,
-    "streams-judge": lambda _options, folder, tally: (
-        streams_judge.run(folder / "scenarios", tally) and streams_random.run_round(0, folder / "random", tally)),
-    "streams-random": lambda options, folder, tally: streams_random.run(options.rounds, folder, tally),
+    "streams-judge": lambda options, folder, tally: (
+        streams_judge.run(folder / "scenarios", tally) and streams_random.run(options.rounds, folder / "random", tally)),
     "oracle": exchange.run,
     "compaction": compaction.run,
     "security": security.run,
@@ -287,7 +286,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
-    "streams-random", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java",
+    "streams-judge", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java",
     "drill", "backup-growth"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
@@ -304,7 +303,7 @@ def _parse(arguments):
     parser.add_argument("--promise", action="store_true", help="only add today's names to the lists in interop/promises")
     parser.add_argument("--server", choices=SERVERS, default="ottla",
                         help="the server under test; `kafka` proves the lanes themselves")
-    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-random, seeds of drill, and kills and seeds of sql (default 5)")
+    parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-judge, seeds of drill, and kills and seeds of sql (default 5)")
     parser.add_argument("--seed", type=int, default=1, help="of the lanes drill and sql, the first seed (default 1)")
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
@@ -329,7 +328,7 @@ def _parse(arguments):
                         help="in the lanes that measure, the limit for the warm-up of a JVM with one workload (default 600)")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
-    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, Kafka's verdicts; of sql and promises, write their archive of stored queries")
+    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, connect-java and databases-debezium, record the peer's results; of sql and promises, write their archive of stored queries")
     parser.add_argument("--reuse", action="store_true", help="of the lane outages, take Apache Kafka's results from its last run")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)

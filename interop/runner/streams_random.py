@@ -1,4 +1,4 @@
-"""The lane `streams-random`: Kafka Streams and `ottla-streams` run the same random programs on the same random records."""
+"""A part of the lane `streams-judge`: Kafka Streams and `ottla-streams` run the same random programs on the same random records."""
 import time
 from subprocess import STDOUT
 

@@ -55,7 +55,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 def run_java(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `connect-java`: what needs further starts of Java's worker."""
     return run_checks(options, folder, tally, {
-        "record the responses of Java's worker": calls.record,
+        **({"record the responses of Java's worker": calls.record} if options.renew else {}),
         "there and back with transactions on both sides":
             functools.partial(moves.there_and_back, {"exactly.once.source.support": "enabled"}),
         "a killed Java worker finds its connectors and offsets again": kills.of_java_worker,

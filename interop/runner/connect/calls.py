@@ -32,7 +32,7 @@ def compare(node: Node) -> None:
     differences = []
     for ours, theirs in zip(_answers(node, "ottla"), json.loads(ANSWERS.read_text()), strict=True):
         call = ours["call"]
-        assert call == theirs["call"], "calls.txt has changed; run `interop/run connect-java --only record`"
+        assert call == theirs["call"], "calls.txt has changed; run `interop/run connect-java --renew --only record`"
         if call in only_status:
             ours["body"] = theirs["body"]
         differences += [f"{call}: {difference}" for difference in _differences(ours, theirs, "")]

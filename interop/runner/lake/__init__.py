@@ -36,10 +36,11 @@ def run_short(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -
 
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
-    """The lane `lake`: the stories on MinIO, nodes with different lakes, `ottla lake`, and the catalog of SeaweedFS."""
+    """The lane `lake`: `lake-short`, its stories on MinIO, nodes with different lakes, `ottla lake`, and the catalog of SeaweedFS."""
     with processes.scope(), running(folder / "bucket", store=stores.Minio(folder / "minio")) as site:
         results = [_tell(site, options, tally), tally.check("lake: `ottla lake` fills the tables of its pattern", lambda: _apart(site))]
-    return all([*results, tally.check("lake: no table starts if the nodes have different directories", lambda: _unshared(folder / "unshared")),
+    return all([*results, run_short(options, folder / "short", tally),
+                tally.check("lake: no table starts if the nodes have different directories", lambda: _unshared(folder / "unshared")),
                 tally.check("lake: a table needs the right Read, and the console shows it", lambda: _guarded(folder / "guarded")),
                 tally.check("lake: a catalog takes the signatures of the right keys only", lambda: signed.run(folder / "signed"))])
 

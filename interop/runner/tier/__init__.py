@@ -11,13 +11,11 @@ __all__ = ["run", "run_figures", "run_short"]
 
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `tier`. `--only` takes one part: minio, seaweedfs, restore, watch, guards, clouds, copies, kafka-alone or kafka-mixed."""
-    for name, part in {"guards": guards.run, "clouds": clouds.run, "copies": copies.run}.items():
+    for name, part in {"watch": watch.run, "guards": guards.run, "clouds": clouds.run, "copies": copies.run}.items():
         if options.only in (None, "", name):
             has_passed = part(folder / name, tally)
             if options.only or not has_passed:
                 return has_passed
-    if options.only == "watch":
-        return watch.run(folder / "watch", tally)
     if options.only in (None, "", "restore"):
         is_restored = all(restore.run(folder / f"restore-{is_on_s3}", tally, is_on_s3=is_on_s3) for is_on_s3 in (False, True))
         if options.only or not is_restored:

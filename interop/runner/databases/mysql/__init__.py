@@ -24,9 +24,9 @@ def checks(_: argparse.Namespace) -> Checks:
     }
 
 
-def debezium_checks(_: argparse.Namespace) -> Checks:
+def debezium_checks(options: argparse.Namespace) -> Checks:
     return {
-        **_each(FAMILIES, "Debezium's topics are recorded", topics.record),
+        **(_each(FAMILIES, "Debezium's topics are recorded", topics.record) if options.renew else {}),
         **_each(SERVERS, "there and back: Debezium, Ottla, Debezium", moves.there_and_back),
     }
 

@@ -25,9 +25,9 @@ def checks(options: argparse.Namespace) -> Checks:
     }
 
 
-def debezium_checks(_options: argparse.Namespace) -> Checks:
+def debezium_checks(options: argparse.Namespace) -> Checks:
     return {
-        "record Debezium's topics": equal.record,
+        **({"record Debezium's topics": equal.record} if options.renew else {}),
         "hand-over from Debezium and back, inside snapshots and transactions":
             functools.partial(handover.take_turns, ("debezium", "ottla", "debezium")),
     }
