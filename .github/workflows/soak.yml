@@ -26,14 +26,18 @@ jobs:
           # Some lanes build earlier releases.
           fetch-depth: 0
       - uses: ./.github/actions/lane-tools
-      - uses: actions/cache/restore@v4
+      # Newly committed results replace those of earlier runs.
+      - id: earlier
+        uses: actions/cache/restore@v4
         with:
           path: xtask/soak.json
-          key: soak-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: soak-
+          key: soak-${{ hashFiles('xtask/soak.json') }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: soak-${{ hashFiles('xtask/soak.json') }}-
       - name: Fetch ksqlDB's cases, whose licence keeps them out of this repository
+        continue-on-error: true
         run: |
-          git clone -q --depth 1 https://github.com/confluentinc/ksql /tmp/ksql
+          git init -q /tmp/ksql
+          git -C /tmp/ksql pull -q --depth 1 https://github.com/confluentinc/ksql 354e3d1c2d217dc846460ea757f62278586ec61a
           echo KSQLDB_CASES=/tmp/ksql/ksqldb-functional-tests/src/test/resources/query-validation-tests >> "$GITHUB_ENV"
       - run: cargo xtask soak --hours 2
       - if: always()
@@ -42,7 +46,7 @@ jobs:
         uses: actions/cache/save@v4
         with:
           path: xtask/soak.json
-          key: soak-${{ github.run_id }}-${{ github.run_attempt }}
+          key: ${{ steps.earlier.outputs.cache-primary-key }}
       - if: always()
         uses: actions/upload-artifact@v4
         with:

@@ -17,7 +17,7 @@ cargo xtask test-packages [--binary PATH] [--out DIRECTORY]
                                   only the wheel and the npm packages
 cargo xtask image [--java] [--binary PATH] [--out DIRECTORY]
                                   the container image, or its variant with Java, in target/package
-cargo xtask soak [--unoptimized | --binary PATH NAME] [--hours N] [SUITE...]
+cargo xtask soak [--unoptimized | --binary NAME=PATH] [--hours N] [SUITE...]
                                   these suites, or all without a result for this commit; see docs/internals/results.md";
 
 /// Runs the tests that check the generated parts of `docs/`, and has them write those parts instead.

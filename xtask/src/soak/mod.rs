@@ -8,7 +8,7 @@ mod suites;
 mod tests;
 
 use program::SoakProgram;
-use results::{LatestResults, SuiteResult, counted_checks, due_suites, result_of};
+use results::{LatestResults, SuiteResult, counted_checks, counted_outcomes, due_suites, result_of};
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::Path;
@@ -48,6 +48,7 @@ pub fn soak(root: &Path, words: &[&str]) -> Result<String, String> {
     let mut record = SoakRecord { program, ..SoakRecord::of_lanes(root)? };
     let commit = tree_name(root)? + &program.label();
     let due = record.chosen(names, &commit)?;
+    program.check(&due)?;
     if let Some(build) = program.build_command().filter(|_| !due.is_empty()) {
         println!("== {build}");
         output(root, build)?;
@@ -111,18 +112,11 @@ impl<'a> SoakRecord<'a> {
     }
 
     fn summary(&self, commit: &str) -> Result<String, String> {
-        let with = |wanted: Option<bool>| -> Vec<&str> {
-            let outcome =
-                |suite| result_of(suite, &self.results).filter(|it| it.commit == commit).map(|it| it.has_passed);
-            self.suites.iter().filter(|suite| outcome(suite) == wanted).map(|suite| &*suite.name).collect()
-        };
-        let [passed, failed, missing] = [Some(true), Some(false), None].map(with);
-        let counts = format!(
-            "at {commit}, {} passed, {} failed, and {} have not run; see {PAGE}",
-            passed.len(),
-            failed.len(),
-            missing.len()
-        );
+        let result = |suite| result_of(suite, &self.results).filter(|it| it.commit == commit);
+        let counts = counted_outcomes(&Vec::from_iter(self.suites.iter().map(result)));
+        let counts = format!("at {commit}, {counts}; see {PAGE}");
+        let failed = self.suites.iter().filter(|suite| result(suite).is_some_and(|it| !it.has_passed));
+        let failed = Vec::from_iter(failed.map(|suite| &*suite.name));
         if failed.is_empty() {
             Ok(counts)
         } else {
@@ -139,14 +133,16 @@ fn saved_results(root: &Path) -> Result<LatestResults, String> {
     }
 }
 
-fn suite_command(root: &Path, suite: &SoakSuite, program: SoakProgram<'_>) -> Result<Command, String> {
-    let (line, binary) = program.command(root, suite)?;
-    let mut command = Command::new("timeout");
+fn suite_command(root: &Path, suite: &SoakSuite, program: SoakProgram<'_>) -> Command {
+    let (line, binary) = program.command(root, suite);
+    let mut command = Command::new("setpriv");
+    // A suite ends with this process, because nobody would save its result.
+    command.args(["--pdeathsig=TERM", "timeout"]);
     command.args(["--foreground", "--verbose", "--kill-after=2m", SUITE_TIME_MAX, "bash", "-c", &line]);
     // A program from the caller's environment would get the results of this commit.
     command.env_remove("OTTLA_BIN").envs(binary.map(|path| ("OTTLA_BIN", path)));
     command.current_dir(root).stdin(Stdio::null());
-    Ok(command)
+    command
 }
 
 /// Returns None for a suite that lacks its input. A suite whose filter matches no test fails.
@@ -157,7 +153,7 @@ fn run_suite(
     program: SoakProgram<'_>,
 ) -> Result<Option<SuiteResult>, String> {
     let log = root.join(LOGS).join(format!("{}.log", suite.name));
-    let (mut command, start) = (suite_command(root, suite, program)?, Instant::now());
+    let (mut command, start) = (suite_command(root, suite, program), Instant::now());
     let status = fs::create_dir_all(root.join(LOGS))
         .and_then(|()| File::create(&log))
         .and_then(|file| command.stdout(file.try_clone()?).stderr(file).status());

@@ -1,7 +1,7 @@
 //! The page of the manual with each suite's latest result.
 
-use super::results::{LatestResults, result_of};
-use super::suites::SoakSuite;
+use super::results::{LatestResults, counted_outcomes, result_of};
+use super::suites::{SoakSuite, SuitePurpose};
 
 const START: &str = "# Test results
 
@@ -14,27 +14,39 @@ This page has the latest result of each suite of [the soak](testing.md#the-soak)
 const SYSTEM_TESTS: &str = "[Apache Kafka's system tests](testing.md#apache-kafkas-system-tests) are not part of the soak. They have run once, in December 2026, \
 on development builds whose commits are not on record: 105 of 115 functions passed.";
 
+const OTHER_SECTIONS: [(SuitePurpose, &str); 3] = [
+    (SuitePurpose::Rules, "## Other suites that judge correctness"),
+    (
+        SuitePurpose::Search,
+        "## Longer runs\n\nThese repeat a suite above or a test of the gate with more rounds or seeds.",
+    ),
+    (
+        SuitePurpose::Figures,
+        "## Speed and size\n\nThese need a release build and a quiet machine. A suite `*figures` passes if its results are right, whatever the figures are.",
+    ),
+];
+
 pub(super) fn results_page(suites: &[SoakSuite], results: &LatestResults) -> String {
-    let count =
-        |wanted| suites.iter().filter(|suite| result_of(suite, results).map(|it| it.has_passed) == wanted).count();
-    let [passed, failed, missing] = [Some(true), Some(false), None].map(count);
-    let rows = |has_judge: bool| -> String {
-        suites.iter().filter(|suite| suite.judge.is_some() == has_judge).map(|suite| row(suite, results)).collect()
-    };
-    format!(
-        "{START}\nOf {} suites, {passed} passed, {failed} failed, and {missing} have not run.\n\n\
-         ## Judges from outside\n\n{SYSTEM_TESTS}\n\n\
-         | suite | judge | result | commit | time in UTC | seconds |\n|---|---|---|---|---|---|\n{}\n\
-         ## The other suites\n\nA suite that prints figures passes if its results are right, whatever the figures are.\n\n\
-         | suite | result | commit | time in UTC | seconds |\n|---|---|---|---|---|\n{}",
-        suites.len(),
-        rows(true),
-        rows(false)
-    )
+    let judged = Vec::from_iter(suites.iter().filter(|suite| matches!(suite.purpose, SuitePurpose::Judge(_))));
+    let mut page =
+        format!("{START}\n## Judges from outside\n\n{SYSTEM_TESTS}\n\n{}", table("suite | judge", &judged, results));
+    for (purpose, start) in OTHER_SECTIONS {
+        let own = Vec::from_iter(suites.iter().filter(|suite| suite.purpose == purpose));
+        page += &format!("\n{start}\n\n{}", table("suite", &own, results));
+    }
+    page
+}
+
+fn table(first_columns: &str, suites: &[&SoakSuite], results: &LatestResults) -> String {
+    let counts = counted_outcomes(&Vec::from_iter(suites.iter().map(|suite| result_of(suite, results))));
+    let columns = format!("{first_columns} | result | commit | time in UTC | seconds");
+    let line = "|---".repeat(columns.split('|').count());
+    let rows: String = suites.iter().map(|suite| row(suite, results)).collect();
+    format!("Of {} suites, {counts}.\n\n| {columns} |\n{line}|\n{rows}", suites.len())
 }
 
 fn row(suite: &SoakSuite, results: &LatestResults) -> String {
-    let judge = suite.judge.map(|judge| format!(" {judge} |")).unwrap_or_default();
+    let judge = if let SuitePurpose::Judge(judge) = suite.purpose { format!(" {judge} |") } else { String::new() };
     let Some(result) = result_of(suite, results) else {
         return format!("| `{}` |{judge} not run | | | |\n", suite.name);
     };
@@ -42,6 +54,9 @@ fn row(suite: &SoakSuite, results: &LatestResults) -> String {
     let counts = if result.counts.is_empty() { String::new() } else { format!(" ({})", result.counts) };
     format!(
         "| `{}` |{judge} {verdict}{counts} | {} | {} | {} |\n",
-        suite.name, result.commit, result.time, result.seconds
+        suite.name,
+        result.commit.replace('|', "\\|"),
+        result.time,
+        result.seconds
     )
 }

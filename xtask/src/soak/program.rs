@@ -3,6 +3,7 @@
 use super::suites::SoakSuite;
 use crate::package::binary::target_folder;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 #[derive(Clone, Copy)]
 pub(super) enum SoakProgram<'a> {
@@ -22,10 +23,12 @@ impl<'a> SoakProgram<'a> {
         match words {
             ["--unoptimized"] => Err("--unoptimized needs the names of suites".to_owned()),
             ["--unoptimized", words @ ..] => Ok((SoakProgram::Unoptimized, words)),
-            ["--binary", path, name, words @ ..] if !words.is_empty() => Ok((SoakProgram::Given { path, name }, words)),
-            ["--binary", ..] => {
-                Err("--binary needs a path, a name for the results, and the names of suites".to_owned())
-            }
+            ["--binary", words @ ..] => match words.first().and_then(|given| given.split_once('=')) {
+                Some((name, path)) if words.len() > 1 && Path::new(path).is_absolute() => {
+                    Ok((SoakProgram::Given { path, name }, &words[1..]))
+                }
+                _ => Err("--binary needs NAME=PATH with an absolute path, and then the names of suites".to_owned()),
+            },
             words => Ok((SoakProgram::Release, words)),
         }
     }
@@ -47,20 +50,24 @@ impl<'a> SoakProgram<'a> {
         }
     }
 
+    /// Fails before a mistake in the command line can replace a result.
+    pub(super) fn check(self, suites: &[SoakSuite]) -> Result<(), String> {
+        let SoakProgram::Given { path, .. } = self else { return Ok(()) };
+        if let Some(suite) = suites.iter().find(|suite| !suite.command.starts_with("interop/run ")) {
+            return Err(format!("the suite {} builds what it tests, so run it without --binary", suite.name));
+        }
+        let done = Command::new(path).arg("--version").output().map_err(|error| format!("start {path}: {error}"))?;
+        done.stdout.starts_with(b"ottla ").then_some(()).ok_or_else(|| format!("{path} is not the program ottla"))
+    }
+
     /// Returns the shell command of a suite, and the value of `OTTLA_BIN` for it.
-    pub(super) fn command(self, root: &Path, suite: &SoakSuite) -> Result<(String, Option<PathBuf>), String> {
+    pub(super) fn command(self, root: &Path, suite: &SoakSuite) -> (String, Option<PathBuf>) {
         match self {
-            SoakProgram::Release => Ok((suite.command.clone(), None)),
+            SoakProgram::Release => (suite.command.clone(), None),
             SoakProgram::Unoptimized => {
-                Ok((suite.command.replace(" --release", ""), Some(target_folder(root).join("debug/ottla"))))
+                (suite.command.replace(" --release", ""), Some(target_folder(root).join("debug/ottla")))
             }
-            SoakProgram::Given { .. } if !suite.command.contains("interop/run") => {
-                Err(format!("the suite {} builds what it tests, so run it without --binary", suite.name))
-            }
-            SoakProgram::Given { path, .. } => {
-                let path = Path::new(path).canonicalize().map_err(|error| format!("open {path}: {error}"))?;
-                Ok((suite.command.clone(), Some(path)))
-            }
+            SoakProgram::Given { path, .. } => (suite.command.clone(), Some(path.into())),
         }
     }
 }

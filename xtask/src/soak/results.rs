@@ -25,6 +25,12 @@ pub(super) fn result_of<'a>(suite: &SoakSuite, results: &'a LatestResults) -> Op
     results.get(&suite.name).filter(|result| result.command == suite.command)
 }
 
+pub(super) fn counted_outcomes(results: &[Option<&SuiteResult>]) -> String {
+    let count = |wanted| results.iter().filter(|result| result.map(|it| it.has_passed) == wanted).count();
+    let [passed, failed, missing] = [Some(true), Some(false), None].map(count);
+    format!("{passed} passed, {failed} failed, and {missing} have not run")
+}
+
 /// Returns the suites without a result for a commit. The oldest results come first, so that short runs reach every suite in turn.
 pub(super) fn due_suites<'a>(suites: &'a [SoakSuite], results: &LatestResults, commit: &str) -> Vec<&'a SoakSuite> {
     let mut due: Vec<&SoakSuite> =

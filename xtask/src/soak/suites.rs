@@ -1,70 +1,91 @@
 //! The suites of the soak. Each lane is a suite, so a new lane needs no row here. The gate's `LANE-short` is a part of its lane.
 
+use std::collections::BTreeMap;
+
 /// One command that passes or fails.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct SoakSuite {
     pub(super) name: String,
     pub(super) command: String,
-    /// The program from outside of this project that judges the results.
-    pub(super) judge: Option<&'static str>,
+    pub(super) purpose: SuitePurpose,
 }
 
-/// Each lane runs at its default length. These also run with many rounds, as the suite `LANE-long`.
-const LONG_LANES: &[(&str, u32)] = &[
-    ("backup-growth", 30),
-    ("backups", 20),
-    ("drill", 20),
-    ("java-plugins", 20),
-    ("kill9", 100),
-    ("lake-faults", 30),
-    ("lake-java", 100),
-    ("lake-kills", 100),
-    ("mongodb", 100),
-    ("mqtt", 100),
-    ("s3-sink", 100),
-    ("sinks", 100),
-    ("tier-kills", 100),
-];
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum SuitePurpose {
+    /// A program from outside of this project judges the results.
+    Judge(&'static str),
+    Rules,
+    /// It repeats another suite or a test of the gate with more rounds.
+    Search,
+    Figures,
+}
 
-/// The name and the shell command of each other suite. One with the name of a lane runs instead of that lane.
+/// Names with their shell commands. A suite with the name of a lane runs instead of that lane.
+type SuiteTable = &'static [(&'static str, &'static str)];
+
 #[rustfmt::skip]
-const COMMANDS: &[(&str, &str)] = &[
+const RULES: SuiteTable = &[
     ("ksqldb-cases", "test -d \"$KSQLDB_CASES\" || exit 77; cargo test --release -p ottla-sql --lib ksqldb -- --ignored --nocapture"),
     ("sql-duckdb", "interop/run sql --only files,duckdb --rounds 30"),
-    ("sql-kills", "interop/run sql --only kills --rounds 30"),
-    ("sql-model", "PROPTEST_CASES=100000 cargo test --release -p ottla-sql --lib model"),
-    ("simulated-replication", "OTTLA_SEEDS=10000 cargo test --release -F ottla-host/planted -p ottla-replica --test cluster"),
-    ("simulated-worlds", "OTTLA_SEEDS=10000 cargo test --release -F ottla-host/planted -p ottla-sim"),
-    ("simulated-restarts", "OTTLA_SEEDS=100 cargo test --release -F ottla-host/planted -p ottla-broker --lib several::restarted"),
-    ("simulated-leaders", "OTTLA_SEEDS=100 cargo test --release -F ottla-host/planted -p ottla-broker --lib -- several::planned several::shortened"),
-    ("simulated-mirrors", "cargo test --release -F ottla-host/planted -p ottla-sim --test worlds many_seeds_leave -- --ignored"),
-    ("log-model", "PROPTEST_CASES=200000 cargo test --release -F ottla-host/planted -p ottla-log a_log_holds_what_the_model_holds"),
-    ("large-broker", "cargo test --release -p ottla-broker --test sockets large:: -- --nocapture --test-threads=1"),
-    ("large-metadata", "cargo test --release -p ottla-metadata --test large -- --nocapture"),
-    ("large-plans", "cargo test --release -p ottla-balance --lib -- --ignored --nocapture"),
-    ("large-acls", "cargo test --release -p ottla-metadata --lib a_hundred_thousand_acls"),
-    ("hostile-clients", "cargo test --release -p ottla-cli --test tools hostile::"),
-    ("many-threads", "OTTLA_ROUNDS=100 cargo test --release -p ottla-broker --test sockets many_threads"),
-    ("fuzz", "OTTLA_FUZZ_ROUNDS=1000000 cargo test --release -p ottla-fuzz"),
     ("drill", "interop/run drill --seed 5 --rounds 3 --minutes 2"),
-    ("kill9-moved", "cargo run --release -p ottla-bench -- kill9 --rounds 20 --end move"),
-    ("tier-figures", "interop/run tier-figures --megabytes 2000"),
-    ("streams-kills", "cargo test --release -p ottla-streams --test streams -- --ignored after_50_kills"),
-    ("streams-slow", "cargo test --release -p ottla-streams --lib -- --ignored two_thousand_slow_records"),
+    ("drill-upgrade", "interop/run drill --rounds 1 --only upgrade"),
     ("growing-kafka", "interop/run growing --server kafka"),
-    ("connect-kills", "interop/run connect --only kills --rounds 100"),
-    ("registry-kills", "interop/run registry --only kills --rounds 100"),
-    ("databases-kills", "interop/run databases --only kills --rounds 100"),
-    ("tier-kills-minio", "interop/run tier-kills --only minio --rounds 100"),
+    ("kill9-moved", "cargo run --release -p ottla-bench -- kill9 --rounds 20 --end move"),
     ("lake-commits", "cargo test --release -p ottla-lake --lib ten_thousand -- --ignored"),
-    ("mirror-kills", "interop/run mirrors --only secured,oldest,ottla --rounds 100"),
-    ("share-kills", "interop/run share --only kills --rounds 30"),
-    ("readme-picture", "kept=$(mktemp); cp docs/console.png $kept; trap 'cp $kept docs/console.png; rm $kept' EXIT; interop/run readme-picture"),
+    ("streams-slow", "cargo test --release -p ottla-streams --lib -- --ignored two_thousand_slow_records"),
     ("same-packages", "set -e; cargo xtask package; other=$(mktemp -d); git clone -q . $other; \
         mkdir -p $other/target/package; find target/package -name '*.fdata' -exec cp -t $other/target/package {} +; \
         (cd $other; CARGO_TARGET_DIR=$other/target cargo xtask package); cmp target/package/SHA256SUMS $other/target/package/SHA256SUMS; rm -rf $other"),
-    ("broker-figures", "cargo run --release -p ottla-bench -- compare --rounds 5"),
 ];
+
+#[rustfmt::skip]
+const SEARCHES: SuiteTable = &[
+    ("backup-growth-long", "interop/run backup-growth --rounds 30"),
+    ("backups-long", "interop/run backups --rounds 20"),
+    ("connect-kills", "interop/run connect --only kills --rounds 100"),
+    ("databases-kills", "interop/run databases --only kills --rounds 100"),
+    ("drill-long", "interop/run drill --rounds 20"),
+    ("fuzz", "OTTLA_FUZZ_ROUNDS=1000000 cargo test --release -p ottla-fuzz"),
+    ("java-plugins-long", "interop/run java-plugins --rounds 20"),
+    ("kill9-long", "interop/run kill9 --rounds 100"),
+    ("lake-faults-long", "interop/run lake-faults --rounds 30"),
+    ("lake-java-long", "interop/run lake-java --rounds 100"),
+    ("lake-kills-long", "interop/run lake-kills --rounds 100"),
+    ("log-model", "PROPTEST_CASES=200000 cargo test --release -F ottla-host/planted -p ottla-log a_log_holds_what_the_model_holds"),
+    ("many-threads", "OTTLA_ROUNDS=100 cargo test --release -p ottla-broker --test sockets many_threads"),
+    ("mirror-kills", "interop/run mirrors --only secured,oldest,ottla --rounds 100"),
+    ("mongodb-long", "interop/run mongodb --rounds 100"),
+    ("mqtt-long", "interop/run mqtt --rounds 100"),
+    ("registry-kills", "interop/run registry --only kills --rounds 100"),
+    ("s3-sink-long", "interop/run s3-sink --rounds 100"),
+    ("share-kills", "interop/run share --only kills --rounds 30"),
+    ("simulated-brokers", "OTTLA_SEED_FACTOR=50 cargo test --release -F ottla-host/planted -p ottla-broker --lib several::"),
+    ("simulated-replication", "OTTLA_SEEDS=10000 cargo test --release -F ottla-host/planted -p ottla-replica --test cluster"),
+    ("simulated-worlds", "OTTLA_SEED_FACTOR=50 cargo test --release -F ottla-host/planted -p ottla-sim"),
+    ("sinks-long", "interop/run sinks --rounds 100"),
+    ("sql-kills", "interop/run sql --only kills --rounds 30"),
+    ("sql-model", "PROPTEST_CASES=100000 cargo test --release -p ottla-sql --lib model"),
+    ("streams-chains", "OTTLA_SEEDS=10000 cargo test --release -p ottla-streams --lib chains_give"),
+    ("streams-kills", "cargo test --release -p ottla-streams --test streams -- --ignored after_50_kills"),
+    ("tier-kills-long", "interop/run tier-kills --rounds 100"),
+    ("tier-kills-minio", "interop/run tier-kills --only minio --rounds 100"),
+];
+
+/// The lanes `*figures` belong to these too.
+#[rustfmt::skip]
+const FIGURES: SuiteTable = &[
+    ("broker-figures", "cargo run --release -p ottla-bench -- compare --rounds 5"),
+    ("console-scale", "interop/run console-scale"),
+    ("hostile-clients", "cargo test --release -p ottla-cli --test tools hostile::"),
+    ("large-acls", "cargo test --release -p ottla-metadata --lib a_hundred_thousand_acls"),
+    ("large-broker", "cargo test --release -p ottla-broker --test sockets large:: -- --nocapture --test-threads=1"),
+    ("large-metadata", "cargo test --release -p ottla-metadata --test large -- --nocapture"),
+    ("large-plans", "cargo test --release -p ottla-balance --lib -- --ignored --nocapture"),
+    ("tier-figures", "interop/run tier-figures --megabytes 2000"),
+];
+
+/// It takes a picture for the manual, and proves nothing.
+const PICTURE_LANE: &str = "readme-picture";
 
 /// The suites with a judge from outside, in the order of the page.
 const JUDGES: &[(&str, &str)] = &[
@@ -85,16 +106,18 @@ const JUDGES: &[(&str, &str)] = &[
 
 /// Returns all suites: those with a judge from outside, and then the others by their names.
 pub(super) fn all_suites(lanes: &[&str]) -> Vec<SoakSuite> {
-    let long = LONG_LANES
-        .iter()
-        .map(|(lane, rounds)| (format!("{lane}-long"), format!("interop/run {lane} --rounds {rounds}")));
-    let is_suite = |lane: &&&str| !lane.ends_with("-short") && COMMANDS.iter().all(|(name, _)| name != *lane);
-    let lanes = lanes.iter().filter(is_suite).map(|lane| (lane.to_string(), format!("interop/run {lane}"))).chain(long);
-    let others = COMMANDS.iter().map(|(name, command)| (name.to_string(), command.to_string()));
-    let position = |name: &str| JUDGES.iter().position(|(own, _)| *own == name);
-    let suite =
-        |(name, command): (String, String)| SoakSuite { judge: position(&name).map(|at| JUDGES[at].1), name, command };
-    let mut suites: Vec<SoakSuite> = lanes.chain(others).map(suite).collect();
-    suites.sort_by_key(|suite| (position(&suite.name).unwrap_or(usize::MAX), suite.name.clone()));
-    suites
+    let mut rows = BTreeMap::new();
+    for lane in lanes.iter().filter(|lane| !lane.ends_with("-short") && **lane != PICTURE_LANE) {
+        let purpose = if lane.ends_with("figures") { SuitePurpose::Figures } else { SuitePurpose::Rules };
+        rows.insert(*lane, (format!("interop/run {lane}"), purpose));
+    }
+    for (table, purpose) in
+        [(RULES, SuitePurpose::Rules), (SEARCHES, SuitePurpose::Search), (FIGURES, SuitePurpose::Figures)]
+    {
+        rows.extend(table.iter().map(|(name, command)| (*name, (command.to_string(), purpose))));
+    }
+    let judged =
+        JUDGES.iter().filter_map(|(name, judge)| Some((*name, (rows.remove(name)?.0, SuitePurpose::Judge(judge)))));
+    let all = Vec::from_iter(judged).into_iter().chain(rows);
+    all.map(|(name, (command, purpose))| SoakSuite { name: name.to_owned(), command, purpose }).collect()
 }

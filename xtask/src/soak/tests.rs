@@ -1,3 +1,4 @@
+use super::suites::SuitePurpose;
 use super::*;
 use std::path::PathBuf;
 
@@ -13,8 +14,11 @@ impl ScratchTree {
 
     /// Runs the first due suites as a new process would, and returns their names with the summary.
     fn soak(&self, commit: &str, count: usize) -> (String, Result<String, String>) {
-        let suite =
-            |(name, command): (&str, &str)| SoakSuite { name: name.into(), command: command.into(), judge: None };
+        let suite = |(name, command): (&str, &str)| SoakSuite {
+            name: name.into(),
+            command: command.into(),
+            purpose: SuitePurpose::Rules,
+        };
         let commands = [("a", "false"), ("b", "echo 3 passed, 0 failed"), ("c", "true"), ("d", "exit 77")];
         let mut record = SoakRecord::open(&self.0, commands.map(suite).into()).unwrap();
         let due = Vec::from_iter(record.chosen(&[], commit).unwrap().into_iter().take(count));
@@ -43,7 +47,8 @@ fn soak_goes_on_after_a_failure_and_resumes_after_an_interruption() {
 #[test]
 fn two_runs_at_once_keep_the_results_of_both() {
     let tree = ScratchTree::new("both");
-    let suites = ["a", "b"].map(|name| SoakSuite { name: name.into(), command: "true".into(), judge: None });
+    let suites =
+        ["a", "b"].map(|name| SoakSuite { name: name.into(), command: "true".into(), purpose: SuitePurpose::Rules });
     let open = || SoakRecord::open(&tree.0, suites.to_vec()).unwrap();
     let [mut first, mut second] = [open(), open()];
 
@@ -83,25 +88,30 @@ fn suite_that_finds_no_test_fails() {
     let tree = ScratchTree::new("empty");
     let command = "echo 'test result: ok. 0 passed; 0 failed; 9 filtered out'".to_owned();
 
-    let result = run_suite(&tree.0, &SoakSuite { name: "a".into(), command, judge: None }, "one", SoakProgram::Release);
+    let result = run_suite(
+        &tree.0,
+        &SoakSuite { name: "a".into(), command, purpose: SuitePurpose::Rules },
+        "one",
+        SoakProgram::Release,
+    );
 
     assert!(!result.unwrap().unwrap().has_passed);
 }
 
 #[test]
-fn given_program_gets_the_results_of_lanes_alone() {
-    let (program, _) = SoakProgram::parse(&["--binary", "/", "the package", "java"]).unwrap();
+fn given_program_must_be_ottla_and_runs_only_lanes() {
+    let (program, _) = SoakProgram::parse(&["--binary", "the package=/bin/true", "java"]).unwrap();
     let suites = all_suites(&["java"]);
-    let command = |name: &str| program.command(Path::new("."), suites.iter().find(|it| it.name == name).unwrap());
 
-    assert_eq!(command("java").unwrap(), ("interop/run java".to_owned(), Some("/".into())));
-    assert!(command("fuzz").unwrap_err().contains("without --binary"));
+    assert!(program.check(&suites).unwrap_err().contains("without --binary"));
+    assert!(program.check(&suites[..1]).unwrap_err().contains("is not the program"));
+    assert_eq!(program.command(Path::new("."), &suites[0]).1, Some("/bin/true".into()));
     assert_eq!(program.label(), ", with the package");
 }
 
 #[test]
 fn each_lane_is_a_suite_and_judges_from_outside_come_first() {
-    let suites = all_suites(&["a-new-lane", "java", "kill9", "readme-picture", "sql-short"]);
+    let suites = all_suites(&["a-new-lane", "java", "kill9", "drill", "sql-short"]);
     let commands = |name: &str| Vec::from_iter(suites.iter().filter(|it| it.name == name).map(|it| &*it.command));
 
     assert_eq!(suites[0].name, "java");
@@ -109,7 +119,7 @@ fn each_lane_is_a_suite_and_judges_from_outside_come_first() {
     assert_eq!(commands("kill9"), ["interop/run kill9"]);
     assert_eq!(commands("kill9-long"), ["interop/run kill9 --rounds 100"]);
     assert!(commands("sql-short").is_empty());
-    assert_eq!(commands("readme-picture").len(), 1);
+    assert_eq!(commands("drill").len(), 1);
 }
 
 #[test]
