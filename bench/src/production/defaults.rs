@@ -54,8 +54,9 @@ struct RealClients<'a> {
 /// Prints all figures of the README.
 pub(crate) fn headline(HeadlineOptions { megabytes, stage }: HeadlineOptions) -> Result<()> {
     let options = Options { rows: loads::HEADLINE.into(), megabytes, stage: stage.without_floor() };
+    let starts = options.stage.of_starts()?;
     run(&options)?;
-    startup::run(&options.stage.of_starts())
+    startup::run(&starts)
 }
 
 /// Measures the rows and prints the table.

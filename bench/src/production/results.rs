@@ -46,7 +46,7 @@ pub(super) struct Column {
 impl Figure {
     pub(super) fn column(self) -> Column {
         let [heading, unit, caption] = match self {
-            Figure::Busy => ["busy", "ms/s", "CPU of all nodes"],
+            Figure::Busy => ["busy", "ms/s", "CPU of the node processes"],
             Figure::Idle => ["idle", "%", "idle share of the machine"],
             Figure::WriteCpu => ["write CPU", "s/GB", "CPU of all nodes to write"],
             Figure::ReadCpu => ["read CPU", "s/GB", "CPU of all nodes to read"],

@@ -33,7 +33,7 @@ const BALLAST_GIGABYTES_MAX: f64 = 16.0;
 #[derive(clap::Args, Clone, Debug)]
 #[group(skip)]
 pub(super) struct Options {
-    /// Servers.
+    /// Servers. Real clients leave out the floor.
     #[arg(long, value_delimiter = ',', default_value = "ottla,kafka,floor")]
     servers: Vec<Kind>,
     #[command(flatten)]
@@ -70,12 +70,17 @@ impl Options {
         self
     }
 
-    pub(super) fn of_starts(&self) -> startup::Options {
-        startup::Options {
+    pub(super) fn of_starts(&self) -> Result<startup::Options> {
+        if self.binaries.contenders(&self.servers)?.iter().any(|contender| contender.binary.is_some()) {
+            return Err(said(format_args!(
+                "starts are measured for one program; name it in OTTLA_BIN instead of --ottla"
+            )));
+        }
+        Ok(startup::Options {
             servers: self.servers.clone(),
             rounds: self.rounds.min(STARTS_MAX),
             folder: self.folder.clone(),
-        }
+        })
     }
 }
 
@@ -178,8 +183,9 @@ pub(super) fn run<W: Work>(options: &Options, works: &[W], mut results: Results)
         }
     }
     print!("{}", results.text());
+    let seconds = LATENCY_RUN.div_f64(1.0 - WARM_UP_SHARE).as_secs_f64().ceil();
     println!(
-        "Latencies are shown for runs that measure {LATENCY_RUN:?} and roll segments; see --seconds and --gigabytes."
+        "Latencies need runs of {seconds} s; see --seconds and --gigabytes. The built-in load also has to roll segments."
     );
     Ok(())
 }
@@ -227,7 +233,9 @@ impl Stage<'_> {
 
     /// Runs the work on each cluster. The file of results is written after each run, so that a failure loses little.
     fn compare(&mut self, round: u32, work: &impl Work, results: &mut Results) -> Result<()> {
-        for at in 0..self.clusters.len() {
+        // Each round begins with another server.
+        let count = self.clusters.len();
+        for at in (0..count).map(|at| (at + round as usize - 1) % count) {
             let target = self.clusters[at].create_topic(work.topic(self.duration))?;
             self.settle()?;
             let label = self.clusters[at].contender.label.clone();
