@@ -9,6 +9,8 @@ use std::process::Command;
 
 const BOLT: &str = "llvm-bolt-22";
 const MERGE: &str = "merge-fdata-22";
+/// BOLT links it into the program that counts. It is in another package than BOLT.
+const COUNTER_LIBRARY: &str = "/usr/lib/llvm-22/lib/libbolt_rt_instr.a";
 /// A static program ignores `DT_INIT` and `DT_FINI`. Without them, BOLT starts and saves its counters by `.init_array` and `.fini_array`.
 pub(super) const LINK_FLAG: &str = "-Clink-arg=-Wl,--emit-relocs,-init=none,-fini=none";
 /// Only Rust and the allocator. BOLT cannot follow the assembly and the computed jumps of the other C libraries.
@@ -33,10 +35,15 @@ pub(super) struct CodeLayout<'a> {
 impl CodeLayout<'_> {
     /// Returns None, and says so, if the program has to keep the linker's layout.
     pub(super) fn find(root: &Path) -> Option<CodeLayout<'_>> {
-        let has_tools = [BOLT, MERGE].iter().all(|tool| Command::new(tool).arg("--version").output().is_ok());
+        let has_tools = [BOLT, MERGE].iter().all(|tool| run(Command::new(tool).arg("--version")).is_ok())
+            && Path::new(COUNTER_LIBRARY).exists();
         let facts = shell::read(Path::new("/proc/meminfo")).unwrap_or_default();
         let total_kb = facts.split_whitespace().nth(1).and_then(|total| total.parse::<u64>().ok());
-        if has_tools && total_kb >= Some(MEMORY_GB_MIN * 1_000_000) && cfg!(target_arch = "x86_64") {
+        // The file is missing or says `max` if no container limits the memory.
+        let limit =
+            shell::read(Path::new("/sys/fs/cgroup/memory.max")).ok().and_then(|it| it.trim().parse::<u64>().ok());
+        let usable_kb = total_kb.min(Some(limit.unwrap_or(u64::MAX) / 1024));
+        if has_tools && usable_kb >= Some(MEMORY_GB_MIN * 1_000_000) && cfg!(target_arch = "x86_64") {
             return Some(CodeLayout { root });
         }
         eprintln!(
@@ -49,6 +56,7 @@ impl CodeLayout<'_> {
     pub(super) fn apply(&self, built: &Path, work: &Path, out: &Path) -> Result<PathBuf, String> {
         let profile = out.join(format!("ottla-{:.16}.fdata", run(Command::new("sha256sum").arg(built))?));
         if !profile.exists() {
+            eprintln!("There is no {}, so a new profile is measured.", profile.display());
             shell::write(&profile, self.measure(built, &work.join("training"))?, 0o644)?;
         }
         // BOLT copies its command line into the program, so that has no path of this machine.
