@@ -1,9 +1,12 @@
 """The programs of this repository: `OTTLA_BIN` and those beside it, or else release builds."""
+import contextlib
 import functools
 import os
 import pathlib
 import shutil
+import signal
 import tempfile
+from subprocess import PIPE
 
 from . import cache, processes
 
@@ -58,7 +61,15 @@ def xtask() -> list[str]:
 def bench(*arguments: str) -> str:
     """Runs `ottla-bench`, for the proofs that need raw requests."""
     server = {"OTTLA_BIN": ottla_binary()} if any("ottla" in argument.split(",") for argument in arguments) else {}
-    return processes.output([built("ottla-bench"), *arguments], within_s=1800, env=os.environ | server)
+    process = processes.Process([built("ottla-bench"), *arguments], stdout=PIPE, stderr=PIPE, env=os.environ | server, start_new_session=True)
+    try:
+        printed, errors = process.communicate(timeout=1800)
+    finally:
+        # Its servers would outlive an interruption.
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+    assert process.returncode == 0, f"exit code {process.returncode}: {(printed + errors)[-4000:]}"
+    return printed
 
 
 def cargo_profile(binary: str) -> str:
