@@ -24,7 +24,7 @@ impl<'a> SoakProgram<'a> {
             ["--unoptimized"] => Err("--unoptimized needs the names of suites".to_owned()),
             ["--unoptimized", words @ ..] => Ok((SoakProgram::Unoptimized, words)),
             ["--binary", words @ ..] => match words.first().and_then(|given| given.split_once('=')) {
-                Some((name, path)) if words.len() > 1 && Path::new(path).is_absolute() => {
+                Some((name, path)) if words.len() > 1 && !name.is_empty() && Path::new(path).is_absolute() => {
                     Ok((SoakProgram::Given { path, name }, &words[1..]))
                 }
                 _ => Err("--binary needs NAME=PATH with an absolute path, and then the names of suites".to_owned()),

@@ -100,7 +100,10 @@ const JUDGES: &[(&str, &str)] = &[
     ("groups", "five clients in groups"),
     ("transactions", "five clients in transactions"),
     ("streams-judge", "Kafka Streams"),
-    ("ksqldb-cases", "ksqlDB's query validation tests, from the folder `KSQLDB_CASES`"),
+    (
+        "ksqldb-cases",
+        "ksqlDB's query validation tests, [not all of which give the same rows](testing.md#ksqldbs-cases)",
+    ),
     ("sql-duckdb", "DuckDB"),
 ];
 

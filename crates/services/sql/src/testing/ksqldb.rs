@@ -105,7 +105,8 @@ fn cases_of_ksqldb_give_its_rows() {
         }
     }
     println!("{counts:?}");
-    assert!(counts["PASS"] >= 1200);
+    // These are the counts of the commit that the workflow `soak` fetches.
+    assert!(counts["PASS"] >= 1477 && counts["DIFFERS"] <= 29);
 }
 
 fn outcome_of_all_formats(case: RawJson<'_>) -> CaseOutcome {

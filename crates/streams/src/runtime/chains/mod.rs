@@ -75,7 +75,8 @@ fn each_planted_bug_changes_a_result() {
     let of_order = [NoOrder, StreamsFirst, PassedRows, RepeatedRows];
     for bug in of_stamps.into_iter().chain(of_order).chain([FastestTask, EarlyAdoption, UnverifiedIdleness]) {
         bug.plant();
-        let seed = (0..SEEDS).find(|seed| difference(*seed).is_some());
+        // Most seeds find most bugs, but only one of the last finds `UnverifiedIdleness`.
+        let seed = (0..SEEDS).rfind(|seed| difference(*seed).is_some());
         println!("{bug:?} is found by the seed {}", seed.unwrap_or_else(|| panic!("{bug:?} is not found")));
     }
 }
