@@ -103,12 +103,12 @@ def other_schemas(site: LakeSite) -> None:
     site.send("mixed", [message + b"\0\x08\x07\x12\x01a", document + b'{"id": 8, "text": "t"}', document + b'{"id": 9, "text": null, "extra": 1}'])
     rows = [values(row) for row in site.rows("mixed")]
     assert rows == [{"id": 7, "tags": ["a"]}, {"id": 8, "text": "t"}, {"id": 9, "extra": 1}], rows
-    site.create("events")
+    site.create("payments")
     twins = [json.dumps({"type": "record", "name": name, "fields": [{"name": "n", "type": "int"}]}) for name in ("bank.In", "bank.Out")]
     labels = {"labels": {"type": "object", "additionalProperties": {"type": "string"}}, "code": {"type": ["string", "integer"]}}
     pod = site.register("pod", "JSON", json.dumps({"type": "object", "properties": labels})) + b'{"labels": {"app": "shop"}, "code": "x"}'
-    site.send("events", [*(site.register(f"twin-{at}", "AVRO", twin) + avro_long(1) for at, twin in enumerate(twins)), pod])
-    *events, last = site.rows("events")
+    site.send("payments", [*(site.register(f"twin-{at}", "AVRO", twin) + avro_long(1) for at, twin in enumerate(twins)), pod])
+    *events, last = site.rows("payments")
     assert [row["_kafka_type"] for row in events] == ["bank.In", "bank.Out"], events
     assert dict(last["labels"]) == {"app": "shop"} and "x" in last["code"].values(), last
     site.create("recursive")
