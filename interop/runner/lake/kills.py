@@ -11,7 +11,10 @@ from ..site import Site, kafka
 from ..waiting import until
 from .site import LakeSite
 
-TOPICS = ("events", "keyed")
+# The stories can share the cluster, so these names differ from theirs.
+APPENDED = "kills_appended"
+UPSERTED = "kills_upserted"
+TOPICS = (APPENDED, UPSERTED)
 PARTITIONS = 3
 
 
@@ -46,8 +49,8 @@ class Load:
 def kill(site: LakeSite, rounds: int) -> None:
     """Kills a node at a random time after both tables have advanced, again and again."""
     nodes = site.cluster.nodes
-    site.create("events", ".format=json", ".snapshot.retention.ms=20000", f".writers={min(len(nodes), 2)}", partitions=PARTITIONS)
-    site.create("keyed", ".format=json", ".snapshot.retention.ms=20000", ".mode=upsert", partitions=PARTITIONS)
+    site.create(APPENDED, ".format=json", ".snapshot.retention.ms=20000", f".writers={min(len(nodes), 2)}", partitions=PARTITIONS)
+    site.create(UPSERTED, ".format=json", ".snapshot.retention.ms=20000", ".mode=upsert", partitions=PARTITIONS)
     load = Load(site.address)
 
     def versions() -> list[int]:
@@ -60,7 +63,7 @@ def kill(site: LakeSite, rounds: int) -> None:
         for _ in range(rounds):
             before = versions()
             until("both tables advance", lambda before=before: all(now > then for now, then in zip(versions(), before, strict=True)),  # type: ignore[misc]
-                  lambda: site.report("events") + site.report("keyed"))
+                  lambda: site.report(APPENDED) + site.report(UPSERTED))
             time.sleep(random.random() * 0.4)
             node = random.choice(nodes)
             node.kill()
@@ -92,7 +95,7 @@ def compare(site: LakeSite) -> None:
         rows = site.rows(topic)
         messages = _committed(site.address, topic)
         good = [message for message in messages if message.value() != b"{bad"]
-        if topic == "keyed":
+        if topic == UPSERTED:
             newest = {message.key(): message for message in good}
             good = [message for message in good if newest[message.key()] is message and message.value()]
         wanted = [(message.partition(), message.offset(), json.loads(message.value() or "{}").get("n")) for message in good]
