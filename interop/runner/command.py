@@ -148,7 +148,7 @@ def _kill9_lane(options, folder, tally):
     folder.mkdir(parents=True)
     name = f"{options.rounds} times kill -9 under idempotent load: nothing lost, nothing twice"
     return tally.check(name, lambda: bench(
-        "kill9", "--server", options.server, "--rounds", str(options.rounds), "--folder", str(folder)))
+        "kill9", "--server", options.server, "--rounds", str(options.rounds), "--end", options.only or "kill", "--folder", str(folder)))
 
 
 def _mixed_lane(options, folder, tally):
@@ -317,7 +317,7 @@ def _parse(arguments):
                         help="in the lane cluster, also cut links and slow them down; needs root")
     parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt, mongodb and truncations, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
-                                       "`elections` of mixed; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb")
+                                       "`elections` of mixed; `move` of kill9; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",

@@ -30,7 +30,7 @@ const RULES: SuiteTable = &[
     ("drill", "interop/run drill --seed 5 --rounds 3 --minutes 2"),
     ("drill-upgrade", "interop/run drill --rounds 1 --only upgrade"),
     ("growing-kafka", "interop/run growing --server kafka"),
-    ("kill9-moved", "cargo run --release -p ottla-bench -- kill9 --rounds 20 --end move"),
+    ("kill9-moved", "interop/run kill9 --rounds 20 --only move"),
     ("lake-commits", "cargo test --release -p ottla-lake --lib ten_thousand -- --ignored"),
     ("streams-slow", "cargo test --release -p ottla-streams --lib -- --ignored two_thousand_slow_records"),
     ("same-packages", "set -e; cargo xtask package; other=$(mktemp -d); git clone -q . $other; \
