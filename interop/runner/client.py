@@ -3,7 +3,7 @@ import os
 from subprocess import STDOUT
 
 from . import cache, processes
-from .programs import REPOSITORY, cargo_profile
+from .programs import REPOSITORY, WHOLE_WORKSPACE, cargo_profile
 from .servers import Node
 from .share.queue import ALONE
 
@@ -39,5 +39,5 @@ def cargo_test(name, *arguments, **environment):
     """Command line of an integration test of the workspace. The gate has built it already."""
     profile = cargo_profile(os.environ.get("OTTLA_BIN", ""))
     return ["env", *(f"{key}={value}" for key, value in environment.items()),
-            "cargo", "test", "--quiet", "--manifest-path", str(REPOSITORY / "Cargo.toml"), "--workspace", "--locked",
+            "cargo", "test", "--quiet", "--manifest-path", str(REPOSITORY / "Cargo.toml"), *WHOLE_WORKSPACE, "--locked",
             "--profile", profile, "--test", name, "--", *arguments]

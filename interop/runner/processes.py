@@ -107,10 +107,17 @@ class Process(subprocess.Popen[str]):
 
 
 def run(command: Command, input_text: str | None = None, within_s: float = PATIENCE_S, **options: Any) -> subprocess.CompletedProcess[str]:
-    """Runs a command to its end, and returns its exit code and both outputs."""
-    streams: dict[str, Any] = {"stdin": DEVNULL} if input_text is None else {"input": input_text}
-    streams |= {"stdout": PIPE, "stderr": PIPE, "text": True}
-    return subprocess.run(command, timeout=within_s, check=False, **streams | options)
+    """Runs a command to its end, and returns its exit code and both outputs. With `start_new_session`, its children end with it."""
+    streams: dict[str, Any] = {"stdin": DEVNULL if input_text is None else PIPE, "stdout": PIPE, "stderr": PIPE, "text": True}
+    with subprocess.Popen(command, **streams | options) as process:
+        try:
+            printed, errors = process.communicate(input_text, within_s)
+        finally:
+            process.kill()
+            if options.get("start_new_session"):
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+    return subprocess.CompletedProcess(command, process.returncode, printed, errors)
 
 
 def output(command: Command, input_text: str | None = None, within_s: float = PATIENCE_S, *, code: int = 0, **options: Any) -> str:

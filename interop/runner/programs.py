@@ -1,17 +1,16 @@
 """The programs of this repository: `OTTLA_BIN` and those beside it, or else release builds."""
-import contextlib
 import functools
 import os
 import pathlib
 import shutil
-import signal
 import tempfile
-from subprocess import PIPE
 
 from . import cache, processes
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 GATE_PROGRAMS = ["ottla", "ottla-bench", "ottla-examples", "xtask"]
+# With these options of Cargo, all programs and tests share one build of each library.
+WHOLE_WORKSPACE = ["--workspace", "--features=ottla-cli/mongodb"]
 
 
 def prebuilt(name: str) -> str | None:
@@ -29,8 +28,7 @@ def built(name: str) -> str:
     """Returns the path of a program. Cargo is called only if it is not prebuilt."""
     if path := prebuilt(name):
         return path
-    # With the features of the whole workspace, all programs share one build of each library.
-    build = ["cargo", "build", "--release", "--quiet", "--workspace", "--features=ottla-cli/mongodb", f"--bin={name}"]
+    build = ["cargo", "build", "--release", "--quiet", *WHOLE_WORKSPACE, f"--bin={name}"]
     processes.output(build, within_s=processes.BUILD_S, cwd=REPOSITORY)
     return str(REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target") / "release" / name)
 
@@ -61,15 +59,7 @@ def xtask() -> list[str]:
 def bench(*arguments: str) -> str:
     """Runs `ottla-bench`, for the proofs that need raw requests."""
     server = {"OTTLA_BIN": ottla_binary()} if any("ottla" in argument.split(",") for argument in arguments) else {}
-    process = processes.Process([built("ottla-bench"), *arguments], stdout=PIPE, stderr=PIPE, env=os.environ | server, start_new_session=True)
-    try:
-        printed, errors = process.communicate(timeout=1800)
-    finally:
-        # Its servers would outlive an interruption.
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-    assert process.returncode == 0, f"exit code {process.returncode}: {(printed + errors)[-4000:]}"
-    return printed
+    return processes.output([built("ottla-bench"), *arguments], within_s=1800, env=os.environ | server, start_new_session=True)
 
 
 def cargo_profile(binary: str) -> str:
