@@ -93,6 +93,7 @@ def text_may_begin_with_a_brace(user: User) -> None:
 def assumptions_about_columns_are_said(user: User) -> None:
     for number, (options, saved, note, value) in enumerate([
         ("", b"land,1990,2000\nDE,79.4,82.2\n", "years in line 1", {"land": "DE", "1990": 79.4, "2000": 82.2}),
+        ("", b"land,2020,2021\nDE,1999,2010\n", "years in line 1", {"land": "DE", "2020": 1999, "2021": 2010}),
         ("", b"fuel\tprice\nE5\t1.659\n", "point in price", {"fuel": "E5", "price": 1.659}),
         ("", b",name\n0,Ada\n", "is called index", {"index": 0, "name": "Ada"}),
         ("", b'"","n.a","s"\n"Fiat",NA,"NA"\n"Opel",1,NA\n', "is called index", {"index": "Fiat", "n.a": None, "s": "NA"}),

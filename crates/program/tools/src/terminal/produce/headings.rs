@@ -17,11 +17,11 @@ pub(super) fn check_names(head: &Head, sources: &[Source<'_>], locale: &Locale) 
         )
     };
     let numbers = alike.iter().map(|it| it.name.parse::<u32>().ok()).collect::<Option<Vec<_>>>().ok_or_else(refusal)?;
-    let are_years = alike.iter().all(|it| is_year(it.name));
-    let count_on = numbers.len() > 1 && numbers.windows(2).all(|pair| pair[0].abs_diff(pair[1]) == 1);
-    if numbers.is_empty() || are_years && count_on || others.iter().any(|it| !it.guess.is_text()) {
+    if numbers.is_empty() || others.iter().any(|it| !it.guess.is_text()) {
         return Ok(None);
     }
+    let are_years = alike.iter().all(|it| is_year(it.name));
+    let count_on = numbers.len() > 1 && numbers.windows(2).all(|pair| pair[0].abs_diff(pair[1]) == 1);
     let stand_out = match alike[..] {
         [only] => only.guess.has_fractions(),
         _ => alike.iter().any(|it| it.guess.has_other_than_years()),
@@ -30,7 +30,7 @@ pub(super) fn check_names(head: &Head, sources: &[Source<'_>], locale: &Locale) 
         numbers.is_sorted_by(|left, right| left < right) || numbers.is_sorted_by(|left, right| left > right);
     let remark =
         format!("The years in line {line} are taken for names of columns. --columns makes that line a record.");
-    (are_years && are_ordered && stand_out).then_some(Some(remark)).ok_or_else(refusal)
+    (are_years && (count_on || are_ordered && stand_out)).then_some(Some(remark)).ok_or_else(refusal)
 }
 
 /// Leaves out the numbers of the rows if the schema has no field for them. Returns what happens to the first column.
