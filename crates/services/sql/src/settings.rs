@@ -15,7 +15,7 @@ pub(crate) const TOLERANCE: Setting = Setting::new("errors.tolerance", Kind::Str
     .valid(Valid::OneOfAnyCase(&["none", "all"]))
     .doc("With `all`, a query skips a record that cannot be read or computed. With `none`, it stops.");
 pub(crate) const DEAD_LETTERS: Setting = Setting::new("errors.deadletterqueue.topic.name", Kind::String, "")
-    .doc("A stored query writes such records to this topic, and goes on.");
+    .doc("If a record cannot be read or computed, a stored query writes it to this topic, and goes on.");
 pub(crate) const ERRORS_AS_NULL: Setting = Setting::new("errors.as.null", Kind::Boolean, "false")
     .doc("Whether an expression that fails is `NULL`, as in ksqlDB, instead of making its record fail.");
 pub(crate) const TASKS: Setting = Setting::new("tasks.max", Kind::Int, "1")
@@ -25,9 +25,9 @@ pub(crate) const IDLE: Setting = Setting::new("source.idle.ms", Kind::Int, "2000
     .valid(Valid::AtLeast(0))
     .doc("Time after which a stored query no longer waits for a partition that gets no later rows.");
 pub(crate) const HISTORY: Setting = Setting::new("table.history", Kind::Boolean, "false")
-    .doc("Whether a stored table writes every change in the order of time from its start on. It does so anyway once a stream has joined it, until that join has ended and this is set to `false`. The default is `true` if a later statement of the same script has that join.");
+    .doc("Whether a stored table writes every change in timestamp order from its start. A stream that joins the table turns this on. To turn it off, end the join and set `false`. The default is `true` if a later statement of the same script joins a stream with the table.");
 pub(crate) const HISTORY_CHECK: Setting = Setting::new("table.history.check", Kind::Boolean, "true")
-    .doc("Whether a row of a stream fails if the stored table that it joins has not written every change of the row's time. With `false`, it meets the last row that the table had written. Unless this is set, a bare query and a query that an earlier build has stored do that too, and count such rows.");
+    .doc("Whether a stream's row fails if the joined stored table did not write every change at the row's time. With `false`, the join uses the last row that the table had written. Unless this is set, bare queries and queries stored by earlier builds behave as with `false`, and count the affected rows.");
 pub(crate) const GUARANTEE: Setting = Setting::new("processing.guarantee", Kind::String, "exactly_once_v2")
     .valid(Valid::OneOf(&["exactly_once_v2", "at_least_once"]))
     .doc("How often a record counts in a stored query after a failure.");
@@ -36,7 +36,7 @@ pub(crate) const COMMIT_INTERVAL: Setting = Setting::new("commit.interval.ms", K
     .doc("Time between two commits of a stored query, at which its results become visible. Unless it is set, a query with a backlog commits once a second.");
 pub(crate) const CACHE: Setting = Setting::new("statestore.cache.max.bytes", Kind::Long, "10485760")
     .valid(Valid::AtLeast(0))
-    .doc("Memory in which the changes of a row wait for the commit, so that only the last is written. With 0, each one is.");
+    .doc("Memory in which the changes of a row wait for the commit, so that only the last is written. With 0, every change is written.");
 pub(crate) const MEMORY: Setting = Setting::new("select.memory.max.bytes", Kind::Long, "1073741824")
     .valid(Valid::AtLeast(1))
     .doc("Memory for the groups, joins and rows of a bare `SELECT`.");
@@ -45,7 +45,7 @@ pub(crate) const NULLS: Setting = Setting::new("null.semantics", Kind::String, "
     .doc("With `ksqldb`, a comparison with `NULL` is false, `||` skips `NULL`, and the sum and the mean of no values are 0.");
 pub(crate) const DISTINCT_STATE: Setting = Setting::new("count.distinct.state", Kind::String, "all_rows")
     .valid(Valid::OneOf(&["all_rows", "rows", "array"]))
-    .doc("`COUNT_DISTINCT` in a stored query keeps a row for each value. With `array` it keeps an array for each group, which is faster for a few values and slow for many. `rows` does that only in hopping windows and sessions.");
+    .doc("`COUNT_DISTINCT` in a stored query keeps a row for each value. With `array` it keeps an array for each group, which is faster for a few values and slow for many. With `rows` it keeps arrays only in hopping windows and sessions.");
 pub(crate) const KEY_FORMAT: Setting = Setting::new("ksql.persistence.default.format.key", Kind::String, "KAFKA")
     .valid(FORMATS)
     .doc("Key format of a declaration that names none.");

@@ -25,12 +25,12 @@ functions! {
     "CORRELATION" "DOUBLE, DOUBLE -> DOUBLE" "Returns Pearson's coefficient for the rows in which neither value is null."
         "ROUND(CORRELATION(x, -x), 2)" => "-1.0", Aggregate(&CORRELATION);
     "EARLIEST_BY_OFFSET" "T, [const BOOLEAN] -> T | T, const INT, [const BOOLEAN] -> ARRAY<T>"
-        "Returns the first value, or so many first values. Nulls count only if the last argument is `FALSE`."
+        "Returns the first value, or the first n values. Nulls count only if the last argument is `FALSE`."
         "EARLIEST_BY_OFFSET(x, 2)" => "[3,1]", Aggregate(&EARLIEST);
     "LATEST_BY_OFFSET" "T, [const BOOLEAN] -> T | T, const INT, [const BOOLEAN] -> ARRAY<T>"
         "Like `EARLIEST_BY_OFFSET`, for the last values." "LATEST_BY_OFFSET(x, 3, FALSE)" => "[null,1,3]", Aggregate(&LATEST);
-    "TOPK" "C, const INT -> ARRAY<C>" "Returns so many largest values." "TOPK(x, 2)" => "[3,3]", Aggregate(&TOP);
-    "TOPKDISTINCT" "C, const INT -> ARRAY<C>" "Returns so many largest different values." "TOPKDISTINCT(x, 2)" => "[3,1]",
+    "TOPK" "C, const INT -> ARRAY<C>" "Returns the n largest values." "TOPK(x, 2)" => "[3,3]", Aggregate(&TOP);
+    "TOPKDISTINCT" "C, const INT -> ARRAY<C>" "Returns the n largest different values." "TOPKDISTINCT(x, 2)" => "[3,1]",
         Aggregate(&TOP_DISTINCT);
     "COLLECT_LIST" "T -> ARRAY<T>" "Returns the values. In a query that keeps running or has a `WINDOW`, they must be at most 1,000." "COLLECT_LIST(x)" => "[3,null,1,3]",
         Aggregate(&LIST);

@@ -14,7 +14,7 @@ functions! {
     "EXTRACTJSONFIELD" "STRING, STRING -> STRING"
         "Returns the part at a path such as `$.a.b[0]`: a string without its quotes, and anything else as JSON."
         r#"EXTRACTJSONFIELD('{"a": {"b": [7]}}', '$.a.b[0]')"# => r#""7""#, Strict(extracted);
-    "JSON_EXTRACT_PATH" "STRING, [STRING...] -> STRING" "Returns the JSON behind some names or positions from 0, as the operator `->` does."
+    "JSON_EXTRACT_PATH" "STRING, [STRING...] -> STRING" "Returns the JSON at a path of names and zero-based positions, as the operator `->` does."
         r#"JSON_EXTRACT_PATH('{"a": ["x"]}', 'a', '0')"# => r#""\"x\"""#, Strict(|it| Ok(at_steps(it)?.map_or(Value::Null, string)));
     "JSON_EXTRACT_PATH_TEXT" "STRING, STRING... -> STRING" "Like `JSON_EXTRACT_PATH`, with a string as its text and JSON's null as `NULL`, as the operator `->>` does."
         r#"JSON_EXTRACT_PATH_TEXT('{"a": "x"}', 'a')"# => r#""x""#,

@@ -19,7 +19,7 @@ functions! {
     "CEIL" "N -> N" "Rounds up to a whole number." "CEIL(1.2)" => "2.0", Strict(|it| rounded(it, Rounding::Ceiling));
     "FLOOR" "N -> N" "Rounds down to a whole number." "FLOOR(-1.2)" => "-2.0", Strict(|it| rounded(it, Rounding::Floor));
     "ROUND" "N -> ROUNDED<N> | N, INT -> N"
-        "Rounds to so many digits behind the point, or to a whole number: a `BIGINT`, or a `DECIMAL` for a `DECIMAL`. A half is rounded up."
+        "Rounds to n decimal places, or to a whole number: a `BIGINT`, or a `DECIMAL` for a `DECIMAL`. A half is rounded up."
         "ROUND(2.345, 2)" => "2.350", Strict(|it| rounded(it, Rounding::HalfCeiling));
     "TRUNC" "N -> ROUNDED<N> | N, INT -> N" "Like `ROUND`, but cuts the digits off." "TRUNC(-2.7)" => "-2",
         Strict(|it| rounded(it, Rounding::TowardZero));

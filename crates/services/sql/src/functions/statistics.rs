@@ -14,7 +14,7 @@ functions! {
         Aggregate(&JOINED);
     "PERCENTILE_CONT" "DOUBLE, const DOUBLE -> DOUBLE" "Returns the value at a fraction of the sorted values, interpolated between its neighbors."
         "PERCENTILE_CONT(0.25) WITHIN GROUP (ORDER BY x)" => "2.0", Aggregate(&CONTINUOUS);
-    "PERCENTILE_DISC" "C, const DOUBLE -> C" "Returns the first value at or behind a fraction of the sorted values."
+    "PERCENTILE_DISC" "C, const DOUBLE -> C" "Returns the first value at or after a fraction of the sorted values."
         "PERCENTILE_DISC(x, 0.25)" => "1", Aggregate(&DISCRETE);
     "MEDIAN" "DOUBLE -> DOUBLE" "Is `PERCENTILE_CONT` for a half." "MEDIAN(x)" => "3.0", Aggregate(&CONTINUOUS);
     "MODE" "C -> C" "Returns the most frequent value, and of several the smallest." "MODE() WITHIN GROUP (ORDER BY x)" => "3", Aggregate(&MODE);

@@ -50,13 +50,13 @@ functions! {
     "MASK" "STRING, [STRING], [STRING], [STRING], [STRING] -> STRING"
         "Replaces capitals, small letters, digits and other characters: by `X`, `x`, `n` and `-`, or by the further arguments. A `NULL` there keeps that kind."
         "MASK('Ab 12')" => r#""Xx-nn""#, Lenient(|it| masked(it, 1, |_, _| true));
-    "MASK_LEFT" "STRING, INT, [STRING], [STRING], [STRING], [STRING] -> STRING" "Masks only so many characters at the start."
+    "MASK_LEFT" "STRING, INT, [STRING], [STRING], [STRING], [STRING] -> STRING" "Masks only n characters at the start."
         "MASK_LEFT('Ab 12', 2)" => r#""Xx 12""#, Lenient(|it| masked(it, 2, |before, _| before < it.integer(1)));
-    "MASK_RIGHT" "STRING, INT, [STRING], [STRING], [STRING], [STRING] -> STRING" "Masks only so many characters at the end."
+    "MASK_RIGHT" "STRING, INT, [STRING], [STRING], [STRING], [STRING] -> STRING" "Masks only n characters at the end."
         "MASK_RIGHT('Ab 12', 2)" => r#""Ab nn""#, Lenient(|it| masked(it, 2, |_, behind| behind < it.integer(1)));
-    "MASK_KEEP_LEFT" "STRING, INT, [STRING], [STRING], [STRING], [STRING] -> STRING" "Masks all but so many characters at the start."
+    "MASK_KEEP_LEFT" "STRING, INT, [STRING], [STRING], [STRING], [STRING] -> STRING" "Masks all but n characters at the start."
         "MASK_KEEP_LEFT('Ab 12', 2)" => r#""Ab-nn""#, Lenient(|it| masked(it, 2, |before, _| before >= it.integer(1)));
-    "MASK_KEEP_RIGHT" "STRING, INT, [STRING], [STRING], [STRING], [STRING] -> STRING" "Masks all but so many characters at the end."
+    "MASK_KEEP_RIGHT" "STRING, INT, [STRING], [STRING], [STRING], [STRING] -> STRING" "Masks all but n characters at the end."
         "MASK_KEEP_RIGHT('Ab 12', 2)" => r#""Xx-12""#, Lenient(|it| masked(it, 2, |_, behind| behind >= it.integer(1)));
 }
 

@@ -9,7 +9,7 @@ use ottla_connector::Value;
 functions! {
     "TEXTCAT" "STRING... -> STRING | BYTES... -> BYTES" "Joins the arguments, or returns null if one is null. The operator `||` does the same."
         "TEXTCAT('a', 'b')" => r#""ab""#, Strict(|it| super::strings::joined(it, 0, &[]));
-    "LEFT" "STRING, BIGINT -> STRING" "Returns so many characters from the start. A negative number leaves so many out at the end."
+    "LEFT" "STRING, BIGINT -> STRING" "Returns the first n characters. A negative n removes that many characters from the end."
         "LEFT('stream', 3)" => r#""str""#, Strict(|it| Ok(string(String::from_iter(it.text(0).chars().take(kept(it))))));
     "RIGHT" "STRING, BIGINT -> STRING" "Like `LEFT`, from the end." "RIGHT('stream', -2)" => r#""ream""#,
         Strict(|it| Ok(string(String::from_iter(it.text(0).chars().skip(it.text(0).chars().count() - kept(it))))));
