@@ -110,8 +110,6 @@ enum Start {
     /// It has none. Nothing is delivered until it has one, because the next leader would choose a later start and skip
     /// records that are not finished.
     Unknown,
-    /// The start has passed records whose state was never stored.
-    Moved,
     Stored,
 }
 
@@ -261,9 +259,7 @@ impl SharePartition {
                 run.state = state_after(outcome, cx.retry_time(run.deliveries));
             }
         }
-        if self.start == Start::Unknown {
-            self.start = Start::Stored;
-        }
+        self.start = Start::Stored;
         self.retry_write = Monotonic::default();
         out.extend(tickets.into_iter().map(|ticket| Effect::Reply(ticket, Ok(()))));
         out.push(Effect::WakeFetch);
@@ -277,9 +273,6 @@ impl SharePartition {
             if let State::Changing { holder, until, .. } = run.state {
                 run.state = State::Acquired { holder, until };
             }
-        }
-        if self.start == Start::Stored {
-            self.start = Start::Moved;
         }
         self.retry_write = cx.now + WRITE_RETRY;
         out.extend(tickets.into_iter().map(|ticket| Effect::Reply(ticket, Err(AcknowledgeError::NotStored))));
@@ -299,17 +292,12 @@ impl SharePartition {
 
     /// Draws the consequences of a call: moves the start, and requests letters, the next write and the timer.
     fn settle(&mut self, cx: &Context<'_>, out: &mut Vec<Effect>) {
-        if self.window.tidy() {
-            self.start = Start::Moved;
-        }
+        self.window.tidy();
         self.request_letters(out);
         let mut needs_write = self.writing.is_none() && self.has_changes();
         if needs_write && (self.retry_write <= cx.now || !self.queued.is_empty()) {
             out.push(Effect::WriteState(stored::begin_write(&mut self.window)));
             self.writing = Some(std::mem::take(&mut self.queued));
-            if self.start == Start::Moved {
-                self.start = Start::Stored;
-            }
             needs_write = false;
         }
         let due = |run: &Run| if let State::Available { due } = run.state { Some(due) } else { None };

@@ -60,7 +60,7 @@ pub struct StateUpdate {
     pub start: Offset,
     /// Acknowledged and archived records from `start` on, with these changes (KIP-1226).
     pub complete_count: i32,
-    /// The changes, sorted and disjoint. There are none if only the start has moved.
+    /// The changes, sorted and disjoint. Only the write of a first start has none.
     pub ranges: Vec<StoredRange>,
 }
 

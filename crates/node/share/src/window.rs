@@ -57,7 +57,7 @@ pub(crate) enum State {
     },
     Acknowledged,
     Archived,
-    /// The log has nothing to deliver here. It is stored as archived, but the start need not wait for that write,
+    /// The log has nothing to deliver here. It is stored as archived, but blocks no key before that write,
     /// because the next leader finds the same in its log.
     Void,
 }
@@ -227,12 +227,14 @@ impl Window {
         }
     }
 
-    /// Merges neighbours in the same state, and moves the start past finished records. Returns whether it has passed
-    /// records whose state is not stored, so that the new start has to be.
+    /// Merges neighbours in the same state, and moves the start past finished records.
     ///
     /// The start passes an acknowledged or archived record only when that state is stored. Acknowledgements below the
     /// start are confirmed without a write, which is therefore safe.
-    pub(crate) fn tidy(&mut self) -> bool {
+    ///
+    /// Of a void run, the start waits only for the last record. So each write that moves the start has a range, without
+    /// which [`crate::StoredState::newest_epoch`] could not tell the start from an offset that an operator has set.
+    pub(crate) fn tidy(&mut self) {
         self.runs.dedup_by(|next, kept| {
             let is_alike = kept.is_alike(next);
             if is_alike {
@@ -241,14 +243,17 @@ impl Window {
             is_alike
         });
         let passed = self.runs.iter().take_while(|run| is_passed(run)).count();
-        let Some(last) = self.runs[..passed].last() else { return false };
-        self.start = last.end;
-        let is_unsaved = self.runs[..passed].iter().any(|run| run.saved != Saved::Yes);
-        self.runs.drain(..passed);
-        if self.runs.is_empty() {
-            self.runs.shrink_to(IDLE_RUNS);
+        if let Some(last) = self.runs.drain(..passed).next_back() {
+            self.start = last.end;
         }
-        is_unsaved
+        match self.runs.first_mut() {
+            Some(run) if run.state == State::Void => {
+                run.first = run.end.plus(-1);
+                self.start = run.first;
+            }
+            Some(_) => {}
+            None => self.runs.shrink_to(IDLE_RUNS),
+        }
     }
 
     /// Panics if an invariant is broken.
@@ -285,5 +290,5 @@ fn is_passed(run: &Run) -> bool {
     if planted::active(Bug::HastyStart) && run.state == State::READY && run.deliveries > 0 {
         return true;
     }
-    run.state == State::Void || (run.state.is_finished() && run.saved == Saved::Yes)
+    run.state.is_finished() && run.saved == Saved::Yes
 }

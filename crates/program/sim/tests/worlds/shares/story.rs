@@ -309,7 +309,9 @@ impl<'a> Story<'a> {
 
     /// Returns false if the leader is fenced.
     fn store(&mut self, epoch: i32, write: &Write) -> bool {
+        let had_ranges = !self.coordinator.peek().batches.is_empty();
         let is_stored = self.coordinator.write(epoch, write).is_ok();
+        assert!(!had_ranges || !self.coordinator.peek().batches.is_empty(), "a write leaves a start without ranges");
         if is_stored {
             self.checker.start.get_or_insert(write.update.start);
         }
