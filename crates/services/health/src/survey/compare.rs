@@ -59,8 +59,12 @@ fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) 
         }
         let log = facts.partition(&position.topic, position.partition).and_then(|partition| partition.log);
         let unread = log.map(|log| log.end - position.next.clamp(log.start, log.end));
-        // The coordinator of a share group knows the finished records behind its start.
-        position.lag = position.lag.filter(|_| group.kind == GroupKind::Share).or(unread).min(unread);
+        // The coordinator of a share group knows the finished records behind its start. Their deletion is no loss.
+        let unfinished = position.lag.filter(|_| group.kind == GroupKind::Share);
+        if let Some((log, unfinished)) = log.zip(unfinished) {
+            position.next = position.next.max(log.start.min(log.end.saturating_sub(unfinished)));
+        }
+        position.lag = unfinished.or(unread).min(unread);
     }
 }
 
@@ -248,6 +252,17 @@ mod tests {
         let facts = rounds(&[(0, &reading(1000, 900)), (5, &reading(1000, 20))]);
         let progress = facts.groups[0].progress();
         assert_eq!((progress.rate(), progress.lag()), (Total::Unknown, Total::Exactly(900)));
+    }
+
+    #[test]
+    fn share_group_has_lost_only_deleted_records_that_it_had_not_finished() {
+        let lost = |lag: i64| {
+            let mut facts = facts("broker 1\ntopic t\npartition log=100..110\ngroup g kind=share\nat t 0 next=90");
+            std::sync::Arc::make_mut(&mut facts.groups[0]).positions[0].lag = Some(lag);
+            with(&Facts::default(), &mut facts);
+            100 - facts.groups[0].positions[0].next
+        };
+        assert_eq!([1, 10, 13, 20].map(lost), [0, 0, 3, 10]);
     }
 
     #[test]
