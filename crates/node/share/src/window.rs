@@ -232,7 +232,7 @@ impl Window {
     /// The start passes an acknowledged or archived record only when that state is stored. Acknowledgements below the
     /// start are confirmed without a write, which is therefore safe.
     ///
-    /// Of a void run, the start waits only for the last record. So each write that moves the start has a range, without
+    /// Of void records, the start waits only for the last one. So each write that moves the start has a range, without
     /// which [`crate::StoredState::newest_epoch`] could not tell the start from an offset that an operator has set.
     pub(crate) fn tidy(&mut self) {
         self.runs.dedup_by(|next, kept| {
@@ -242,7 +242,9 @@ impl Window {
             }
             is_alike
         });
-        let passed = self.runs.iter().take_while(|run| is_passed(run)).count();
+        let finished = self.runs.iter().take_while(|run| run.state == State::Void || is_passed(run)).count();
+        let unwritten = self.runs[..finished].iter().rposition(|run| run.saved == Saved::No && !is_passed(run));
+        let passed = unwritten.unwrap_or_else(|| self.runs.iter().take_while(|run| is_passed(run)).count());
         if let Some(last) = self.runs.drain(..passed).next_back() {
             self.start = last.end;
         }
