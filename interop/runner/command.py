@@ -141,14 +141,14 @@ def _with_node(options, folder, use, settings=None):
 
 def _golden_lane(options, folder, tally):
     jars = cache.jars("broker").removesuffix("/*")
-    return tally.run_program([str(cache.INTEROP / "golden" / "run"), jars])
+    return tally.run_program([str(cache.INTEROP / "golden" / "run"), jars], processes.BUILD_S)
 
 
 def _kill9_lane(options, folder, tally):
     folder.mkdir(parents=True)
     name = f"{options.rounds} times kill -9 under idempotent load: nothing lost, nothing twice"
     return tally.check(name, lambda: bench(
-        "kill9", "--server", options.server, "--rounds", str(options.rounds), "--end", options.only or "kill", "--folder", str(folder)))
+        "kill9", "--server", options.server, "--rounds", str(options.rounds), "--end", "move" if options.only == "move" else "kill", "--folder", str(folder)))
 
 
 def _mixed_lane(options, folder, tally):

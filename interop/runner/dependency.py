@@ -22,9 +22,9 @@ def _run(way, node, project):
     page = PAGE.read_text()
     _write(project, f"greeting-by-{way}", re.sub(ON_PAGE, WAYS[way], _block(page, "toml")),
            _block(page, "rust").replace("localhost:9092", node.address))
-    # What the build of the server has compiled is used again: the folder, the profile and the versions are the same.
+    # What the build of the server has compiled is used again: the folder, the flags, the profile and the versions are the same.
     target = REPOSITORY / (os.environ.get("CARGO_TARGET_DIR") or "target")
-    command = ["cargo", "run", "--quiet", "--profile", cargo_profile(ottla_binary())]
+    command = ["cargo", "run", "--quiet", "--config", str(REPOSITORY / ".cargo/config.toml"), "--profile", cargo_profile(ottla_binary())]
     done = processes.run(command, cwd=project, env=os.environ | {"CARGO_TARGET_DIR": str(target)}, within_s=processes.BUILD_S)
     if done.returncode or not PRINTED.fullmatch(done.stdout):
         raise AssertionError(f"exit code {done.returncode}: {done.stdout}{done.stderr[-3000:]}")

@@ -33,7 +33,7 @@ def take_turns(node, tally):
     """Stops an application of Kafka Streams, has ottla-streams go on with it, and Kafka Streams again."""
     java = "\n".join(cache.java_program(SOURCES, "Shared", "streams"))
     return tally.run_program(client.test_command(
-        "streams", node, "--nocapture", "--ignored", "java_and_rust_take_turns", KAFKA_STREAMS_APPLICATION=java))
+        "streams", node, "--nocapture", "--ignored", "java_and_rust_take_turns", KAFKA_STREAMS_APPLICATION=java), processes.BUILD_S)
 
 
 def run_on_kafka(folder, tally):

@@ -141,6 +141,8 @@ fn suite_command(root: &Path, suite: &SoakSuite, program: SoakProgram<'_>) -> Co
     command.args(["--foreground", "--verbose", "--kill-after=2m", SUITE_TIME_MAX, "bash", "-c", &line]);
     // A program from the caller's environment would get the results of this commit.
     command.env_remove("OTTLA_BIN").envs(binary.map(|path| ("OTTLA_BIN", path)));
+    // An unoptimized test of the soak can take longer than `.cargo/deadline` allows by default.
+    command.env("OTTLA_TEST_SECONDS", "3600");
     command.current_dir(root).stdin(Stdio::null());
     command
 }

@@ -29,7 +29,7 @@ async fn kafka_2_1() {
     old.end();
 }
 
-/// `KAFKA_URL=kafka://alice:…@localhost:9092 cargo test -p ottla-client --test programs -- --ignored kafka_2_1_itself`
+/// `KAFKA_URL=kafka://alice:…@localhost:9092 cargo test -p ottla-client --test client -- --ignored kafka_2_1_itself`
 #[tokio::test]
 #[ignore = "it needs a new broker of Apache Kafka 2.1 with SASL, an authorizer and a key for tokens"]
 async fn kafka_2_1_itself() {
