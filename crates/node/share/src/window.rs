@@ -232,8 +232,8 @@ impl Window {
     /// The start passes an acknowledged or archived record only when that state is stored. Acknowledgements below the
     /// start are confirmed without a write, which is therefore safe.
     ///
-    /// Of void records, the start waits only for the last one. So each write that moves the start has a range, without
-    /// which [`crate::StoredState::newest_epoch`] could not tell the start from an offset that an operator has set.
+    /// Of void records, the start waits only for the last unwritten one. So each write that moves the start has a range,
+    /// without which [`crate::StoredState::newest_epoch`] could not tell the start from an offset that an operator has set.
     pub(crate) fn tidy(&mut self) {
         self.runs.dedup_by(|next, kept| {
             let is_alike = kept.is_alike(next);

@@ -51,20 +51,21 @@ fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) 
             (position.lag, position.rate) = (None, None);
             continue;
         }
+        let log = facts.partition(&position.topic, position.partition).and_then(|partition| partition.log);
+        let unread = log.map(|log| log.end - position.next.clamp(log.start, log.end));
+        // The coordinator of a share group knows the finished records behind its start. It returns only their count,
+        // so the deleted records are taken to be the finished ones, and a reported loss is a lower bound.
+        let unfinished = position.lag.filter(|_| group.kind == GroupKind::Share);
+        if let Some((log, unfinished)) = log.zip(unfinished) {
+            position.next = position.next.max(log.start.min(log.end.saturating_sub(unfinished)));
+        }
+        position.lag = unfinished.or(unread).min(unread);
         let known = known.and_then(|known| known.position(&position.topic, position.partition));
         (position.pace, position.rate) =
             Pace::next(known.map(|known| known.pace), (facts.at.0, position.next), RATE_MS);
         if let Some(known) = known.filter(|_| group.members == Some(0)) {
             follow_commits(known, position, facts.at);
         }
-        let log = facts.partition(&position.topic, position.partition).and_then(|partition| partition.log);
-        let unread = log.map(|log| log.end - position.next.clamp(log.start, log.end));
-        // The coordinator of a share group knows the finished records behind its start. Their deletion is no loss.
-        let unfinished = position.lag.filter(|_| group.kind == GroupKind::Share);
-        if let Some((log, unfinished)) = log.zip(unfinished) {
-            position.next = position.next.max(log.start.min(log.end.saturating_sub(unfinished)));
-        }
-        position.lag = unfinished.or(unread).min(unread);
     }
 }
 
@@ -255,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn share_group_has_lost_only_deleted_records_that_it_had_not_finished() {
+    fn loss_of_a_share_group_is_its_lag_beyond_the_log() {
         let lost = |lag: i64| {
             let mut facts = facts("broker 1\ntopic t\npartition log=100..110\ngroup g kind=share\nat t 0 next=90");
             std::sync::Arc::make_mut(&mut facts.groups[0]).positions[0].lag = Some(lag);
