@@ -234,8 +234,10 @@ impl World {
         }
         let committed = admin.describe(Offsets::of(APPLICATION)).await.unwrap();
         for (place, time) in &self.expected.times {
-            let metadata = STANDARD.encode([&[2][..], &time.to_be_bytes()].concat());
-            assert_eq!(committed[place].metadata, metadata, "{place}");
+            let metadata = STANDARD.decode(&committed[place].metadata).unwrap();
+            let (version_and_time, entries) = metadata.split_at(9);
+            assert_eq!(version_and_time, [&[2][..], &time.to_be_bytes()].concat(), "{place}");
+            assert!(entry_names(entries).iter().all(|name| name.starts_with(b"ottla1 ")), "{place}");
             assert!(committed[place].leader_epoch.is_some(), "{place}");
         }
         let inputs = LogOffsets::of(committed.keys().cloned(), At::Latest);
@@ -279,6 +281,20 @@ impl World {
         }
         found
     }
+}
+
+/// Returns the names in Kafka Streams' map of processor metadata, where `ottla-streams` keeps its seals.
+fn entry_names(map: &[u8]) -> Vec<&[u8]> {
+    let mut names = Vec::new();
+    let (count, mut rest) = map.split_first_chunk().unwrap_or((&[0; 4], map));
+    for _ in 0..u32::from_be_bytes(*count) {
+        let (length, entry) = rest.split_first_chunk().unwrap();
+        let (name, value) = entry.split_at(u32::from_be_bytes(*length) as usize);
+        names.push(name);
+        rest = &value[size_of::<i64>()..];
+    }
+    assert!(rest.is_empty(), "the map ends after its last entry");
+    names
 }
 
 fn show(rows: &impl std::fmt::Debug) -> String {
