@@ -1,5 +1,6 @@
 """Random programs for Kafka Streams and `ottla-streams`, in the language of `crates/streams/tests/scenarios`."""
 import random
+import re
 
 RECORDS = [40, 120]
 VALUES = ["x", "y", "z", "xy", "zx", "a", "b", "c", "-", "\"x y\""]
@@ -14,6 +15,8 @@ class Program:
     long as they are cached, and final ones are forgotten if they expire first: those that a record may meet are kept for ever here. Without a cache, the
     first change of an aggregate has its initial value as the old one: aggregates begin with the first value then. A null key stops
     Kafka Streams in stores of processors and in joins with a grace period: it is left out before them.
+    If one record deletes both sides of a join of tables, Kafka Streams keeps the joined row, which `ottla-streams` deletes from a cached
+    table. So only programs without a cache join two tables of one topic by their keys.
 
     A record of a punctuator has no topic. It stops Kafka Streams with a NullPointerException where it waits, in a join with a grace
     period or in a suppression, unless a repartition topic lies between. The optimizer moves such topics in front of the punctuator,
@@ -24,6 +27,7 @@ class Program:
         self.dice = random.Random(seed)
         self.lines = [f"# Random program {seed}.", ""]
         self.topics = {}
+        self.origins: dict[str, set[str]] = {}
         self.streams, self.tables, self.global_tables, self.versioned = [], [], [], []
         self.stored, self.shared = [], []
         self.count = 0
@@ -67,6 +71,7 @@ class Program:
     def _topic(self, kind):
         name = f"{kind}{len(self.topics)}"
         self.topics[name] = kind
+        self.origins[name] = {name}
         return name
 
     def _store(self, chance):
@@ -80,6 +85,7 @@ class Program:
         self.count += 1
         self.lines.append(f"{name} = {expression}")
         names.append(name)
+        self.origins[name] = {topic for word in re.findall(r"\w+", expression) for topic in self.origins.get(word, ())}
         is_stored = expression.rpartition("store=")[2].split(" ")[0] == name
         if names is self.tables and is_stored and "versioned" not in expression and ".count" not in expression:
             self.stored.append(name)
@@ -135,9 +141,10 @@ class Program:
     def _of_table(self):
         dice, table = self.dice, self.dice.choice(self.tables)
         other = dice.choice(self.tables)
+        kinds = [] if self.is_cached and self.origins[table] & self.origins[other] else ["", "left_", "outer_"]
         operator = dice.choice([
-            f".filter {self._condition()}", f".map_values {self._value()}", f".join {other} $v+$o",
-            f".left_join {other} $v+$o", f".outer_join {other} $v+$o", f".join_foreign {other} $v:first $v+$o",
+            f".filter {self._condition()}", f".map_values {self._value()}", *(f".{kind}join {other} $v+$o" for kind in kinds),
+            f".join_foreign {other} $v:first $v+$o",
             f".left_join_foreign {other} $v:first $v+$o", f".filter {self._condition()}" if self.versioned else self._suppress(), self._transform])
         operator = operator() if callable(operator) else operator
         self._add(self.tables, f"{table} {operator}" + ("" if "suppress" in operator or "store=" in operator else self._store(0.4)))

@@ -109,6 +109,21 @@ fn restarts_change_nothing_if_all_is_kept_in_stores() {
     assert!(faults.is_empty(), "\n{faults}");
 }
 
+/// Kafka Streams keeps the row, because the deletion on each side finds no partner.
+#[test]
+fn join_of_cached_tables_deletes_a_row_whose_sides_are_deleted_at_once() {
+    let text = "rows = table rows store=rows
+pairs = rows .left_join rows $v+$o store=pairs
+pairs .join rows $v+$o store=joined .to_stream .to out
+
+> rows a x @1
+> rows a - @2
+";
+    let written = run::transcript(&Scenario::parse(text), |_| ()).unwrap();
+    let results = Vec::from_iter(written.lines().filter(|line| line.starts_with('<')));
+    assert_eq!(results, ["< out a x+x+x @1", "< out a - @2"]);
+}
+
 fn files() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder()).expect("the scenarios are in the tree");
     let paths = entries.map(|entry| entry.expect("the folder can be listed").path());
