@@ -83,8 +83,8 @@ def run(packages: Packages, system: pathlib.Path, folder: pathlib.Path, tally: T
 
 
 def _founded(fleet: Fleet) -> None:
-    """five commands lead from three empty machines to a record with three replicas"""
-    expect("the commands", len(commands(PAGE, "Three machines")), 5)
+    """six commands lead from three empty machines to a record with three replicas"""
+    expect("the commands", len(commands(PAGE, "Three machines")), 6)
     fleet.type("Three machines")
     fleet.until_whole(3)
     expect("the record at each node", [fleet.read(name) for name in NAMES[:3]], ["hello\n"] * 3)
