@@ -15,8 +15,8 @@ class Program:
     long as they are cached, and final ones are forgotten if they expire first: those that a record may meet are kept for ever here. Without a cache, the
     first change of an aggregate has its initial value as the old one: aggregates begin with the first value then. A null key stops
     Kafka Streams in stores of processors and in joins with a grace period: it is left out before them.
-    If one record deletes both sides of a join of tables, Kafka Streams keeps the joined row. `ottla-streams` deletes that row if one
-    deletion still waits in a cache. So only programs without a cache join two tables of one topic by their keys.
+    If one record changes both sides of a join of tables, Kafka Streams reads the other side's row from its cache. `ottla-streams` reads the
+    last forwarded row, for old values and for the deletions of an inner join. So only programs without a cache join two tables of one topic.
 
     A record of a punctuator has no topic. It stops Kafka Streams with a NullPointerException where it waits, in a join with a grace
     period or in a suppression, unless a repartition topic lies between. The optimizer moves such topics in front of the punctuator,
