@@ -49,7 +49,7 @@ pub fn soak(root: &Path, words: &[&str]) -> Result<String, String> {
     let commit = tree_name(root)? + &program.label();
     let due = record.chosen(names, &commit)?;
     program.check(&due)?;
-    if let Some(build) = program.build_command().filter(|_| !due.is_empty()) {
+    if let Some(build) = program.build_command().filter(|_| due.iter().any(SoakSuite::is_lane)) {
         println!("== {build}");
         output(root, build)?;
     }

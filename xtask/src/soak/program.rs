@@ -53,7 +53,7 @@ impl<'a> SoakProgram<'a> {
     /// Fails before a mistake in the command line can replace a result.
     pub(super) fn check(self, suites: &[SoakSuite]) -> Result<(), String> {
         let SoakProgram::Given { path, .. } = self else { return Ok(()) };
-        if let Some(suite) = suites.iter().find(|suite| !suite.command.starts_with("interop/run ")) {
+        if let Some(suite) = suites.iter().find(|suite| !suite.is_lane()) {
             return Err(format!("the suite {} builds what it tests, so run it without --binary", suite.name));
         }
         let done = Command::new(path).arg("--version").output().map_err(|error| format!("start {path}: {error}"))?;

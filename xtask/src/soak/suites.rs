@@ -10,6 +10,13 @@ pub(super) struct SoakSuite {
     pub(super) purpose: SuitePurpose,
 }
 
+impl SoakSuite {
+    /// Returns whether `interop/run` runs it. The other suites build what they test.
+    pub(super) fn is_lane(&self) -> bool {
+        self.command.starts_with("interop/run ")
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum SuitePurpose {
     /// A program from outside of this project judges the results.
@@ -74,7 +81,7 @@ const SEARCHES: SuiteTable = &[
 /// The lanes `*figures` belong to these too.
 #[rustfmt::skip]
 const FIGURES: SuiteTable = &[
-    ("broker-figures", "cargo run --release -p ottla-bench -- compare --rounds 5"),
+    ("broker-figures", "cargo build --release --bin ottla && cargo run --release -p ottla-bench -- compare --rounds 5"),
     ("console-scale", "interop/run console-scale"),
     ("hostile-clients", "cargo test --release -p ottla-cli --test tools hostile::"),
     ("large-acls", "cargo test --release -p ottla-metadata --lib a_hundred_thousand_acls"),
