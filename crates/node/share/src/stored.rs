@@ -58,7 +58,7 @@ pub enum Provenance {
 pub struct StateUpdate {
     /// The start offset before these changes.
     pub start: Offset,
-    /// Acknowledged and archived records from `start` on, with these changes (KIP-1226).
+    /// Acknowledged and archived records from `start` on, with these changes (KIP-1226). It stops at `i32::MAX`.
     pub complete_count: i32,
     /// The changes, sorted and disjoint. Only the write of a first start has none.
     pub ranges: Vec<StoredRange>,

@@ -96,7 +96,8 @@ async fn look_up<'a>(cx: &RequestContext, group: &Arc<str>, topics: Vec<Known<'a
     let partitions: Vec<(Uuid, i32)> =
         topics.iter().flat_map(|(_, id, list)| list.iter().map(|index| (*id, *index))).collect();
     let summaries = cx.shares.summaries(group, &partitions).await;
-    let has_lag = |summary: &Summary| summary.start >= 0 && summary.complete_count >= 0;
+    // The count stops at its maximum, which therefore does not say how many records are finished.
+    let has_lag = |summary: &Summary| summary.start >= 0 && (0..i32::MAX).contains(&summary.complete_count);
     let lagging = partitions.iter().zip(&summaries).filter(|(_, summary)| summary.as_ref().is_ok_and(has_lag));
     let lagging = lagging.map(|(partition, _)| *partition).collect_tree();
     let ends =

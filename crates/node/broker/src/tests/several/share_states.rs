@@ -13,8 +13,10 @@ use ottla_messages::describe_share_group_offsets::{
 };
 use ottla_messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_messages::read_share_group_state::{self as read, ReadShareGroupStateRequest};
 use ottla_messages::share_fetch::{AcknowledgementBatch, FetchPartition, FetchTopic, ShareFetchRequest};
 use ottla_messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use ottla_messages::write_share_group_state::{self as write, WriteShareGroupStateRequest};
 use ottla_metadata::internal::{OFFSETS, SHARES};
 use ottla_sim::{Crash, Sim};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
@@ -111,6 +113,19 @@ async fn accept_and_fetch(
     response.responses.first().map_or(0, |topic| topic.partitions[0].acquired_records.len())
 }
 
+/// Stores a start and a count of finished records for `t-1`, as its leader does.
+async fn store(cluster: &Cluster, topic_id: Uuid, start_offset: i64, delivery_complete_count: i32) {
+    let partitions = vec![read::PartitionData { partition: 1, leader_epoch: 0 }];
+    let topics = vec![read::ReadStateData { topic_id, partitions }];
+    let reply = cluster.call(2, 0, &ReadShareGroupStateRequest { group_id: "g".into(), topics }).await;
+    let state_epoch = reply.body().expect("a whole response").results[0].partitions[0].state_epoch;
+    let state =
+        write::PartitionData { partition: 1, state_epoch, start_offset, delivery_complete_count, ..Default::default() };
+    let topics = vec![write::WriteStateData { topic_id, partitions: vec![state] }];
+    let reply = cluster.call(2, 1, &WriteShareGroupStateRequest { group_id: "g".into(), topics }).await;
+    assert_eq!(reply.body().expect("a whole response").results[0].partitions[0].error_code, 0);
+}
+
 /// Returns the first offset and the end of the state topic's log.
 async fn state_log(cluster: &Cluster, leader: usize) -> [i64; 2] {
     let mut offsets = [-2, -1];
@@ -138,6 +153,20 @@ fn state_is_initialized_altered_and_deleted_on_another_broker() {
         assert_eq!((alter(&cluster, 0).await, offset(&cluster).await), ([ErrorCode::NONE; 2], (0, 0)));
         assert_eq!((delete(&cluster).await, offset(&cluster).await), (ErrorCode::NONE, (-1, -1)));
         assert_eq!(delete(&cluster).await, ErrorCode::GROUP_ID_NOT_FOUND);
+    });
+}
+
+#[test]
+fn lag_is_unknown_while_the_count_of_finished_records_is_at_its_maximum() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim).await;
+        alter(&cluster, 0).await;
+        produce(&cluster).await;
+        let topic = produce(&cluster).await;
+        for (start, count, lag) in [(0, 1, 1), (0, i32::MAX, -1), (1, 1, 0)] {
+            store(&cluster, topic, start, count).await;
+            assert_eq!(offset(&cluster).await, (start, lag));
+        }
     });
 }
 
