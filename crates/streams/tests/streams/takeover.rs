@@ -215,8 +215,8 @@ impl World {
         tokio::time::timeout(PATIENCE, wait).await.expect("a group that has processed all has no lag");
     }
 
-    /// Compares all topics, and what is committed, once the application has stopped.
-    async fn check(&self) {
+    /// Compares all topics, once the application has stopped.
+    async fn check_topics(&self) {
         let admin = self.client.admin();
         let topics: Vec<&str> = self.expected.topics.keys().map(String::as_str).collect();
         let places =
@@ -232,12 +232,19 @@ impl World {
             let (found, expected) = (&found[topic], &self.expected.topics[topic]);
             assert!(found == expected, "{topic} has {} instead of {}", show(found), show(expected));
         }
+    }
+
+    /// Compares what is committed, once the application has stopped.
+    async fn check_offsets(&self, needs_seals: bool) {
+        let admin = self.client.admin();
         let committed = admin.describe(Offsets::of(APPLICATION)).await.unwrap();
         for (place, time) in &self.expected.times {
             let metadata = STANDARD.decode(&committed[place].metadata).unwrap();
             let (version_and_time, entries) = metadata.split_at(9);
             assert_eq!(version_and_time, [&[2][..], &time.to_be_bytes()].concat(), "{place}");
-            assert!(entry_names(entries).iter().all(|name| name.starts_with(b"ottla1 ")), "{place}");
+            let names = entry_names(entries);
+            assert!(names.iter().all(|name| name.starts_with(b"ottla1 ")), "{place}");
+            assert!(!needs_seals || names.len() == 1, "{place} has {} seals", names.len());
             assert!(committed[place].leader_epoch.is_some(), "{place}");
         }
         let inputs = LogOffsets::of(committed.keys().cloned(), At::Latest);
@@ -250,6 +257,7 @@ impl World {
     async fn turn(&mut self, number: usize, application: Turn) {
         self.feed(number).await;
         self.wait().await;
+        let needs_seals = matches!(application, Turn::Rust(_));
         match application {
             Turn::Java(mut process) => {
                 // It stops when its input ends.
@@ -260,7 +268,8 @@ impl World {
             }
             Turn::Rust(running) => spawn_blocking(|| running.close()).await.unwrap().unwrap(),
         }
-        self.check().await;
+        self.check_topics().await;
+        self.check_offsets(needs_seals).await;
     }
 
     /// Returns the partitions of the application's own topics and the settings that they have of their own.
