@@ -16,8 +16,8 @@ class Program:
     first change of an aggregate has its initial value as the old one: aggregates begin with the first value then. A null key stops
     Kafka Streams in stores of processors and in joins with a grace period: it is left out before them.
     If one record changes both sides of a join of tables, Kafka Streams reads the other side's row from its cache. `ottla-streams` reads the
-    last forwarded row, for old values and for the deletions of an inner join. So with a cache, two different tables of one topic
-    meet only in a left or outer join whose result becomes a stream.
+    last forwarded row for old values, for the deletions of an inner join, and for changes that pass no cache. So two different tables
+    of one topic meet only if no table has a cache, or if all have one and a left or outer join ends in a stream.
 
     A record of a punctuator has no topic. It stops Kafka Streams with a NullPointerException where it waits, in a join with a grace
     period or in a suppression, unless a repartition topic lies between. The optimizer moves such topics in front of the punctuator,
@@ -143,7 +143,7 @@ class Program:
         dice, table = self.dice, self.dice.choice(self.tables)
         other = dice.choice(self.tables)
         may_differ = self.is_cached and table != other and self.origins[table] & self.origins[other]
-        if may_differ and dice.random() < 0.3:
+        if may_differ and dice.random() < 0.3 and not re.search("cached=no|versioned=|suppress", "".join(self.lines)):
             self._add(self.streams, f"{table} .{dice.choice(['left', 'outer'])}_join {other} $v+$o{self._store(0.4)} .to_stream .map $k $v")
             return
         kinds = [] if may_differ else ["", "left_", "outer_"]

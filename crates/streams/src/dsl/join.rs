@@ -159,8 +159,8 @@ impl<K: Data, V: Data> KTable<K, V> {
         let turned: Pairing<K, T, V, R> = Arc::new(move |key, other, row| turned(key, row, other));
         let (left, right) = (self.handle.id, other.handle.id);
         let handle = self.handle.add(|id| {
-            let this = meet_row(id, other.view.clone(), !keeps[0], pair.clone());
-            let that = meet_row(id, self.view.clone(), !keeps[1], turned);
+            let this = meet_row(id, other.view.clone(), keeps, pair.clone());
+            let that = meet_row(id, self.view.clone(), [keeps[1], keeps[0]], turned);
             Operation::JoinTables { tables: [left, right], keeps, make: [this, that, merge_rows::<K, R>(id)] }
         });
         let view = joined(handle.id, self.view.clone(), other.view.clone(), pair);

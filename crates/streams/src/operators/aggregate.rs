@@ -16,8 +16,7 @@ where
     let update = Arc::new(update);
     Maker::new::<()>(move |building, children| {
         let update = update.clone();
-        let store = building.store_of(step).expect("an aggregate has a store");
-        let updates = Updates::<K, A>::new(&store, next(children), building.sends_old(step));
+        let updates = Updates::<K, A>::new(building, next(children), step);
         made::<K, Values<V>>(Act(move |cx: &Cx, key: &K, value: &V, at: At<'_>| {
             if key.is_null() || value.is_null() {
                 cx.drop_record();

@@ -149,8 +149,7 @@ where
     let (add, subtract) = (Arc::new(add), Arc::new(subtract));
     Maker::new::<()>(move |building, children| {
         let (add, subtract) = (add.clone(), subtract.clone());
-        let store = building.store_of(step).expect("an aggregate has a store");
-        let updates = Updates::<K, A>::new(&store, next(children), building.sends_old(step));
+        let updates = Updates::<K, A>::new(building, next(children), step);
         made::<K, Changes<V>>(Act(move |cx: &Cx, key: &K, change: Change<'_, V>, at: At<'_>| {
             let bytes = updates.table.key(key)?;
             let old_row = updates.old(&bytes)?;

@@ -207,7 +207,11 @@ struct Released<K, V> {
 
 impl<K: Data, V: Data> View<K, V> for Released<K, V> {
     fn get(&self, cx: &Cx, key: &K, version: RowVersion) -> Result<Option<(V, i64)>, Fault> {
-        let version = if version == RowVersion::Forwarded { version } else { RowVersion::Newest };
+        let version = match version {
+            // The suppression may withhold a row that its parent forwards next.
+            RowVersion::Certain | RowVersion::Forwarded => RowVersion::Forwarded,
+            RowVersion::Newest | RowVersion::At(_) => RowVersion::Newest,
+        };
         let withheld = self.table.store.with(&self.table.key(key)?, Withheld::read).flatten();
         let Some(withheld) = withheld else { return self.parent.get(cx, key, version) };
         let place = Place::value(&self.table.store.topic);

@@ -18,7 +18,7 @@ pub(super) enum Holder<K, V: 'static> {
 impl<K: Data, V: Data> Holder<K, V> {
     pub(super) fn new(building: &Building<'_>, next: Outputs<K, Changes<V>>, step: StepId) -> Holder<K, V> {
         match building.store_of(step) {
-            Some(store) => Holder::Stored(Updates::new(&store, next, building.sends_old(step))),
+            Some(_) => Holder::Stored(Updates::new(building, next, step)),
             None => Holder::Passing(next),
         }
     }

@@ -1,7 +1,8 @@
 //! Writes rows to a store and hands the changes on: at once, or with the next commit if the store is cached.
 
 use crate::chain::{At, Change, Changes, Cx, Data, Fault, Headers, Outputs};
-use crate::stores::{Flushed, Put, Store, StoreKind, Table, stored_key};
+use crate::plan::{Building, StepId};
+use crate::stores::{Flushed, Put, StoreKind, Table, stored_key};
 use ottla_client::DataError;
 use std::rc::Rc;
 
@@ -13,11 +14,14 @@ pub(super) struct Updates<K, V: 'static> {
 }
 
 impl<K: Data, V: Data> Updates<K, V> {
-    pub(super) fn new(store: &Rc<Store>, next: Outputs<K, Changes<V>>, sends_old: bool) -> Updates<K, V> {
+    pub(super) fn new(building: &Building<'_>, next: Outputs<K, Changes<V>>, step: StepId) -> Updates<K, V> {
+        let (store, sends_old) = (building.store_of(step).expect("the step has a store"), building.sends_old(step));
         let updates = Updates { table: Table::new(store.clone()), next: Rc::new(next), sends_old };
         if store.is_cached() {
             let (table, next) = (updates.table.clone(), updates.next.clone());
-            store.on_flush(!next.is_empty(), move |cx, flushed| hand_on(cx, &table, &next, sends_old, &flushed));
+            store.on_flush(building.upstream_stores(), !next.is_empty(), move |cx, flushed| {
+                hand_on(cx, &table, &next, sends_old, &flushed)
+            });
         }
         updates
     }

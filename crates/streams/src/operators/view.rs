@@ -12,6 +12,9 @@ pub(crate) enum RowVersion {
     Newest,
     /// The row that the next operators know. A newer one may wait in a cache, and is forwarded later.
     Forwarded,
+    /// The newest row if the running flush is certain to forward it, and otherwise the forwarded one. A row that is inserted and
+    /// deleted within a cache is never forwarded, so nothing would correct a result that was made of it.
+    Certain,
     /// The row at a time if the table has a history, and otherwise the newest.
     At(i64),
 }
@@ -26,11 +29,12 @@ pub(crate) trait View<K, V> {
 pub(crate) type Lookup<K, V> = Arc<dyn Fn(&Building<'_>) -> Rc<dyn View<K, V>> + Send + Sync>;
 
 impl<K: Data, V: Data> View<K, V> for Table<K, V> {
-    fn get(&self, _: &Cx, key: &K, version: RowVersion) -> Result<Option<(V, i64)>, Fault> {
+    fn get(&self, cx: &Cx, key: &K, version: RowVersion) -> Result<Option<(V, i64)>, Fault> {
         let key = self.key(key)?;
         Ok(match version {
             RowVersion::Newest => Table::get(self, &key)?,
-            RowVersion::Forwarded => self
+            RowVersion::Certain if self.store.forwards_next(cx) => Table::get(self, &key)?,
+            RowVersion::Certain | RowVersion::Forwarded => self
                 .store
                 .forwarded(&key)
                 .map(|row| self.value(&row).map(|value| (value, row.timestamp)))

@@ -62,6 +62,8 @@ pub(crate) struct Store {
     listener: RefCell<Option<Listener>>,
     /// Whether any operator follows the listener.
     has_readers: Cell<bool>,
+    /// The stores whose flush can change this one.
+    upstream: RefCell<Vec<Rc<Store>>>,
     usage: Usage,
 }
 
@@ -91,6 +93,7 @@ impl Store {
             is_cached,
             listener: RefCell::default(),
             has_readers: Cell::new(false),
+            upstream: RefCell::default(),
             usage: Usage::default(),
         }
     }

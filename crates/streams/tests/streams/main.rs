@@ -6,5 +6,6 @@ mod instance;
 mod judge;
 mod kills;
 mod processors;
+mod table_joins;
 mod takeover;
 mod topics;

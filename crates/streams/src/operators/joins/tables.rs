@@ -13,12 +13,12 @@ use std::sync::Arc;
 pub(crate) type Pairing<K, V, T, R> =
     Arc<dyn Fn(&K, Option<&V>, Option<&T>) -> Result<Option<R>, Failure> + Send + Sync>;
 
-/// Makes the operator that gets the changes of one side. `needs_other` says whether there is no result without a row of the
-/// other side.
+/// Makes the operator that gets the changes of one side. `keeps` says of this side and of the other whether its rows have a result
+/// without a partner.
 pub(crate) fn meet_row<K: Data, V: Data, T: Data, R: Data>(
     step: StepId,
     other: Lookup<K, T>,
-    needs_other: bool,
+    keeps: [bool; 2],
     pair: Pairing<K, V, T, R>,
 ) -> Maker {
     Maker::new::<()>(move |building, children| {
@@ -29,13 +29,16 @@ pub(crate) fn meet_row<K: Data, V: Data, T: Data, R: Data>(
                 cx.drop_record();
                 return Ok(());
             }
-            // If both sides change between two commits, the newest row of the other side is not the one that the last result was made
-            // of. A deletion would then find no partner, and an old value would be one that was never forwarded.
-            let undoes = sends_old || needs_other && change.new.is_none();
-            let version = if undoes { RowVersion::Forwarded } else { RowVersion::Newest };
-            let (row, timestamp) = match other.get(cx, key, version)? {
+            // An old value must be one that was forwarded.
+            let mut partner =
+                other.get(cx, key, if sends_old { RowVersion::Forwarded } else { RowVersion::Certain })?;
+            // If both sides of an inner join lose the key, the later deletion finds no partner, so this one removes the result.
+            if partner.is_none() && change.new.is_none() && keeps == [false; 2] {
+                partner = other.get(cx, key, RowVersion::Forwarded)?;
+            }
+            let (row, timestamp) = match partner {
                 Some((row, timestamp)) => (Some(row), timestamp.max(at.timestamp)),
-                None if needs_other || change.new.is_none() && change.old.is_none() => return Ok(()),
+                None if !keeps[0] || change.new.is_none() && change.old.is_none() => return Ok(()),
                 None => (None, at.timestamp),
             };
             let pair = |side: &Option<V>| Ok::<_, Failure>(pair(key, side.as_ref(), row.as_ref())?.and_then(as_row));
@@ -70,7 +73,7 @@ struct Joined<K, V, T, R> {
 impl<K: Data, V: Data, T: Data, R: Data> View<K, R> for Joined<K, V, T, R> {
     fn get(&self, cx: &Cx, key: &K, version: RowVersion) -> Result<Option<(R, i64)>, Fault> {
         // The result of a join has no history.
-        let version = if version == RowVersion::Forwarded { version } else { RowVersion::Newest };
+        let version = if let RowVersion::At(_) = version { RowVersion::Newest } else { version };
         let (left, right) = (self.left.get(cx, key, version)?, self.right.get(cx, key, version)?);
         let timestamp = left.as_ref().map(|row| row.1).max(right.as_ref().map(|row| row.1));
         let row = (self.pair)(key, left.as_ref().map(|row| &row.0), right.as_ref().map(|row| &row.0))?;

@@ -43,7 +43,7 @@ impl<W: Data, A: Data> Panes<W, A> {
         let table = Table::new(store.clone());
         let out = match store.emits_final() {
             true => Out::Final { next, emits_after: Cell::new(0) },
-            false => Out::Each(Updates::new(&store, next, building.sends_old(step))),
+            false => Out::Each(Updates::new(building, next, step)),
         };
         let panes = Rc::new(Panes { table, out, newest: Cell::new(-1), stream_time: Cell::new(-1), closing });
         let idle = panes.clone();

@@ -11,9 +11,11 @@ impl Store {
     /// the same ones follow all of them.
     pub(crate) fn on_flush(
         &self,
+        upstream: Vec<Rc<Store>>,
         has_readers: bool,
         listener: impl Fn(&Cx, Flushed<'_>) -> Result<(), Fault> + 'static,
     ) {
+        self.upstream.borrow_mut().extend(upstream);
         self.has_readers.set(has_readers);
         self.listener.borrow_mut().get_or_insert_with(|| Rc::new(listener));
     }
@@ -21,6 +23,12 @@ impl Store {
     /// Hands on no further changes, so that nothing keeps the store alive.
     pub(crate) fn release(&self) {
         self.listener.take();
+        self.upstream.take();
+    }
+
+    /// Whether the rows that wait in the cache are forwarded before another record or another cache can change them.
+    pub(crate) fn forwards_next(&self, cx: &Cx) -> bool {
+        cx.is_flushing.get() && self.upstream.borrow().iter().all(|store| store.waiting() == 0)
     }
 
     /// Whether operators get only the last change of a row at each flush.
@@ -41,10 +49,12 @@ impl Store {
             changes.iter().filter(|(_, change)| change.is_expired).map(|(key, _)| key.clone()).collect();
         let outer = cx.source();
         let stamps = cx.stamps.as_ref().filter(|_| self.merges_changes());
+        cx.is_flushing.set(true);
         let flushed = changes.into_iter().try_for_each(|(key, change)| match stamps.zip(change.stamp) {
             Some((stamps, stamp)) => stamps.uncached(stamp, || self.hand_on(cx, &key, *change)),
             None => self.hand_on(cx, &key, *change),
         });
+        cx.is_flushing.set(false);
         cx.set_source(outer);
         flushed?;
         expired.iter().for_each(|key| self.rows.borrow_mut().put(key, None));

@@ -13,7 +13,6 @@ pub(crate) use requests::{meet_foreign, receive, register, update_foreign};
 pub(crate) use responses::{resolve, response_sink};
 
 use super::tables::Pairing;
-use crate::chain::Cx;
 use crate::operators::format::{copy, encoded, send_to};
 use crate::operators::view::{Lookup, RowVersion};
 use crate::operators::{made, next};
@@ -24,10 +23,4 @@ use std::rc::Rc;
 fn own_store(building: &Building<'_>) -> Rc<Store> {
     let name = &building.node.stores[0];
     building.stores.get(name).cloned().expect("the plan gives the operators of a join their store")
-}
-
-/// Returns which rows requests and responses read. A row that is inserted and deleted within a cache is never forwarded, so nothing
-/// would correct a result that was made of it. Kafka Streams reads such rows all the same.
-fn version_for(cx: &Cx) -> RowVersion {
-    if cx.stamps.is_some() { RowVersion::Forwarded } else { RowVersion::Newest }
 }

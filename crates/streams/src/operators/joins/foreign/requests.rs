@@ -2,7 +2,7 @@
 
 use super::hash::hash;
 use super::messages::{Instruction, Response, Subscription};
-use super::{Lookup, copy, encoded, made, next, own_store, version_for};
+use super::{Lookup, RowVersion, copy, encoded, made, next, own_store};
 use crate::chain::{Act, At, Change, Changes, Cx, Data, Failure, Fault, Outputs, Values};
 use crate::plan::Maker;
 use crate::stores::{Row, Store};
@@ -111,7 +111,7 @@ pub(crate) fn meet_foreign<K: Data, F: Data, T: Data>(rows: Lookup<F, T>) -> Mak
         made::<Option<F>, Values<Subscription>>(Act(
             move |cx: &Cx, named: &Option<F>, subscription: &Subscription, at: At<'_>| {
                 let found = match named {
-                    Some(named) => rows.get(cx, named, version_for(cx))?,
+                    Some(named) => rows.get(cx, named, RowVersion::Certain)?,
                     None => None,
                 };
                 let timestamp = found.as_ref().map_or(at.timestamp, |(_, timestamp)| at.timestamp.max(*timestamp));

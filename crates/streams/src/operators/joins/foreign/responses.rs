@@ -2,7 +2,7 @@
 
 use super::hash::hash;
 use super::messages::Response;
-use super::{Lookup, Pairing, encoded, made, next, send_to, version_for};
+use super::{Lookup, Pairing, RowVersion, encoded, made, next, send_to};
 use crate::chain::{Act, At, Child, Cx, Data, Fault, Outputs, To, Values};
 use crate::operators::sink::topic_of;
 use crate::operators::view::View;
@@ -52,7 +52,7 @@ impl<K: Data, V: Data, T: Data, R: Data> Resolver<K, V, T, R> {
     }
 
     pub(super) fn resolve(&self, cx: &Cx, key: &K, response: &Response<T>, at: At<'_>) -> Result<(), Fault> {
-        let row = self.rows.get(cx, key, version_for(cx))?.map(|(row, _)| row);
+        let row = self.rows.get(cx, key, RowVersion::Certain)?.map(|(row, _)| row);
         if encoded(&row, &Place::value(&self.topic))?.map(|bytes| hash(&bytes)) != response.hash {
             // A newer response follows, so no row is lost. Kafka Streams counts the outdated one all the same.
             if cx.stamps.is_none() {

@@ -1,0 +1,196 @@
+//! After each commit, random joins of tables have the rows of a model, whichever stores have a cache. The test driver of Kafka Streams
+//! cannot judge this, because it commits after each record.
+#![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
+
+use bytes::Bytes;
+use ottla_streams::{Headers, InProcess, KTable, RawRecord, StreamsBuilder, Suppressed, TestSettings};
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::select;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const TOPICS: usize = 4;
+const KEYS: i64 = 2;
+
+type Rows = BTreeMap<i64, i64>;
+type Table = KTable<i64, i64>;
+/// A topic, a key and a value. The value 0 deletes the row.
+type Input = (usize, i64, i64);
+
+#[derive(Clone, Copy, Debug)]
+enum Storage {
+    Unnamed,
+    Cached,
+    Uncached,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Operator {
+    Inner,
+    Left,
+    Outer,
+    LeftForeign,
+    Filter,
+    Suppress,
+    Sum,
+}
+
+/// It replaces one or two of the tables so far by its result, so no topic reaches both sides of a join.
+#[derive(Clone, Copy, Debug)]
+struct Step {
+    operator: Operator,
+    operands: [usize; 2],
+    storage: Storage,
+}
+
+impl Storage {
+    fn apply(self, table: Table, name: &str) -> Table {
+        match self {
+            Storage::Unnamed => table,
+            Storage::Cached => table.named(name),
+            Storage::Uncached => table.named(name).cached(false),
+        }
+    }
+}
+
+fn pair(left: Option<&i64>, right: Option<&i64>) -> i64 {
+    7 * left.unwrap_or(&0) + right.unwrap_or(&0)
+}
+
+impl Step {
+    fn take<T>(self, operand: usize, tables: &mut Vec<T>) -> T {
+        tables.remove(self.operands[operand] % tables.len())
+    }
+
+    fn build(self, tables: &mut Vec<Table>, name: &str) -> Table {
+        let left = self.take(0, tables);
+        let result = match self.operator {
+            Operator::Filter => left.filter(|_, value| value % 3 != 0),
+            Operator::Suppress => return left.suppress(Suppressed::until(Duration::ZERO)),
+            Operator::Sum => left
+                .group_by(|_, value| (value % KEYS, *value))
+                .aggregate(|| 0, |_, value, sum| *sum += value, |_, value, sum| *sum -= value)
+                .filter(|_, sum| *sum != 0),
+            _ if tables.is_empty() => return left,
+            Operator::Inner => left.join(&self.take(1, tables), |_, left, right| pair(Some(left), Some(right))),
+            Operator::Left => left.left_join(&self.take(1, tables), |_, left, right| pair(Some(left), right)),
+            Operator::Outer => left.outer_join(&self.take(1, tables), |_, left, right| pair(left, right)),
+            Operator::LeftForeign => {
+                let right = self.take(1, tables);
+                left.left_join_foreign(&right, |_, value| value % KEYS, |_, left, right| pair(Some(left), right))
+            }
+        };
+        self.storage.apply(result, name)
+    }
+
+    fn model(self, tables: &mut Vec<Rows>) -> Rows {
+        let left = self.take(0, tables);
+        let right = match self.operator {
+            Operator::Filter | Operator::Suppress | Operator::Sum => Rows::new(),
+            _ if tables.is_empty() => return left,
+            Operator::Inner | Operator::Left | Operator::Outer | Operator::LeftForeign => self.take(1, tables),
+        };
+        let row = |key: i64| {
+            let (own, other) = (left.get(&key), right.get(&key));
+            match self.operator {
+                Operator::Filter => own.copied().filter(|value| value % 3 != 0),
+                Operator::Suppress => own.copied(),
+                Operator::Sum => Some(left.values().filter(|value| *value % KEYS == key).sum()).filter(|sum| *sum != 0),
+                Operator::Inner => own.and(other).map(|_| pair(own, other)),
+                Operator::Left => own.map(|_| pair(own, other)),
+                Operator::Outer => own.or(other).map(|_| pair(own, other)),
+                Operator::LeftForeign => own.map(|value| pair(own, right.get(&(value % KEYS)))),
+            }
+        };
+        (0..KEYS).filter_map(|key| Some((key, row(key)?))).collect()
+    }
+}
+
+/// Returns a task that writes each remaining table to the topic that is named after its index.
+fn start(sources: [Storage; TOPICS], steps: &[Step]) -> InProcess {
+    let builder = StreamsBuilder::new();
+    let source = |at: usize| sources[at].apply(builder.table(&format!("in-{at}")), &format!("source-{at}"));
+    let mut tables = Vec::from_iter((0..TOPICS).map(source));
+    for (at, step) in steps.iter().enumerate() {
+        let result = step.build(&mut tables, &format!("step-{at}"));
+        tables.push(result);
+    }
+    for (at, table) in tables.iter().enumerate() {
+        table.to(&at.to_string());
+    }
+    InProcess::new(&builder.build().unwrap(), &TestSettings::default())
+}
+
+fn record((topic, key, value): Input) -> RawRecord {
+    let bytes = |number: i64| Bytes::copy_from_slice(&number.to_be_bytes());
+    let (topic, key, value) = (format!("in-{topic}").into(), Some(bytes(key)), (value != 0).then(|| bytes(value)));
+    RawRecord { topic, partition: 0, offset: 0, timestamp: 0, key, value, headers: Headers::default() }
+}
+
+fn update(rows: &mut Rows, record: &RawRecord) {
+    let number = |bytes: &Bytes| i64::from_be_bytes(*bytes.first_chunk().unwrap());
+    let key = number(record.key.as_ref().unwrap());
+    rows.remove(&key);
+    rows.extend(record.value.as_ref().map(|value| (key, number(value))));
+}
+
+/// Processes the inputs of each commit, and compares the results after it.
+fn check(sources: [Storage; TOPICS], steps: &[Step], commits: &[Vec<Input>]) {
+    let mut task = start(sources, steps);
+    let (mut inputs, mut results) = (vec![Rows::new(); TOPICS], vec![Rows::new(); TOPICS]);
+    for commit in commits {
+        for input in commit {
+            update(&mut inputs[input.0], &record(*input));
+            task.process(record(*input)).unwrap();
+        }
+        task.flush().unwrap();
+        for output in task.take_outputs() {
+            update(&mut results[output.topic.parse::<usize>().unwrap()], &output);
+        }
+        let mut expected = inputs.clone();
+        for step in steps {
+            let result = step.model(&mut expected);
+            expected.push(result);
+        }
+        assert_eq!(results[..expected.len()], expected);
+    }
+}
+
+fn storage() -> impl Strategy<Value = Storage> {
+    select(&[Storage::Unnamed, Storage::Cached, Storage::Uncached][..])
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    use Operator::{Filter, Inner, Left, LeftForeign, Outer, Sum, Suppress};
+    (select(&[Inner, Left, Outer, LeftForeign, Filter, Suppress, Sum][..]), [0..12usize, 0..12], storage())
+        .prop_map(|(operator, operands, storage)| Step { operator, operands, storage })
+}
+
+proptest! {
+    #[test]
+    fn joined_tables_have_the_rows_of_the_model(
+        sources in proptest::array::uniform(storage()),
+        steps in vec(step(), 1..7),
+        commits in vec(vec((0..TOPICS, 0..KEYS, select(&[0, 0, 1, 2, 3][..])), 1..16), 1..20),
+    ) {
+        check(sources, &steps, &commits);
+    }
+}
+
+const JOIN: Step = Step { operator: Operator::Inner, operands: [0, 0], storage: Storage::Unnamed };
+const SECOND_UNCACHED: [Storage; TOPICS] = [Storage::Cached, Storage::Uncached, Storage::Cached, Storage::Cached];
+
+#[test]
+fn deletion_on_either_side_leaves_no_result_of_a_row_that_waits_in_a_cache() {
+    for side in [0, 1] {
+        check(SECOND_UNCACHED, &[JOIN], &[vec![(0, 0, 1), (1, 0, 1), (side, 0, 0)]]);
+    }
+}
+
+#[test]
+fn row_that_a_later_store_deletes_in_the_same_commit_is_not_joined() {
+    let stored = Step { operands: [1, 1], storage: Storage::Cached, ..JOIN };
+    let commits = [vec![(2, 0, 1)], vec![(1, 0, 1), (0, 0, 1), (2, 0, 0)]];
+    check(SECOND_UNCACHED, &[stored, Step { operands: [0, 1], ..JOIN }], &commits);
+}
