@@ -232,6 +232,7 @@ fn position(line: &Line<'_>, facts: &Facts) -> Position {
         back_off_ms: line.number("back-off").unwrap_or(0),
         rate,
         is_left: line.has("left"),
+        is_estimated: line.has("estimated"),
         committed_at: line.number("committed").map(|ms| WallClock(NOW.0 - ms)),
         ..Position::default()
     }

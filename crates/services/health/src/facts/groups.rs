@@ -59,6 +59,8 @@ pub struct Position {
     pub is_left: bool,
     /// The committed offset, or the start offset of a share group.
     pub next: i64,
+    /// Whether `next` has passed deleted offsets of which a share group has not certainly finished all.
+    pub is_estimated: bool,
     /// Kept offsets that the group has not read, or zero if they hold only markers. None if the end or `next` is not current.
     pub lag: Option<i64>,
     /// Age of the oldest of these records. None until it is known.

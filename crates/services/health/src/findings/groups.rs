@@ -13,6 +13,8 @@ const KEEPING_UP: f32 = 0.9;
 /// The part of a topic's records from which one partition counts as its only one, and the least rate for that.
 const ONE_SHARE: f32 = 0.95;
 const ONE_RATE: f32 = 10.0;
+/// The ends of the names of Kafka Streams' repartition topics. Those of foreign-key joins have the second.
+const PURGED_SUFFIXES: [&str; 2] = ["-repartition", "-topic"];
 
 fn about(group: &GroupFacts, kind: Kind, severity: Severity, what: &str, evidence: &str) -> Finding {
     let tool = match group.kind {
@@ -74,8 +76,8 @@ pub(super) fn beyond_end(facts: &Facts, findings: &mut Vec<Finding>) {
 }
 
 pub(super) fn behind(facts: &Facts, findings: &mut Vec<Finding>) {
-    for group in facts.groups.iter().filter(|group| !is_left(group) && group.progress().lag().bound() > Some(0)) {
-        let rules = [has_lost, loses_by_time, loses_by_size, falls_behind];
+    for group in facts.groups.iter().filter(|group| !is_left(group)) {
+        let rules = [has_lost, loses_by_time, loses_by_size, falls_behind, may_have_lost];
         findings.extend(rules.into_iter().find_map(|rule| rule(facts, group)));
     }
 }
@@ -90,24 +92,48 @@ fn catches_up(facts: &Facts, position: &Position) -> bool {
     position.rate.zip(written).is_some_and(|(read, written)| read > written)
 }
 
+/// Returns the current positions, each with the deleted offsets that the group has certainly not read.
+fn gaps<'a>(facts: &'a Facts, group: &'a GroupFacts) -> impl Iterator<Item = (&'a Position, i64)> {
+    current(group).filter(|position| position.lag.is_some() && !purges(facts, group, position)).filter_map(|position| {
+        let log = facts.partition(&position.topic, position.partition)?.log?;
+        Some((position, (log.start - position.next).max(0)))
+    })
+}
+
+fn describe_gaps(facts: &Facts, group: &GroupFacts, topic: &str) -> String {
+    let gaps = || gaps(facts, group).filter(|(position, _)| *position.topic == *topic);
+    let bound = if gaps().any(|(position, _)| position.is_estimated) { "at least " } else { "" };
+    let offsets = counted(gaps().map(|(_, gap)| gap).fold(0, i64::saturating_add), "offset");
+    format!("The topic {topic} has deleted {bound}{offsets} that the group had not read.")
+}
+
+/// A consumer that has read all records of a transaction commits the offset of its marker, so a single offset proves no loss.
 fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    let lost =
-        |position: &Position| Some(facts.partition(&position.topic, position.partition)?.log?.start - position.next);
-    let lost = |position: &Position| lost(position).filter(|lost| *lost > 0 && position.lag > Some(0));
-    let first = current(group).find(|position| lost(position).is_some() && !purges(facts, group, position))?;
-    let gaps = || current(group).filter(|it| it.topic == first.topic).filter_map(lost);
-    let offsets = counted(gaps().fold(0, i64::saturating_add), "offset");
-    let evidence = format!("The topic {} has deleted {offsets} that the group had not read.", first.topic);
-    // A consumer that has read all records of a transaction commits the offset of its marker.
-    if gaps().all(|gap| gap == 1) {
-        let evidence = evidence + " A single offset of a partition may have been a transaction marker.";
-        return Some(
-            about(group, Kind::GroupLostRecords, Severity::Warning, "may have lost records", &evidence)
-                .affecting(topic_of(first)),
-        );
-    }
+    let (first, _) = gaps(facts, group).find(|(_, gap)| *gap > 1)?;
+    let evidence = describe_gaps(facts, group, &first.topic);
     let severity = if group.members == Some(0) { Severity::Warning } else { Severity::Critical };
     Some(about(group, Kind::GroupLostRecords, severity, "has lost records", &evidence).affecting(topic_of(first)))
+}
+
+/// It needs a lag, because retention leads to these states in each idle group that has read everything.
+fn may_have_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let (first, gap) = gaps(facts, group).find(|(it, gap)| it.lag > Some(0) && (*gap > 0 || it.is_estimated))?;
+    let finding = |evidence: String| {
+        about(group, Kind::GroupLostRecords, Severity::Warning, "may have lost records", &evidence)
+            .affecting(topic_of(first))
+    };
+    if gap > 0 {
+        let doubt = " A single offset of a partition may have been a transaction marker.";
+        return Some(finding(describe_gaps(facts, group, &first.topic) + doubt));
+    }
+    let evidence = format!(
+        "The topic {} has deleted offsets after the group's start. The group may have finished them.",
+        first.topic
+    );
+    Some(Finding {
+        command: format!("ottla share-groups --inspect --group {}", quoted(&group.name)),
+        ..finding(evidence)
+    })
 }
 
 /// Returns whether only the group itself deletes records there, as Kafka Streams does right after each commit. The log
@@ -116,7 +142,7 @@ fn purges(facts: &Facts, group: &GroupFacts, position: &Position) -> bool {
     let is_own = position.topic.strip_prefix(&*group.name).is_some_and(|rest| rest.starts_with('-'));
     let has_no_retention = |settings: TopicSettings| settings.retention_ms.or(settings.retention_bytes).is_none();
     is_own
-        && position.topic.ends_with("-repartition")
+        && PURGED_SUFFIXES.iter().any(|suffix| position.topic.ends_with(suffix))
         && settings_for(facts, group, position).is_some_and(has_no_retention)
 }
 

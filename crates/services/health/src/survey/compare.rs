@@ -53,11 +53,13 @@ fn positions(known: Option<&GroupFacts>, group: &mut GroupFacts, facts: &Facts) 
         }
         let log = facts.partition(&position.topic, position.partition).and_then(|partition| partition.log);
         let unread = log.map(|log| log.end - position.next.clamp(log.start, log.end));
-        // The coordinator of a share group knows the finished records behind its start. It returns only their count,
-        // so the deleted records are taken to be the finished ones, and a reported loss is a lower bound.
         let unfinished = position.lag.filter(|_| group.kind == GroupKind::Share);
-        if let Some((log, unfinished)) = log.zip(unfinished) {
-            position.next = position.next.max(log.start.min(log.end.saturating_sub(unfinished)));
+        // The coordinator of a share group knows the finished records behind its start, but returns at most their count. Reading
+        // its state would count as a leader's read. So a loss is certain only for the lag beyond the length of the log.
+        if let Some(log) = log.filter(|_| group.kind == GroupKind::Share) {
+            let next = log.start.min(log.end.saturating_sub(unfinished.unwrap_or(0)));
+            position.is_estimated = next > position.next;
+            position.next = position.next.max(next);
         }
         position.lag = unfinished.or(unread).min(unread);
         let known = known.and_then(|known| known.position(&position.topic, position.partition));
@@ -257,13 +259,15 @@ mod tests {
 
     #[test]
     fn loss_of_a_share_group_is_its_lag_beyond_the_log() {
-        let lost = |lag: i64| {
+        let lost = |lag: Option<i64>| {
             let mut facts = facts("broker 1\ntopic t\npartition log=100..110\ngroup g kind=share\nat t 0 next=90");
-            std::sync::Arc::make_mut(&mut facts.groups[0]).positions[0].lag = Some(lag);
+            std::sync::Arc::make_mut(&mut facts.groups[0]).positions[0].lag = lag;
             with(&Facts::default(), &mut facts);
-            100 - facts.groups[0].positions[0].next
+            let position = &facts.groups[0].positions[0];
+            (100 - position.next, position.is_estimated)
         };
-        assert_eq!([1, 10, 13, 20].map(lost), [0, 0, 3, 10]);
+        assert_eq!([1, 10, 13, 20].map(Some).map(lost), [(0, true), (0, true), (3, true), (10, false)]);
+        assert_eq!(lost(None), (0, true));
     }
 
     #[test]
