@@ -43,6 +43,10 @@ def _inspect(address: str) -> None:
         contains(queue.groups("--inspect"), "offset 0 was released or timed out 3 times; after 2 more failures it goes to dlq.stuck.")
     equal(queue.consume(1), ["poison"])
     contains(queue.groups("--inspect"), "Every record is finished.")
+    queue.send(("late", number) for number in range(3))
+    queue.site.tool("delete-records", "--offset-json-file", "/dev/stdin",
+                    input_text='{"version":1,"partitions":[{"topic":"stuck","partition":0,"offset":4}]}')
+    contains(queue.groups("--inspect"), "stuck-0: the log has deleted 3 offsets that the group had not finished.")
 
 
 def _redrive(address: str) -> None:

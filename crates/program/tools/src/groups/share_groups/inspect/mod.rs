@@ -73,6 +73,11 @@ fn look(
     let state = ShareState::of(&group.name, offset.topic_id, place.clone());
     queue.ranges = permitted(client.admin().describe(state).wait())?;
     let (extent, ranges) = (log.extent(place).wait()?, queue.ranges.as_deref().unwrap_or_default());
+    if start < extent.start && offset.lag != Some(0) {
+        // The state has no ranges below its start, which may have moved meanwhile.
+        let current = client.admin().describe(ShareOffsets::of(&*group.name)).wait()?;
+        queue.deleted = current.get(place).and_then(|offset| offset.start).unwrap_or(start)..extent.start;
+    }
     queue.stable_end = log.stable_end(place).wait()?;
     queue.first =
         log.scan(place, start.max(extent.start)..extent.end, &mut |record| first_unfinished(ranges, record)).wait()?;

@@ -3,6 +3,7 @@
 use crate::connection::Properties;
 use crate::output::counted;
 use ottla_client::admin::{DeliveryState, ShareRange};
+use std::ops::Range;
 
 /// Stretches of finished records from which on a partition is near the broker's limit of about 5,000.
 const STRETCHES_CROWDED: usize = 4500;
@@ -33,6 +34,8 @@ pub(super) struct Queue {
     /// The stored state; None without the right to read it.
     pub(super) ranges: Option<Vec<ShareRange>>,
     pub(super) first: Option<First>,
+    /// The offsets from the group's start to the start of the log.
+    pub(super) deleted: Range<i64>,
 }
 
 /// The first unfinished record.
@@ -81,6 +84,28 @@ impl Queue {
 
     /// Returns why the partition has unfinished records; None if it has none.
     pub(super) fn reason(&self, rules: &Rules, now: i64) -> Option<String> {
+        match (self.wait(rules, now), self.loss()) {
+            (Some(wait), Some(loss)) => Some(format!("{wait} Also, {loss}")),
+            (wait, loss) => wait.or(loss),
+        }
+    }
+
+    /// Returns how many unfinished offsets the log has deleted; None if there are none.
+    fn loss(&self) -> Option<String> {
+        let Range { start, end } = self.deleted;
+        let finished = self.ranges.iter().flatten().filter(|range| is_finished(range));
+        let overlap = |range: &ShareRange| (range.last.min(end - 1) + 1).saturating_sub(range.first.max(start)).max(0);
+        let lost = finished.map(overlap).fold(end - start, i64::saturating_sub);
+        let state = if self.ranges.is_some() {
+            "had not finished"
+        } else {
+            "may not have finished; CLUSTER_ACTION is needed to tell"
+        };
+        (lost > 0).then(|| format!("the log has deleted {} that the group {state}.", counted(lost, "offset")))
+    }
+
+    /// Returns what the first unfinished record of the log waits for.
+    fn wait(&self, rules: &Rules, now: i64) -> Option<String> {
         if !self.has_start {
             let why =
                 if self.members == 0 { "the group has no members" } else { "the first acknowledgement stores it" };
@@ -206,7 +231,7 @@ mod tests {
         let ranges: Vec<ShareRange> = ranges.iter().map(range).collect();
         let stored = ranges.iter().find(|range| range.first == 7).copied();
         let first = Some(First { offset: 7, timestamp: 0, key: Some("ann".to_owned()), stored });
-        Queue { members: 1, readers: 1, has_start: true, stable_end: 7, ranges: Some(ranges), first }
+        Queue { members: 1, readers: 1, has_start: true, stable_end: 7, ranges: Some(ranges), first, deleted: 0..0 }
     }
 
     #[test]
@@ -244,11 +269,20 @@ mod tests {
     }
 
     #[test]
+    fn deleted_offsets_are_lost_unless_they_are_finished() {
+        let ranges = [(0, 4, DeliveryState::Available, 1), (5, 19, DeliveryState::Acknowledged, 1)];
+        let reason = |deleted| Queue { first: None, deleted, ..queue(&ranges) }.reason(&Rules::default(), 0);
+        let lost = |count| Some(format!("the log has deleted {count} offsets that the group had not finished."));
+        assert_eq!([0..3, 0..9, 0..22, 5..20].map(reason), [lost(3), lost(5), lost(7), None]);
+    }
+
+    #[test]
     fn each_cause_has_its_own_sentence() {
         let causes = [
             (Queue { members: 0, ..queue(&[]) }, "", "the group has no members"),
             (Queue { readers: 0, ..queue(&[]) }, "", "no member subscribes"),
             (Queue { ranges: None, ..queue(&[]) }, "", "CLUSTER_ACTION"),
+            (Queue { ranges: None, deleted: 2..7, ..queue(&[]) }, "", "5 offsets that the group may not have finished"),
             (queue(&[(7, 7, DeliveryState::Archiving, 5)]), "", "waits for its dead letter"),
             (queue(&[]), "share.isolation.level=read_committed", "an open transaction at offset 7"),
             (queue(&[]), "ottla.share.delay.ms=600000", "is due in 10 min"),
