@@ -109,25 +109,31 @@ fn describe_gaps(facts: &Facts, group: &GroupFacts, topic: &str) -> String {
 
 /// A consumer that has read all records of a transaction commits the offset of its marker, so a single offset proves no loss.
 fn has_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    let (first, _) = gaps(facts, group).find(|(_, gap)| *gap > 1)?;
+    let (first, _) = gaps(facts, group).find(|(position, gap)| *gap > 1 && position.lag > Some(0))?;
     let evidence = describe_gaps(facts, group, &first.topic);
     let severity = if group.members == Some(0) { Severity::Warning } else { Severity::Critical };
     Some(about(group, Kind::GroupLostRecords, severity, "has lost records", &evidence).affecting(topic_of(first)))
 }
 
-/// It needs a lag, because retention leads to these states in each idle group that has read everything.
+/// Retention leaves a gap of one marker, or a deleted start of a share group, in any idle group that has read everything. So these
+/// count only with a lag, and the second only without members, which would move the start.
 fn may_have_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
-    let (first, gap) = gaps(facts, group).find(|(it, gap)| it.lag > Some(0) && (*gap > 0 || it.is_estimated))?;
+    let (first, gap) = gaps(facts, group).find(|(position, gap)| {
+        *gap > 1 || position.lag > Some(0) && (*gap == 1 || position.is_estimated && group.members == Some(0))
+    })?;
     let finding = |evidence: String| {
         about(group, Kind::GroupLostRecords, Severity::Warning, "may have lost records", &evidence)
             .affecting(topic_of(first))
     };
     if gap > 0 {
-        let doubt = " A single offset of a partition may have been a transaction marker.";
+        let doubt = match gap {
+            1 => " A single offset of a partition may have been a transaction marker.",
+            _ => " Their records are lost, unless the log ended with aborted transactions.",
+        };
         return Some(finding(describe_gaps(facts, group, &first.topic) + doubt));
     }
     let evidence = format!(
-        "The topic {} has deleted offsets after the group's start. The group may have finished them.",
+        "The topic {} has deleted offsets after the group's start. If any were unfinished, this command counts them.",
         first.topic
     );
     Some(Finding {
