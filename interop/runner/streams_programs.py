@@ -19,6 +19,10 @@ class Program:
     last forwarded row for old values, for the deletions of an inner join, and for changes that pass no cache. So two different tables
     of one topic meet only if no table has a cache, or if all have one and a left or outer join ends in a stream.
 
+    Kafka Streams gives wrong rows in two more cases, which `table_joins.rs` tests instead. A suppression forwards an old value that it has
+    withheld, so it ends in a stream here. An inner join by a foreign key can discard the response that deletes a result, so its
+    left side is a source table that does not feed its right side.
+
     A record of a punctuator has no topic. It stops Kafka Streams with a NullPointerException where it waits, in a join with a grace
     period or in a suppression, unless a repartition topic lies between. The optimizer moves such topics in front of the punctuator,
     but not those of `.repartition`.
@@ -143,16 +147,21 @@ class Program:
         dice, table = self.dice, self.dice.choice(self.tables)
         other = dice.choice(self.tables)
         may_differ = self.is_cached and table != other and self.origins[table] & self.origins[other]
-        if may_differ and dice.random() < 0.3 and not re.search("cached=no|versioned=|suppress", "".join(self.lines)):
+        if may_differ and dice.random() < 0.3 and not re.search("cached=no|versioned=", "".join(self.lines)):
             self._add(self.streams, f"{table} .{dice.choice(['left', 'outer'])}_join {other} $v+$o{self._store(0.4)} .to_stream .map $k $v")
             return
         kinds = [] if may_differ else ["", "left_", "outer_"]
+        is_source = any(line.startswith(f"{table} = table ") for line in self.lines)
+        foreign = "join_foreign" if is_source and not self.origins[table] & self.origins[other] else "left_join_foreign"
         operator = dice.choice([
             f".filter {self._condition()}", f".map_values {self._value()}", *(f".{kind}join {other} $v+$o" for kind in kinds),
-            f".join_foreign {other} $v:first $v+$o",
+            f".{foreign} {other} $v:first $v+$o",
             f".left_join_foreign {other} $v:first $v+$o", f".filter {self._condition()}" if self.versioned else self._suppress(), self._transform])
         operator = operator() if callable(operator) else operator
-        self._add(self.tables, f"{table} {operator}" + ("" if "suppress" in operator or "store=" in operator else self._store(0.4)))
+        if "suppress" in operator:
+            self._add(self.streams, f"{table} {operator} .to_stream .map $k $v")
+        else:
+            self._add(self.tables, f"{table} {operator}" + ("" if "store=" in operator else self._store(0.4)))
 
     def _transform(self):
         """Rows that are computed with a store are stored, because Kafka Streams cannot join them otherwise."""
@@ -195,7 +204,7 @@ class Program:
         rows = f"{self._grouped()} {window} {aggregate}{self._store(1)}{' final=yes' if final else ''}{kept}"
         after = dice.choice(["", "", f" .filter {self._condition()}", f" .map_values {self._value()}",
                              "" if final else " .suppress close", f" {self._suppress()}"])
-        if dice.random() < 0.2:
+        if dice.random() < 0.2 and "suppress" not in after:
             self._add(self.tables, f"{rows}{after} .group_by {self._key()} $v .reduce $a+$v $a-$v store=regrouped{self.count}")
         else:
             self._add(self.streams, f"{rows}{after} .to_stream .map $k $v")

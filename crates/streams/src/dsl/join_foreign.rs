@@ -47,12 +47,13 @@ impl<K: Data, V: Data> KTable<K, V> {
         join: impl Fn(&K, Option<&V>, Option<&T>) -> Option<R> + Send + Sync + 'static,
     ) -> KTable<K, R> {
         let pair: Pairing<K, V, T, R> = Arc::new(move |key, row, other| Ok(join(key, row, other)));
+        let naming = Arc::new(move |key: &K, row: &V| Ok(name(key, row)));
         let (table, foreign) = (self.handle.id, other.handle.id);
         let handle = self.handle.add(|id| {
             Operation::JoinForeign(Box::new(JoinForeign {
                 table,
                 foreign,
-                register: register::<K, V, F>(Arc::new(move |key, row| Ok(name(key, row))), left),
+                register: register::<K, V, F>(naming.clone(), left),
                 sink: sink::<Option<F>, Subscription>(),
                 source: source::<Option<F>, Subscription>(None),
                 receive: receive::<F>(),
@@ -60,7 +61,12 @@ impl<K: Data, V: Data> KTable<K, V> {
                 update: update_foreign::<K, F, T>(),
                 response_sink: response_sink::<K, T>(),
                 response_source: source::<K, Response<T>>(None),
-                resolve: resolve(self.view.clone(), pair.clone()),
+                resolve: resolve::<K, V, F, T, R>(
+                    id,
+                    self.view.clone(),
+                    if left { None } else { Some(naming) },
+                    pair.clone(),
+                ),
                 copy_sink: copy_sink::<K, V>(),
                 copied_source: source::<K, Vec<u8>>(None),
                 resolve_copied: resolve_copied(pair),

@@ -179,7 +179,8 @@ impl<K: Data, V: Data> Suppressor<K, V> {
         let withheld = Withheld::read(&row).ok_or_else(damaged)?;
         if withheld.new.is_some() || self.limits.end.is_none() {
             let key: K = stored_key(&self.store, &bytes)?;
-            let (new, old) = (self.value(withheld.new.as_deref())?, self.value(withheld.old.as_deref())?);
+            // Later operators know the row as it was before all withheld changes. Kafka Streams forwards the old value of the last one.
+            let (new, old) = (self.value(withheld.new.as_deref())?, self.value(withheld.before.as_deref())?);
             let (timestamp, headers) = (withheld.cause.timestamp, withheld.cause.headers.clone());
             let outer = cx.set_source(Rc::new(withheld.cause));
             let change = Change { new: &new, old: &old, latest: true };

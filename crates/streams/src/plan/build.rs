@@ -47,6 +47,7 @@ fn settle((lowered, step): (&Lowered, &Step)) -> Settled {
         has_history: table.has_history,
         grace_ms: lowered.windows.map_or(0, |windows| windows.grace_ms),
         idle_ms: lowered.windows.and_then(|windows| windows.idle_ms).or(step.naming.idle_ms),
+        subscriptions: lowered.subscriptions.clone(),
     }
 }
 

@@ -39,6 +39,8 @@ pub(crate) struct Settled {
     pub(crate) grace_ms: i64,
     /// After which silence its windows, or the changes that it holds back, are done with.
     pub(crate) idle_ms: Option<i64>,
+    /// The topic of its subscriptions, if it is a join by a foreign key.
+    pub(crate) subscriptions: Option<Topic>,
 }
 
 /// All operators, their stores and their sub-topologies.

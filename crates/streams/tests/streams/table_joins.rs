@@ -3,11 +3,12 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
 use bytes::Bytes;
-use ottla_streams::{Headers, InProcess, KTable, RawRecord, StreamsBuilder, Suppressed, TestSettings};
+use ottla_streams::{Headers, InProcess, KTable, RawRecord, StreamsBuilder, Suppressed, TestDriver, TestSettings};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 const TOPICS: usize = 4;
@@ -30,6 +31,7 @@ enum Operator {
     Inner,
     Left,
     Outer,
+    Foreign,
     LeftForeign,
     Filter,
     Suppress,
@@ -76,6 +78,10 @@ impl Step {
             Operator::Inner => left.join(&self.take(1, tables), |_, left, right| pair(Some(left), Some(right))),
             Operator::Left => left.left_join(&self.take(1, tables), |_, left, right| pair(Some(left), right)),
             Operator::Outer => left.outer_join(&self.take(1, tables), |_, left, right| pair(left, right)),
+            Operator::Foreign => {
+                let right = self.take(1, tables);
+                left.join_foreign(&right, |_, value| value % KEYS, |_, left, right| pair(Some(left), Some(right)))
+            }
             Operator::LeftForeign => {
                 let right = self.take(1, tables);
                 left.left_join_foreign(&right, |_, value| value % KEYS, |_, left, right| pair(Some(left), right))
@@ -89,7 +95,9 @@ impl Step {
         let right = match self.operator {
             Operator::Filter | Operator::Suppress | Operator::Sum => Rows::new(),
             _ if tables.is_empty() => return left,
-            Operator::Inner | Operator::Left | Operator::Outer | Operator::LeftForeign => self.take(1, tables),
+            Operator::Inner | Operator::Left | Operator::Outer | Operator::Foreign | Operator::LeftForeign => {
+                self.take(1, tables)
+            }
         };
         let row = |key: i64| {
             let (own, other) = (left.get(&key), right.get(&key));
@@ -100,6 +108,7 @@ impl Step {
                 Operator::Inner => own.and(other).map(|_| pair(own, other)),
                 Operator::Left => own.map(|_| pair(own, other)),
                 Operator::Outer => own.or(other).map(|_| pair(own, other)),
+                Operator::Foreign => right.get(&(own? % KEYS)).map(|other| pair(own, Some(other))),
                 Operator::LeftForeign => own.map(|value| pair(own, right.get(&(value % KEYS)))),
             }
         };
@@ -162,8 +171,8 @@ fn storage() -> impl Strategy<Value = Storage> {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    use Operator::{Filter, Inner, Left, LeftForeign, Outer, Sum, Suppress};
-    (select(&[Inner, Left, Outer, LeftForeign, Filter, Suppress, Sum][..]), [0..12usize, 0..12], storage())
+    use Operator::{Filter, Foreign, Inner, Left, LeftForeign, Outer, Sum, Suppress};
+    (select(&[Inner, Left, Outer, Foreign, LeftForeign, Filter, Suppress, Sum][..]), [0..12usize, 0..12], storage())
         .prop_map(|(operator, operands, storage)| Step { operator, operands, storage })
 }
 
@@ -193,4 +202,34 @@ fn row_that_a_later_store_deletes_in_the_same_commit_is_not_joined() {
     let stored = Step { operands: [1, 1], storage: Storage::Cached, ..JOIN };
     let commits = [vec![(2, 0, 1)], vec![(1, 0, 1), (0, 0, 1), (2, 0, 0)]];
     check(SECOND_UNCACHED, &[stored, Step { operands: [0, 1], ..JOIN }], &commits);
+}
+
+#[test]
+fn row_that_changes_while_its_foreign_row_is_deleted_loses_its_result() {
+    let commits = [vec![(0, 0, 1), (1, 1, 1)], vec![(0, 0, 3), (1, 1, 0)]];
+    check([Storage::Unnamed; TOPICS], &[Step { operator: Operator::Foreign, ..JOIN }], &commits);
+}
+
+#[test]
+fn sum_after_a_suppression_subtracts_only_what_it_has_added() {
+    let builder = StreamsBuilder::new();
+    let rows = builder.table::<i64, i64>("in").suppress(Suppressed::until(Duration::from_millis(10)));
+    let groups = rows.group_by(|key, value| (*key, *value));
+    groups.aggregate(|| 0i64, |_, value, sum| *sum += value, |_, value, sum| *sum -= value).to("out");
+    let mut driver = TestDriver::new(builder.build().unwrap());
+    for (time, key, value) in [(0, 0i64, 1i64), (10, 0, 2), (11, 0, 3), (12, 0, 5), (30, 1, 1)] {
+        driver.at(time).send("in", key, value);
+    }
+    assert_eq!(driver.read::<i64, i64>("out"), [(0, 2), (0, 5)]);
+}
+
+#[test]
+fn foreign_key_join_stops_at_a_row_whose_bytes_differ_each_time() {
+    let (builder, calls) = (StreamsBuilder::new(), AtomicI64::new(0));
+    let rows = builder.table::<i64, i64>("in-0").map_values(move |_, _| calls.fetch_add(1, Ordering::Relaxed));
+    rows.join_foreign(&builder.table::<i64, i64>("in-1"), |key, _| *key, |_, own, _| *own).to("out");
+    let mut driver = TestDriver::new(builder.build().unwrap());
+    driver.pipe(record((1, 0, 1))).unwrap();
+    let error = driver.pipe(record((0, 0, 1))).unwrap_err().to_string();
+    assert!(error.contains("has other bytes each time"), "{error}");
 }

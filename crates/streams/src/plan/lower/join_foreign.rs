@@ -63,7 +63,8 @@ impl Lowering<'_> {
         self.side_by_side(&self.done[foreign].sources.clone(), &[names.source].into());
         let sources = self.side_by_side(&self.done[table].sources.clone(), &[names.response_source].into());
         let table = Some(TableState::new(TableKind::Source, Some(result), kept));
-        Lowered { name: names.output, node, sources, table, windows, ..Lowered::default() }
+        let subscriptions = Some(names.subscriptions);
+        Lowered { name: names.output, node, sources, table, windows, subscriptions, ..Lowered::default() }
     }
 
     /// The fields take their numbers in Kafka Streams' order.

@@ -73,6 +73,8 @@ pub(super) struct Lowered {
     pub(super) table: Option<TableState>,
     /// The windows in the keys.
     pub(super) windows: Option<Windowing>,
+    /// The topic of the subscriptions of a join by a foreign key.
+    pub(super) subscriptions: Option<Topic>,
 }
 
 /// The graph while calls are added to it.

@@ -48,7 +48,7 @@ pub(crate) fn resolve_copied<K: Data, V: Data, T: Data, R: Data>(pair: Pairing<K
                 Some((&DELETION, _)) => None,
                 _ => {
                     let response = Response::decode(&Place::value(&copy.store.topic), Some(message))?;
-                    return resolver.resolve(cx, key, &response, at);
+                    return resolver.resolve(cx, key, &response, at).map(drop);
                 }
             };
             copy.store.put(cx, &copy.key(key)?, row, at).map(drop)

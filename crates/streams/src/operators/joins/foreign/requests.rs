@@ -12,6 +12,16 @@ use std::sync::Arc;
 /// Returns the key of the other table that a row names.
 pub(crate) type Naming<K, V, F> = Arc<dyn Fn(&K, &V) -> Result<F, Failure> + Send + Sync>;
 
+/// Returns None for a deleted row, and for a row whose foreign key is null.
+pub(super) fn foreign_key<K, V, F: Data>(
+    naming: &Naming<K, V, F>,
+    key: &K,
+    row: &Option<V>,
+) -> Result<Option<F>, Failure> {
+    let Some(row) = row else { return Ok(None) };
+    Ok(Some(naming(key, row)?).filter(|named| !named.is_null()))
+}
+
 /// Makes the operator that subscribes changed rows to the rows they name. A left join wants an answer in any case.
 pub(crate) fn register<K: Data, V: Data, F: Data>(naming: Naming<K, V, F>, left: bool) -> Maker {
     Maker::new::<()>(move |building, children| {
@@ -22,11 +32,7 @@ pub(crate) fn register<K: Data, V: Data, F: Data>(naming: Naming<K, V, F>, left:
                 cx.drop_record();
                 return Ok(());
             }
-            let named = |row: &Option<V>| -> Result<Option<F>, Failure> {
-                let Some(row) = row else { return Ok(None) };
-                Ok(Some(naming(key, row)?).filter(|named| !named.is_null()))
-            };
-            let (old, new) = (named(change.old)?, named(change.new)?);
+            let (old, new) = (foreign_key(&naming, key, change.old)?, foreign_key(&naming, key, change.new)?);
             let place = Place::key(&topic);
             let moved = encoded(&old, &place)? != encoded(&new, &place)?;
             let hash = encoded(change.new, &Place::value(&topic))?.map(|bytes| hash(&bytes));
