@@ -93,8 +93,8 @@ pub(crate) struct Cx {
     pub(crate) dead_letters: Option<Arc<str>>,
     /// Least wall-clock time between two emissions of final results.
     pub(crate) emit_interval_ms: Cell<i64>,
-    /// Whether a cache is being flushed. The task's later caches are then flushed too, before the next record.
-    pub(crate) is_flushing: Cell<bool>,
+    /// The id of the store whose cache is being flushed. The task's later caches are then flushed too, before the next record.
+    pub(crate) flushing: Cell<Option<usize>>,
     /// Time up to which each store's windows have been emitted. It is committed with the offsets.
     pub(crate) closed: RefCell<BTreeMap<String, i64>>,
     /// Whether `closed` has changed since the last commit.
@@ -122,7 +122,7 @@ impl Cx {
             stamps: None,
             dead_letters: None,
             emit_interval_ms: Cell::new(1000),
-            is_flushing: Cell::new(false),
+            flushing: Cell::new(None),
             closed: RefCell::default(),
             has_closed: Cell::new(false),
             asks_for_commit: Cell::new(false),

@@ -33,7 +33,7 @@ impl<K: Data, V: Data> View<K, V> for Table<K, V> {
         let key = self.key(key)?;
         Ok(match version {
             RowVersion::Newest => Table::get(self, &key)?,
-            RowVersion::Certain if self.store.forwards_next(cx) => Table::get(self, &key)?,
+            RowVersion::Certain if self.store.forwards_next(cx, &key) => Table::get(self, &key)?,
             RowVersion::Certain | RowVersion::Forwarded => self
                 .store
                 .forwarded(&key)

@@ -31,6 +31,8 @@ pub(super) struct Waiting {
     pub(super) old: Option<Row>,
     /// The record that has caused the newest change.
     pub(super) cause: RawRecord,
+    /// The id of the store whose flush has made the newest change.
+    pub(super) flushed_by: Option<usize>,
     pub(super) timestamp: i64,
     pub(super) headers: Headers,
     /// None without stamps.
@@ -43,13 +45,22 @@ impl Waiting {
     pub(super) fn new(number: u64, old: Option<Row>, cx: &Cx, at: At<'_>) -> Box<Waiting> {
         let (cause, timestamp, headers) = (cx.cause(), at.timestamp, at.headers.clone());
         let stamp = cx.stamps.as_ref().map(|stamps| stamps.cached(None));
-        Box::new(Waiting { number, old, cause, timestamp, headers, stamp, is_expired: false })
+        Box::new(Waiting {
+            number,
+            old,
+            cause,
+            flushed_by: cx.flushing.get(),
+            timestamp,
+            headers,
+            stamp,
+            is_expired: false,
+        })
     }
 
     /// The row has changed again.
     pub(super) fn renew(&mut self, number: u64, cx: &Cx, at: At<'_>) {
         cx.renew_cause(&mut self.cause);
-        (self.number, self.timestamp) = (number, at.timestamp);
+        (self.number, self.timestamp, self.flushed_by) = (number, at.timestamp, cx.flushing.get());
         self.stamp = cx.stamps.as_ref().map(|stamps| stamps.cached(self.stamp));
         if self.headers != *at.headers {
             self.headers = at.headers.clone();

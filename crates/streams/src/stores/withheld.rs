@@ -16,6 +16,7 @@ pub(crate) struct Withheld {
     pub(crate) cause: RawRecord,
     /// Value of the row when its first change was withheld.
     pub(crate) before: Option<Vec<u8>>,
+    /// Value before the newest change. Only Kafka Streams uses it.
     pub(crate) old: Option<Vec<u8>>,
     pub(crate) new: Option<Vec<u8>>,
     /// Time by which it waits.

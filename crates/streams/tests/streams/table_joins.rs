@@ -205,6 +205,23 @@ fn row_that_a_later_store_deletes_in_the_same_commit_is_not_joined() {
 }
 
 #[test]
+fn row_that_the_running_flush_deletes_next_is_not_joined() {
+    let builder = StreamsBuilder::new();
+    let first = builder.table::<i64, i64>("in-0");
+    let copy = first.map_values(|_, value| *value);
+    let second = Storage::Uncached.apply(builder.table("in-1"), "second");
+    let both = second.join(&first, |_, left, right| left + right).named("both");
+    copy.outer_join(&both, |_, left, right| pair(left, right)).to("out");
+    let (mut task, mut rows) = (InProcess::new(&builder.build().unwrap(), &TestSettings::default()), Rows::new());
+    for (commit, expected) in [(&[(0, 0, 1)][..], Some(&7)), (&[(1, 0, 1), (0, 0, 0)], None)] {
+        commit.iter().for_each(|input| task.process(record(*input)).unwrap());
+        task.flush().unwrap();
+        task.take_outputs().iter().for_each(|output| update(&mut rows, output));
+        assert_eq!(rows.get(&0), expected);
+    }
+}
+
+#[test]
 fn row_that_changes_while_its_foreign_row_is_deleted_loses_its_result() {
     let commits = [vec![(0, 0, 1), (1, 1, 1)], vec![(0, 0, 3), (1, 1, 0)]];
     check([Storage::Unnamed; TOPICS], &[Step { operator: Operator::Foreign, ..JOIN }], &commits);

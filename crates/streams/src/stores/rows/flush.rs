@@ -26,9 +26,19 @@ impl Store {
         self.upstream.take();
     }
 
-    /// Whether the rows that wait in the cache are forwarded before another record or another cache can change them.
-    pub(crate) fn forwards_next(&self, cx: &Cx) -> bool {
-        cx.is_flushing.get() && self.upstream.borrow().iter().all(|store| store.waiting() == 0)
+    /// Whether a row waits in the cache, and is forwarded before another record or another cache can change it.
+    pub(crate) fn forwards_next(&self, cx: &Cx, key: &[u8]) -> bool {
+        let (flushing, rows) = (cx.flushing.get(), self.rows.borrow());
+        let Some(change) = flushing.and_then(|_| rows.find(key)?.waiting.as_ref()) else { return false };
+        let is_done = |store: &Rc<Store>| {
+            if flushing == Some(store.id()) { change.flushed_by == flushing } else { store.waiting() == 0 }
+        };
+        self.upstream.borrow().iter().all(is_done)
+    }
+
+    /// Tells the stores of a task apart.
+    fn id(&self) -> usize {
+        std::ptr::from_ref(self).addr()
     }
 
     /// Whether operators get only the last change of a row at each flush.
@@ -49,12 +59,12 @@ impl Store {
             changes.iter().filter(|(_, change)| change.is_expired).map(|(key, _)| key.clone()).collect();
         let outer = cx.source();
         let stamps = cx.stamps.as_ref().filter(|_| self.merges_changes());
-        cx.is_flushing.set(true);
+        cx.flushing.set(Some(self.id()));
         let flushed = changes.into_iter().try_for_each(|(key, change)| match stamps.zip(change.stamp) {
             Some((stamps, stamp)) => stamps.uncached(stamp, || self.hand_on(cx, &key, *change)),
             None => self.hand_on(cx, &key, *change),
         });
-        cx.is_flushing.set(false);
+        cx.flushing.set(None);
         cx.set_source(outer);
         flushed?;
         expired.iter().for_each(|key| self.rows.borrow_mut().put(key, None));

@@ -4,17 +4,18 @@ use super::hash::hash;
 use super::messages::{Instruction, Response, Subscription};
 use super::requests::{Naming, foreign_key};
 use super::{Lookup, Pairing, RowVersion, encoded, made, next, send_to};
-use crate::chain::{Act, At, Child, Cx, Data, Fault, Outputs, To, Values};
+use crate::chain::{Act, At, Child, Cx, Data, Failure, Fault, Outputs, To, Values};
 use crate::operators::sink::topic_of;
 use crate::operators::view::View;
 use crate::plan::{Building, Maker, StepId};
 use crate::stores::as_row;
 use ottla_client::Place;
-use ottla_client::data::DataFault;
 use std::rc::Rc;
 use std::sync::Arc;
 
-const UNSTABLE: &str = "has other bytes each time it is encoded, so a join by a foreign key cannot match its response; \
+/// Two encodings of a hash map with two entries are equal half of the time.
+const ENCODINGS_COMPARED: usize = 20;
+const UNSTABLE: &str = "the joining row has other bytes each time it is encoded, so the join cannot match its response; \
     use BTreeMap and BTreeSet instead of HashMap and HashSet, and store a table that a closure computes from a clock or by chance";
 
 /// Joins a row with its response, unless the row has changed since it subscribed.
@@ -74,8 +75,10 @@ impl<K: Data, V: Data, T: Data, R: Data> Resolver<K, V, T, R> {
     pub(super) fn resolve(&self, cx: &Cx, key: &K, response: &Response<T>, at: At<'_>) -> Result<bool, Fault> {
         let (row, hash) = self.current(cx, key)?;
         if hash != response.hash {
-            if self.current(cx, key)?.1 != hash {
-                return Err(Place::value(&self.topic).error(DataFault::Other(UNSTABLE.to_owned())).into());
+            for _ in 0..ENCODINGS_COMPARED {
+                if self.current(cx, key)?.1 != hash {
+                    return Err(Failure::new(UNSTABLE).into());
+                }
             }
             // No row is lost by an outdated response. Kafka Streams counts it all the same.
             if cx.stamps.is_none() {
