@@ -205,6 +205,16 @@ fn row_that_a_later_store_deletes_in_the_same_commit_is_not_joined() {
 }
 
 #[test]
+fn result_that_an_earlier_join_never_forwards_is_not_joined() {
+    let steps = [
+        Step { operands: [1, 1], storage: Storage::Uncached, ..JOIN },
+        Step { operands: [1, 1], ..JOIN },
+        Step { operator: Operator::Outer, ..JOIN },
+    ];
+    check([Storage::Cached; TOPICS], &steps, &[vec![(1, 0, 1), (2, 0, 1)], vec![(0, 0, 1), (2, 0, 0), (3, 0, 1)]]);
+}
+
+#[test]
 fn row_that_the_running_flush_deletes_next_is_not_joined() {
     let builder = StreamsBuilder::new();
     let first = builder.table::<i64, i64>("in-0");

@@ -68,12 +68,18 @@ struct Joined<K, V, T, R> {
     left: Rc<dyn View<K, V>>,
     right: Rc<dyn View<K, T>>,
     pair: Pairing<K, V, T, R>,
+    sends_old: bool,
 }
 
 impl<K: Data, V: Data, T: Data, R: Data> View<K, R> for Joined<K, V, T, R> {
     fn get(&self, cx: &Cx, key: &K, version: RowVersion) -> Result<Option<(R, i64)>, Fault> {
-        // The result of a join has no history.
-        let version = if let RowVersion::At(_) = version { RowVersion::Newest } else { version };
+        let version = match version {
+            // The result of a join has no history.
+            RowVersion::At(_) => RowVersion::Newest,
+            // This join pairs only forwarded rows, so it may never forward a result of a waiting one.
+            RowVersion::Certain if self.sends_old => RowVersion::Forwarded,
+            RowVersion::Certain | RowVersion::Forwarded | RowVersion::Newest => version,
+        };
         let (left, right) = (self.left.get(cx, key, version)?, self.right.get(cx, key, version)?);
         let timestamp = left.as_ref().map(|row| row.1).max(right.as_ref().map(|row| row.1));
         let row = (self.pair)(key, left.as_ref().map(|row| &row.0), right.as_ref().map(|row| &row.0))?;
@@ -90,6 +96,11 @@ pub(crate) fn joined<K: Data, V: Data, T: Data, R: Data>(
 ) -> Lookup<K, R> {
     Arc::new(move |building: &Building<'_>| match building.store_of(step) {
         Some(store) => Rc::new(Table::<K, R>::new(store)),
-        None => Rc::new(Joined { left: left(building), right: right(building), pair: pair.clone() }),
+        None => Rc::new(Joined {
+            left: left(building),
+            right: right(building),
+            pair: pair.clone(),
+            sends_old: building.sends_old(step),
+        }),
     })
 }
