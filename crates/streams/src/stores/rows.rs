@@ -290,8 +290,7 @@ impl Store {
         if self.spans.is_none() || self.listener.borrow().is_none() {
             return false;
         }
-        let rows = self.rows.borrow();
-        rows.find(key).is_none_or(|entry| entry.waiting.is_none()) && rows.with(key, |_| ()).is_none()
+        !self.is_waiting(key) && self.rows.borrow().with(key, |_| ()).is_none()
     }
 
     /// Takes a row, which may belong to the history of its key.

@@ -215,6 +215,18 @@ fn result_that_an_earlier_join_never_forwards_is_not_joined() {
 }
 
 #[test]
+fn deletion_removes_a_result_that_was_made_of_waiting_and_forwarded_rows() {
+    let steps = [
+        Step { operator: Operator::Filter, operands: [1, 0], storage: Storage::Cached },
+        Step { operator: Operator::Outer, operands: [2, 0], ..JOIN },
+        Step { operands: [1, 1], ..JOIN },
+        JOIN,
+    ];
+    let commits = [vec![(0, 0, 2), (1, 0, 2), (2, 0, 1)], vec![(0, 0, 0), (1, 0, 0), (2, 0, 0), (3, 0, 1)]];
+    check([Storage::Cached; TOPICS], &steps, &commits);
+}
+
+#[test]
 fn row_that_the_running_flush_deletes_next_is_not_joined() {
     let builder = StreamsBuilder::new();
     let first = builder.table::<i64, i64>("in-0");

@@ -5,7 +5,7 @@ use crate::operators::table::Holder;
 use crate::operators::view::{Lookup, RowVersion, View};
 use crate::operators::{made, next};
 use crate::plan::{Building, Maker, StepId};
-use crate::stores::{Table, as_row};
+use crate::stores::{Store, Table, as_row};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -24,20 +24,20 @@ pub(crate) fn meet_row<K: Data, V: Data, T: Data, R: Data>(
     Maker::new::<()>(move |building, children| {
         let (pair, other, sends_old) = (pair.clone(), other(building), building.sends_old(step));
         let next: Outputs<K, Changes<R>> = next(children);
+        let stores = Vec::from_iter(building.node.stores.iter().filter_map(|name| building.stores.get(name).cloned()));
         made::<K, Changes<V>>(Act(move |cx: &Cx, key: &K, change: Change<'_, V>, at: At<'_>| {
             if key.is_null() || !change.latest {
                 cx.drop_record();
                 return Ok(());
             }
             // An old value must be one that was forwarded.
-            let mut partner =
-                other.get(cx, key, if sends_old { RowVersion::Forwarded } else { RowVersion::Certain })?;
-            // If both sides of an inner join lose the key, the later deletion finds no partner, so this one removes the result.
-            if partner.is_none() && change.new.is_none() && keeps == [false; 2] {
-                partner = other.get(cx, key, RowVersion::Forwarded)?;
-            }
-            let (row, timestamp) = match partner {
+            let version = if sends_old { RowVersion::Forwarded } else { RowVersion::Certain };
+            let (row, timestamp) = match other.get(cx, key, version)? {
                 Some((row, timestamp)) => (Some(row), timestamp.max(at.timestamp)),
+                // If both sides of an inner join lose the key, the later deletion finds no partner, so this one removes the result.
+                None if keeps == [false; 2] && change.new.is_none() && is_waiting(&stores, key)? => {
+                    (None, at.timestamp)
+                }
                 None if !keeps[0] || change.new.is_none() && change.old.is_none() => return Ok(()),
                 None => (None, at.timestamp),
             };
@@ -48,6 +48,16 @@ pub(crate) fn meet_row<K: Data, V: Data, T: Data, R: Data>(
             next.forward(cx, key, change, at.with_timestamp(timestamp))
         }))
     })
+}
+
+/// Whether a change of a key waits in the cache of any of some stores.
+fn is_waiting<K: Data>(stores: &[Rc<Store>], key: &K) -> Result<bool, Fault> {
+    for store in stores {
+        if store.is_waiting(&Table::<K, ()>::new(store.clone()).key(key)?) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Makes the operator that gets the results of both sides, and keeps them if the joined table has a store.

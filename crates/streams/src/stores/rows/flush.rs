@@ -26,6 +26,11 @@ impl Store {
         self.upstream.take();
     }
 
+    /// Whether a change of a row waits in the cache.
+    pub(crate) fn is_waiting(&self, key: &[u8]) -> bool {
+        self.rows.borrow().find(key).is_some_and(|entry| entry.waiting.is_some())
+    }
+
     /// Whether a row waits in the cache, and is forwarded before another record or another cache can change it.
     pub(crate) fn forwards_next(&self, cx: &Cx, key: &[u8]) -> bool {
         let (flushing, rows) = (cx.flushing.get(), self.rows.borrow());
