@@ -11,12 +11,14 @@ pub(super) struct Updates<K, V: 'static> {
     pub(super) table: Table<K, V>,
     next: Rc<Outputs<K, Changes<V>>>,
     sends_old: bool,
+    is_joined: bool,
 }
 
 impl<K: Data, V: Data> Updates<K, V> {
     pub(super) fn new(building: &Building<'_>, next: Outputs<K, Changes<V>>, step: StepId) -> Updates<K, V> {
         let (store, sends_old) = (building.store_of(step).expect("the step has a store"), building.sends_old(step));
-        let updates = Updates { table: Table::new(store.clone()), next: Rc::new(next), sends_old };
+        let is_joined = building.plan.settled[step].is_joined;
+        let updates = Updates { table: Table::new(store.clone()), next: Rc::new(next), sends_old, is_joined };
         if store.is_cached() {
             let (table, next) = (updates.table.clone(), updates.next.clone());
             store.on_flush(building.upstream_stores(), !next.is_empty(), move |cx, flushed| {
@@ -47,6 +49,9 @@ impl<K: Data, V: Data> Updates<K, V> {
         (new, old): (&Option<V>, &Option<V>),
         at: At<'_>,
     ) -> Result<(), Fault> {
+        // Caches and responses deliver the changes of a join's sides out of the order of their times, but its last result counts.
+        let earliest = if self.is_joined { self.table.store.latest_from(bytes) } else { i64::MIN };
+        let at = at.with_timestamp(at.timestamp.max(earliest));
         let put = self.table.put(cx, bytes, new, at)?;
         if put == Put::Expired {
             cx.drop_record();

@@ -22,7 +22,8 @@ impl Plan {
             return Err(TopologyError::Empty);
         }
         let groups = physical.groups();
-        let settled = lowering.done.iter().zip(steps).map(settle).collect();
+        let settled =
+            lowering.done.iter().zip(steps).map(|(lowered, step)| settle(&lowering.done, lowered, step)).collect();
         let Physical { processors, stores, .. } = physical;
         Ok(Plan {
             processors,
@@ -38,13 +39,14 @@ impl Plan {
     }
 }
 
-fn settle((lowered, step): (&Lowered, &Step)) -> Settled {
+fn settle(done: &[Lowered], lowered: &Lowered, step: &Step) -> Settled {
     let Some(table) = &lowered.table else { return Settled::default() };
     let store = table.store.as_ref().filter(|_| table.kept).map(|store| store.name.clone());
     Settled {
         store,
         sends_old: table.sends_old,
         has_history: table.has_history,
+        is_joined: lowered.is_joined(done),
         grace_ms: lowered.windows.map_or(0, |windows| windows.grace_ms),
         idle_ms: lowered.windows.and_then(|windows| windows.idle_ms).or(step.naming.idle_ms),
         subscriptions: lowered.subscriptions.clone(),

@@ -35,6 +35,8 @@ pub(crate) struct Settled {
     pub(crate) sends_old: bool,
     /// Whether it is computed from a table with a history.
     pub(crate) has_history: bool,
+    /// Whether it is a join of tables, or is computed from one row by row.
+    pub(crate) is_joined: bool,
     /// Stream time between the end of a window in the keys and its last change.
     pub(crate) grace_ms: i64,
     /// After which silence its windows, or the changes that it holds back, are done with.

@@ -252,6 +252,11 @@ impl Store {
         }
     }
 
+    /// Returns the earliest time at which a row replaces the latest of its key. Without a history, that is any time.
+    pub(crate) fn latest_from(&self, key: &[u8]) -> i64 {
+        self.versions.as_ref().map_or(i64::MIN, |versions| versions.borrow().latest_from(key))
+    }
+
     /// Returns copies of all rows, with their history.
     pub(crate) fn all_versions(&self) -> Vec<(Vec<u8>, Row)> {
         self.versions.as_ref().map_or_else(|| self.all(), |versions| versions.borrow().all())

@@ -60,6 +60,11 @@ impl Versions {
         self.rows.range(Bound::Included(&place(key, time)), Bound::Included(&place(key, i64::MIN)))
     }
 
+    /// Returns the earliest time at which a version becomes the latest of its key.
+    pub(super) fn latest_from(&self, key: &[u8]) -> i64 {
+        self.until(key, i64::MAX).next().map_or(i64::MIN, |(_, row)| row.timestamp).max(self.oldest())
+    }
+
     /// Adds a version.
     pub(super) fn put(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Put {
         self.newest = self.newest.max(timestamp);

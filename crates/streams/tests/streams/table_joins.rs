@@ -250,6 +250,22 @@ fn row_that_changes_while_its_foreign_row_is_deleted_loses_its_result() {
 }
 
 #[test]
+fn last_result_of_a_join_is_the_latest_in_its_history() {
+    let builder = StreamsBuilder::new();
+    let (left, right) = (Storage::Uncached.apply(builder.table("in-0"), "left"), builder.table::<i64, i64>("in-1"));
+    let joined = left.left_join_foreign(&right, |key, _| *key, |_, left, right| pair(Some(left), right));
+    let joined = joined.named("joined").versioned(Duration::from_secs(1));
+    builder.stream::<i64, i64>("in-2").join_table(&joined, |_, _, row| *row).to("out");
+    let (mut task, mut rows) = (InProcess::new(&builder.build().unwrap(), &TestSettings::default()), Rows::new());
+    task.process(record((1, 0, 1))).unwrap();
+    task.process(RawRecord { timestamp: 1, ..record((0, 0, 1)) }).unwrap();
+    task.flush().unwrap();
+    task.process(RawRecord { timestamp: 2, ..record((2, 0, 1)) }).unwrap();
+    task.take_outputs().iter().for_each(|output| update(&mut rows, output));
+    assert_eq!(rows, Rows::from([(0, pair(Some(&1), Some(&1)))]));
+}
+
+#[test]
 fn sum_after_a_suppression_subtracts_only_what_it_has_added() {
     let builder = StreamsBuilder::new();
     let rows = builder.table::<i64, i64>("in").suppress(Suppressed::until(Duration::from_millis(10)));

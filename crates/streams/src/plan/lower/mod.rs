@@ -77,6 +77,17 @@ pub(super) struct Lowered {
     pub(super) subscriptions: Option<Topic>,
 }
 
+impl Lowered {
+    /// Whether it is a join of tables, or is computed from one row by row.
+    pub(super) fn is_joined(&self, done: &[Lowered]) -> bool {
+        match self.table.as_ref().map(|table| table.kind) {
+            Some(TableKind::Joined(..)) => true,
+            Some(TableKind::Derived(parent) | TableKind::Suppressed(parent)) => done[parent].is_joined(done),
+            Some(TableKind::Source | TableKind::Aggregate) | None => self.subscriptions.is_some(),
+        }
+    }
+}
+
 /// The graph while calls are added to it.
 pub(super) struct Lowering<'a> {
     steps: &'a [Step],
