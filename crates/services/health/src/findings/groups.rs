@@ -13,8 +13,6 @@ const KEEPING_UP: f32 = 0.9;
 /// The part of a topic's records from which one partition counts as its only one, and the least rate for that.
 const ONE_SHARE: f32 = 0.95;
 const ONE_RATE: f32 = 10.0;
-/// The ends of the names of Kafka Streams' repartition topics. Those of foreign-key joins have the second.
-const PURGED_SUFFIXES: [&str; 2] = ["-repartition", "-topic"];
 
 fn about(group: &GroupFacts, kind: Kind, severity: Severity, what: &str, evidence: &str) -> Finding {
     let tool = match group.kind {
@@ -147,9 +145,13 @@ fn may_have_lost(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
 fn purges(facts: &Facts, group: &GroupFacts, position: &Position) -> bool {
     let is_own = position.topic.strip_prefix(&*group.name).is_some_and(|rest| rest.starts_with('-'));
     let has_no_retention = |settings: TopicSettings| settings.retention_ms.or(settings.retention_bytes).is_none();
-    is_own
-        && PURGED_SUFFIXES.iter().any(|suffix| position.topic.ends_with(suffix))
-        && settings_for(facts, group, position).is_some_and(has_no_retention)
+    is_own && is_repartition(&position.topic) && settings_for(facts, group, position).is_some_and(has_no_retention)
+}
+
+/// Returns whether Kafka Streams gives this name to a repartition topic. A foreign-key join has two of them.
+fn is_repartition(topic: &str) -> bool {
+    let suffixes = ["-repartition", "-subscription-registration-topic", "-subscription-response-topic"];
+    suffixes.iter().any(|suffix| topic.ends_with(suffix)) || topic.contains("-KTABLE-FK-JOIN-SUBSCRIPTION-")
 }
 
 /// Returns the settings of a topic, with the longer retention if the group is that of its table.
