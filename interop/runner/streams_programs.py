@@ -19,9 +19,10 @@ class Program:
     last forwarded row for old values, for the deletions of an inner join, and for changes that pass no cache. So two different tables
     of one topic meet only if no table has a cache, or if all have one and a left or outer join ends in a stream.
 
-    Kafka Streams gives wrong rows in two more cases, which `table_joins.rs` tests instead. A suppression forwards an old value that it has
-    withheld, so it ends in a stream here. An inner join by a foreign key can discard the response that deletes a result, so its
-    left side is a source table that does not feed its right side.
+    Kafka Streams gives wrong rows in three more cases, which `table_joins.rs` tests instead. If one table feeds both sides of a join, it
+    misses deletions and invents old values, so that join is a left or outer one that ends in a stream. A suppression forwards an old
+    value that it has withheld, so it ends in a stream too. An inner join by a foreign key can discard the response that deletes a
+    result, so its left side is a source table that does not feed its right side.
 
     A record of a punctuator has no topic. It stops Kafka Streams with a NullPointerException where it waits, in a join with a grace
     period or in a suppression, unless a repartition topic lies between. The optimizer moves such topics in front of the punctuator,
@@ -90,7 +91,7 @@ class Program:
         self.count += 1
         self.lines.append(f"{name} = {expression}")
         names.append(name)
-        self.origins[name] = {topic for word in re.findall(r"\w+", expression) for topic in self.origins.get(word, ())}
+        self.origins[name] = {name} | {topic for word in re.findall(r"\w+", expression) for topic in self.origins.get(word, ())}
         is_stored = expression.rpartition("store=")[2].split(" ")[0] == name
         if names is self.tables and is_stored and "versioned" not in expression and ".count" not in expression:
             self.stored.append(name)
@@ -146,13 +147,15 @@ class Program:
     def _of_table(self):
         dice, table = self.dice, self.dice.choice(self.tables)
         other = dice.choice(self.tables)
-        may_differ = self.is_cached and table != other and self.origins[table] & self.origins[other]
-        if may_differ and dice.random() < 0.3 and not re.search("cached=no|versioned=", "".join(self.lines)):
+        shared = self.origins[table] & self.origins[other]
+        may_differ = shared if self.is_cached else shared.intersection(self.tables)
+        mixes_caches = self.is_cached and table != other and re.search("cached=no|versioned=", "".join(self.lines))
+        if may_differ and dice.random() < 0.4 and not mixes_caches:
             self._add(self.streams, f"{table} .{dice.choice(['left', 'outer'])}_join {other} $v+$o{self._store(0.4)} .to_stream .map $k $v")
             return
         kinds = [] if may_differ else ["", "left_", "outer_"]
         is_source = any(line.startswith(f"{table} = table ") for line in self.lines)
-        foreign = "join_foreign" if is_source and not self.origins[table] & self.origins[other] else "left_join_foreign"
+        foreign = "join_foreign" if is_source and not shared else "left_join_foreign"
         operator = dice.choice([
             f".filter {self._condition()}", f".map_values {self._value()}", *(f".{kind}join {other} $v+$o" for kind in kinds),
             f".{foreign} {other} $v:first $v+$o",

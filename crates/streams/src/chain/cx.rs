@@ -1,5 +1,6 @@
 //! What operators may use beside their stores: the record at hand, the clocks, and the way out.
 
+use super::propagation::Propagation;
 use super::{Cause, Decision, Fault, Headers, ProcessError, Punctuator, RawRecord, Silence, TaskStamps, plausible};
 use bytes::Bytes;
 use std::cell::{Cell, RefCell};
@@ -93,8 +94,9 @@ pub(crate) struct Cx {
     pub(crate) dead_letters: Option<Arc<str>>,
     /// Least wall-clock time between two emissions of final results.
     pub(crate) emit_interval_ms: Cell<i64>,
-    /// The id of the store whose cache is being flushed. The task's later caches are then flushed too, before the next record.
-    pub(crate) flushing: Cell<Option<usize>>,
+    /// Whether a cache is being flushed. The task's later caches are then flushed too, before the next record.
+    pub(crate) is_flushing: Cell<bool>,
+    pub(crate) propagation: Propagation,
     /// Time up to which each store's windows have been emitted. It is committed with the offsets.
     pub(crate) closed: RefCell<BTreeMap<String, i64>>,
     /// Whether `closed` has changed since the last commit.
@@ -122,7 +124,8 @@ impl Cx {
             stamps: None,
             dead_letters: None,
             emit_interval_ms: Cell::new(1000),
-            flushing: Cell::new(None),
+            is_flushing: Cell::new(false),
+            propagation: Propagation::default(),
             closed: RefCell::default(),
             has_closed: Cell::new(false),
             asks_for_commit: Cell::new(false),

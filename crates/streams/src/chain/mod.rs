@@ -6,6 +6,7 @@ mod fault;
 mod flow;
 mod history;
 mod kinds;
+mod propagation;
 mod punctuator;
 mod record;
 mod silence;

@@ -5,7 +5,7 @@ use super::view::{Lookup, RowVersion, View};
 use super::{made, next};
 use crate::chain::{Act, At, Cause, Change, Changes, Closes, Cx, Data, Fault, Outputs};
 use crate::plan::{Building, Maker, StepId};
-use crate::stores::{Store, Table, Withheld, stored_key};
+use crate::stores::{Row, Store, Table, Withheld, stored_key};
 use ottla_client::data::DataFault;
 use ottla_client::{DataError, Place};
 use std::cell::{Cell, OnceCell, RefCell};
@@ -182,6 +182,10 @@ impl<K: Data, V: Data> Suppressor<K, V> {
             // Later operators know the row as it was before all withheld changes. Kafka Streams forwards the old value of the last one.
             let (new, old) = (self.value(withheld.new.as_deref())?, self.value(withheld.before.as_deref())?);
             let (timestamp, headers) = (withheld.cause.timestamp, withheld.cause.headers.clone());
+            if self.store.tracks_changes() {
+                let row = withheld.new.map(|value| Row { value, timestamp });
+                cx.propagation.forwarded.set(self.store.spec.owner, &bytes, Rc::new(row));
+            }
             let outer = cx.set_source(Rc::new(withheld.cause));
             let change = Change { new: &new, old: &old, latest: true };
             let handed_on = self.next.forward(cx, &key, change, At { timestamp, headers: &headers });
@@ -208,16 +212,23 @@ struct Released<K, V> {
 
 impl<K: Data, V: Data> View<K, V> for Released<K, V> {
     fn get(&self, cx: &Cx, key: &K, version: RowVersion) -> Result<Option<(V, i64)>, Fault> {
+        let (store, bytes) = (&self.table.store, self.table.key(key)?);
         let version = match version {
+            // The parent's change may not have reached the suppression yet, so only a release counts.
+            RowVersion::Certain | RowVersion::Forwarded if store.tracks_changes() => {
+                match cx.propagation.forwarded.get(store.spec.owner, &bytes) {
+                    Some(released) => return Ok(self.table.decoded(Rc::unwrap_or_clone(released))?),
+                    None => RowVersion::Before,
+                }
+            }
             // The suppression may withhold a row that its parent forwards next.
             RowVersion::Certain | RowVersion::Forwarded => RowVersion::Forwarded,
             RowVersion::Newest | RowVersion::At(_) => RowVersion::Newest,
+            RowVersion::Before => version,
         };
-        let withheld = self.table.store.with(&self.table.key(key)?, Withheld::read).flatten();
-        let Some(withheld) = withheld else { return self.parent.get(cx, key, version) };
-        let place = Place::value(&self.table.store.topic);
-        let before = withheld.before.map(|before| V::decode(&place, Some(&before))).transpose()?;
-        Ok(before.map(|before| (before, -1)))
+        let row = if version == RowVersion::Before { store.before(cx, &bytes) } else { store.with(&bytes, Row::clone) };
+        let Some(withheld) = row.as_ref().and_then(Withheld::read) else { return self.parent.get(cx, key, version) };
+        Ok(self.table.decoded(withheld.before.map(|value| Row { value, timestamp: -1 }))?)
     }
 }
 

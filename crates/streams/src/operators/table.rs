@@ -103,7 +103,8 @@ where
         let holder = Holder::<K, V>::new(building, next(children), step);
         let sends_old = building.sends_old(step);
         // Rows of a history are never left out, as any of them may end an older one.
-        let leaves_out = sends_old && !building.has_history(step);
+        let leaves_out =
+            sends_old && !building.has_history(step) && !building.plan.settled[step].forwards_every_deletion;
         made::<K, Changes<V>>(Act(move |cx: &Cx, key: &K, change: Change<'_, V>, at: At<'_>| {
             let passes = |value: &Option<V>| value.as_ref().map_or(Ok(false), |value| holds(key, value));
             let new = if passes(change.new)? { change.new } else { &None };

@@ -21,9 +21,7 @@ impl<K: Data, V: Data> Updates<K, V> {
         let updates = Updates { table: Table::new(store.clone()), next: Rc::new(next), sends_old, is_joined };
         if store.is_cached() {
             let (table, next) = (updates.table.clone(), updates.next.clone());
-            store.on_flush(building.upstream_stores(), !next.is_empty(), move |cx, flushed| {
-                hand_on(cx, &table, &next, sends_old, &flushed)
-            });
+            store.on_flush(!next.is_empty(), move |cx, flushed| hand_on(cx, &table, &next, sends_old, &flushed));
         }
         updates
     }

@@ -12,9 +12,11 @@ pub(crate) enum RowVersion {
     Newest,
     /// The row that the next operators know. A newer one may wait in a cache, and is forwarded later.
     Forwarded,
-    /// The newest row if the running flush is certain to forward it, and otherwise the forwarded one. A row that is inserted and
-    /// deleted within a cache is never forwarded, so nothing would correct a result that was made of it.
+    /// The newest row during a flush, which is then certain to forward it, and otherwise the forwarded one. A row that is inserted
+    /// and deleted between two flushes is never forwarded, so nothing would correct a result that was made of it.
     Certain,
+    /// The forwarded row as it was before the running propagation.
+    Before,
     /// The row at a time if the table has a history, and otherwise the newest.
     At(i64),
 }
@@ -33,12 +35,12 @@ impl<K: Data, V: Data> View<K, V> for Table<K, V> {
         let key = self.key(key)?;
         Ok(match version {
             RowVersion::Newest => Table::get(self, &key)?,
-            RowVersion::Certain if self.store.forwards_next(cx, &key) => Table::get(self, &key)?,
-            RowVersion::Certain | RowVersion::Forwarded => self
-                .store
-                .forwarded(&key)
-                .map(|row| self.value(&row).map(|value| (value, row.timestamp)))
-                .transpose()?,
+            RowVersion::Certain if cx.is_flushing.get() => {
+                self.store.mark_read(&key);
+                Table::get(self, &key)?
+            }
+            RowVersion::Certain | RowVersion::Forwarded => self.decoded(self.store.forwarded(&key))?,
+            RowVersion::Before => self.decoded(self.store.before(cx, &key))?,
             RowVersion::At(timestamp) => self.get_at(&key, timestamp)?,
         })
     }

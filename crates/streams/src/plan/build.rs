@@ -47,6 +47,8 @@ fn settle(done: &[Lowered], lowered: &Lowered, step: &Step) -> Settled {
         sends_old: table.sends_old,
         has_history: table.has_history,
         is_joined: lowered.is_joined(done),
+        shared_store: table.shared_store.clone(),
+        forwards_every_deletion: table.forwards_every_deletion,
         grace_ms: lowered.windows.map_or(0, |windows| windows.grace_ms),
         idle_ms: lowered.windows.and_then(|windows| windows.idle_ms).or(step.naming.idle_ms),
         subscriptions: lowered.subscriptions.clone(),

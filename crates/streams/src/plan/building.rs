@@ -5,7 +5,7 @@ use crate::chain::{Child, Cx, Fault, IdleClose, Port, Punctuator, RawRecord};
 use crate::stores::Store;
 use std::any::TypeId;
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -86,17 +86,6 @@ impl Building<'_> {
     pub(crate) fn store_of(&self, step: StepId) -> Option<Rc<Store>> {
         let name = self.plan.settled[step].store.as_ref()?;
         self.stores.get(name).cloned()
-    }
-
-    /// Returns the stores of all operators whose results reach this one within the task.
-    pub(crate) fn upstream_stores(&self) -> Vec<Rc<Store>> {
-        let (mut open, mut names) = (BTreeSet::from_iter(&self.node.parents), BTreeSet::new());
-        // A parent precedes its children, so no operator is visited twice.
-        while let Some(id) = open.pop_last() {
-            open.extend(&self.plan.processors[*id].parents);
-            names.extend(&self.plan.processors[*id].stores);
-        }
-        names.into_iter().filter_map(|name| self.stores.get(name).cloned()).collect()
     }
 
     /// Returns how much stream time passes between the end of a window and its last change.

@@ -21,6 +21,6 @@ pub(crate) use pattern::TopicPattern;
 pub(crate) use physical::{Kind, Processor, Target, Topic};
 pub use step::AutoOffsetReset;
 pub(crate) use step::{Cogrouped, Effect, JoinForeign, JoinStreams, Naming, Operation, Shuffle, Step, StepId};
-pub(crate) use topology::Plan;
 pub use topology::{Optimize, Topology};
+pub(crate) use topology::{Plan, Settled};
 pub(crate) use windowing::Windowing;

@@ -37,6 +37,10 @@ pub(crate) struct Settled {
     pub(crate) has_history: bool,
     /// Whether it is a join of tables, or is computed from one row by row.
     pub(crate) is_joined: bool,
+    /// If it is a join of tables: a store whose change can reach both sides.
+    pub(crate) shared_store: Option<String>,
+    /// Whether a join may have read a row of it that it has not forwarded, so that no deletion may be left out.
+    pub(crate) forwards_every_deletion: bool,
     /// Stream time between the end of a window in the keys and its last change.
     pub(crate) grace_ms: i64,
     /// After which silence its windows, or the changes that it holds back, are done with.

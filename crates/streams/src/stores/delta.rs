@@ -176,6 +176,15 @@ impl Delta {
         waiting.map(|waiting| waiting.is_expired = true).is_some()
     }
 
+    /// Takes the waiting change of a key if a join has read its row, and `next` has another value.
+    pub(super) fn take_read(&mut self, key: &[u8], next: Option<&Row>) -> Option<Box<Waiting>> {
+        let Entry { row, waiting, .. } = self.rows.get_mut(key)?;
+        let differs = || row.as_ref().map(|row| &row.value) != next.map(|row| &row.value);
+        let change = waiting.take_if(|change| change.is_read.get() && differs())?;
+        self.share.wait(size(key, row.as_ref()), 0);
+        Some(change)
+    }
+
     /// Takes the changes that wait, in the order of the newest change of each row.
     pub(super) fn take_waiting(&mut self) -> Vec<(Rc<[u8]>, Box<Waiting>)> {
         self.share.wait(self.share.waiting(), 0);

@@ -31,8 +31,8 @@ pub(super) struct Waiting {
     pub(super) old: Option<Row>,
     /// The record that has caused the newest change.
     pub(super) cause: RawRecord,
-    /// The id of the store whose flush has made the newest change.
-    pub(super) flushed_by: Option<usize>,
+    /// Whether a join has used the row, which must therefore be forwarded before it changes again.
+    pub(super) is_read: Cell<bool>,
     pub(super) timestamp: i64,
     pub(super) headers: Headers,
     /// None without stamps.
@@ -49,7 +49,7 @@ impl Waiting {
             number,
             old,
             cause,
-            flushed_by: cx.flushing.get(),
+            is_read: Cell::new(false),
             timestamp,
             headers,
             stamp,
@@ -60,7 +60,7 @@ impl Waiting {
     /// The row has changed again.
     pub(super) fn renew(&mut self, number: u64, cx: &Cx, at: At<'_>) {
         cx.renew_cause(&mut self.cause);
-        (self.number, self.timestamp, self.flushed_by) = (number, at.timestamp, cx.flushing.get());
+        (self.number, self.timestamp) = (number, at.timestamp);
         self.stamp = cx.stamps.as_ref().map(|stamps| stamps.cached(self.stamp));
         if self.headers != *at.headers {
             self.headers = at.headers.clone();

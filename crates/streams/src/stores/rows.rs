@@ -1,5 +1,6 @@
 //! Rows of bytes in the order of their keys, with their changelog.
 
+mod before;
 mod committed;
 mod flush;
 mod lost;
@@ -62,8 +63,8 @@ pub(crate) struct Store {
     listener: RefCell<Option<Listener>>,
     /// Whether any operator follows the listener.
     has_readers: Cell<bool>,
-    /// The stores whose flush can change this one.
-    upstream: RefCell<Vec<Rc<Store>>>,
+    /// Whether a join needs the rows as they were before the running propagation.
+    tracks_changes: Cell<bool>,
     usage: Usage,
 }
 
@@ -93,7 +94,7 @@ impl Store {
             is_cached,
             listener: RefCell::default(),
             has_readers: Cell::new(false),
-            upstream: RefCell::default(),
+            tracks_changes: Cell::new(false),
             usage: Usage::default(),
         }
     }
@@ -272,9 +273,13 @@ impl Store {
             self.check_window(key, at.timestamp)?;
         }
         self.usage.write();
+        if self.tracks_changes() && !self.forwards_at_flush() && !self.emits_final() {
+            self.remember(cx, key, || self.with(key, Row::clone));
+        }
         if self.is_cached {
             // The flush could not skip a row that its changelog refuses.
             cx.check_time(&self.topic, at.timestamp)?;
+            self.forward_read(cx, key, row.as_ref())?;
             if row.is_some() || !self.is_unseen(key) {
                 self.replace(key, row, Some((cx, at)));
             }
@@ -287,12 +292,12 @@ impl Store {
     /// Returns a row as the next operators know it: without a change that waits in the cache.
     pub(crate) fn forwarded(&self, key: &[u8]) -> Option<Row> {
         let old = self.rows.borrow().find(key).and_then(|entry| Some(entry.waiting.as_ref()?.old.clone()));
-        old.unwrap_or_else(|| self.with(key, Row::clone))
+        old.filter(|_| self.forwards_at_flush()).unwrap_or_else(|| self.with(key, Row::clone))
     }
 
     /// Whether the deletion of a window is neither handed on nor logged, because there is none. It does not move the time on either.
     fn is_unseen(&self, key: &[u8]) -> bool {
-        if self.spans.is_none() || self.listener.borrow().is_none() {
+        if self.spans.is_none() || !self.forwards_at_flush() {
             return false;
         }
         !self.is_waiting(key) && self.rows.borrow().with(key, |_| ()).is_none()

@@ -43,7 +43,11 @@ impl<K: Encode, V: Data> Table<K, V> {
 
     /// Reads the row that was valid at a time, if the table has a history.
     pub(crate) fn get_at(&self, key: &[u8], timestamp: i64) -> Result<Option<(V, i64)>, DataError> {
-        let row = self.store.at(key, timestamp);
+        self.decoded(self.store.at(key, timestamp))
+    }
+
+    /// Reads the value and the timestamp of a row.
+    pub(crate) fn decoded(&self, row: Option<Row>) -> Result<Option<(V, i64)>, DataError> {
         row.map(|row| self.value(&row).map(|value| (value, row.timestamp))).transpose()
     }
 

@@ -181,6 +181,7 @@ impl Task {
         for (name, entry) in &self.entries[source.0].1 {
             entry.process(cx, &record).or_else(|fault| cx.decide(name, fault))?;
         }
+        cx.propagation.end();
         Ok(())
     }
 
@@ -236,6 +237,6 @@ impl Task {
 
     /// Hands on what waits in caches, so that a commit covers it.
     pub(crate) fn flush(&self) -> Result<(), Fault> {
-        self.stores.iter().try_for_each(|store| store.flush(&self.cx))
+        self.stores.iter().try_for_each(|store| store.flush(&self.cx).map(|()| self.cx.propagation.end()))
     }
 }

@@ -3,7 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
 use bytes::Bytes;
-use ottla_streams::{Headers, InProcess, KTable, RawRecord, StreamsBuilder, Suppressed, TestDriver, TestSettings};
+use ottla_streams::{
+    Data, Headers, InProcess, KTable, RawRecord, StreamsBuilder, Suppressed, TestDriver, TestSettings, TimeWindows,
+    Windowed,
+};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -35,10 +38,11 @@ enum Operator {
     LeftForeign,
     Filter,
     Suppress,
+    Delay,
     Sum,
 }
 
-/// It replaces one or two of the tables so far by its result, so no topic reaches both sides of a join.
+/// It computes a further table from one or two earlier ones, which are counted from the last.
 #[derive(Clone, Copy, Debug)]
 struct Step {
     operator: Operator,
@@ -47,7 +51,7 @@ struct Step {
 }
 
 impl Storage {
-    fn apply(self, table: Table, name: &str) -> Table {
+    fn apply<K: Data>(self, table: KTable<K, i64>, name: &str) -> KTable<K, i64> {
         match self {
             Storage::Unnamed => table,
             Storage::Cached => table.named(name),
@@ -61,49 +65,42 @@ fn pair(left: Option<&i64>, right: Option<&i64>) -> i64 {
 }
 
 impl Step {
-    fn take<T>(self, operand: usize, tables: &mut Vec<T>) -> T {
-        tables.remove(self.operands[operand] % tables.len())
+    fn operands<T>(self, tables: &[T]) -> [&T; 2] {
+        self.operands.map(|back| &tables[tables.len() - 1 - back % tables.len()])
     }
 
-    fn build(self, tables: &mut Vec<Table>, name: &str) -> Table {
-        let left = self.take(0, tables);
+    fn build(self, tables: &[Table], name: &str) -> Table {
+        let [left, right] = self.operands(tables);
         let result = match self.operator {
             Operator::Filter => left.filter(|_, value| value % 3 != 0),
             Operator::Suppress => return left.suppress(Suppressed::until(Duration::ZERO)),
+            Operator::Delay => return left.suppress(Suppressed::until(Duration::from_millis(5))),
             Operator::Sum => left
                 .group_by(|_, value| (value % KEYS, *value))
                 .aggregate(|| 0, |_, value, sum| *sum += value, |_, value, sum| *sum -= value)
                 .filter(|_, sum| *sum != 0),
-            _ if tables.is_empty() => return left,
-            Operator::Inner => left.join(&self.take(1, tables), |_, left, right| pair(Some(left), Some(right))),
-            Operator::Left => left.left_join(&self.take(1, tables), |_, left, right| pair(Some(left), right)),
-            Operator::Outer => left.outer_join(&self.take(1, tables), |_, left, right| pair(left, right)),
+            Operator::Inner => left.join(right, |_, left, right| pair(Some(left), Some(right))),
+            Operator::Left => left.left_join(right, |_, left, right| pair(Some(left), right)),
+            Operator::Outer => left.outer_join(right, |_, left, right| pair(left, right)),
             Operator::Foreign => {
-                let right = self.take(1, tables);
-                left.join_foreign(&right, |_, value| value % KEYS, |_, left, right| pair(Some(left), Some(right)))
+                left.join_foreign(right, |_, value| value % KEYS, |_, left, right| pair(Some(left), Some(right)))
             }
             Operator::LeftForeign => {
-                let right = self.take(1, tables);
-                left.left_join_foreign(&right, |_, value| value % KEYS, |_, left, right| pair(Some(left), right))
+                left.left_join_foreign(right, |_, value| value % KEYS, |_, left, right| pair(Some(left), right))
             }
         };
         self.storage.apply(result, name)
     }
 
-    fn model(self, tables: &mut Vec<Rows>) -> Rows {
-        let left = self.take(0, tables);
-        let right = match self.operator {
-            Operator::Filter | Operator::Suppress | Operator::Sum => Rows::new(),
-            _ if tables.is_empty() => return left,
-            Operator::Inner | Operator::Left | Operator::Outer | Operator::Foreign | Operator::LeftForeign => {
-                self.take(1, tables)
-            }
-        };
+    /// The model does not know when a delay ends, so it takes the rows that such a step has `written`.
+    fn model(self, tables: &[Rows], written: &Rows) -> Rows {
+        let [left, right] = self.operands(tables);
         let row = |key: i64| {
             let (own, other) = (left.get(&key), right.get(&key));
             match self.operator {
                 Operator::Filter => own.copied().filter(|value| value % 3 != 0),
                 Operator::Suppress => own.copied(),
+                Operator::Delay => written.get(&key).copied(),
                 Operator::Sum => Some(left.values().filter(|value| *value % KEYS == key).sum()).filter(|sum| *sum != 0),
                 Operator::Inner => own.and(other).map(|_| pair(own, other)),
                 Operator::Left => own.map(|_| pair(own, other)),
@@ -116,13 +113,13 @@ impl Step {
     }
 }
 
-/// Returns a task that writes each remaining table to the topic that is named after its index.
+/// Returns a task that writes each table to the topic that is named after its index.
 fn start(sources: [Storage; TOPICS], steps: &[Step]) -> InProcess {
     let builder = StreamsBuilder::new();
     let source = |at: usize| sources[at].apply(builder.table(&format!("in-{at}")), &format!("source-{at}"));
     let mut tables = Vec::from_iter((0..TOPICS).map(source));
     for (at, step) in steps.iter().enumerate() {
-        let result = step.build(&mut tables, &format!("step-{at}"));
+        let result = step.build(&tables, &format!("step-{at}"));
         tables.push(result);
     }
     for (at, table) in tables.iter().enumerate() {
@@ -147,11 +144,12 @@ fn update(rows: &mut Rows, record: &RawRecord) {
 /// Processes the inputs of each commit, and compares the results after it.
 fn check(sources: [Storage; TOPICS], steps: &[Step], commits: &[Vec<Input>]) {
     let mut task = start(sources, steps);
-    let (mut inputs, mut results) = (vec![Rows::new(); TOPICS], vec![Rows::new(); TOPICS]);
+    let (mut inputs, mut results) = (vec![Rows::new(); TOPICS], vec![Rows::new(); TOPICS + steps.len()]);
+    let mut times = 0..;
     for commit in commits {
-        for input in commit {
+        for (input, timestamp) in commit.iter().zip(&mut times) {
             update(&mut inputs[input.0], &record(*input));
-            task.process(record(*input)).unwrap();
+            task.process(RawRecord { timestamp, ..record(*input) }).unwrap();
         }
         task.flush().unwrap();
         for output in task.take_outputs() {
@@ -159,10 +157,10 @@ fn check(sources: [Storage; TOPICS], steps: &[Step], commits: &[Vec<Input>]) {
         }
         let mut expected = inputs.clone();
         for step in steps {
-            let result = step.model(&mut expected);
+            let result = step.model(&expected, &results[expected.len()]);
             expected.push(result);
         }
-        assert_eq!(results[..expected.len()], expected);
+        assert_eq!(results, expected);
     }
 }
 
@@ -171,23 +169,27 @@ fn storage() -> impl Strategy<Value = Storage> {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    use Operator::{Filter, Foreign, Inner, Left, LeftForeign, Outer, Sum, Suppress};
-    (select(&[Inner, Left, Outer, Foreign, LeftForeign, Filter, Suppress, Sum][..]), [0..12usize, 0..12], storage())
-        .prop_map(|(operator, operands, storage)| Step { operator, operands, storage })
+    use Operator::{Delay, Filter, Foreign, Inner, Left, LeftForeign, Outer, Sum, Suppress};
+    let operators = &[Inner, Inner, Left, Outer, Foreign, LeftForeign, Filter, Filter, Suppress, Delay, Sum];
+    (select(&operators[..]), [0..5usize, 0..5], storage()).prop_map(|(operator, operands, storage)| Step {
+        operator,
+        operands,
+        storage,
+    })
 }
 
 proptest! {
     #[test]
     fn joined_tables_have_the_rows_of_the_model(
         sources in proptest::array::uniform(storage()),
-        steps in vec(step(), 1..7),
+        steps in vec(step(), 1..10),
         commits in vec(vec((0..TOPICS, 0..KEYS, select(&[0, 0, 1, 2, 3][..])), 1..16), 1..20),
     ) {
         check(sources, &steps, &commits);
     }
 }
 
-const JOIN: Step = Step { operator: Operator::Inner, operands: [0, 0], storage: Storage::Unnamed };
+const JOIN: Step = Step { operator: Operator::Inner, operands: [3, 2], storage: Storage::Unnamed };
 const SECOND_UNCACHED: [Storage; TOPICS] = [Storage::Cached, Storage::Uncached, Storage::Cached, Storage::Cached];
 
 #[test]
@@ -199,17 +201,17 @@ fn deletion_on_either_side_leaves_no_result_of_a_row_that_waits_in_a_cache() {
 
 #[test]
 fn row_that_a_later_store_deletes_in_the_same_commit_is_not_joined() {
-    let stored = Step { operands: [1, 1], storage: Storage::Cached, ..JOIN };
+    let stored = Step { operands: [2, 1], storage: Storage::Cached, ..JOIN };
     let commits = [vec![(2, 0, 1)], vec![(1, 0, 1), (0, 0, 1), (2, 0, 0)]];
-    check(SECOND_UNCACHED, &[stored, Step { operands: [0, 1], ..JOIN }], &commits);
+    check(SECOND_UNCACHED, &[stored, Step { operands: [4, 0], ..JOIN }], &commits);
 }
 
 #[test]
 fn result_that_an_earlier_join_never_forwards_is_not_joined() {
     let steps = [
-        Step { operands: [1, 1], storage: Storage::Uncached, ..JOIN },
-        Step { operands: [1, 1], ..JOIN },
-        Step { operator: Operator::Outer, ..JOIN },
+        Step { operands: [2, 1], storage: Storage::Uncached, ..JOIN },
+        Step { operands: [1, 0], ..JOIN },
+        Step { operator: Operator::Outer, operands: [5, 0], ..JOIN },
     ];
     check([Storage::Cached; TOPICS], &steps, &[vec![(1, 0, 1), (2, 0, 1)], vec![(0, 0, 1), (2, 0, 0), (3, 0, 1)]]);
 }
@@ -217,10 +219,10 @@ fn result_that_an_earlier_join_never_forwards_is_not_joined() {
 #[test]
 fn deletion_removes_a_result_that_was_made_of_waiting_and_forwarded_rows() {
     let steps = [
-        Step { operator: Operator::Filter, operands: [1, 0], storage: Storage::Cached },
-        Step { operator: Operator::Outer, operands: [2, 0], ..JOIN },
-        Step { operands: [1, 1], ..JOIN },
-        JOIN,
+        Step { operator: Operator::Filter, operands: [2, 0], storage: Storage::Cached },
+        Step { operator: Operator::Outer, operands: [1, 4], ..JOIN },
+        Step { operands: [1, 0], ..JOIN },
+        Step { operands: [4, 0], ..JOIN },
     ];
     let commits = [vec![(0, 0, 2), (1, 0, 2), (2, 0, 1)], vec![(0, 0, 0), (1, 0, 0), (2, 0, 0), (3, 0, 1)]];
     check([Storage::Cached; TOPICS], &steps, &commits);
@@ -228,18 +230,86 @@ fn deletion_removes_a_result_that_was_made_of_waiting_and_forwarded_rows() {
 
 #[test]
 fn row_that_the_running_flush_deletes_next_is_not_joined() {
+    let steps = [
+        Step { operator: Operator::Filter, ..JOIN },
+        Step { operands: [3, 4], storage: Storage::Cached, ..JOIN },
+        Step { operator: Operator::Outer, operands: [1, 0], ..JOIN },
+    ];
+    check(SECOND_UNCACHED, &steps, &[vec![(0, 0, 1)], vec![(1, 0, 1), (0, 0, 0)]]);
+}
+
+#[test]
+fn join_of_a_table_with_itself_counts_and_deletes_each_row_once() {
+    let itself = Step { operands: [3, 3], ..JOIN };
+    let commits = [1, 2, 0].map(|value| vec![(0, 0, value)]);
+    check([Storage::Unnamed; TOPICS], &[itself], &commits);
+    check([Storage::Unnamed; TOPICS], &[itself, Step { operator: Operator::Sum, operands: [0, 0], ..JOIN }], &commits);
+}
+
+#[test]
+fn row_that_a_join_has_read_is_forwarded_although_the_same_flush_deletes_it() {
+    let steps = [
+        Step { operator: Operator::Delay, ..JOIN },
+        Step { operator: Operator::Left, operands: [4, 0], storage: Storage::Uncached },
+        Step { operands: [0, 0], ..JOIN },
+        Step { operands: [2, 2], ..JOIN },
+        Step { operands: [0, 1], storage: Storage::Cached, ..JOIN },
+        Step { operands: [0, 0], ..JOIN },
+        Step { operands: [0, 2], ..JOIN },
+    ];
+    let commits = [vec![(0, 1, 1)], vec![(1, 0, 0); 4], vec![(0, 0, 1), (0, 1, 0)]];
+    check([Storage::Unnamed; TOPICS], &steps, &commits);
+}
+
+#[test]
+fn row_that_is_read_between_the_writes_of_two_stores_leaves_no_result() {
     let builder = StreamsBuilder::new();
-    let first = builder.table::<i64, i64>("in-0");
-    let copy = first.map_values(|_, value| *value);
-    let second = Storage::Uncached.apply(builder.table("in-1"), "second");
-    let both = second.join(&first, |_, left, right| left + right).named("both");
-    copy.outer_join(&both, |_, left, right| pair(left, right)).to("out");
-    let (mut task, mut rows) = (InProcess::new(&builder.build().unwrap(), &TestSettings::default()), Rows::new());
-    for (commit, expected) in [(&[(0, 0, 1)][..], Some(&7)), (&[(1, 0, 1), (0, 0, 0)], None)] {
-        commit.iter().for_each(|input| task.process(record(*input)).unwrap());
-        task.flush().unwrap();
-        task.take_outputs().iter().for_each(|output| update(&mut rows, output));
-        assert_eq!(rows.get(&0), expected);
+    let rows = builder.table::<i64, i64>("in");
+    let early = rows.map_values(|_, value| *value);
+    let copy = Storage::Uncached.apply(rows.map_values(|_, value| *value), "copy");
+    let unequal = rows.join(&copy, |_, row, copy| row - copy).filter(|_, difference| *difference != 0);
+    early.join(&unequal, |_, row, _| *row).to("out");
+    let mut driver = TestDriver::new(builder.build().unwrap());
+    driver.send("in", 0i64, 1i64);
+    driver.send("in", 0i64, 2i64);
+    assert_eq!(driver.read::<i64, Option<i64>>("out").pop(), Some((0, None)));
+}
+
+type Counts = KTable<Windowed<i64>, i64>;
+
+/// Closes a window of two records, and returns the sum of what `join` makes of two tables of its count.
+fn sum_of_windows(join: impl Fn(Counts, Counts) -> Counts) -> Option<i64> {
+    let builder = StreamsBuilder::new();
+    let records = builder.stream::<i64, i64>("in").group_by_key();
+    let windows = TimeWindows::tumbling(Duration::from_millis(10)).grace(Duration::from_millis(5));
+    let counts = || records.windowed_by(windows).count();
+    let groups = join(counts(), counts()).group_by(|_, count| (0i64, *count));
+    groups.aggregate(|| 0i64, |_, value, sum| *sum += value, |_, value, sum| *sum -= value).to("out");
+    let mut task = InProcess::new(&builder.build().unwrap(), &TestSettings::default().emit_interval(Duration::ZERO));
+    for timestamp in [1, 2, 15] {
+        task.process(RawRecord { topic: "in".into(), timestamp, ..record((0, 0, 1)) }).unwrap();
+    }
+    task.flush().unwrap();
+    let mut rows = Rows::new();
+    task.take_outputs().iter().for_each(|output| update(&mut rows, output));
+    rows.remove(&0)
+}
+
+#[test]
+fn closed_window_that_is_joined_with_itself_counts_once() {
+    let twice = |counts: Counts| counts.outer_join(&counts, |_, left, right| pair(left, right));
+    let expected = Some(pair(Some(&2), Some(&2)));
+    assert_eq!(sum_of_windows(|counts, _| twice(counts.emit_final())), expected);
+    assert_eq!(sum_of_windows(|counts, _| twice(counts.suppress(Suppressed::until_close()))), expected);
+}
+
+#[test]
+fn stored_join_of_two_final_windows_counts_once() {
+    for storage in [Storage::Cached, Storage::Uncached] {
+        let sum = sum_of_windows(|left, right| {
+            storage.apply(left.emit_final().join(&right.emit_final(), |_, left, right| left + right), "joined")
+        });
+        assert_eq!(sum, Some(4));
     }
 }
 

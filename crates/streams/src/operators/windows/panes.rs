@@ -139,7 +139,9 @@ impl<W: Data, A: Data> Panes<W, A> {
             let end = store.split(window).1.map_or(0, |(_, end)| end);
             end.saturating_add(self.closing.grace_ms).saturating_add(self.closing.includes_end.into())
         };
-        let windows = store.between(from, to).into_iter().map(|window| (closed_at(&window.0), window));
+        let windows = store.between(from, to);
+        windows.iter().for_each(|(window, _)| store.remember(cx, window, || None));
+        let windows = windows.into_iter().map(|window| (closed_at(&window.0), window));
         cx.emit_closed(windows, |(window, row)| {
             let key: W = stored_key(store, &window)?;
             let new = Some(self.table.value(&row)?);

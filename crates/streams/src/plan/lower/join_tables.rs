@@ -39,8 +39,9 @@ impl Lowering<'_> {
         let above = [self.done[left].node, self.done[right].node];
         let node = self.graph.add(&above, GraphNode { name: name.clone(), writes, connects, ..GraphNode::default() });
         let kept = store.is_some();
-        let table = Some(TableState::new(TableKind::Joined(left, right), store, kept));
-        Lowered { name, node, sources, table, windows, ..Lowered::default() }
+        let mut table = TableState::new(TableKind::Joined(left, right), store, kept);
+        self.find_shared_store(&mut table, [left, right]);
+        Lowered { name, node, sources, table: Some(table), windows, ..Lowered::default() }
     }
 
     pub(super) fn suppress(&mut self, id: StepId, of: StepId, until_close: bool, make: &Maker) -> Lowered {

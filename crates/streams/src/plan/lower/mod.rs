@@ -6,6 +6,7 @@ mod join_foreign;
 mod join_streams;
 mod join_tables;
 mod joins;
+mod shared_stores;
 mod sources;
 mod streams;
 mod tables;
@@ -48,11 +49,24 @@ pub(super) struct TableState {
     asked: bool,
     /// Whether it is computed from a table with a history.
     pub(super) has_history: bool,
+    /// If it is a join of tables: a store whose change can reach both sides.
+    pub(super) shared_store: Option<String>,
+    /// Whether a join may have read a row of it that it has not forwarded, so that no deletion may be left out.
+    pub(super) forwards_every_deletion: bool,
 }
 
 impl TableState {
     fn new(kind: TableKind, store: Option<StoreSpec>, kept: bool) -> TableState {
-        TableState { kind, store, kept, sends_old: false, asked: false, has_history: false }
+        TableState {
+            kind,
+            store,
+            kept,
+            sends_old: false,
+            asked: false,
+            has_history: false,
+            shared_store: None,
+            forwards_every_deletion: false,
+        }
     }
 }
 
@@ -321,22 +335,28 @@ impl<'a> Lowering<'a> {
 
     /// Returns the stores from which the rows of a table can be read, and makes the table store them if it does not yet.
     fn stores_to_read(&mut self, of: StepId) -> Vec<String> {
-        let state = self.table_state(of);
-        if matches!(state.kind, TableKind::Source) {
-            state.kept = true;
+        let tables = self.read_tables(of);
+        for table in &tables {
+            let state = self.table_state(*table);
+            state.kept |= matches!(state.kind, TableKind::Source);
         }
-        let store: Vec<String> = state.store.iter().map(|store| store.name.clone()).collect();
-        match (state.kind, state.store.is_some()) {
-            (TableKind::Derived(parent), false) => self.stores_to_read(parent),
-            (TableKind::Joined(left, right), false) => {
-                let mut stores = self.stores_to_read(left);
-                let more = self.stores_to_read(right);
-                stores.extend(more.into_iter().filter(|store| !stores.contains(store)).collect::<Vec<_>>());
-                stores
-            }
-            (TableKind::Suppressed(parent), _) => [store, self.stores_to_read(parent)].concat(),
-            (TableKind::Source | TableKind::Aggregate | TableKind::Derived(_) | TableKind::Joined(..), _) => store,
-        }
+        tables.into_iter().filter_map(|table| self.store_name(table)).collect()
+    }
+
+    /// Returns a table, and the tables from which a reader computes its rows.
+    fn read_tables(&self, of: StepId) -> Vec<StepId> {
+        let parents = match self.done[of].table.as_ref().map(|table| (table.kind, &table.store)) {
+            Some((TableKind::Derived(parent), None) | (TableKind::Suppressed(parent), _)) => vec![parent],
+            Some((TableKind::Joined(left, right), None)) => vec![left, right],
+            _ => Vec::new(),
+        };
+        let mut seen = BTreeSet::new();
+        let above = parents.into_iter().flat_map(|parent| self.read_tables(parent));
+        std::iter::once(of).chain(above).filter(|table| seen.insert(*table)).collect()
+    }
+
+    fn store_name(&self, of: StepId) -> Option<String> {
+        Some(self.done[of].table.as_ref()?.store.as_ref()?.name.clone())
     }
 }
 

@@ -11,11 +11,9 @@ impl Store {
     /// the same ones follow all of them.
     pub(crate) fn on_flush(
         &self,
-        upstream: Vec<Rc<Store>>,
         has_readers: bool,
         listener: impl Fn(&Cx, Flushed<'_>) -> Result<(), Fault> + 'static,
     ) {
-        self.upstream.borrow_mut().extend(upstream);
         self.has_readers.set(has_readers);
         self.listener.borrow_mut().get_or_insert_with(|| Rc::new(listener));
     }
@@ -23,27 +21,29 @@ impl Store {
     /// Hands on no further changes, so that nothing keeps the store alive.
     pub(crate) fn release(&self) {
         self.listener.take();
-        self.upstream.take();
     }
 
-    /// Whether a change of a row waits in the cache.
+    /// Whether the next operators get changes from the cache. For final windows and suppressions, it delays only the changelog.
+    pub(super) fn forwards_at_flush(&self) -> bool {
+        self.listener.borrow().is_some()
+    }
+
+    /// Whether a change of a row waits in the cache to be forwarded.
     pub(crate) fn is_waiting(&self, key: &[u8]) -> bool {
-        self.rows.borrow().find(key).is_some_and(|entry| entry.waiting.is_some())
+        self.forwards_at_flush() && self.rows.borrow().find(key).is_some_and(|entry| entry.waiting.is_some())
     }
 
-    /// Whether a row waits in the cache, and is forwarded before another record or another cache can change it.
-    pub(crate) fn forwards_next(&self, cx: &Cx, key: &[u8]) -> bool {
-        let (flushing, rows) = (cx.flushing.get(), self.rows.borrow());
-        let Some(change) = flushing.and_then(|_| rows.find(key)?.waiting.as_ref()) else { return false };
-        let is_done = |store: &Rc<Store>| {
-            if flushing == Some(store.id()) { change.flushed_by == flushing } else { store.waiting() == 0 }
-        };
-        self.upstream.borrow().iter().all(is_done)
+    /// Makes sure that the running flush forwards the row that a key has now.
+    pub(crate) fn mark_read(&self, key: &[u8]) {
+        if let Some(change) = self.rows.borrow().find(key).and_then(|entry| entry.waiting.as_ref()) {
+            change.is_read.set(true);
+        }
     }
 
-    /// Tells the stores of a task apart.
-    fn id(&self) -> usize {
-        std::ptr::from_ref(self).addr()
+    /// Forwards a row that is marked as read, before `next` replaces it. No mark outlasts the flush of the task.
+    pub(super) fn forward_read(&self, cx: &Cx, key: &[u8], next: Option<&Row>) -> Result<(), Fault> {
+        let change = if cx.is_flushing.get() { self.rows.borrow_mut().take_read(key, next) } else { None };
+        change.map_or(Ok(()), |change| self.forward(cx, vec![(key.into(), change)]))
     }
 
     /// Whether operators get only the last change of a row at each flush.
@@ -60,16 +60,22 @@ impl Store {
         if self.spec.kind == StoreKind::Withheld {
             changes.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
+        cx.is_flushing.set(true);
+        let flushed = self.forward(cx, changes);
+        cx.is_flushing.set(false);
+        flushed
+    }
+
+    fn forward(&self, cx: &Cx, changes: Vec<(Rc<[u8]>, Box<Waiting>)>) -> Result<(), Fault> {
+        changes.iter().for_each(|(key, change)| self.remember(cx, key, || change.old.clone()));
         let expired: Vec<Rc<[u8]>> =
             changes.iter().filter(|(_, change)| change.is_expired).map(|(key, _)| key.clone()).collect();
         let outer = cx.source();
         let stamps = cx.stamps.as_ref().filter(|_| self.merges_changes());
-        cx.flushing.set(Some(self.id()));
         let flushed = changes.into_iter().try_for_each(|(key, change)| match stamps.zip(change.stamp) {
             Some((stamps, stamp)) => stamps.uncached(stamp, || self.hand_on(cx, &key, *change)),
             None => self.hand_on(cx, &key, *change),
         });
-        cx.flushing.set(None);
         cx.set_source(outer);
         flushed?;
         expired.iter().for_each(|key| self.rows.borrow_mut().put(key, None));
