@@ -207,7 +207,11 @@ class Program:
         rows = f"{self._grouped()} {window} {aggregate}{self._store(1)}{' final=yes' if final else ''}{kept}"
         after = dice.choice(["", "", f" .filter {self._condition()}", f" .map_values {self._value()}",
                              "" if final else " .suppress close", f" {self._suppress()}"])
-        if dice.random() < 0.2 and "suppress" not in after:
+        # Without a cache, Kafka Streams forwards wrong old values of sessions and sliding windows. `window_joins.rs` tests those.
+        has_wrong_old = kept and not final and (not self.is_cached or "cached=no" in rows)
+        if has_wrong_old and ".map_values" not in after:
+            after = ""
+        if dice.random() < 0.2 and not has_wrong_old and "suppress" not in after:
             self._add(self.tables, f"{rows}{after} .group_by {self._key()} $v .reduce $a+$v $a-$v store=regrouped{self.count}")
         else:
             self._add(self.streams, f"{rows}{after} .to_stream .map $k $v")

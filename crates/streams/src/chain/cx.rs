@@ -94,7 +94,7 @@ pub(crate) struct Cx {
     pub(crate) dead_letters: Option<Arc<str>>,
     /// Least wall-clock time between two emissions of final results.
     pub(crate) emit_interval_ms: Cell<i64>,
-    /// Whether a cache is being flushed. The task's later caches are then flushed too, before the next record.
+    /// Whether the caches of the task are being flushed. All of them are empty before the next record.
     pub(crate) is_flushing: Cell<bool>,
     pub(crate) propagation: Propagation,
     /// Time up to which each store's windows have been emitted. It is committed with the offsets.
@@ -204,6 +204,7 @@ impl Cx {
         let outer = self.set_source(Rc::new(nothing(self.partition, time)));
         let result = run().or_else(|fault| self.decide(operator, fault));
         self.set_source(outer);
+        self.propagation.end();
         result
     }
 

@@ -1,27 +1,30 @@
-//! What a task remembers while the changes of one input record, or of one cache, pass through its operators.
+//! What a task remembers while the changes of one input record, timer or flush pass through its operators.
 //!
-//! A store forwards a change after writing it. If both sides of a join of tables depend on that store, the first side reads a partner
-//! that the second has not reported yet. Such a join cannot compute its previous result from the current rows, so it uses these.
+//! If one record changes both sides of a join of tables, the first side reads a partner that the second has not reported yet. Such a
+//! join cannot compute its previous result from the current rows, so it uses these entries.
 
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// Only the joins whose sides share a store, and the tables that those joins read, have entries.
+/// Only the joins whose sides share a source, and the tables that those joins read, have entries.
 #[derive(Default)]
 pub(crate) struct Propagation {
     /// The rows of stores before their first change.
     pub(crate) before: RowsByStep,
     /// The rows that joins and suppressions have forwarded last.
     pub(crate) forwarded: RowsByStep,
+    /// Whether later operators know a row, by step and key.
+    pub(crate) exposed: RefCell<BTreeMap<(usize, Vec<u8>), bool>>,
 }
 
 impl Propagation {
-    /// Every operator has seen every change by now, so the stores say all that was remembered.
+    /// Forgets all entries. Both sides of each join must have reported every row that the join has read.
     pub(crate) fn end(&self) {
-        self.before.clear();
-        self.forwarded.clear();
+        clear(&self.before.0);
+        clear(&self.forwarded.0);
+        clear(&self.exposed);
     }
 }
 
@@ -40,10 +43,11 @@ impl RowsByStep {
     pub(crate) fn set<T: 'static>(&self, step: usize, key: &[u8], row: Rc<Option<T>>) {
         self.0.borrow_mut().entry(step).or_default().insert(key.to_vec(), row);
     }
+}
 
-    fn clear(&self) {
-        if !self.0.borrow().is_empty() {
-            self.0.take();
-        }
+/// This runs after each record, and most tasks never have an entry.
+fn clear<K, V>(entries: &RefCell<BTreeMap<K, V>>) {
+    if !entries.borrow().is_empty() {
+        entries.take();
     }
 }

@@ -2,6 +2,7 @@
 //! result has.
 
 mod aggregate;
+mod exposure;
 mod format;
 mod joins;
 mod process;

@@ -4,9 +4,9 @@ use super::format::{encoded, send};
 use super::sink::topic_of;
 use super::updates::Updates;
 use super::{made, next};
-use crate::chain::{Act, At, Change, Changes, Cx, Data, Failure, Fault, Outputs, RawRecord};
-use crate::plan::{Entry, Made, Maker, StepId};
-use crate::stores::as_row;
+use crate::chain::{Act, At, Change, Changes, Cx, Data, Failure, Fault, Node, Outputs, RawRecord};
+use crate::plan::{Building, Entry, Made, Maker, StepId};
+use crate::stores::{Table, as_row};
 use ottla_client::data::DataFault;
 use ottla_client::{DataError, Place};
 use ottla_wire::cursor::Cursor;
@@ -29,7 +29,7 @@ pub(crate) fn select<K: Data, V: Data, G: Data, R: Data>(selector: Selector<K, V
     Maker::new::<()>(move |building, children| {
         let (selector, next) = (selector.clone(), next::<G, Changes<R>>(children));
         let place = building.node.name.clone();
-        made::<K, Changes<V>>(Act(move |cx: &Cx, key: &K, change: Change<'_, V>, at: At<'_>| {
+        let select = Act(move |cx: &Cx, key: &K, change: Change<'_, V>, at: At<'_>| {
             if !change.latest {
                 return Ok(());
             }
@@ -54,8 +54,24 @@ pub(crate) fn select<K: Data, V: Data, G: Data, R: Data>(selector: Selector<K, V
                 Some((group, new)) => next.forward(cx, group, Change { new, old: &None, latest }, at),
                 None => Ok(()),
             }
-        }))
+        });
+        with_stored_old(building, select)
     })
+}
+
+/// Gives an operator its old values from its own store, if the plan has given it one.
+fn with_stored_old<K: Data, V: Data>(building: &Building<'_>, operator: impl Node<K, Changes<V>> + 'static) -> Made {
+    let Some(store) = building.node.stores.first().and_then(|name| building.stores.get(name)) else {
+        return made(operator);
+    };
+    store.hold_windows();
+    let table = Table::<K, V>::new(store.clone());
+    made::<K, Changes<V>>(Act(move |cx: &Cx, key: &K, change: Change<'_, V>, at: At<'_>| {
+        let bytes = table.key(key)?;
+        let old = table.get(&bytes)?.map(|(old, _)| old);
+        table.put(cx, &bytes, change.new, at)?;
+        operator.process(cx, key, Change { old: &old, ..change }, at)
+    }))
 }
 
 /// Makes the sink of a repartition topic that carries changes.

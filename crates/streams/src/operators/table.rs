@@ -1,5 +1,6 @@
 //! Tables from topics and streams, and tables computed row by row.
 
+use super::exposure::Exposure;
 use super::format::copy;
 use super::updates::Updates;
 use super::{made, next};
@@ -103,8 +104,8 @@ where
         let holder = Holder::<K, V>::new(building, next(children), step);
         let sends_old = building.sends_old(step);
         // Rows of a history are never left out, as any of them may end an older one.
-        let leaves_out =
-            sends_old && !building.has_history(step) && !building.plan.settled[step].forwards_every_deletion;
+        let leaves_out = sends_old && !building.has_history(step);
+        let exposure = Exposure::of(building, step);
         made::<K, Changes<V>>(Act(move |cx: &Cx, key: &K, change: Change<'_, V>, at: At<'_>| {
             let passes = |value: &Option<V>| value.as_ref().map_or(Ok(false), |value| holds(key, value));
             let new = if passes(change.new)? { change.new } else { &None };
@@ -119,7 +120,8 @@ where
                 }
                 Holder::Passing(next) => {
                     let old = if sends_old && passes(change.old)? { change.old } else { &None };
-                    if leaves_out && old.is_none() && new.is_none() {
+                    let was_exposed = exposure.as_ref().map_or(Ok(None), |it| it.replace(cx, key, new.is_some()))?;
+                    if leaves_out && old.is_none() && new.is_none() && was_exposed != Some(true) {
                         return Ok(());
                     }
                     next.forward(cx, key, Change { new, old, latest: change.latest }, at)

@@ -26,14 +26,9 @@ impl<K: Data, V: Data> Updates<K, V> {
         updates
     }
 
-    /// Whether the old value of a change has to come with it. A cached store finds it itself.
-    pub(super) fn wants_old(&self) -> bool {
-        self.sends_old && !self.table.store.is_cached()
-    }
-
-    /// Returns the old value of a row if later operators need it now.
+    /// Returns the old value of a row if later operators need it now. A cached store finds it itself.
     pub(super) fn old(&self, key: &[u8]) -> Result<Option<V>, DataError> {
-        if !self.wants_old() {
+        if !self.sends_old || self.table.store.is_cached() {
             return Ok(None);
         }
         Ok(self.table.get(key)?.map(|(old, _)| old))
@@ -62,19 +57,13 @@ impl<K: Data, V: Data> Updates<K, V> {
     }
 
     /// Like `put`, for the row of a window, whose key is read from its bytes if it is handed on.
-    pub(super) fn put_window(
-        &self,
-        cx: &Cx,
-        bytes: &[u8],
-        (new, old): (&Option<V>, &Option<V>),
-        at: At<'_>,
-    ) -> Result<(), Fault> {
+    pub(super) fn put_window(&self, cx: &Cx, bytes: &[u8], new: &Option<V>, at: At<'_>) -> Result<(), Fault> {
+        let old = &self.old(bytes)?;
         self.table.put(cx, bytes, new, at)?;
         let store = &self.table.store;
         if store.is_cached() {
             return Ok(());
         }
-        let old = if self.sends_old { old } else { &None };
         let none = Headers::default();
         let headers = if matches!(store.spec.kind, StoreKind::Sessions(_)) { &none } else { at.headers };
         let at = At { timestamp: store.time_of(bytes, at.timestamp), headers };

@@ -1,5 +1,6 @@
 //! How joins read the rows of a table: from its store, or computed from the table it was derived from.
 
+use super::exposure::exposed;
 use crate::chain::{Cx, Data, Failure, Fault};
 use crate::plan::{Building, StepId};
 use crate::stores::{Table, as_row};
@@ -75,7 +76,7 @@ where
 {
     Arc::new(move |building| match building.store_of(step) {
         Some(store) => Rc::new(Table::<K, V>::new(store)),
-        None => Rc::new(Filtered(Computed { parent: parent(building), compute: compute.clone() })),
+        None => exposed(building, step, Filtered(Computed { parent: parent(building), compute: compute.clone() })),
     })
 }
 

@@ -3,7 +3,6 @@
 use super::physical::Kind;
 use super::{Maker, Shuffle, StepId};
 use crate::stores::StoreSpec;
-use std::collections::BTreeSet;
 
 /// Number of a node; 0 is the root.
 pub(super) type NodeId = usize;
@@ -106,15 +105,6 @@ impl Graph {
             self.nodes[child].priority = self.next_priority;
             self.next_priority += 1;
         }
-    }
-
-    /// Whether the results of a node reach another one, or both are the same.
-    pub(super) fn reaches(&self, from: NodeId, to: NodeId) -> bool {
-        let (mut open, mut seen) = (vec![to], BTreeSet::from([to]));
-        while let Some(node) = open.pop() {
-            open.extend(self.nodes[node].parents.iter().filter(|parent| seen.insert(**parent)));
-        }
-        seen.contains(&from)
     }
 
     pub(super) fn link(&mut self, parent: NodeId, child: NodeId) {

@@ -37,10 +37,10 @@ pub(crate) struct Settled {
     pub(crate) has_history: bool,
     /// Whether it is a join of tables, or is computed from one row by row.
     pub(crate) is_joined: bool,
-    /// If it is a join of tables: a store whose change can reach both sides.
-    pub(crate) shared_store: Option<String>,
-    /// Whether a join may have read a row of it that it has not forwarded, so that no deletion may be left out.
-    pub(crate) forwards_every_deletion: bool,
+    /// The store that encodes its keys for the propagation, if that has entries for it.
+    pub(crate) key_store: Option<String>,
+    /// Whether one record can change both sides of this join of tables, or of a join that it reads.
+    pub(crate) shares_source: bool,
     /// Stream time between the end of a window in the keys and its last change.
     pub(crate) grace_ms: i64,
     /// After which silence its windows, or the changes that it holds back, are done with.

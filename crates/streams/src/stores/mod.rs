@@ -76,6 +76,11 @@ impl StoreKind {
         }
     }
 
+    /// Whether rows are emitted only when their window closes.
+    pub(crate) fn emits_final(self) -> bool {
+        self.kept().is_some_and(|kept| kept.emits_final)
+    }
+
     /// Returns a number that stands for the kind in files.
     pub(crate) const fn number(self) -> u8 {
         match self {

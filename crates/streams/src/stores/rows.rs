@@ -2,6 +2,7 @@
 
 mod before;
 mod committed;
+mod expiry;
 mod flush;
 mod lost;
 
@@ -97,11 +98,6 @@ impl Store {
             tracks_changes: Cell::new(false),
             usage: Usage::default(),
         }
-    }
-
-    /// Whether rows are emitted only when their window closes.
-    pub(crate) fn emits_final(&self) -> bool {
-        matches!(self.spec.kind, StoreKind::Windows(kept) | StoreKind::Sessions(kept) if kept.emits_final)
     }
 
     /// Splits a key into that of the records and its window.
@@ -200,11 +196,6 @@ impl Store {
         keys.into_iter().filter_map(|key| rows.with(&key, Row::clone).map(|row| (key, row))).collect()
     }
 
-    /// Forgets the windows up to a time, all of which have been emitted, if their retention is over.
-    pub(crate) fn forget_emitted(&self, until: i64) {
-        self.expire(until);
-    }
-
     /// Returns the time of the latest record in the restored windows, which is in one of the newest. The first call comes before the
     /// first change. Later calls give the same time, because each aggregate of a cogroup has its own stream time.
     pub(crate) fn restored_time(&self) -> Option<i64> {
@@ -214,35 +205,6 @@ impl Store {
             let rows = self.between(newest.saturating_sub(1), newest);
             rows.iter().map(|(key, row)| self.time_of(key, row.timestamp)).max()
         })
-    }
-
-    /// Lets windows leave only by `expire_behind`. The time of a row says nothing then about the rows that may still come.
-    pub(crate) fn follow_watermark(&self) {
-        self.spans.iter().for_each(|spans| spans.borrow_mut().follows_watermark = true);
-    }
-
-    /// Deletes the windows whose retention the watermark has passed, also in the changelog. No change may wait in the cache.
-    pub(crate) fn expire_behind(&self, cx: &Cx, watermark: i64) -> Result<(), Fault> {
-        let Some(spans) = &self.spans else { return Ok(()) };
-        let expired = spans.borrow_mut().expire_behind(watermark);
-        for key in expired {
-            self.log(cx, &key, None, At { timestamp: -1, headers: &Headers::default() })?;
-            self.rows.borrow_mut().put(&key, None);
-        }
-        Ok(())
-    }
-
-    fn expire(&self, emitted: i64) {
-        let Some(spans) = &self.spans else { return };
-        let expired = spans.borrow_mut().expire(emitted);
-        let mut rows = self.rows.borrow_mut();
-        for key in expired {
-            // A change that waits for the commit is handed on first. Otherwise the results of old records would be lost if many are
-            // read between two commits.
-            if !rows.expire(&key) {
-                rows.put(&key, None);
-            }
-        }
     }
 
     /// Returns the row that was valid at a time. Without a history, that is the newest one.
@@ -273,7 +235,7 @@ impl Store {
             self.check_window(key, at.timestamp)?;
         }
         self.usage.write();
-        if self.tracks_changes() && !self.forwards_at_flush() && !self.emits_final() {
+        if !self.forwards_at_flush() && !self.spec.kind.emits_final() {
             self.remember(cx, key, || self.with(key, Row::clone));
         }
         if self.is_cached {
@@ -322,7 +284,7 @@ impl Store {
             if !(has_existed && exists) {
                 spans.borrow_mut().note(key, exists);
             }
-            self.expire(i64::MIN);
+            self.expire();
         }
     }
 

@@ -12,6 +12,8 @@ pub(super) const SEQUENCE: [u8; 4] = [0; 4];
 
 /// Most rows that one expiry removes beyond the number of new ones. The next expiry goes on.
 const EXPIRED_MAX: usize = 10_000;
+/// Windows are held for half of their retention, and at least for this long. A segment of Kafka Streams has the same length.
+const HOLD_MIN_MS: i64 = 60_000;
 
 /// The keys of rows in the order of time. Each is behind its times, as a sorted map of its own.
 pub(super) struct Spans {
@@ -23,6 +25,10 @@ pub(super) struct Spans {
     oldest: i64,
     /// Whether rows expire by the task's watermark instead of by `newest`.
     pub(super) follows_watermark: bool,
+    /// Final windows have been emitted up to this time.
+    pub(super) emitted: i64,
+    /// Later windows do not expire. It is None unless a join of tables reads the store.
+    pub(super) held_after: Option<i64>,
     /// Rows that were written since the last expiry.
     written: usize,
 }
@@ -50,7 +56,18 @@ impl Spans {
             StoreKind::Windows(kept) | StoreKind::Sessions(kept) | StoreKind::Records(kept) => {
                 let newest = newest.unwrap_or(i64::MIN);
                 let rows = Delta::new(order);
-                Some(Spans { kind, kept, rows, newest, oldest: i64::MIN, follows_watermark: false, written: 0 })
+                let (oldest, emitted, held_after) = (i64::MIN, i64::MIN, None);
+                Some(Spans {
+                    kind,
+                    kept,
+                    rows,
+                    newest,
+                    oldest,
+                    follows_watermark: false,
+                    emitted,
+                    held_after,
+                    written: 0,
+                })
             }
         }
     }
@@ -79,15 +96,30 @@ impl Spans {
         self.rows.put(&span, exists.then(|| Row { value: Vec::new(), timestamp: 0 }));
     }
 
-    /// Removes the keys whose retention is over. Those that wait for their emission stay: all after `emitted`.
-    pub(super) fn expire(&mut self, emitted: i64) -> Vec<Vec<u8>> {
+    /// Removes the keys whose retention is over, unless they are held.
+    pub(super) fn expire(&mut self) -> Vec<Vec<u8>> {
         if self.follows_watermark {
             return Vec::new();
         }
+        self.remove_until(self.last_expired().min(self.held_after.unwrap_or(i64::MAX)))
+    }
+
+    pub(super) fn advance_hold(&mut self) {
+        let retention_ms = self.kept.retention_ms;
+        let last = self.newest.saturating_sub(retention_ms).saturating_sub(HOLD_MIN_MS.max(retention_ms / 2));
+        self.held_after = self.held_after.and(Some(last));
+    }
+
+    pub(super) fn is_only_held(&self, key: &[u8]) -> bool {
+        self.held_after.is_some() && !self.follows_watermark && self.times(key).0 <= self.last_expired()
+    }
+
+    /// Returns the last time whose retention is over. That of a final window lasts until it is emitted.
+    fn last_expired(&self) -> i64 {
         let last = self.newest.saturating_sub(self.kept.retention_ms);
         // A session includes its end, so one that ends at the oldest time can still be changed.
         let last = if matches!(self.kind, StoreKind::Sessions(_)) { last.saturating_sub(1) } else { last };
-        self.remove_until(if self.kept.emits_final { last.min(emitted) } else { last })
+        if self.kept.emits_final { last.min(self.emitted) } else { last }
     }
 
     /// Removes the keys whose retention the watermark has passed. Their windows were emitted when it closed them.
@@ -122,7 +154,7 @@ impl Spans {
 
     /// All rows were deleted.
     pub(super) fn begin_anew(&mut self) {
-        (self.newest, self.oldest) = (i64::MIN, i64::MIN);
+        (self.newest, self.oldest, self.emitted) = (i64::MIN, i64::MIN, i64::MIN);
     }
 
     pub(super) fn newest(&self) -> i64 {
@@ -205,4 +237,25 @@ pub(crate) fn session_rows(store: &Store, key: &[u8], from: i64, to: i64) -> Vec
         session.len() == key.len() + 16 && session.starts_with(key) && session_times(session).0 <= to
     });
     rows
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_writes_remove_the_emitted_windows_that_one_expiry_leaves() {
+        let kind = StoreKind::Windows(Kept { retention_ms: 10, emits_final: true });
+        let mut spans = Spans::new(kind, Base::default(), None).unwrap();
+        let write = |spans: &mut Spans, key: usize, start| {
+            spans.note(&with_start(&key.to_be_bytes(), start), true);
+            spans.expire();
+        };
+        (0..2 * EXPIRED_MAX).for_each(|key| write(&mut spans, key, 0));
+        write(&mut spans, 0, 10);
+        spans.emitted = 0;
+        assert_eq!(spans.expire().len(), EXPIRED_MAX);
+        write(&mut spans, 1, 10);
+        assert_eq!(spans.between(0, 0).len(), 0);
+    }
 }

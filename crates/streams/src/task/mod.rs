@@ -237,6 +237,20 @@ impl Task {
 
     /// Hands on what waits in caches, so that a commit covers it.
     pub(crate) fn flush(&self) -> Result<(), Fault> {
-        self.stores.iter().try_for_each(|store| store.flush(&self.cx).map(|()| self.cx.propagation.end()))
+        self.flush_stores(|_| true)
+    }
+
+    /// Hands on what takes memory in caches. The changelog of a suppression waits for the commit.
+    pub(crate) fn empty_caches(&self) -> Result<(), Fault> {
+        self.flush_stores(|store| store.waiting() > 0)
+    }
+
+    fn flush_stores(&self, is_due: fn(&Store) -> bool) -> Result<(), Fault> {
+        self.cx.is_flushing.set(true);
+        let flushed = self.stores.iter().filter(|store| is_due(store)).try_for_each(|store| store.flush(&self.cx));
+        self.cx.is_flushing.set(false);
+        self.cx.propagation.end();
+        self.stores.iter().for_each(|store| store.advance_hold());
+        flushed
     }
 }

@@ -9,3 +9,4 @@ mod processors;
 mod table_joins;
 mod takeover;
 mod topics;
+mod window_joins;

@@ -4,8 +4,7 @@
 
 use bytes::Bytes;
 use ottla_streams::{
-    Data, Headers, InProcess, KTable, RawRecord, StreamsBuilder, Suppressed, TestDriver, TestSettings, TimeWindows,
-    Windowed,
+    Data, Headers, InProcess, KTable, RawRecord, StreamsBuilder, Suppressed, TestDriver, TestSettings,
 };
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -23,7 +22,7 @@ type Table = KTable<i64, i64>;
 type Input = (usize, i64, i64);
 
 #[derive(Clone, Copy, Debug)]
-enum Storage {
+pub(super) enum Storage {
     Unnamed,
     Cached,
     Uncached,
@@ -51,7 +50,7 @@ struct Step {
 }
 
 impl Storage {
-    fn apply<K: Data>(self, table: KTable<K, i64>, name: &str) -> KTable<K, i64> {
+    pub(super) fn apply<K: Data>(self, table: KTable<K, i64>, name: &str) -> KTable<K, i64> {
         match self {
             Storage::Unnamed => table,
             Storage::Cached => table.named(name),
@@ -60,7 +59,7 @@ impl Storage {
     }
 }
 
-fn pair(left: Option<&i64>, right: Option<&i64>) -> i64 {
+pub(super) fn pair(left: Option<&i64>, right: Option<&i64>) -> i64 {
     7 * left.unwrap_or(&0) + right.unwrap_or(&0)
 }
 
@@ -128,7 +127,7 @@ fn start(sources: [Storage; TOPICS], steps: &[Step]) -> InProcess {
     InProcess::new(&builder.build().unwrap(), &TestSettings::default())
 }
 
-fn record((topic, key, value): Input) -> RawRecord {
+pub(super) fn record((topic, key, value): Input) -> RawRecord {
     let bytes = |number: i64| Bytes::copy_from_slice(&number.to_be_bytes());
     let (topic, key, value) = (format!("in-{topic}").into(), Some(bytes(key)), (value != 0).then(|| bytes(value)));
     RawRecord { topic, partition: 0, offset: 0, timestamp: 0, key, value, headers: Headers::default() }
@@ -164,7 +163,7 @@ fn check(sources: [Storage; TOPICS], steps: &[Step], commits: &[Vec<Input>]) {
     }
 }
 
-fn storage() -> impl Strategy<Value = Storage> {
+pub(super) fn storage() -> impl Strategy<Value = Storage> {
     select(&[Storage::Unnamed, Storage::Cached, Storage::Uncached][..])
 }
 
@@ -275,42 +274,16 @@ fn row_that_is_read_between_the_writes_of_two_stores_leaves_no_result() {
     assert_eq!(driver.read::<i64, Option<i64>>("out").pop(), Some((0, None)));
 }
 
-type Counts = KTable<Windowed<i64>, i64>;
-
-/// Closes a window of two records, and returns the sum of what `join` makes of two tables of its count.
-fn sum_of_windows(join: impl Fn(Counts, Counts) -> Counts) -> Option<i64> {
+#[test]
+fn two_aggregates_of_one_stream_are_never_joined_half_updated() {
     let builder = StreamsBuilder::new();
     let records = builder.stream::<i64, i64>("in").group_by_key();
-    let windows = TimeWindows::tumbling(Duration::from_millis(10)).grace(Duration::from_millis(5));
-    let counts = || records.windowed_by(windows).count();
-    let groups = join(counts(), counts()).group_by(|_, count| (0i64, *count));
-    groups.aggregate(|| 0i64, |_, value, sum| *sum += value, |_, value, sum| *sum -= value).to("out");
-    let mut task = InProcess::new(&builder.build().unwrap(), &TestSettings::default().emit_interval(Duration::ZERO));
-    for timestamp in [1, 2, 15] {
-        task.process(RawRecord { topic: "in".into(), timestamp, ..record((0, 0, 1)) }).unwrap();
-    }
-    task.flush().unwrap();
-    let mut rows = Rows::new();
-    task.take_outputs().iter().for_each(|output| update(&mut rows, output));
-    rows.remove(&0)
-}
-
-#[test]
-fn closed_window_that_is_joined_with_itself_counts_once() {
-    let twice = |counts: Counts| counts.outer_join(&counts, |_, left, right| pair(left, right));
-    let expected = Some(pair(Some(&2), Some(&2)));
-    assert_eq!(sum_of_windows(|counts, _| twice(counts.emit_final())), expected);
-    assert_eq!(sum_of_windows(|counts, _| twice(counts.suppress(Suppressed::until_close()))), expected);
-}
-
-#[test]
-fn stored_join_of_two_final_windows_counts_once() {
-    for storage in [Storage::Cached, Storage::Uncached] {
-        let sum = sum_of_windows(|left, right| {
-            storage.apply(left.emit_final().join(&right.emit_final(), |_, left, right| left + right), "joined")
-        });
-        assert_eq!(sum, Some(4));
-    }
+    let differences = records.count().left_join(&records.count(), |_, left, right| left - right.unwrap_or(&0));
+    differences.filter(|_, difference| *difference != 0).to("out");
+    let mut driver = TestDriver::new(builder.build().unwrap());
+    driver.send("in", 0i64, 1i64);
+    driver.send("in", 0i64, 1i64);
+    assert_eq!(driver.read::<i64, Option<i64>>("out"), []);
 }
 
 #[test]

@@ -41,7 +41,7 @@ impl<W: Data, A: Data> Panes<W, A> {
         let next: Outputs<W, Changes<A>> = Outputs::new(children);
         let store = building.store_of(step).expect("an aggregate has a store");
         let table = Table::new(store.clone());
-        let out = match store.emits_final() {
+        let out = match store.spec.kind.emits_final() {
             true => Out::Final { next, emits_after: Cell::new(0) },
             false => Out::Each(Updates::new(building, next, step)),
         };
@@ -93,27 +93,16 @@ impl<W: Data, A: Data> Panes<W, A> {
         change: impl FnOnce(&mut Option<A>) -> Result<(), Failure>,
         at: At<'_>,
     ) -> Result<(), Fault> {
-        let read = || base.map(|row| self.table.value(row)).transpose();
-        let mut row = read()?;
+        let mut row = base.map(|row| self.table.value(row)).transpose()?;
         let timestamp = base.map_or(at.timestamp, |row| row.timestamp.max(at.timestamp));
         change(&mut row)?;
-        let old = match &self.out {
-            Out::Each(updates) if updates.wants_old() => read()?,
-            Out::Each(_) | Out::Final { .. } => None,
-        };
-        self.put(cx, window, (&row.and_then(as_row), &old), at.with_timestamp(timestamp))
+        self.put(cx, window, &row.and_then(as_row), at.with_timestamp(timestamp))
     }
 
     /// Writes the row of a window.
-    pub(super) fn put(
-        &self,
-        cx: &Cx,
-        window: &[u8],
-        (new, old): (&Option<A>, &Option<A>),
-        at: At<'_>,
-    ) -> Result<(), Fault> {
+    pub(super) fn put(&self, cx: &Cx, window: &[u8], new: &Option<A>, at: At<'_>) -> Result<(), Fault> {
         match &self.out {
-            Out::Each(updates) => updates.put_window(cx, window, (new, old), at),
+            Out::Each(updates) => updates.put_window(cx, window, new, at),
             Out::Final { .. } => self.table.put(cx, window, new, at).map(|_| ()),
         }
     }

@@ -2,9 +2,9 @@
 
 use super::made;
 use super::panes::{Closing, Panes};
-use crate::chain::{Act, At, Cx, Data, Failure, Fault, Session, SessionWindows, Values};
+use crate::chain::{Act, At, Cx, Data, Failure, Session, SessionWindows, Values};
 use crate::plan::{Maker, StepId};
-use crate::stores::{Row, as_row, key_bytes, session_key, session_rows, session_times};
+use crate::stores::{as_row, key_bytes, session_key, session_rows, session_times};
 use std::sync::Arc;
 
 /// Makes an aggregate with a row for each key and session. `merge` joins the row so far with that of an earlier session.
@@ -37,7 +37,8 @@ where
             let mut row = init();
             // With stamps, a closed session stays closed, also while the store still has it.
             let from = cx.stamp().map_or(i64::MIN, |_| closed).max(start - windows.gap_ms);
-            let merged = session_rows(&panes.table.store, &key_bytes, from, end + windows.gap_ms);
+            let mut merged = session_rows(&panes.table.store, &key_bytes, from, end + windows.gap_ms);
+            merged.retain(|(session, _)| !panes.table.store.is_only_held(session));
             for (session, old) in &merged {
                 let (first, last) = session_times(session);
                 (start, end) = (start.min(first), end.max(last));
@@ -47,10 +48,10 @@ where
                 cx.drop_record();
             } else {
                 if start != end {
-                    delete(cx, &panes, &merged, at)?;
+                    merged.iter().try_for_each(|(session, _)| panes.put(cx, session, &None, at))?;
                 }
                 update(key, value, &mut row)?;
-                panes.put(cx, &session_key(&key_bytes, start, end), (&row.and_then(as_row), &None), at)?;
+                panes.put(cx, &session_key(&key_bytes, start, end), &row.and_then(as_row), at)?;
             }
             panes.close(cx, closed, at)
         }))
@@ -60,16 +61,4 @@ where
 /// Returns the ends of the sessions that have closed since the last time.
 fn closing(last: i64, closed: i64) -> Option<(i64, i64)> {
     (closed > last.max(0)).then_some((last.max(0), closed - 1))
-}
-
-fn delete<K: Data, A: Data>(
-    cx: &Cx,
-    panes: &Panes<Session<K>, A>,
-    merged: &[(Vec<u8>, Row)],
-    at: At<'_>,
-) -> Result<(), Fault> {
-    merged.iter().try_for_each(|(session, old)| {
-        let old = Some(panes.table.value(old)?);
-        panes.put(cx, session, (&None, &old), at)
-    })
 }

@@ -86,7 +86,7 @@ impl<K: Data, A: Data, F: Fn(&mut Option<A>) -> Result<(), Failure>> Arrival<'_,
         let Some(row) = right.filter(|row| row.timestamp > timestamp) else { return Ok(()) };
         let value = Some(self.table().value(row)?);
         let window = with_start(self.key, timestamp + 1);
-        self.panes.put(self.cx, &window, (&value, &None), self.at.with_timestamp(row.timestamp))
+        self.panes.put(self.cx, &window, &value, self.at.with_timestamp(row.timestamp))
     }
 
     fn usual(&self) -> Result<(), Fault> {

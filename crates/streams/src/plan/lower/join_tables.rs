@@ -40,8 +40,21 @@ impl Lowering<'_> {
         let node = self.graph.add(&above, GraphNode { name: name.clone(), writes, connects, ..GraphNode::default() });
         let kept = store.is_some();
         let mut table = TableState::new(TableKind::Joined(left, right), store, kept);
-        self.find_shared_store(&mut table, [left, right]);
+        self.note_shared_source(&mut table, [left, right]);
         Lowered { name, node, sources, table: Some(table), windows, ..Lowered::default() }
+    }
+
+    /// If one record can change both sides of a join, the propagation gets entries for it and for the tables that it computes.
+    fn note_shared_source(&mut self, join: &mut TableState, [left, right]: [StepId; 2]) {
+        let mut tables = [self.read_tables(left), self.read_tables(right)].concat();
+        let key_store = tables.iter().find_map(|table| self.store_spec(*table)).map(|store| store.name.clone());
+        tables.retain(|table| self.store_spec(*table).is_none());
+        join.shares_source = !self.done[left].sources.is_disjoint(&self.done[right].sources)
+            || tables.iter().any(|table| self.table_state(*table).shares_source);
+        if join.shares_source {
+            tables.into_iter().for_each(|table| self.table_state(table).key_store.clone_from(&key_store));
+            join.key_store = key_store;
+        }
     }
 
     pub(super) fn suppress(&mut self, id: StepId, of: StepId, until_close: bool, make: &Maker) -> Lowered {

@@ -6,7 +6,6 @@ mod join_foreign;
 mod join_streams;
 mod join_tables;
 mod joins;
-mod shared_stores;
 mod sources;
 mod streams;
 mod tables;
@@ -49,10 +48,10 @@ pub(super) struct TableState {
     asked: bool,
     /// Whether it is computed from a table with a history.
     pub(super) has_history: bool,
-    /// If it is a join of tables: a store whose change can reach both sides.
-    pub(super) shared_store: Option<String>,
-    /// Whether a join may have read a row of it that it has not forwarded, so that no deletion may be left out.
-    pub(super) forwards_every_deletion: bool,
+    /// The store that encodes its keys for the propagation, if that has entries for it.
+    pub(super) key_store: Option<String>,
+    /// Whether one record can change both sides of this join of tables, or of a join that it reads.
+    pub(super) shares_source: bool,
 }
 
 impl TableState {
@@ -64,8 +63,8 @@ impl TableState {
             sends_old: false,
             asked: false,
             has_history: false,
-            shared_store: None,
-            forwards_every_deletion: false,
+            key_store: None,
+            shares_source: false,
         }
     }
 }
@@ -340,23 +339,26 @@ impl<'a> Lowering<'a> {
             let state = self.table_state(*table);
             state.kept |= matches!(state.kind, TableKind::Source);
         }
-        tables.into_iter().filter_map(|table| self.store_name(table)).collect()
+        tables.into_iter().filter_map(|table| self.store_spec(table)).map(|store| store.name.clone()).collect()
     }
 
     /// Returns a table, and the tables from which a reader computes its rows.
     fn read_tables(&self, of: StepId) -> Vec<StepId> {
-        let parents = match self.done[of].table.as_ref().map(|table| (table.kind, &table.store)) {
-            Some((TableKind::Derived(parent), None) | (TableKind::Suppressed(parent), _)) => vec![parent],
-            Some((TableKind::Joined(left, right), None)) => vec![left, right],
-            _ => Vec::new(),
-        };
-        let mut seen = BTreeSet::new();
-        let above = parents.into_iter().flat_map(|parent| self.read_tables(parent));
-        std::iter::once(of).chain(above).filter(|table| seen.insert(*table)).collect()
+        let (mut open, mut tables) = (vec![of], Vec::new());
+        while let Some(next) = open.pop() {
+            let Some(table) = self.done[next].table.as_ref().filter(|_| !tables.contains(&next)) else { continue };
+            tables.push(next);
+            match (table.kind, &table.store) {
+                (TableKind::Derived(parent), None) | (TableKind::Suppressed(parent), _) => open.push(parent),
+                (TableKind::Joined(left, right), None) => open.extend([right, left]),
+                _ => {}
+            }
+        }
+        tables
     }
 
-    fn store_name(&self, of: StepId) -> Option<String> {
-        Some(self.done[of].table.as_ref()?.store.as_ref()?.name.clone())
+    fn store_spec(&self, of: StepId) -> Option<&StoreSpec> {
+        self.done[of].table.as_ref()?.store.as_ref()
     }
 }
 

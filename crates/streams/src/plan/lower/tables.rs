@@ -4,7 +4,7 @@ use super::{Lowered, Lowering, REPARTITION, TableKind, TableState, write};
 use crate::plan::graph::{Brings, GraphNode, Parents, Write};
 use crate::plan::physical::{Kind, Target, Topic};
 use crate::plan::{Maker, StepId};
-use crate::stores::StoreSpec;
+use crate::stores::{Kept, StoreKind, StoreSpec};
 
 impl Lowering<'_> {
     pub(super) fn derive(&mut self, id: StepId, of: StepId, prefix: &str, stores: &[StepId], make: &Maker) -> Lowered {
@@ -39,11 +39,25 @@ impl Lowering<'_> {
     pub(super) fn group_table(&mut self, id: StepId, of: StepId, make: &Maker) -> Lowered {
         let group = self.processor_name(id);
         let name = self.name(group.as_deref(), "KTABLE-SELECT-");
-        let writes = vec![write(&name, Kind::Inner, Parents::Above, make)];
+        let brings = self.store_of_grouped_rows(id, of, &name).map(Brings::Store);
+        let writes = vec![Write { brings, ..write(&name, Kind::Inner, Parents::Above, make) }];
         let node =
             self.graph.add(&[self.done[of].node], GraphNode { name: name.clone(), writes, ..GraphNode::default() });
         self.send_old(of, true);
         Lowered { name, node, sources: self.done[of].sources.clone(), group, ..Lowered::default() }
+    }
+
+    /// Returns a store for the rows that a grouping has forwarded, if they come from a join of final windows with another table. That
+    /// join reads windows that are still open, so its old values are not the rows that it has forwarded.
+    fn store_of_grouped_rows(&self, id: StepId, of: StepId, operator: &str) -> Option<StoreSpec> {
+        let stores = self.read_tables(of).into_iter().filter_map(|table| self.store_spec(table));
+        let stores = Vec::from_iter(stores.filter(|store| store.kind != StoreKind::Withheld));
+        let windows = stores.iter().find(|store| stores.len() > 1 && store.kind.emits_final())?;
+        let retention_ms = stores.iter().filter_map(|store| store.kind.kept()).map(|kept| kept.retention_ms).max()?;
+        let kind =
+            if matches!(windows.kind, StoreKind::Sessions(_)) { StoreKind::Sessions } else { StoreKind::Windows };
+        let kind = kind(Kept { retention_ms, emits_final: false });
+        Some(StoreSpec { name: format!("{operator}-rows"), kind, owner: id, ..(*windows).clone() })
     }
 
     pub(super) fn aggregate_table(&mut self, id: StepId, group: StepId, prefix: &str, make: [&Maker; 3]) -> Lowered {

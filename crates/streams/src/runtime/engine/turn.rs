@@ -97,10 +97,7 @@ impl Engine {
             let tasks = self.tasks.values().map(|running| &running.task);
             let tasks = tasks.map(|task| (task.stores.iter().map(|store| store.waiting()).sum::<usize>(), task));
             match tasks.max_by_key(|(waiting, _)| *waiting) {
-                Some((1.., task)) => {
-                    let mut caches = task.stores.iter().filter(|store| store.waiting() > 0);
-                    task.cx.catch(|| caches.try_for_each(|store| store.flush(&task.cx)))?;
-                }
+                Some((1.., task)) => task.cx.catch(|| task.empty_caches())?,
                 Some(_) | None => return Ok(()),
             }
         }

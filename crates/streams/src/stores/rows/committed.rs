@@ -21,6 +21,7 @@ impl Store {
     pub(crate) fn restore(&self, key: Option<&[u8]>, value: Option<&[u8]>, timestamp: i64) {
         let Some(key) = key else { return };
         self.accept(key, value.map(|value| Row { value: value.to_vec(), timestamp }), timestamp);
+        self.advance_hold();
     }
 
     /// Whether a record of the changelog cannot be the last change of these rows.

@@ -60,14 +60,13 @@ impl Store {
         if self.spec.kind == StoreKind::Withheld {
             changes.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
-        cx.is_flushing.set(true);
-        let flushed = self.forward(cx, changes);
-        cx.is_flushing.set(false);
-        flushed
+        self.forward(cx, changes)
     }
 
     fn forward(&self, cx: &Cx, changes: Vec<(Rc<[u8]>, Box<Waiting>)>) -> Result<(), Fault> {
-        changes.iter().for_each(|(key, change)| self.remember(cx, key, || change.old.clone()));
+        if self.forwards_at_flush() {
+            changes.iter().for_each(|(key, change)| self.remember(cx, key, || change.old.clone()));
+        }
         let expired: Vec<Rc<[u8]>> =
             changes.iter().filter(|(_, change)| change.is_expired).map(|(key, _)| key.clone()).collect();
         let outer = cx.source();
