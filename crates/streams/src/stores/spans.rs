@@ -15,6 +15,17 @@ const EXPIRED_MAX: usize = 10_000;
 /// Windows are held for half of their retention, and at least for this long. A segment of Kafka Streams has the same length.
 const HOLD_MIN_MS: i64 = 60_000;
 
+/// Two earlier values of the newest time. The retention counts from the older one, so a jump of time does not end a hold.
+#[derive(Clone, Copy)]
+pub(super) struct Hold {
+    older: i64,
+    newer: i64,
+}
+
+impl Hold {
+    pub(super) const ALL: Hold = Hold { older: i64::MIN, newer: i64::MIN };
+}
+
 /// The keys of rows in the order of time. Each is behind its times, as a sorted map of its own.
 pub(super) struct Spans {
     kind: StoreKind,
@@ -27,8 +38,8 @@ pub(super) struct Spans {
     pub(super) follows_watermark: bool,
     /// Final windows have been emitted up to this time.
     pub(super) emitted: i64,
-    /// Later windows do not expire. It is None unless a join of tables reads the store.
-    pub(super) held_after: Option<i64>,
+    /// None unless a join of tables reads the store.
+    pub(super) hold: Option<Hold>,
     /// Rows that were written since the last expiry.
     written: usize,
 }
@@ -56,18 +67,8 @@ impl Spans {
             StoreKind::Windows(kept) | StoreKind::Sessions(kept) | StoreKind::Records(kept) => {
                 let newest = newest.unwrap_or(i64::MIN);
                 let rows = Delta::new(order);
-                let (oldest, emitted, held_after) = (i64::MIN, i64::MIN, None);
-                Some(Spans {
-                    kind,
-                    kept,
-                    rows,
-                    newest,
-                    oldest,
-                    follows_watermark: false,
-                    emitted,
-                    held_after,
-                    written: 0,
-                })
+                let (oldest, emitted, hold) = (i64::MIN, i64::MIN, None);
+                Some(Spans { kind, kept, rows, newest, oldest, follows_watermark: false, emitted, hold, written: 0 })
             }
         }
     }
@@ -101,22 +102,26 @@ impl Spans {
         if self.follows_watermark {
             return Vec::new();
         }
-        self.remove_until(self.last_expired().min(self.held_after.unwrap_or(i64::MAX)))
+        self.remove_until(self.last_expired(self.hold.map_or(self.newest, |hold| hold.older)))
     }
 
     pub(super) fn advance_hold(&mut self) {
-        let retention_ms = self.kept.retention_ms;
-        let last = self.newest.saturating_sub(retention_ms).saturating_sub(HOLD_MIN_MS.max(retention_ms / 2));
-        self.held_after = self.held_after.and(Some(last));
+        if let Some(hold) = self.hold.filter(|hold| self.newest >= hold.newer.saturating_add(self.hold_ms())) {
+            self.hold = Some(Hold { older: hold.newer, newer: self.newest });
+        }
+    }
+
+    fn hold_ms(&self) -> i64 {
+        self.hold.map_or(0, |_| HOLD_MIN_MS.max(self.kept.retention_ms / 2))
     }
 
     pub(super) fn is_only_held(&self, key: &[u8]) -> bool {
-        self.held_after.is_some() && !self.follows_watermark && self.times(key).0 <= self.last_expired()
+        self.hold.is_some() && !self.follows_watermark && self.times(key).0 <= self.last_expired(self.newest)
     }
 
     /// Returns the last time whose retention is over. That of a final window lasts until it is emitted.
-    fn last_expired(&self) -> i64 {
-        let last = self.newest.saturating_sub(self.kept.retention_ms);
+    fn last_expired(&self, now: i64) -> i64 {
+        let last = now.saturating_sub(self.kept.retention_ms);
         // A session includes its end, so one that ends at the oldest time can still be changed.
         let last = if matches!(self.kind, StoreKind::Sessions(_)) { last.saturating_sub(1) } else { last };
         if self.kept.emits_final { last.min(self.emitted) } else { last }
@@ -124,7 +129,7 @@ impl Spans {
 
     /// Removes the keys whose retention the watermark has passed. Their windows were emitted when it closed them.
     pub(super) fn expire_behind(&mut self, watermark: i64) -> Vec<Vec<u8>> {
-        self.remove_until(watermark.saturating_sub(self.kept.retention_ms).saturating_sub(1))
+        self.remove_until(watermark.saturating_sub(self.kept.retention_ms).saturating_sub(self.hold_ms() + 1))
     }
 
     /// Removes more keys than were written since the last call, so that expiry catches up.
@@ -155,6 +160,7 @@ impl Spans {
     /// All rows were deleted.
     pub(super) fn begin_anew(&mut self) {
         (self.newest, self.oldest, self.emitted) = (i64::MIN, i64::MIN, i64::MIN);
+        self.hold = self.hold.and(Some(Hold::ALL));
     }
 
     pub(super) fn newest(&self) -> i64 {
@@ -242,6 +248,15 @@ pub(crate) fn session_rows(store: &Store, key: &[u8], from: i64, to: i64) -> Vec
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn watermark_removes_a_held_window_a_minute_later() {
+        let kind = StoreKind::Windows(Kept { retention_ms: 10, emits_final: false });
+        let mut spans = Spans::new(kind, Base::default(), None).unwrap();
+        spans.hold = Some(Hold::ALL);
+        spans.note(&with_start(b"key", 0), true);
+        assert_eq!([60_010, 60_011].map(|watermark| spans.expire_behind(watermark).len()), [0, 1]);
+    }
 
     #[test]
     fn later_writes_remove_the_emitted_windows_that_one_expiry_leaves() {

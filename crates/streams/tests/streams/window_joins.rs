@@ -92,7 +92,7 @@ impl Program {
     }
 }
 
-fn run(builder: StreamsBuilder, inputs: &[Input]) -> Vec<RawRecord> {
+fn run(builder: &StreamsBuilder, inputs: &[Input]) -> Vec<RawRecord> {
     let mut task = InProcess::new(&builder.build().unwrap(), &TestSettings::default().emit_interval(Duration::ZERO));
     let mut timestamp = 20;
     for &(topic, key, pause_ms, commits) in inputs.iter().chain(&[(0, CLOCK, 100, true), (1, CLOCK, 0, true)]) {
@@ -112,7 +112,7 @@ fn last_rows(outputs: &[RawRecord], topic: &str) -> Rows {
 }
 
 fn check(program: Program, inputs: &[Input]) {
-    let outputs = run(program.build(), inputs);
+    let outputs = run(&program.build(), inputs);
     let [left, right, mut joined, sum] = ["left", "right", "joined", "sum"].map(|topic| last_rows(&outputs, topic));
     assert_eq!(sum.values().sum::<i64>(), joined.values().sum::<i64>());
     let is_closed = |key: &Bytes| !key.starts_with(&CLOCK.to_be_bytes());
@@ -157,10 +157,12 @@ fn window_is_joined_although_hours_pass_within_its_commit() {
 }
 
 #[test]
-fn joined_window_expires_a_minute_after_its_retention() {
-    for (ahead_ms, results) in [(60_000, 1), (60_010, 0)] {
-        let inputs = [(0, 0, 0, true), (0, 1, ahead_ms, true), (0, 1, 0, true), (1, 0, -ahead_ms, true)];
-        let joined = last_rows(&run(TWO_TOPICS.build(), &inputs), "joined");
+fn joined_window_expires_a_minute_after_a_pause_has_ended() {
+    const PAUSE_MS: i64 = 10_000_000;
+    for (later_ms, results) in [(59_990, 1), (60_000, 0)] {
+        let left = [(0, 0, 0, true), (0, 1, PAUSE_MS, true), (0, 1, later_ms, true), (0, 1, 0, true)];
+        let inputs = [&left[..], &[(1, 0, -PAUSE_MS - later_ms, true)]].concat();
+        let joined = last_rows(&run(&TWO_TOPICS.build(), &inputs), "joined");
         assert_eq!(joined.keys().filter(|key| key.starts_with(&0i64.to_be_bytes())).count(), results);
     }
 }
