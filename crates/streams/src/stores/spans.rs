@@ -17,13 +17,13 @@ const HOLD_MIN_MS: i64 = 60_000;
 
 /// Two earlier values of the newest time. The retention counts from the older one, so a jump of time does not end a hold.
 #[derive(Clone, Copy)]
-pub(super) struct Hold {
+pub(super) struct WindowHold {
     older: i64,
     newer: i64,
 }
 
-impl Hold {
-    pub(super) const ALL: Hold = Hold { older: i64::MIN, newer: i64::MIN };
+impl WindowHold {
+    pub(super) const ALL: WindowHold = WindowHold { older: i64::MIN, newer: i64::MIN };
 }
 
 /// The keys of rows in the order of time. Each is behind its times, as a sorted map of its own.
@@ -39,7 +39,7 @@ pub(super) struct Spans {
     /// Final windows have been emitted up to this time.
     pub(super) emitted: i64,
     /// None unless a join of tables reads the store.
-    pub(super) hold: Option<Hold>,
+    pub(super) hold: Option<WindowHold>,
     /// Rows that were written since the last expiry.
     written: usize,
 }
@@ -107,7 +107,7 @@ impl Spans {
 
     pub(super) fn advance_hold(&mut self) {
         if let Some(hold) = self.hold.filter(|hold| self.newest >= hold.newer.saturating_add(self.hold_ms())) {
-            self.hold = Some(Hold { older: hold.newer, newer: self.newest });
+            self.hold = Some(WindowHold { older: hold.newer, newer: self.newest });
         }
     }
 
@@ -160,7 +160,7 @@ impl Spans {
     /// All rows were deleted.
     pub(super) fn begin_anew(&mut self) {
         (self.newest, self.oldest, self.emitted) = (i64::MIN, i64::MIN, i64::MIN);
-        self.hold = self.hold.and(Some(Hold::ALL));
+        self.hold = self.hold.and(Some(WindowHold::ALL));
     }
 
     pub(super) fn newest(&self) -> i64 {
@@ -253,7 +253,7 @@ mod tests {
     fn watermark_removes_a_held_window_a_minute_later() {
         let kind = StoreKind::Windows(Kept { retention_ms: 10, emits_final: false });
         let mut spans = Spans::new(kind, Base::default(), None).unwrap();
-        spans.hold = Some(Hold::ALL);
+        spans.hold = Some(WindowHold::ALL);
         spans.note(&with_start(b"key", 0), true);
         assert_eq!([60_010, 60_011].map(|watermark| spans.expire_behind(watermark).len()), [0, 1]);
     }

@@ -2,7 +2,7 @@
 
 use super::Store;
 use crate::chain::{At, Cx, Fault, Headers};
-use crate::stores::spans::Hold;
+use crate::stores::spans::WindowHold;
 
 impl Store {
     /// Forgets the windows up to a time, all of which have been emitted, once their retention is over.
@@ -13,7 +13,7 @@ impl Store {
 
     /// Keeps windows beyond their retention, because the other side of a join can report a window later than this one.
     pub(crate) fn hold_windows(&self) {
-        self.spans.iter().for_each(|spans| spans.borrow_mut().hold = Some(Hold::ALL));
+        self.spans.iter().for_each(|spans| spans.borrow_mut().hold = Some(WindowHold::ALL));
     }
 
     /// Lets the older ones of the held windows expire. No change may wait in any cache of the task.
