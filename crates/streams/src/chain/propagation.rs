@@ -3,9 +3,9 @@
 //! If one record changes both sides of a join of tables, the first side reads a partner that the second has not reported yet. Such a
 //! join cannot compute its previous result from the current rows, so it uses these entries.
 
+use foldhash::HashMap;
 use std::any::Any;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// Only the joins whose sides share a source, and the tables that those joins read, have entries.
@@ -16,11 +16,12 @@ pub(crate) struct Propagation {
     /// The rows that joins and suppressions have forwarded last.
     pub(crate) forwarded: RowsByStep,
     /// Whether later operators know a row, by step and key.
-    pub(crate) exposed: RefCell<BTreeMap<(usize, Vec<u8>), bool>>,
+    pub(crate) exposed: RefCell<HashMap<(usize, Vec<u8>), bool>>,
 }
 
 impl Propagation {
     /// Forgets all entries. Both sides of each join must have reported every row that the join has read.
+    #[inline]
     pub(crate) fn end(&self) {
         clear(&self.before.0);
         clear(&self.forwarded.0);
@@ -28,11 +29,11 @@ impl Propagation {
     }
 }
 
-type RowsByKey = BTreeMap<Vec<u8>, Rc<dyn Any>>;
+type RowsByKey = HashMap<Vec<u8>, Rc<dyn Any>>;
 
 /// The rows of each step have their own type. A row of `None` is known not to exist.
 #[derive(Default)]
-pub(crate) struct RowsByStep(RefCell<BTreeMap<usize, RowsByKey>>);
+pub(crate) struct RowsByStep(RefCell<HashMap<usize, RowsByKey>>);
 
 impl RowsByStep {
     pub(crate) fn get<T: 'static>(&self, step: usize, key: &[u8]) -> Option<Rc<Option<T>>> {
@@ -46,7 +47,7 @@ impl RowsByStep {
 }
 
 /// This runs after each record, and most tasks never have an entry.
-fn clear<K, V>(entries: &RefCell<BTreeMap<K, V>>) {
+fn clear<K, V>(entries: &RefCell<HashMap<K, V>>) {
     if !entries.borrow().is_empty() {
         entries.take();
     }
