@@ -28,6 +28,7 @@ from .drill import run_planted as run_drill_planted
 from .growing import run as growing
 from .hand_overs import run as hand_overs
 from .manual import book, examples, picture, tutorial
+from .neighbours import run as run_neighbours
 from .peer import command as peer_command
 from .peer import use as use_peer
 from .packages import temporary
@@ -273,6 +274,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "cluster": cluster.run,
     "network": cuts.run,
     "outages": outages.run,
+    "neighbours": run_neighbours,
     "growing": growing,
     "applications": applications.run,
     "hand-overs": hand_overs,
@@ -287,7 +289,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
 # Lanes that look for new differences, measure, or are a part of another. They run only if they are named, so that the gate has the same result for the same tree.
 SEARCHES = {name for name in LANES if name.endswith(("figures", "-short"))} | {
     "streams-judge", "connect-java", "java-plugins", "databases-debezium", "sinks", "mqtt", "mongodb", "console-scale", "readme-picture", "tier-apache", "lake-java",
-    "drill", "backup-growth"}
+    "drill", "backup-growth", "neighbours"}
 
 # The lanes of `.ci/run`, the longest first. docs/internals/testing.md has the reasons.
 GATE = ["answers", "backups-short", "temporary-short", "console-short", "image-short", "examples", "databases-short", "tutorial", "terminal", "java-plugins-short", "tier-short", "mirrors-short",
@@ -306,6 +308,8 @@ def _parse(arguments):
     parser.add_argument("--rounds", type=int, default=5, help="kills of the lanes kill9, connect, java-plugins and registry, rounds of streams-judge, seeds of drill, and kills and seeds of sql (default 5)")
     parser.add_argument("--seed", type=int, default=1, help="of the lanes drill and sql, the first seed (default 1)")
     parser.add_argument("--minutes", type=float, default=4, help="of the lane drill, the time after which a seed begins no further event (default 4)")
+    parser.add_argument("--seconds", type=float, default=12, help="of the lane neighbours, the time for which each load is measured (default 12)")
+    parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
     parser.add_argument("--records", type=int, help="of the lanes select-figures and sql-figures, the records of a topic (default 2000000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")
@@ -317,7 +321,8 @@ def _parse(arguments):
                         help="in the lane cluster, also cut links and slow them down; needs root")
     parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt, mongodb and truncations, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
-                                       "`elections` of mixed; `move` of kill9; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb")
+                                       "`elections` of mixed; `move` of kill9; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb; "
+                                       "of neighbours, parts such as replay,memory")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",
@@ -329,6 +334,6 @@ def _parse(arguments):
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
     parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, connect-java and databases-debezium, record the peer's results; of sql and promises, write their archive of stored queries")
-    parser.add_argument("--reuse", action="store_true", help="of the lane outages, take Apache Kafka's results from its last run")
+    parser.add_argument("--reuse", action="store_true", help="of the lanes outages and neighbours, take Apache Kafka's results from its last run")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)

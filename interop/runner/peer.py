@@ -47,11 +47,11 @@ def warm(side: str, work: str, run: Callable[[], Result], cost: Callable[[Any], 
     if side == "ottla":
         run()
     else:
-        _repeat_until_settled(f"{side} in {work}", lambda: cost(run()))
+        repeat_until_settled(f"{side} in {work}", lambda: cost(run()))
     return sorted((run() for _ in range(MEASURED_RUNS)), key=cost)[MEASURED_RUNS // 2]
 
 
-def _repeat_until_settled(name: str, cost_of_run: Callable[[], float]) -> None:
+def repeat_until_settled(name: str, cost_of_run: Callable[[], float]) -> None:
     start = time.monotonic()
     costs: list[float] = []
     while time.monotonic() < start + _limit_s and not _is_settled(costs):

@@ -1,4 +1,5 @@
 """Produce requests of version 8 on a plain socket, so that a check decides what is in flight."""
+import functools
 import gzip
 import socket
 import struct
@@ -24,14 +25,21 @@ def framed(schema_id: int, payload: bytes = b"") -> bytes:
 
 def request(topic: str, values: Sequence[bytes | None], *, sequence: int = -1, is_compressed: bool = False, partitions: int = 1) -> bytes:
     """Returns a request with the same batch for each of the first partitions. With a sequence, its producer is idempotent."""
-    records = b"".join(_sized(b"\0\0" + _varint(index) + _sized(None) + _sized(value) + b"\0") for index, value in enumerate(values))
+    return batch_request(topic, batch(values, sequence=sequence, is_compressed=is_compressed), range(partitions))
+
+
+def batch(values: Sequence[bytes | None], *, keys: Sequence[bytes] = (), sequence: int = -1, is_compressed: bool = False) -> bytes:
+    records = b"".join(_sized(b"\0\0" + _varint(index) + _sized(keys[index] if keys else None) + _sized(value) + b"\0") for index, value in enumerate(values))
     now = int(time.time() * 1000)
     producer = -1 if sequence < 0 else 7
     checked = struct.pack(">hiqqqhii", is_compressed, len(values) - 1, now, now, producer, min(producer, 0), sequence, len(values))
     checked += gzip.compress(records) if is_compressed else records
-    batch = struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, _crc32c(checked)) + checked
-    body = struct.pack(">hhihhhiih", 0, 8, 0, -1, -1, -1, 60_000, 1, len(topic)) + topic.encode() + struct.pack(">i", partitions)
-    body += b"".join(struct.pack(">ii", index, len(batch)) + batch for index in range(partitions))
+    return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, _crc32c(checked)) + checked
+
+
+def batch_request(topic: str, records: bytes, partitions: Sequence[int]) -> bytes:
+    body = struct.pack(">hhihhhiih", 0, 8, 0, -1, -1, -1, 60_000, 1, len(topic)) + topic.encode() + struct.pack(">i", len(partitions))
+    body += b"".join(struct.pack(">ii", index, len(records)) + records for index in partitions)
     return struct.pack(">i", len(body)) + body
 
 
@@ -80,7 +88,12 @@ def _varint(number: int) -> bytes:
 def _crc32c(content: bytes) -> int:
     crc = 0xffffffff
     for byte in content:
-        crc ^= byte
-        for _ in range(8):
-            crc = (crc >> 1) ^ (0x82f63b78 if crc & 1 else 0)
+        crc = (crc >> 8) ^ _crc_of_byte((crc ^ byte) & 0xff)
     return crc ^ 0xffffffff
+
+
+@functools.cache
+def _crc_of_byte(crc: int) -> int:
+    for _ in range(8):
+        crc = (crc >> 1) ^ (0x82f63b78 if crc & 1 else 0)
+    return crc

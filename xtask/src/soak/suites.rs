@@ -39,6 +39,7 @@ const RULES: SuiteTable = &[
     ("growing-kafka", "interop/run growing --server kafka"),
     ("kill9-moved", "interop/run kill9 --rounds 20 --only move"),
     ("lake-commits", "cargo test --release -p ottla-lake --lib ten_thousand -- --ignored"),
+    ("neighbours", "interop/run neighbours --seconds 30 --prepare 120"),
     ("streams-slow", "cargo test --release -p ottla-streams --lib -- --ignored two_thousand_slow_records"),
     ("same-packages", "set -e; cargo xtask package; other=$(mktemp -d); git clone -q . $other; \
         mkdir -p $other/target/package; find target/package -name '*.fdata' -exec cp -t $other/target/package {} +; \

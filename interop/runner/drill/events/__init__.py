@@ -16,7 +16,8 @@ Event = Callable[[Scene], None]
 # Faults that destroy nothing can accompany another event. The first ones also need no process of their machine.
 OUTER_FAULTS: list[Event] = [faults.cut_link, faults.store_down, faults.store_hangs, faults.full_disk]
 PASSING_FAULTS: list[Event] = [*OUTER_FAULTS, faults.kill, faults.pause, faults.exhausted_descriptors]
-ON_ONE_MACHINE: list[Event] = [*PASSING_FAULTS, faults.lost_disk, work.new_certificates, work.add_and_drain, mistakes.old_copy, mistakes.other_settings]
+ON_ONE_MACHINE: list[Event] = [*PASSING_FAULTS, faults.lost_disk, faults.overload, work.new_certificates, work.add_and_drain,
+                               mistakes.old_copy, mistakes.other_settings]
 ON_ALL_MACHINES: list[Event] = [faults.kill_all, moves.switch, moves.failover, mistakes.deleted_topic]
 EVENTS = {event.__name__.replace("_", "-"): event for event in [*ON_ONE_MACHINE, *ON_ALL_MACHINES, work.upgrade]}
 # Each deck has every event once. These are more than a day can play.

@@ -3,10 +3,17 @@ import contextlib
 import resource
 import signal
 import socket
+import time
 
 from ...background import repeated
+from ...neighbours import clients, requests
+from .. import journal
 from ..company.machine import CLIENT_PORT, DESCRIPTORS
-from .scene import Scene
+from ..company.region import PASSWORD, USER
+from ..company.shop import ORDERS
+from .scene import LENGTHS_S, Scene
+
+HEAVY_CLIENTS = 32
 
 
 def kill(scene: Scene) -> None:
@@ -83,6 +90,22 @@ def _stays_open(connection: socket.socket) -> bool:
             return True
     connection.close()
     return False
+
+
+def overload(scene: Scene) -> None:
+    """Clients log in and request huge metadata without a pause. That is no outage, so health may stay green while orders flow."""
+    def client(_number: int) -> clients.Steps:
+        while True:
+            with requests.log_in(scene.machine.host, CLIENT_PORT, USER, PASSWORD) as connection:
+                requests.describe_many(connection, ORDERS)
+            yield 1
+
+    seconds = scene.chance.choice(LENGTHS_S[1:])
+    journal.announce(f"{scene.machine} is overloaded for {seconds} s")
+    with clients.running(HEAVY_CLIENTS, client) as progress:
+        time.sleep(seconds)
+    journal.note(f"{scene.machine} has served {sum(progress.amounts):.0f} heavy requests, and {len(progress.errors)} have failed")
+    assert all(progress.amounts), f"{scene.machine} has not served every heavy client: {progress.errors[:3]}"
 
 
 def store_down(scene: Scene) -> None:

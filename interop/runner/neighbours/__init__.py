@@ -1,0 +1,83 @@
+"""The lane `neighbours`: a small client runs beside one heavy load after another, at Apache Kafka and at Ottla."""
+import argparse
+import dataclasses
+import functools
+import json
+import pathlib
+
+from .. import cache, peer, processes
+from ..expect import equal
+from ..tally import Tally
+from .cluster import LoadedCluster
+from .disk import slow_disk
+from .limits import LIMITS
+from .rows import COLUMNS, LOADS, LoadResult, measure, quiet_cells
+
+# At its own pace, the small client would need minutes to warm its paths in a JVM.
+WARM_PERIOD_S = 0.0005
+WARM_S = 120
+
+
+def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    """With `--server kafka`, it only measures Apache Kafka. With `--reuse`, it only measures Ottla, beside the results that are kept."""
+    parts = options.only.split(",") if options.only else [*LOADS, *LIMITS]
+    parts = [name for part in parts for name in (LOADS if part == "loads" else [part])]
+    assert set(parts) <= {*LOADS, *LIMITS}, f"--only takes some of {','.join(['loads', *LOADS, *LIMITS])}"
+    _print_row(*COLUMNS)
+    if options.server == "kafka" or not options.reuse:
+        peer.use(options.prepare)
+        _run_server(options, parts, None, folder / "kafka", tally)
+    for workers in options.workers.split(",") if options.server == "ottla" else ():
+        _run_server(options, parts, int(workers), folder / f"ottla-{workers}", tally)
+    return not tally.failed
+
+
+def _run_server(options: argparse.Namespace, parts: list[str], workers: int | None, folder: pathlib.Path, tally: Tally) -> None:
+    label = f"Ottla, workers: {workers}" if workers else "Kafka"
+    with slow_disk(folder) as disk, processes.scope():
+        cluster = LoadedCluster(folder, disk, workers, options)
+        if not workers:
+            cluster.write_small(min(WARM_S, 6 * options.prepare), WARM_PERIOD_S)
+            equal(cluster.small_report()["errors"], [])
+        _print_row(label, *quiet_cells(cluster))
+        for part in parts:
+            if part in LIMITS:
+                tally.check(f"{label}: {part} is measured", functools.partial(_measure_limit, cluster, label, part))
+            elif workers:
+                tally.check(f"{label}: {part} is served, and costs no membership", functools.partial(_judge_ottla, cluster, label, part))
+            else:
+                tally.check(f"{label}: {part} is served", functools.partial(_keep_kafka, cluster, part, min(options.seconds, options.prepare)))
+
+
+def _measure_limit(cluster: LoadedCluster, label: str, part: str) -> None:
+    cluster.settle()
+    earlier = cluster.disruptions()
+    for line in LIMITS[part](cluster):
+        print(f"     {label}: {line}", flush=True)
+    if cluster.loaded.server == "ottla":
+        equal((dict(cluster.disruptions() - earlier), cluster.small_report()["rebalances"]), ({}, 0))
+
+
+def _judge_ottla(cluster: LoadedCluster, label: str, load: str) -> None:
+    result = measure(cluster, load, cluster.seconds)
+    _print_row(label, *result.cells())
+    if _kept(cluster, load).exists():
+        _print_row("over Kafka's", *result.ratios_to(LoadResult(**json.loads(_kept(cluster, load).read_text()))))
+    result.expect_undisturbed()
+    result.expect_loaded()
+
+
+def _keep_kafka(cluster: LoadedCluster, load: str, warm_run_s: float) -> None:
+    peer.repeat_until_settled(f"Kafka in {load}", lambda: 1e6 / max(1, measure(cluster, load, warm_run_s).rate))
+    result = measure(cluster, load, cluster.seconds)
+    _print_row("Kafka", *result.cells())
+    result.expect_loaded()
+    _kept(cluster, load).write_text(json.dumps(dataclasses.asdict(result)))
+
+
+def _kept(cluster: LoadedCluster, load: str) -> pathlib.Path:
+    return cache.folder() / f"neighbours-{cache.release('broker')}-{load}-{cluster.seconds:g}s.json"
+
+
+def _print_row(*cells: str) -> None:
+    print(f"     | {' | '.join(cells)} |", flush=True)
