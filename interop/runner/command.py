@@ -15,6 +15,7 @@ from . import (answers, applications, backups, cache, client, clients, cluster, 
                figures, groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
                quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
+from . import stored_stamps
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
@@ -152,6 +153,13 @@ def _kill9_lane(options, folder, tally):
         "kill9", "--server", options.server, "--rounds", str(options.rounds), "--end", "move" if options.only == "move" else "kill", "--folder", str(folder)))
 
 
+def _stored_lane(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
+    if options.renew:
+        return tally.check(f"{stored_stamps.ARCHIVE.name} is written anew", lambda: stored_stamps.record(folder))
+    parts = {"platform": stored, "tiered": tier_stored, "copies": stored_copies, "guarded": stored_guarded, "sql": sql_stored, "stamps": stored_stamps}
+    return all([parts[name].run(folder / name, tally) for name in (options.only.split(",") if options.only else parts)])
+
+
 def _mixed_lane(options, folder, tally):
     if options.only == "elections":
         return elections.run(folder, tally)
@@ -230,9 +238,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "figures": lambda _options, folder, tally: figures.run(folder, tally),
     "registry": registry.run,
     "registry-short": _part(registry.run, "clients"),
-    "stored": lambda _options, folder, tally: all([stored.run(folder, tally), tier_stored.run(folder / "tiered", tally),
-                                                   stored_copies.run(folder / "copies", tally), stored_guarded.run(folder / "guarded", tally),
-                                                   sql_stored.run(folder / "sql", tally)]),
+    "stored": _stored_lane,
     "registry-figures": lambda _options, folder, tally: registry_figures.run(folder, tally),
     "quick": quick.run,
     "quick-short": quick.run_short,
@@ -311,7 +317,7 @@ def _parse(arguments):
     parser.add_argument("--seconds", type=float, default=12, help="of the lane neighbours, the time for which each load is measured (default 12)")
     parser.add_argument("--workers", default="1,2,8,64", help="of the lane neighbours, Ottla's worker threads in each run (default 1,2,8,64)")
     parser.add_argument("--megabytes", type=int, default=10_000, help="of the lane tier-figures, the size of the topic (default 10000)")
-    parser.add_argument("--records", type=int, help="of the lanes select-figures and sql-figures, the records of a topic (default 2000000)")
+    parser.add_argument("--records", type=int, help="of the lanes select-figures and sql-figures, the records of a topic (default 2000000); of neighbours, those that are searched (200000)")
     parser.add_argument("--peers", help="of the lane sql-figures, some of library,streams,flink (default all)")
     parser.add_argument("--nodes", help="of the lane cluster, the server of each node, such as ottla,ottla,kafka; "
                                         "ottla:broker or kafka:controller has one role")
@@ -322,7 +328,7 @@ def _parse(arguments):
     parser.add_argument("--only", help="of the lanes groups, transactions, network, outages, connect, java-plugins, kerberos, databases, sinks, mqtt, mongodb and truncations, only checks whose names hold this; "
                                        "of the lane answers, one file of stories; `identities` of the lane oracle; `shares` of oracle and mixed; "
                                        "`elections` of mixed; `move` of kill9; of drill, events such as kill+store-down,switch; of sql, parts such as errors,duckdb; "
-                                       "of neighbours, parts such as replay,memory")
+                                       "of neighbours, parts such as replay,memory; of stored, parts such as sql,stamps")
     parser.add_argument("--classpath", choices=("broker", "tools", "platform", "streams"),
                         help="only fetch Apache Kafka's jars and print their classpath")
     parser.add_argument("--sources", type=pathlib.Path, metavar="DIRECTORY",
@@ -333,7 +339,7 @@ def _parse(arguments):
                         help="in the lanes that measure, the limit for the warm-up of a JVM with one workload (default 600)")
     parser.add_argument("--at-once", type=int, default=1, metavar="N", help="run N lanes side by side (default 1)")
     parser.add_argument("--kafka", metavar="VERSION", help="of the lanes client and console-kafka, another release of Apache Kafka, such as 3.9.1")
-    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, connect-java and databases-debezium, record the peer's results; of sql and promises, write their archive of stored queries")
+    parser.add_argument("--renew", action="store_true", help="of the lane console, keep today's pictures as the right ones; of certificates, connect-java and databases-debezium, record the peer's results; of sql, stored and promises, write their archive of stored queries")
     parser.add_argument("--reuse", action="store_true", help="of the lanes outages and neighbours, take Apache Kafka's results from its last run")
     parser.add_argument("--keep", action="store_true", help="keep the directories and logs")
     return parser.parse_args(arguments)
