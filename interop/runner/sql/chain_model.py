@@ -1,4 +1,5 @@
 """Random chains of up to three stored queries, their records, and their results as one pass over rows in the order of their stamps."""
+import itertools
 import random
 import zlib
 from collections.abc import Callable, Iterable
@@ -50,8 +51,8 @@ def regrouped(rows: Iterable[ModelRow]) -> list[ModelRow]:
     return [row._replace(key=number(row) % KEYS) for row in rows]
 
 
-def table_at(changes: Iterable[ModelRow], stamp: float = float("inf")) -> dict[int, int]:
-    rows = {row.key: row.value for row in changes if row.stamp <= stamp}
+def table_at(changes: Iterable[ModelRow]) -> dict[int, int]:
+    rows = {row.key: row.value for row in changes}
     return {key: value for key, value in rows.items() if value is not None}
 
 
@@ -59,8 +60,14 @@ def as_changes(table: dict[int, int]) -> list[ModelRow]:
     return [ModelRow(key, value, 0, 0) for key, value in table.items()]
 
 
+def partner_of(row: ModelRow, table: list[ModelRow]) -> int | None:
+    """Returns the value before the first change of the key that is newer than the row."""
+    changes = (change for change in table if change.key == row.key and change.stamp <= row.stamp)
+    return table_at(itertools.takewhile(lambda change: change.time <= row.time, changes)).get(row.key)
+
+
 def join_table(rows: list[ModelRow], table: list[ModelRow], is_left: bool) -> list[ModelRow]:
-    met = ((row, table_at(table, row.stamp).get(row.key)) for row in rows)
+    met = ((row, partner_of(row, table)) for row in rows)
     return [row._replace(value=mix(row.value, other)) for row, other in met if is_left or other is not None]
 
 

@@ -109,7 +109,7 @@ class ErrorStory:
         group = f"connect-{site.queries()['SALES']['QUERY']}"
         before = self._belongings()
         internal = [topic for topic in before["topics"] if topic.startswith(group)]
-        equal(sorted(topic.rpartition("-")[2] for topic in internal), ["changelog", "repartition"])
+        equal(sorted(topic.rpartition("-")[2] for topic in internal), ["changelog", "changelog", "repartition"])
         assert group in before["groups"] and "SALES-value" in before["subjects"], before
         site.sql("DROP TABLE sales DELETE TOPIC")
         gone = {group, "SALES", *internal}

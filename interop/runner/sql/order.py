@@ -1,4 +1,5 @@
 """A stored query takes a backlog in the order of time, and stops if something that its result needs is gone."""
+import json
 import pathlib
 import time
 from collections.abc import Callable
@@ -82,6 +83,63 @@ class OrderStory:
         self.site.delete_records("expired")
         contains(self._failure("expired"), "were deleted before they were processed")
 
+    def expired_offsets(self) -> None:
+        """The deletion of a group has the same effect as the expiry of its offsets."""
+        self._paused_sum("rested")
+        self.site.sql("CREATE STREAM rested_copy AS SELECT * FROM rested")
+        self.site.until_rows("SELECT n FROM rested_copy", [(1,)])
+        self.site.sql("PAUSE rested_copy")
+        self._delete_group("RESTED_SUM")
+        self._delete_group("RESTED_COPY")
+        self.site.sql("INSERT INTO rested VALUES ('a', 'tea', 10); RESUME rested_sum; RESUME rested_copy")
+        self.site.until_rows("SELECT total FROM rested_sum", [(11,)])
+        self.site.until_rows("SELECT n FROM rested_copy", [(1,), (10,)])
+
+    def reset_in_connect(self) -> None:
+        path = f"/connectors/{self.site.queries()['RESTED_COPY']['QUERY']}"
+        self.site.workers[0].call("PUT", f"{path}/stop")
+        until("the offsets are reset", lambda: self.site.workers[0].call("DELETE", f"{path}/offsets").status == 200)
+        self.site.sql("RESUME rested_copy")
+        self.site.until_rows("SELECT n FROM rested_copy", [(1,), (10,)] * 2)
+
+    def replaced_having(self) -> None:
+        table = "TABLE frequent AS SELECT id, COUNT(*) AS n FROM rested GROUP BY id HAVING COUNT(*) >"
+        self.site.sql(f"CREATE {table} 1")
+        self.site.until_rows("SELECT * FROM frequent", [("a", 2)])
+        contains(self.site.try_sql(f"CREATE OR REPLACE {table} 1000000").stderr, "at its next change")
+        until("a change deletes the row", lambda: not self.site.sql("INSERT INTO rested VALUES ('a', 'tea', 1); SELECT * FROM frequent"))
+
+    def overtaken(self) -> None:
+        """The queries cannot read the record while its transaction is open."""
+        self.site.sql(f"""{STREAM.format("passed")} INSERT INTO passed VALUES ('a', 'tea', 1); CREATE STREAM strict AS SELECT * FROM passed;
+            SET 'errors.tolerance'='all'; CREATE STREAM tolerant AS SELECT * FROM passed""")
+        for result in "strict", "tolerant":
+            self.site.until_rows(f"SELECT n FROM {result}", [(1,)])
+        ((partition,),) = self.site.rows("SELECT ROWPARTITION FROM passed")
+        producer = self.site.producer({"transactional.id": "open"})
+        producer.init_transactions()
+        producer.begin_transaction()
+        producer.produce("passed", "{}", "a", partition)
+        assert not producer.flush(30)
+        deleted = {"version": 1, "partitions": [{"topic": "passed", "partition": partition, "offset": 2}]}
+        self.site.tool("delete-records", "--offset-json-file", "/dev/stdin", input_text=json.dumps(deleted))
+        producer.commit_transaction()
+        for result, state in ("STRICT", "FAILED"), ("TOLERANT", "RUNNING"):
+            equal(self._state_with_note(result, "were deleted before they were processed"), state)
+
+    def _state_with_note(self, result: str, text: str) -> str:
+        until(f"the note of {result} has: {text}", lambda: text in (self.site.queries()[result]["NOTE"] or ""), self.site.queries)
+        return str(self.site.queries()[result]["STATE"])
+
+    def _delete_group(self, result: str) -> None:
+        group = f"connect-{self.site.queries()[result]['QUERY']}"
+
+        def is_deleted() -> bool:
+            self.site.attempt("consumer-groups", "--group", group, "--delete")
+            return group not in self.site.groups()
+
+        until(f"{group} is deleted", is_deleted)
+
     def _paused_sum(self, source: str) -> str:
         """Returns the name of a query that has summed one record, and whose task has stopped."""
         result = f"{source}_sum".upper()
@@ -109,5 +167,9 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "a sum stays right when its source gets more partitions": story.more_partitions,
             "a query whose result was deleted stops": story.deleted_result,
             "the closed windows of a backlog are whole, and need no further record": story.final_windows,
+            "a sum and a copy go on exactly without the offsets of their groups": story.expired_offsets,
+            "a reset in Connect lets a copy begin anew": story.reset_in_connect,
+            "a row that fails a replaced HAVING leaves its table": story.replaced_having,
+            "a running query stops or counts when its next records are deleted": story.overtaken,
             "a query whose changelog was deleted stops": story.deleted_state,
             "a query whose unread records were deleted stops": story.deleted_records}

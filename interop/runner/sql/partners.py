@@ -47,6 +47,23 @@ class PartnerStory:
         self._load("costs", [("tea", 30)])
         self._until_note("COSTED", "processed out of order: 1")
 
+    def disorder(self) -> None:
+        """The fares of minutes 10 and 2 come after the ride of minute 11. The last ride is two days older than the table."""
+        self.site.sql(f"""CREATE STREAM rides (item STRING KEY, n INT, t BIGINT) WITH (KAFKA_TOPIC='rides', TIMESTAMP='t', {OPTIONS});
+            CREATE TABLE fares (item STRING PRIMARY KEY, n INT, t BIGINT) WITH (KAFKA_TOPIC='fares', TIMESTAMP='t', VALUE_FORMAT='JSON', PARTITIONS=2)""")
+        self._load("fares", [("bus", minute) for minute in (0, 20, 10, 2, 30)])
+        self._load("rides", [("bus", minute) for minute in (11, 35, 1, 25, 3, 12, -3000)])
+        join = "AS SELECT s.item AS item, s.n AS ride, f.n AS fare FROM rides s JOIN fares f ON s.item = f.item"
+        self.site.sql(f"CREATE STREAM prompt {join}; SET 'table.join.wait.ms'='{20 * MINUTE_MS}'; CREATE STREAM patient {join}")
+        wanted = [(1, 0), (3, 2), (12, 10), (25, 20), (35, 30)]
+        self.site.until_rows("SELECT ride, fare FROM prompt", [*wanted, (11, 0)])
+        self.site.until_rows("SELECT ride, fare FROM patient", [*wanted, (11, 10)])
+        contains(self.site.refused(f"SET 'table.join.wait.ms'='1'; CREATE OR REPLACE STREAM patient {join}"), "keeps its table.join.wait.ms")
+
+    def counted_disorder(self) -> None:
+        self._until_note("PROMPT", "may have met an outdated partner: 2")
+        self._until_note("PATIENT", "may have met a newer partner: 1")
+
     def behind_an_outer_join(self) -> None:
         """Order 2 is never paid, so it leaves the first join an hour after its time. The price has changed twice by then."""
         self.site.sql(f"""CREATE STREAM placed (id STRING KEY, item STRING) WITH ({OPTIONS}); CREATE STREAM paid (id STRING KEY, n INT) WITH ({OPTIONS});
@@ -192,6 +209,7 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
     return {"deletions in a history that is loaded today count at their place in it": story.deletions,
             "a record without a value makes no later row of a stream late": story.null_in_a_stream,
             "an older row behind a deletion that was processed is counted": story.row_behind_a_deletion,
+            "rows and changes that come out of order meet by their own times": story.disorder,
             "a row that waits in an outer join meets the row of its own time": story.behind_an_outer_join,
             "the delay of an outer join outlives its query": story.behind_an_ended_outer_join,
             "a table with a join by a foreign key has the row of each time": story.behind_a_foreign_key,
@@ -202,4 +220,5 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "a bare join counts the rows in a gap of its table, or stops if it is asked to": story.bare_join_in_a_gap,
             "a gap before a table with TIMESTAMP stops old rows, and no new ones": story.gap_before_a_new_timestamp,
             "a table that was joined writes every change also after a restart": story.history_outlasts_its_join,
+            "rows beyond the grace of a join and changes beyond its wait are counted": story.counted_disorder,
             "a reset of a table's offsets does not hide its gap": story.gap_after_a_reset}

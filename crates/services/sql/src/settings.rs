@@ -5,6 +5,7 @@ use crate::syntax::quoted_text;
 use ottla_host::setting::{Kind, Setting, Valid};
 use std::collections::BTreeMap;
 
+const CENTURY_MS: i64 = 36_500 * 86_400_000;
 const FORMATS: Valid =
     Valid::OneOfAnyCase(&["JSON", "AVRO", "PROTOBUF", "PROTOBUF_NOSR", "JSON_SR", "DELIMITED", "KAFKA", "NONE"]);
 
@@ -28,6 +29,12 @@ pub(crate) const HISTORY: Setting = Setting::new("table.history", Kind::Boolean,
     .doc("Whether a stored table writes every change in timestamp order from its start. A stream that joins the table turns this on. To turn it off, end the join and set `false`. The default is `true` if a later statement of the same script joins a stream with the table.");
 pub(crate) const HISTORY_CHECK: Setting = Setting::new("table.history.check", Kind::Boolean, "true")
     .doc("Whether a stream's row fails if the joined stored table did not write every change at the row's time. With `false`, the join uses the last row that the table had written. Unless this is set, bare queries and queries stored by earlier builds behave as with `false`, and count the affected rows.");
+pub(crate) const JOIN_GRACE: Setting = Setting::new("table.join.grace.ms", Kind::Long, "86400000")
+    .valid(Valid::Between(0, CENTURY_MS))
+    .doc("How long a stored join keeps the replaced rows of a table, so that a stream's row that comes out of order joins the row of its own time. With 0, a row joins the row of its stamp.");
+pub(crate) const JOIN_WAIT: Setting = Setting::new("table.join.wait.ms", Kind::Long, "0")
+    .valid(Valid::Between(0, CENTURY_MS))
+    .doc("How far the time of a table must have passed a stream's row before a stored query joins that row, unless the table is idle. Set it if the table's changes come out of order.");
 pub(crate) const GUARANTEE: Setting = Setting::new("processing.guarantee", Kind::String, "exactly_once_v2")
     .valid(Valid::OneOf(&["exactly_once_v2", "at_least_once"]))
     .doc("How often a record counts in a stored query after a failure.");
@@ -58,7 +65,7 @@ pub(crate) const TOPIC_PREFIX: Setting = Setting::new("ksql.output.topic.name.pr
     .doc("Text before the name of a result's topic, unless `KAFKA_TOPIC` names it.");
 
 /// The settings of a session.
-pub const SETTINGS: [Setting; 18] = [
+pub const SETTINGS: [Setting; 20] = [
     OFFSET_RESET,
     TOLERANCE,
     DEAD_LETTERS,
@@ -67,6 +74,8 @@ pub const SETTINGS: [Setting; 18] = [
     IDLE,
     HISTORY,
     HISTORY_CHECK,
+    JOIN_GRACE,
+    JOIN_WAIT,
     GUARANTEE,
     COMMIT_INTERVAL,
     CACHE,
@@ -83,7 +92,7 @@ pub const SETTINGS: [Setting; 18] = [
 const ALWAYS_ON: [&str; 2] = ["ksql.query.pull.table.scan.enabled", "ksql.suppress.enabled"];
 
 /// The values for a stored query that names none. They differ from the defaults of a session, so a new query names those.
-const OF_STORED_QUERY: [(&Setting, &str); 2] = [(&NULLS, "ksqldb"), (&DISTINCT_STATE, "array")];
+const OF_STORED_QUERY: [(&Setting, &str); 3] = [(&NULLS, "ksqldb"), (&DISTINCT_STATE, "array"), (&JOIN_GRACE, "0")];
 
 /// The checked values that were set.
 #[derive(Clone, Default, PartialEq, Debug)]
@@ -121,6 +130,10 @@ impl QuerySettings {
 
     pub(crate) fn text(&self, row: &Setting) -> &str {
         self.0.get(row.name).map(String::as_str).or(row.default.text()).unwrap_or_default()
+    }
+
+    pub(crate) fn number(&self, row: &Setting) -> i64 {
+        self.text(row).parse().expect("the value was checked against the kind of its setting")
     }
 
     pub(crate) fn is_set(&self, row: &Setting) -> bool {

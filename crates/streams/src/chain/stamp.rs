@@ -4,6 +4,8 @@
 //! run. Lateness and order are decided by stamps, never by the moment at which a row arrives.
 
 use super::ChangeHistory;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use ottla_wire::cursor::Cursor;
 use ottla_wire::encoder::Encoder;
 use std::cell::{Cell, RefCell};
@@ -12,6 +14,8 @@ use std::ops::Range;
 /// The header of a stamped record.
 pub(crate) const STAMP_HEADER: &str = "__ottla.time";
 const VERSION: i64 = 1;
+/// The ten numbers of a header take at most so many bytes in Base64.
+const HEADER_BYTES_MAX: usize = 136;
 
 /// How far a row can raise a stamp beyond its record's timestamp, and beyond the clock.
 const AHEAD_MS_MAX: i64 = 60_000;
@@ -134,9 +138,12 @@ impl RowOrder {
 }
 
 impl StampHeader {
-    /// Returns None for a damaged header and for another version.
+    /// Returns None for a damaged header and for another version. Earlier builds wrote the numbers without Base64, which has no
+    /// letter for their first byte.
     pub(crate) fn read(bytes: &[u8]) -> Option<StampHeader> {
-        let mut cursor = Cursor::new(bytes);
+        let mut decoded = [0; HEADER_BYTES_MAX];
+        let length = STANDARD_NO_PAD.decode_slice(bytes, &mut decoded);
+        let mut cursor = Cursor::new(length.map_or(bytes, |length| &decoded[..length]));
         let [VERSION, check, writer, lead] = read_numbers(&mut cursor)? else { return None };
         let order = RowOrder::read(&mut cursor).filter(|order| order.stamp >= 0)?;
         let watermark = order.stamp.checked_sub(lead)?;
@@ -236,13 +243,16 @@ impl TaskStamps {
         out.clear();
         write_numbers(&[VERSION, check.into(), self.writer.into(), lead], &mut out);
         order.write(&mut out);
-        send(out.bytes())
+        // Some frameworks decode every header as text, and drop a record if that fails.
+        let mut text = [0; HEADER_BYTES_MAX];
+        let length = STANDARD_NO_PAD.encode_slice(out.bytes(), &mut text).expect("a number has at most ten bytes");
+        send(&text[..length])
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{RowOrder, StampHeader, TaskStamps, name_hash, plausible};
+    use super::{Engine, RowOrder, STANDARD_NO_PAD, StampHeader, TaskStamps, name_hash, plausible};
 
     #[test]
     fn header_has_a_fixed_format_and_fits_only_its_topic_and_time() {
@@ -251,10 +261,12 @@ mod tests {
         stamps.origin.set((order, 1));
         stamps.shared_watermark.set(990);
 
-        let bytes = stamps.with_header(("orders", 950), Some(950), <[u8]>::to_vec);
+        let text = stamps.with_header(("orders", 950), Some(950), <[u8]>::to_vec);
 
+        let bytes = STANDARD_NO_PAD.decode(&text).unwrap();
         assert_eq!((bytes[0], &bytes[bytes.len() - 10..]), (2, &[18, 20, 208, 15, 128, 2, 14, 4, 80, 2][..]));
-        let header = StampHeader::read(&bytes).unwrap();
+        let header = StampHeader::read(&text).unwrap();
+        assert_eq!(StampHeader::read(&bytes), Some(header));
         assert_eq!((header.writer, header.watermark, header.order), (9, 990, RowOrder { branch: 1, ..order }));
         let fits = |topic, time| header.is_for(name_hash(topic), time);
         assert_eq!([fits("orders", 950), fits("orders", 951), fits("copy", 950)], [true, false, false]);

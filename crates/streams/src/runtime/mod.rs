@@ -28,7 +28,7 @@ pub use running::{KeyHost, Running, State, StoreLag, Uncaught};
 pub use state::{KeyIndex, KeyOffsets, Restore, RestoreStage};
 pub use time::{Lineage, TimeReport, TopicWriter};
 pub use topics::ShapeError;
-pub use topics::integrity::IntegrityError;
+pub use topics::integrity::{IntegrityError, progress_topic};
 
 use crate::chain::Handler;
 use crate::stores::{MemoryBudget, StateDir};
@@ -176,6 +176,8 @@ impl Streams {
         let clients = runtime.block_on(Clients::connect(&self.given, &host, options.start_timeout))?;
         let mut outage = Outage::new(&host, options.start_timeout);
         let (shape, limits) = runtime.block_on(outage.retry(async || self.prepare(&clients, &host, &options).await))?;
+        let progress = async || topics::prepare_progress(clients.of(Role::Admin), &self.application, &options).await;
+        options.topics.progress = runtime.block_on(outage.retry(progress))?;
         let socket = port::Socket::open(&host, &mut options)?;
         let common = Arc::new(Common {
             topology: self.topology,
@@ -210,6 +212,7 @@ impl Streams {
             hosts,
             moves: Arc::default(),
             restored,
+            unread: 0.into(),
             reports,
             time_reports: Default::default(),
             process,
@@ -253,6 +256,7 @@ impl Streams {
         Ok(Some(TimeRules {
             orders_all: options.time_model == TimeModel::Ordered,
             idle_ms: options.time_idle_ms,
+            table_lead_ms: options.table_lead_ms,
             stages: StageGraph::new(plan, &self.application, &self.lineage),
             spill_dir: options.state_dir.clone(),
         }))

@@ -4,7 +4,7 @@ use super::OffsetChange;
 use crate::Properties;
 use crate::herd::{Failing, Outcome, Refusal};
 use crate::task::Runner;
-use ottla_client::admin::Group;
+use ottla_client::admin::{Group, Records, Topic};
 use ottla_client::{Admin, At, Committed, Offsets, RequestError, TopicPartition};
 use ottla_wire::ErrorCode;
 use serde_json::{Value as Json, json};
@@ -14,6 +14,9 @@ use std::str::FromStr;
 const TOPIC: &str = "kafka_topic";
 const PARTITION: &str = "kafka_partition";
 const OFFSET: &str = "kafka_offset";
+/// The class of stored queries, and what follows their group in the name of their progress topic.
+const QUERY_CLASS: &str = "SqlQuery";
+const PROGRESS_SUFFIX: &str = "-ottla-progress-changelog";
 
 pub(super) struct SinkOffsets<'a> {
     name: &'a str,
@@ -43,6 +46,7 @@ impl<'a> SinkOffsets<'a> {
         let (verb, changed) = match change {
             OffsetChange::Reset => {
                 self.runner.forget_offsets(self.config, None).await?;
+                self.forget_progress().await?;
                 ("reset", self.admin.delete(Group::named(&self.group)).await)
             }
             OffsetChange::Alter(offsets) => {
@@ -51,6 +55,9 @@ impl<'a> SinkOffsets<'a> {
                 let parsed = parsed?;
                 let places: Vec<_> = parsed.keys().cloned().collect();
                 self.runner.forget_offsets(self.config, Some(&places)).await?;
+                if parsed.values().any(Option::is_none) {
+                    self.forget_progress().await?;
+                }
                 ("alter", self.alter(parsed).await)
             }
         };
@@ -58,6 +65,21 @@ impl<'a> SinkOffsets<'a> {
             Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(()),
             changed => changed.failed_to(format!("{verb} consumer group offsets for connector {}", self.name)),
         }
+    }
+
+    /// Empties the progress topic of a stored query, which would otherwise take deleted offsets for expired ones.
+    async fn forget_progress(&self) -> Outcome {
+        if self.config.get("connector.class").is_none_or(|class| class != QUERY_CLASS) {
+            return Ok(());
+        }
+        let topic = format!("{}{PROGRESS_SUFFIX}", self.group);
+        let verb = format!("delete the records of topic {topic}");
+        match self.admin.describe(Topic::named(&topic)).await {
+            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => return Ok(()),
+            described => described.failed_to(&verb)?,
+        };
+        let deleted = self.admin.delete(Records::all_of(TopicPartition::new(topic, 0))).await;
+        deleted.and_then(|all| all.into_values().try_for_each(|start| start.map(drop))).failed_to(&verb)
     }
 
     async fn alter(&self, offsets: BTreeMap<TopicPartition, Option<i64>>) -> Result<(), RequestError> {

@@ -3,10 +3,10 @@
 use super::derived::{check_replacement, derived};
 use super::entries::{CatalogEntry, SqlCatalog};
 use crate::catalog::{Partitioner, Relation, RelationOptions, check_relation, declared};
-use crate::error::Checked;
+use crate::error::{Checked, SqlError};
 use crate::formats::{RecordFormat, SchemaStore};
 use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan};
-use crate::settings::{HISTORY, QuerySettings};
+use crate::settings::{HISTORY, JOIN_WAIT, QuerySettings};
 use crate::stored::{NEWEST_VERSION, QueryChains, StoredQuery, TableHistories};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
@@ -123,7 +123,7 @@ impl Definer<'_> {
         match (old, create.if_exists) {
             (Some(old), IfExists::Keep) => return Ok(Definition::unchanged(old)),
             (Some(old), IfExists::Fail) if is_repeated => return Ok(Definition::unchanged(old)),
-            (Some(old), IfExists::Replace) if is_repeated && old.query.is_some() => return Ok(self.with_settings(old)),
+            (Some(old), IfExists::Replace) if is_repeated && old.query.is_some() => return self.with_settings(old),
             (Some(_), IfExists::Fail) => {
                 return Err(name
                     .span
@@ -143,10 +143,15 @@ impl Definer<'_> {
     }
 
     /// Returns a query as it is, with the settings that this session has set.
-    fn with_settings(&self, old: &CatalogEntry) -> Definition {
+    fn with_settings(&self, old: &CatalogEntry) -> Checked<Definition> {
         let mut same = Definition::unchanged(old);
         same.entry.query.iter_mut().for_each(|query| query.settings = self.settings.over(&query.settings));
-        same
+        // The committed order of the rows depends on it.
+        let lead_ms = |entry: &CatalogEntry| entry.query.as_ref().map(StoredQuery::table_lead_ms);
+        if lead_ms(&same.entry) != lead_ms(old) {
+            return Err(SqlError::new(format!("a query keeps its {}; DROP it, and create it anew", JOIN_WAIT.name)));
+        }
+        Ok(same)
     }
 
     fn declare(&self, create: &CreateRelation, entry: &mut CatalogEntry) -> Checked<Option<MissingTopic>> {
@@ -216,7 +221,7 @@ impl Definer<'_> {
     ) -> Checked<Option<MissingTopic>> {
         let name = relation.topic.clone();
         let partitions = options.positive("PARTITIONS")?;
-        let error = |text: String| Err(crate::error::SqlError::new(text));
+        let error = |text: String| Err(SqlError::new(text));
         let partitions = match (self.topics.shape(&name)?, partitions.or(usual.map(|usual| usual.partitions))) {
             (Some(TopicShape { partitions: has, .. }), _) if partitions.is_some_and(|given| given != has) => {
                 return error(format!("the topic {name} has {has} partitions; correct or remove PARTITIONS"));
@@ -274,6 +279,7 @@ impl Definer<'_> {
             settings,
             version: NEWEST_VERSION,
             input_delay_ms: 0,
+            is_having_replaced: false,
         };
         query.plan()?;
         self.catalog.chains().check_joined_tables(&query).map(|()| query)
@@ -297,7 +303,7 @@ impl Definer<'_> {
         select: &Select,
     ) -> Checked<Definition> {
         if let Some(old) = self.catalog.entries().find(|entry| entry.is_made_by(&statement.tree)) {
-            return Ok(self.with_settings(old));
+            return self.with_settings(old);
         }
         let target = self.writable(name)?;
         if target.kind == RelationKind::Table {

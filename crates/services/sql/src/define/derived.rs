@@ -118,6 +118,7 @@ pub(super) fn check_replacement(old: &CatalogEntry, new: &mut CatalogEntry) -> C
             new.name.clone_from(&old.name);
             new.settings = new.settings.over(&old.settings);
             (new.version, new.input_delay_ms) = (old.version, old.input_delay_ms);
+            new.is_having_replaced = old.is_having_replaced || new.select.having != old.select.having;
             // These decide where its state is.
             (new.sources[0].partitions, new.sources[0].partitioner) =
                 (old.sources[0].partitions, old.sources[0].partitioner);

@@ -22,6 +22,10 @@ pub(crate) struct Grouping {
     pub(crate) is_repartitioned: bool,
     /// Whether the values of `COUNT_DISTINCT` are kept apart from its state, which then only counts the new ones.
     pub(crate) has_member_rows: bool,
+    /// Whether the default grace is the rest of a day also for a long window.
+    pub(crate) has_ksqldb_grace: bool,
+    /// Whether the result may have rows that have passed another `HAVING`.
+    pub(crate) is_having_replaced: bool,
 }
 
 /// Binds `GROUP BY`. A key may be the alias or the position of an item of `SELECT`.
@@ -82,6 +86,8 @@ impl Grouping {
             is_final: false,
             is_repartitioned: true,
             has_member_rows: false,
+            has_ksqldb_grace: false,
+            is_having_replaced: false,
         }
     }
 
@@ -96,11 +102,14 @@ impl Grouping {
         })
     }
 
-    /// Returns for how long a window takes late records. Without `GRACE PERIOD`, this is ksqlDB's default.
+    /// Returns for how long a window takes late records. ksqlDB's default is the rest of a day, which leaves a daily window
+    /// no grace. So a window of more than an hour gets a whole day.
     pub(crate) fn grace_ms(&self) -> Option<i64> {
         let WindowClause { shape, retention_ms, grace_ms, .. } = self.window?;
         let (WindowShape::Fixed { size_ms: length_ms, .. } | WindowShape::Session { gap_ms: length_ms }) = shape;
-        let usual = if self.is_final { 0 } else { retention_ms.unwrap_or(DAY_MS).min(DAY_MS) - length_ms };
+        let is_long = length_ms > DAY_MS / 24 && !self.has_ksqldb_grace;
+        let open_ms = if is_long { length_ms.saturating_add(DAY_MS) } else { DAY_MS };
+        let usual = if self.is_final { 0 } else { retention_ms.unwrap_or(open_ms).min(open_ms) - length_ms };
         Some(grace_ms.unwrap_or(usual.max(0)))
     }
 

@@ -68,6 +68,7 @@ impl SqlSession {
             });
         }
         warn_of_retention(&definition, out);
+        warn_of_having(&definition, out);
         warnings.iter().flatten().for_each(|warning| out.warn(warning));
         let verb = if definition.replaced.is_some() && !is_missing { "Replaced" } else { "Created" };
         let topic =
@@ -305,6 +306,13 @@ impl SqlSession {
             out.done(&format!("{} the query {}.", verb.ok_or_else(missing)?, query.name));
         }
         Ok(())
+    }
+}
+
+fn warn_of_having(Definition { entry, replaced, .. }: &Definition, out: &mut dyn ResultSink) {
+    let old = replaced.as_ref().and_then(|old| old.query.as_ref());
+    if old.zip(entry.query.as_ref()).is_some_and(|(old, new)| old.select.having != new.select.having) {
+        out.warn("The new HAVING applies to each group at its next change. Until then, the table keeps the group's present row.");
     }
 }
 

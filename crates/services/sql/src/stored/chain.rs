@@ -4,9 +4,9 @@ use super::ended::EndedQueries;
 use super::query::StoredQuery;
 use crate::error::Checked;
 use crate::formats::SchemaStore;
-use crate::settings::HISTORY;
+use crate::settings::{HISTORY, JOIN_GRACE};
 use crate::syntax::tree::RelationKind;
-use crate::topology::history_store;
+use crate::topology::{TaskAdditions, history_store};
 use ottla_streams::{Lineage, TopicWriter};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -116,6 +116,22 @@ impl<'a> QueryChains<'a> {
             reader.reads(writer) && writer.target.kind == RelationKind::Table
         };
         joined.flat_map(|table| self.reached(table, before)).collect()
+    }
+
+    /// Returns what the rules of time add to the plan of a query.
+    pub(super) fn additions(&self, query: &'a StoredQuery) -> Checked<TaskAdditions> {
+        Ok(TaskAdditions {
+            input_delay_ms: Some(self.input_delay_ms(query)?),
+            join_grace_ms: query.settings.number(&JOIN_GRACE),
+            table_lead_ms: query.table_lead_ms(),
+            derived_topics: Vec::from_iter(
+                self.queries
+                    .iter()
+                    .filter(|it| it.target.kind == RelationKind::Table)
+                    .map(|it| it.target.topic.clone()),
+            ),
+            ..TaskAdditions::default()
+        })
     }
 
     pub(super) fn lineage(&self, query: &'a StoredQuery, schemas: &Arc<dyn SchemaStore>) -> Checked<Lineage> {

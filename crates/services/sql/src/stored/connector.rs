@@ -1,6 +1,6 @@
 //! The class of connectors that runs stored queries.
 
-use super::query::{CONNECTOR_CLASS, INPUT_DELAY, STATEMENTS, StoredQuery, VERSION};
+use super::query::{CONNECTOR_CLASS, HAVING_REPLACED, INPUT_DELAY, STATEMENTS, StoredQuery, VERSION};
 use super::task::QueryApplication;
 use ottla_connector::plugin::{Code, Instance, Opened, PluginType};
 use ottla_connector::{About, Connector, Done, Fault, Kind, Properties, Setting};
@@ -17,6 +17,8 @@ const ROWS: &[Setting] = &[
     Setting::new(VERSION, Kind::Int, "").required().doc("The version of the planner, which decides the layout of the state."),
     Setting::new(INPUT_DELAY, Kind::Long, "0")
         .doc("How long after their time rows come from outer joins in earlier queries. `CREATE … AS` writes it."),
+    Setting::new(HAVING_REPLACED, Kind::Boolean, "false")
+        .doc("Whether the result may have rows that have passed another `HAVING`. `OR REPLACE` writes it."),
     REGISTRY_URL,
 ];
 

@@ -3,6 +3,7 @@
 mod chain;
 mod connector;
 mod ended;
+mod expired;
 mod follower;
 mod gaps;
 mod indexer;

@@ -19,12 +19,17 @@ pub const CONNECTOR_CLASS: &str = "SqlQuery";
 
 /// Says how the statements are planned, and which stores, topics and bytes their state has.
 pub(super) const VERSION: &str = "sql.version";
-/// The version of a new query. Before it, a join by a foreign key has a cycle of sub-topologies, and no JSON is refused as mixed.
-pub(crate) const NEWEST_VERSION: u8 = 3;
+/// The version of a new query.
+pub(crate) const NEWEST_VERSION: u8 = VERSION_WITH_PROGRESS;
+/// Before it, a query may have run without a progress topic, and a long window has ksqlDB's default grace.
+pub(super) const VERSION_WITH_PROGRESS: u8 = 4;
+/// Before it, a join by a foreign key has a cycle of sub-topologies, and no JSON is refused as mixed.
+const VERSION_WITH_TIMELY_JOINS: u8 = 3;
 /// A query of version 1 has the plan of this one. It gets stamps at its next start.
 pub(super) const VERSION_WITH_STAMPS: u8 = 2;
 pub(crate) const STATEMENTS: &str = "sql.statements";
 pub(super) const INPUT_DELAY: &str = "sql.input.delay.ms";
+pub(super) const HAVING_REPLACED: &str = "sql.having.replaced";
 
 /// The settings that the worker reads itself, so that an operator can also change them in Connect.
 const OF_WORKER: [&ottla_connector::Setting; 3] = [&settings::TOLERANCE, &settings::DEAD_LETTERS, &settings::TASKS];
@@ -44,6 +49,8 @@ pub(crate) struct StoredQuery {
     pub(crate) version: u8,
     /// The least delay of its sources' rows. Only queries of version 2 have one.
     pub(crate) input_delay_ms: i64,
+    /// Whether the result may have rows that have passed another `HAVING`.
+    pub(crate) is_having_replaced: bool,
 }
 
 /// Returns the consumer group of a query. It is also the start of the names of its internal topics.
@@ -74,7 +81,7 @@ impl StoredQuery {
         let all = own
             .into_iter()
             .chain(of_worker)
-            .chain([(INPUT_DELAY, &*delay)])
+            .chain([(INPUT_DELAY, &*delay), (HAVING_REPLACED, if self.is_having_replaced { "true" } else { "" })])
             .map(|(name, value)| (name.to_owned(), value.to_owned()));
         all.filter(|(_, value)| !value.is_empty()).chain([("topics".to_owned(), topics.join(","))]).collect()
     }
@@ -92,6 +99,7 @@ impl StoredQuery {
         let mut query =
             StoredQuery::of_script(&statements.join(";\n"), setting("name")).map_err(|why| damaged(&why))?;
         query.version = version.max(VERSION_WITH_STAMPS);
+        query.is_having_replaced = setting(HAVING_REPLACED).eq_ignore_ascii_case("true");
         if !setting(INPUT_DELAY).is_empty() {
             query.input_delay_ms =
                 setting(INPUT_DELAY).parse().map_err(|_| SqlError::new(format!("{INPUT_DELAY} is no number")))?;
@@ -129,6 +137,7 @@ impl StoredQuery {
                         settings,
                         version: NEWEST_VERSION,
                         input_delay_ms: 0,
+                        is_having_replaced: false,
                     });
                 }
                 _ => break,
@@ -139,9 +148,14 @@ impl StoredQuery {
 
     /// Plans the query, with its outputs in the order and with the types of the target's columns.
     pub(crate) fn plan(&self) -> Checked<QueryPlan> {
-        let rules = BindingRules { admits_mixed_json: self.version < NEWEST_VERSION, ..BindingRules::default() };
+        let rules =
+            BindingRules { admits_mixed_json: self.version < VERSION_WITH_TIMELY_JOINS, ..BindingRules::default() };
         let mut plan = plan_by(&self.select, self.sources.clone(), &self.types, rules, &self.settings)?;
-        plan.has_timely_foreign_joins = self.version >= NEWEST_VERSION;
+        plan.has_timely_foreign_joins = self.version >= VERSION_WITH_TIMELY_JOINS;
+        if let Some(grouping) = &mut plan.grouping {
+            grouping.has_ksqldb_grace = self.version < VERSION_WITH_PROGRESS;
+            grouping.is_having_replaced = self.is_having_replaced;
+        }
         let Relation { name, key, value, .. } = &self.target;
         let misfit = |why: String| self.select.span.error(format!("the result does not fit {name}: {why}"));
         let types =
@@ -171,6 +185,12 @@ impl StoredQuery {
             plan.outputs.push(output);
         }
         outputs.first().map_or(Ok(plan), |extra| Err(misfit(format!("{name} has no column {}", extra.name))))
+    }
+
+    /// Returns how far the tables run ahead of the stream that joins them by time.
+    pub(crate) fn table_lead_ms(&self) -> i64 {
+        let joins_by_time = self.plan().is_ok_and(|plan| !plan.joined_tables().is_empty());
+        if joins_by_time { self.settings.number(&settings::JOIN_WAIT) } else { 0 }
     }
 
     /// Returns the topics of its sources and of its result.
@@ -222,6 +242,17 @@ mod tests {
         assert_eq!(rules(""), [GapRule::Count, GapRule::Fail]);
         assert_eq!(rules("SET 'table.history.check'='true';"), [GapRule::Fail; 2]);
         assert_eq!(rules("SET 'table.history.check'='false';"), [GapRule::Ignore; 2]);
+    }
+
+    #[test]
+    fn only_a_new_daily_window_has_a_day_of_grace() {
+        let script = "CREATE STREAM s (k STRING KEY, v INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+            CREATE TABLE r (k STRING PRIMARY KEY, n BIGINT)
+              WITH (KAFKA_TOPIC='r', VALUE_FORMAT='JSON', PARTITIONS=1, WINDOW_TYPE='TUMBLING', WINDOW_SIZE='1 DAY');
+            SELECT k, COUNT(*) AS n FROM s WINDOW TUMBLING (SIZE 1 DAY) GROUP BY k";
+        let query = StoredQuery::of_script(script, "q").unwrap();
+        let grace_ms = |version| StoredQuery { version, ..query.clone() }.plan().unwrap().grouping?.grace_ms();
+        assert_eq!([3, 4].map(grace_ms), [Some(0), Some(86_400_000)]);
     }
 
     #[test]

@@ -1,13 +1,16 @@
 //! What an operator can do about a query whose topics do not fit its committed offsets.
 
 use crate::settings::TOLERANCE;
-use ottla_streams::IntegrityError;
+use ottla_streams::{IntegrityError, progress_topic};
 
 const ANEW: &str = "DROP the query, and create it anew";
 
 /// Returns the cause with its remedies.
 pub(super) fn of_lost_data(error: &IntegrityError, group: &str) -> String {
     match error {
+        IntegrityError::Missing { topic } | IntegrityError::Recreated { topic } if *topic == progress_topic(group) => {
+            format!("{error}. RESUME the query, which writes that topic anew from the offsets of its group")
+        }
         IntegrityError::Missing { .. } => format!("{error}. Restore it from a backup, or {ANEW}"),
         IntegrityError::Unread { place, .. } if !place.topic.starts_with(group) => format!(
             "{error}. To go on without them, SET '{}'='all', and repeat the statement of the query with OR REPLACE",

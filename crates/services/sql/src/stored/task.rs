@@ -8,7 +8,7 @@ use super::gaps::await_gaps;
 use super::indexer::start_index;
 use super::note::TaskNote;
 use super::present::{TableWriter, await_tables};
-use super::query::StoredQuery;
+use super::query::{StoredQuery, VERSION_WITH_PROGRESS};
 use crate::error::Checked;
 use crate::formats::{RemoteSchemas, SchemaStore};
 use crate::plan::HistoryGaps;
@@ -49,6 +49,7 @@ struct InstanceProgress {
     /// Since the start of the instance.
     counts: RecordCounts,
     time: TimeReport,
+    deleted_unread: u64,
 }
 
 impl Application for QueryApplication {
@@ -75,6 +76,7 @@ impl Application for QueryApplication {
 impl QueryApplication {
     async fn follow_catalog(&self, task: &ApplicationTask) -> Done<CatalogFollower> {
         let mut catalog = CatalogFollower::start(task).await?;
+        self.query.check_offsets_remain(&catalog.client, &task.group).await?;
         catalog.has_history = self.query.has_promised_history(&catalog.client, &self.schemas(task)?).await?;
         Ok(catalog)
     }
@@ -95,13 +97,13 @@ impl QueryApplication {
             gaps = tables => gaps,
             () = Box::pin(catalog.until_changed(&self.query)) => return Ok(ControlFlow::Continue(())),
         };
-        let early_rows = Arc::<EarlyRows>::default();
-        let input_delay_ms = Some(catalog.chains().input_delay_ms(&self.query).map_err(Fault::stuck)?);
+        let additions = catalog.chains().additions(&self.query).map_err(Fault::stuck)?;
+        let early_rows = additions.early_rows.clone();
         let result_style = self.query.target.style(&catalog.client).await;
         if let Some(doubt) = &result_style.doubt {
             tracing::warn!("{doubt}");
         }
-        let additions = TaskAdditions { result_style, input_delay_ms, early_rows: early_rows.clone() };
+        let additions = TaskAdditions { result_style, ..additions };
         let topology = self.query.task_topology(schemas.clone(), additions, gaps).map_err(Fault::stuck)?;
         let _denial = catalog.is_denied.then(|| begin_wait(&format!(
                 "The worker may not read {CATALOG_TOPIC}, so the query does not wait for queries that write its sources. Give the worker's login the right Read on that topic."
@@ -188,6 +190,7 @@ impl QueryApplication {
         let streams = streams
             .lineage(catalog.chains().lineage(&self.query, schemas).map_err(Fault::stuck)?)
             .set("ottla.time.model", if is_ordered { "ordered" } else { "watermarks" })
+            .set("ottla.time.table.lead.ms", self.query.table_lead_ms())
             .set("ottla.time.idle.ms", self.query.settings.text(&IDLE));
         Ok(if needs_history { streams.set(CACHE.name, 0) } else { streams })
     }
@@ -207,6 +210,10 @@ impl QueryApplication {
             .set("allow.auto.create.topics", false)
             .set("state.dir", &task.state_dir)
             .set("ottla.topics.check", if settings.is(&TOLERANCE, "all") { "topics" } else { "records" })
+            .set(
+                "ottla.progress.topic",
+                if self.query.version < VERSION_WITH_PROGRESS { "optional" } else { "required" },
+            )
             .set("ottla.commit.backlog.ms", if settings.is_set(&COMMIT_INTERVAL) { 0 } else { BACKLOG_COMMIT_MS })
             .set("isolation.level", "read_committed")
             .set("ottla.start.timeout.ms", START_TIMEOUT_MS)
@@ -242,7 +249,11 @@ impl QueryApplication {
                 skipped: skipped.saturating_sub(last.counts.skipped),
                 dropped: dropped.saturating_sub(last.counts.dropped),
             });
-            note.update(now.counts, &now.time, early_rows.warnings(false), clock.monotonic());
+            let mut warnings = early_rows.warnings(false);
+            if now.deleted_unread > 0 {
+                warnings.push(format!("Offsets were deleted before they were processed: {}.", now.deleted_unread));
+            }
+            note.update(now.counts, &now.time, warnings, clock.monotonic());
             last = now;
         }
     }
@@ -265,6 +276,7 @@ fn run_instance(
                 has_run: it.has_run || running.state() == State::Running,
                 counts,
                 time: running.time_report(),
+                deleted_unread: running.deleted_unread(),
             }
         });
         if let Ok(Wake::Stop) = wakes.recv_timeout(POLL_INTERVAL) {

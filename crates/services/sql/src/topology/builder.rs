@@ -49,6 +49,12 @@ pub(crate) struct TaskAdditions {
     /// How long after their time rows can come from earlier queries. None if the rows have no stamps.
     pub(crate) input_delay_ms: Option<i64>,
     pub(crate) early_rows: Arc<EarlyRows>,
+    /// `table.join.grace.ms`.
+    pub(crate) join_grace_ms: i64,
+    /// `table.join.wait.ms`.
+    pub(crate) table_lead_ms: i64,
+    /// The topics that other queries write.
+    pub(crate) derived_topics: Vec<String>,
 }
 
 pub(super) struct QueryBuilder<'a> {

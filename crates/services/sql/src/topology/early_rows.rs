@@ -1,10 +1,12 @@
 //! Counts the rows of a stream that miss their partner, because the table gets or writes it only at a later time.
 
 use super::row::SqlRow;
+use crate::settings::{JOIN_GRACE, JOIN_WAIT};
 use crate::types::{RowKey, row_bytes};
 use ottla_connector::Value;
 use parking_lot::Mutex;
 use std::collections::HashMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Only so many keys are remembered, so that a count for a warning never makes a query fail.
@@ -19,6 +21,12 @@ pub(crate) struct EarlyRows {
     count: AtomicU64,
     /// The number of rows whose time is in a gap of their table.
     in_gaps: AtomicU64,
+    /// The number of rows that are older than the history of their table.
+    beyond_grace: AtomicU64,
+    /// The latest time of a joined row, by a hash of its join and key. Lock order: a leaf.
+    joined_until: Mutex<HashMap<u16, i64>>,
+    /// The number of changes that came after such a row, although they are not newer.
+    late_changes: AtomicU64,
 }
 
 impl EarlyRows {
@@ -40,7 +48,45 @@ impl EarlyRows {
             .map(|(rows, count)| {
                 format!("{rows}: {count}. To join the present rows, write AS OF NOW behind the table.")
             })
+            .chain(self.disorder_warnings())
             .collect()
+    }
+
+    fn disorder_warnings(&self) -> impl Iterator<Item = String> {
+        let kinds = [
+            (
+                "Rows came later than the grace of their join, and may have met a newer partner",
+                &self.beyond_grace,
+                JOIN_GRACE,
+            ),
+            (
+                "Changes of a table came out of order, so rows may have met an outdated partner",
+                &self.late_changes,
+                JOIN_WAIT,
+            ),
+        ];
+        kinds.into_iter().filter_map(|(rows, count, setting)| {
+            let count = count.load(Ordering::Relaxed);
+            (count > 0)
+                .then(|| format!("{rows}: {count}. For exact rows, create the query with a larger {}.", setting.name))
+        })
+    }
+
+    /// Notes that a row with the time `own` meets the table's row of the time `met`.
+    pub(super) fn note_lookup(&self, join: usize, key: &SqlRow, own: i64, met: i64) {
+        self.beyond_grace.fetch_add(u64::from(own < met), Ordering::Relaxed);
+        let mut joined_until = self.joined_until.lock();
+        let latest = joined_until.entry(key_hash(join, key)).or_insert(own);
+        *latest = own.max(*latest);
+    }
+
+    pub(super) fn note_late_change(&self, join: usize, key: &SqlRow, time: i64) {
+        let is_missed = self.joined_until.lock().get(&key_hash(join, key)).is_some_and(|latest| *latest >= time);
+        self.late_changes.fetch_add(u64::from(is_missed), Ordering::Relaxed);
+    }
+
+    pub(super) fn note_early_row(&self) {
+        self.count.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(super) fn note_row_in_gap(&self) {
@@ -65,4 +111,8 @@ impl EarlyRows {
 
 fn key_in_join(join: usize, key: &SqlRow) -> RowKey {
     RowKey([Value::Int64(join as i64)].into_iter().chain(key.values().iter().cloned()).collect())
+}
+
+fn key_hash(join: usize, key: &SqlRow) -> u16 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(key_in_join(join, key)) as u16
 }

@@ -128,8 +128,15 @@ impl QueryBuilder<'_> {
     fn projected<K: Data>(&self, groups: &KTable<K, SqlRow>, key: fn(&K) -> SqlRow) -> RowStream {
         let evaluator = self.evaluator.clone();
         let result = move |own: &K, states: &[Value]| evaluator.result(key(own).values(), states);
-        let is_final = self.evaluator.grouping().is_final;
-        let changes = changes(&recomputed(groups, result, self.evaluator.plan.having.is_some()), key);
+        let Grouping { is_final, is_having_replaced, .. } = *self.evaluator.grouping();
+        let changes = if is_having_replaced {
+            // The former state of a group does not show whether its row was written, so each change that fails deletes the row.
+            let has_failed = |row: &SqlRow| matches!(row, SqlRow::Values(values) if values.is_empty());
+            changes(&recomputed(groups, result, false), key)
+                .map_values(move |_, row| if has_failed(row) { SqlRow::Null } else { row.clone() })
+        } else {
+            changes(&recomputed(groups, result, self.evaluator.plan.having.is_some()), key)
+        };
         // A final result that fails HAVING was never written, so there is nothing to delete.
         if is_final { changes.filter(|_, row| *row != SqlRow::Null) } else { changes }
     }

@@ -1,7 +1,7 @@
 //! The operators of joins.
 
 use super::builder::{Execution, QueryBuilder};
-use super::history::earlier_partner;
+use super::history::{as_struct, earlier_partner};
 use super::null_parts::{marked, unmarked};
 use super::row::SqlRow;
 use super::steps::{RowFlow, RowSink, RowStream, RowTable, recomputed, step, without_failed};
@@ -112,6 +112,8 @@ impl QueryBuilder<'_> {
         let plan = &self.evaluator.plan;
         let (is_inner, is_by_time) = (plan.joins[at - 1].kind == JoinKind::Inner, !plan.sources[at].is_present);
         let (filling, joining) = (self.additions.early_rows.clone(), self.additions.early_rows.clone());
+        let history = self.table_history(at);
+        let changes = history.as_ref().map_or(changes.clone(), |history| history.newest_changes(&changes));
         // This branch is the first, so it gets each change before the table does.
         let announced = changes.peek(move |key, row| {
             if *row != SqlRow::Null {
@@ -119,13 +121,15 @@ impl QueryBuilder<'_> {
             }
         });
         let table = RowFlow::Records(changes).table(store);
-        let (records, history) = (self.outside_of_gaps(records, at), self.table_history(at));
+        let records = self.outside_of_gaps(records, at);
         history.iter().for_each(|history| history.record(&announced, &table));
         let records = history.map_or(records.clone(), |history| history.look_back(&records));
         let joined = records.left_join_table(&table, move |key, own, present| {
             let earlier = earlier_partner(own, widths.0[0]);
             let row = earlier.as_ref().map_or(present, Option::as_ref);
-            if row.is_none() && is_by_time {
+            if row.is_none() && present.is_some() {
+                joining.note_early_row();
+            } else if row.is_none() && is_by_time {
                 joining.note_unmatched(at, key);
             }
             if row.is_none() && is_inner { SqlRow::Null } else { widths.row(Some(own), row) }
@@ -165,10 +169,7 @@ impl QueryBuilder<'_> {
         name: &str,
     ) -> [RowFlow; 2] {
         let tagged = |rows: RowFlow, is_right: bool| {
-            rows.records().map_values(move |_, row| {
-                let own = if let SqlRow::Values(values) = row { Value::Struct(values.clone()) } else { Value::Null };
-                SqlRow::Values(vec![Value::Boolean(is_right), own])
-            })
+            rows.records().map_values(move |_, row| SqlRow::Values(vec![Value::Boolean(is_right), as_struct(row)]))
         };
         let both = RowFlow::Records(tagged(left, false).merge(&tagged(right, true)));
         let both = self.repartitioned(both, true, placement, name).records();

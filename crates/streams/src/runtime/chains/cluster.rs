@@ -59,7 +59,13 @@ fn application(scenario: &ChainScenario, at: usize, cache_bytes_max: usize, has_
         handler: Arc::new(|_| Decision::Fail),
         dead_letters: None,
         limits: Limits::default(),
-        time: Some(TimeRules { orders_all, idle_ms: IDLE_MS, stages, spill_dir: std::env::temp_dir() }),
+        time: Some(TimeRules {
+            orders_all,
+            idle_ms: IDLE_MS,
+            table_lead_ms: 0,
+            stages,
+            spill_dir: std::env::temp_dir(),
+        }),
     })
 }
 

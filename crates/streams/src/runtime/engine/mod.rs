@@ -164,7 +164,7 @@ impl Common {
         if self.is_internal(topic) { Extractor::SkipInvalid } else { self.extractor }
     }
 
-    fn is_internal(&self, topic: &str) -> bool {
+    pub(super) fn is_internal(&self, topic: &str) -> bool {
         self.shape.internal.iter().any(|internal| internal.name == topic)
     }
 }

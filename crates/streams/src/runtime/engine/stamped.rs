@@ -21,7 +21,7 @@ impl Common {
     }
 
     pub(super) fn timeline(&self, id: TaskId, task: &Task, inputs: &[Input]) -> Option<TaskTimeline> {
-        let TimeRules { stages, orders_all, .. } = self.time.as_ref()?;
+        let TimeRules { stages, orders_all, table_lead_ms, .. } = self.time.as_ref()?;
         let clock = |input: &Input| {
             let writers = stages.writers(writer_id(&self.application, id.group), &input.topic);
             let role = match (self.is_internal(&input.topic), stages.is_table(&input.topic)) {
@@ -30,7 +30,7 @@ impl Common {
                 (false, true) => InputRole::Table(stages.rank(&input.topic)),
                 (false, false) => InputRole::Stream(stages.rank(&input.topic)),
             };
-            InputClock::new(input.place(), role, writers)
+            InputClock::new(input.place(), role, writers, *table_lead_ms)
         };
         let has_state = !task.stores.is_empty();
         // The new stamp of a result is the largest time so far, which depends on the order of the rows.

@@ -369,7 +369,13 @@ fn stream_time_goes_on_from_the_last_processed_stamp_and_not_from_a_row_that_wai
     let topology = builder.build().unwrap();
     let open = || {
         let stages = StageGraph::new(&topology.0, "app", &Lineage::default());
-        let time = Some(TimeRules { orders_all: true, idle_ms: 2000, stages, spill_dir: std::env::temp_dir() });
+        let time = Some(TimeRules {
+            orders_all: true,
+            idle_ms: 2000,
+            table_lead_ms: 0,
+            stages,
+            spill_dir: std::env::temp_dir(),
+        });
         let mut engine = Engine::new(Arc::new(Common { time, ..common(topology.clone()) }), None, Arc::default());
         engine.set_clock(1000);
         engine.open(TASK).unwrap();

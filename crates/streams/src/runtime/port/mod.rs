@@ -46,6 +46,11 @@ impl Running {
         self.shared.reports.lock().values().map(|thread| thread.counts.dropped).sum()
     }
 
+    /// Returns how many offsets of the inputs this instance has passed because they were deleted, as by retention.
+    pub fn deleted_unread(&self) -> u64 {
+        self.shared.unread.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Returns the metrics of this instance in Prometheus' text format, under the names that Kafka Streams has for them.
     pub fn metrics(&self) -> String {
         View(self.shared.clone()).metrics()

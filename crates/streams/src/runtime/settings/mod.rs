@@ -9,7 +9,7 @@ pub(super) use clients::{Clients, Role};
 use super::engine::{Extractor, Idling};
 use super::error::StreamsError;
 use super::time::TimeModel;
-use super::topics::integrity::CheckLevel;
+use super::topics::integrity::{CheckLevel, ProgressRule};
 use super::topics::{TaskId, TopicSettings};
 use ottla_client::config::consumer::MAX_POLL_INTERVAL_MS;
 use ottla_client::config::producer::TRANSACTION_TIMEOUT_MS;
@@ -113,6 +113,12 @@ const EMIT_INTERVAL_MS: Setting = Setting::new("ottla.emit.interval.ms", Kind::L
 const TOPICS_CHECK: Setting = Setting::new("ottla.topics.check", Kind::String, "auto").valid(Valid::OneOf(CheckLevel::NAMES)).doc(
     "Which losses stop the application. With state, those of its internal topics and of the sources that they depend on. With topics, also those of any source or result. With records, also unread records that retention has deleted. The value auto means state with exactly_once_v2, and otherwise off.",
 );
+const PROGRESS_TOPIC: Setting = Setting::new("ottla.progress.topic", Kind::String, "off").valid(Valid::OneOf(ProgressRule::NAMES)).doc(
+    "Whether each commit also goes to a compacted topic, from which tasks go on when the group's offsets have expired. With optional, the application also runs if that topic cannot be created. It needs ottla.topics.check.",
+);
+const TABLE_LEAD_MS: Setting = Setting::new("ottla.time.table.lead.ms", Kind::Long, "0").valid(Valid::AtLeast(0)).doc(
+    "With watermarks, the rows of tables are processed so much earlier than the rows of streams with the same stamp. Reset the application to change it.",
+);
 const TASK_TIMEOUT_MS: Setting = Setting::new("task.timeout.ms", Kind::Long, "300000").valid(Valid::AtLeast(0)).doc(
     "Time that tasks keep trying after a request has timed out. With exactly_once_v2, they try without end if it is not set.",
 );
@@ -147,6 +153,7 @@ const OWN: &[Setting] = &[
     QUERY_ISOLATION,
     TOPOLOGY_CHANGED,
     TOPICS_CHECK,
+    PROGRESS_TOPIC,
     ACCEPTABLE_RECOVERY_LAG,
     MAX_WARMUP_REPLICAS,
     PROBING_INTERVAL_MS,
@@ -154,6 +161,7 @@ const OWN: &[Setting] = &[
     TASK_SKEW_MAX_MS,
     TIME_MODEL,
     TIME_IDLE_MS,
+    TABLE_LEAD_MS,
     EMIT_INTERVAL_MS,
     NUM_STANDBY_REPLICAS,
     PURGE_INTERVAL_MS,
@@ -212,6 +220,7 @@ pub(super) struct Options {
     pub(super) skew_max_ms: Option<i64>,
     pub(super) time_model: TimeModel,
     pub(super) time_idle_ms: i64,
+    pub(super) table_lead_ms: i64,
     pub(super) emit_interval_ms: i64,
     pub(super) replication: i16,
     /// Whether a new store may begin empty beside the state of an unknown one.
@@ -297,6 +306,7 @@ impl Given {
             skew_max_ms: Some(self.number(&TASK_SKEW_MAX_MS)?).filter(|ms| *ms >= 0 && time_model == TimeModel::Kafka),
             time_model,
             time_idle_ms: self.number(&TIME_IDLE_MS)?,
+            table_lead_ms: self.number(&TABLE_LEAD_MS)?,
             emit_interval_ms: self.number(&EMIT_INTERVAL_MS)?,
             idling: Idling::of_setting(self.number(&MAX_TASK_IDLE_MS)?),
             replication: i16::try_from(self.number(&REPLICATION_FACTOR)?).unwrap_or(-1),
@@ -342,7 +352,12 @@ impl Given {
         let all = self.0.iter().filter_map(|(name, value)| Some((of_topics(name)?.to_owned(), value.clone())));
         let is_exactly_once = self.text(&PROCESSING_GUARANTEE)? == EXACTLY_ONCE;
         let check_level = CheckLevel::of_setting(&self.text(&TOPICS_CHECK)?, is_exactly_once);
+        let progress = ProgressRule::of_setting(&self.text(&PROGRESS_TOPIC)?);
+        if progress != ProgressRule::Off && check_level == CheckLevel::Off {
+            return Err(Fault(format!("{} needs {}=state or more", PROGRESS_TOPIC.name, TOPICS_CHECK.name)).into());
+        }
         Ok(TopicSettings {
+            progress,
             all: all.collect_tree(),
             has_retention: self.time_model()? == TimeModel::Kafka,
             additional_retention_ms: self.number(&ADDITIONAL_RETENTION_MS)?,

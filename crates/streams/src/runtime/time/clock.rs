@@ -3,7 +3,7 @@
 use super::planted::TimeBug;
 use super::saved::SavedInput;
 use super::survey::TimeSurvey;
-use crate::chain::{RawRecord, RowOrder, StampHeader, name_hash, plausible};
+use crate::chain::{RawRecord, RowOrder, STREAM_RANK, StampHeader, TABLE_RANK, name_hash, plausible};
 use ottla_client::TopicPartition;
 
 /// The writer of rows without a valid header.
@@ -60,6 +60,8 @@ pub(in crate::runtime) struct InputClock {
     place: TopicPartition,
     topic_hash: u32,
     role: InputRole,
+    /// The stamps of tables are lowered by so much at their source.
+    table_lead_ms: i64,
     writers: Vec<WriterClock>,
     /// The offset behind the last record that was read, or -1.
     pub(super) read: i64,
@@ -88,6 +90,11 @@ impl From<RawRecord> for ArrivedRecord {
     }
 }
 
+/// A stamp does not fall below 0, and the watermark -1 stays.
+fn lowered(stamp: i64, lead_ms: i64) -> i64 {
+    stamp.saturating_sub(lead_ms).max(stamp.min(0))
+}
+
 impl WriterClock {
     fn new(writer: u32, is_known: bool) -> WriterClock {
         let bound = RowOrder::FIRST;
@@ -104,13 +111,19 @@ impl WriterClock {
 
 impl InputClock {
     /// `known` are the stages that write the partition.
-    pub(in crate::runtime) fn new(place: TopicPartition, role: InputRole, known: &[u32]) -> InputClock {
+    pub(in crate::runtime) fn new(
+        place: TopicPartition,
+        role: InputRole,
+        known: &[u32],
+        table_lead_ms: i64,
+    ) -> InputClock {
         let mut writers: Vec<_> = known.iter().map(|writer| WriterClock::new(*writer, true)).collect();
         writers.extend(known.is_empty().then(|| WriterClock::new(FOREIGN, false)));
         InputClock {
             topic_hash: name_hash(&place.topic),
             place,
             role,
+            table_lead_ms,
             writers,
             read: -1,
             read_before: -1,
@@ -156,8 +169,9 @@ impl InputClock {
         let stamped = match header {
             Some(header) => {
                 let order = self.placed(header.order, own, header.writer);
-                self.writer(header.writer).raise(RowOrder::before(header.watermark));
-                self.largest = self.largest.max(header.watermark);
+                let watermark = lowered(header.watermark, self.lead_ms());
+                self.writer(header.writer).raise(RowOrder::before(watermark));
+                self.largest = self.largest.max(watermark);
                 Some((order, false))
             }
             None if offset < self.foreign_done.0 => None,
@@ -185,6 +199,16 @@ impl InputClock {
         }
     }
 
+    fn lead_ms(&self) -> i64 {
+        if matches!(self.role, InputRole::Table(_)) { self.table_lead_ms } else { 0 }
+    }
+
+    /// Returns the stamp of a row without the lead of tables. The stamp 0 stands before all times.
+    pub(super) fn source_stamp(&self, order: RowOrder) -> i64 {
+        let has_lead = (TABLE_RANK..STREAM_RANK).contains(&order.rank) && order.stamp > 0;
+        order.stamp.saturating_add(if has_lead { self.table_lead_ms } else { 0 })
+    }
+
     pub(super) fn is_feedback(&self) -> bool {
         self.role == InputRole::Feedback
     }
@@ -198,7 +222,7 @@ impl InputClock {
                 if std::mem::replace(&mut self.last_writer, writer) != writer {
                     self.table_floor = self.largest;
                 }
-                RowOrder { stamp: order.stamp.max(self.table_floor), rank, ..own }
+                RowOrder { stamp: lowered(order.stamp, self.table_lead_ms).max(self.table_floor), rank, ..own }
             }
         }
     }
@@ -215,8 +239,8 @@ impl InputClock {
         }
     }
 
-    pub(super) fn note_foreign_done(&mut self, offset: i64, stamp: i64) {
-        self.foreign_done = (offset + 1, stamp);
+    pub(super) fn note_foreign_done(&mut self, offset: i64, order: RowOrder) {
+        self.foreign_done = (offset + 1, self.source_stamp(order));
     }
 
     /// Whether the record at an offset was read before the restart.
@@ -243,6 +267,7 @@ impl InputClock {
 
     pub(super) fn learn(&mut self, survey: &TimeSurvey<'_>, idle_ms: i64) {
         let (end, now) = (survey.newest.end(&self.place), survey.now());
+        let lead_ms = self.lead_ms();
         self.aged_end = survey.aged.and_then(|sample| sample.end(&self.place)).unwrap_or(-1);
         for writer in &mut self.writers {
             let risen_at = *writer.risen_at.get_or_insert(now);
@@ -254,7 +279,7 @@ impl InputClock {
             if let Some((end, progress)) =
                 end.zip(progress).filter(|(end, _)| writer.pending.is_none_or(|old| old.0 >= *end))
             {
-                writer.pending = Some((end, progress.watermark));
+                writer.pending = Some((end, lowered(progress.watermark, lead_ms)));
             }
         }
         // A writer that has gone would hold back each later backlog up to its end.

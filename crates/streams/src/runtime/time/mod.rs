@@ -59,6 +59,8 @@ pub(super) struct TimeRules {
     pub(super) orders_all: bool,
     /// Time after which a partition whose stamp does not rise is idle.
     pub(super) idle_ms: i64,
+    /// `ottla.time.table.lead.ms`.
+    pub(super) table_lead_ms: i64,
     pub(super) stages: StageGraph,
     /// Where rows wait that do not fit into memory.
     pub(super) spill_dir: PathBuf,

@@ -143,7 +143,7 @@ impl TaskTimeline {
     /// Makes a row the one at hand. Returns how many further rows of its input have got a later time than their own.
     pub(in crate::runtime) fn begin(&mut self, row: &StampedRow, stamps: &TaskStamps) -> u64 {
         if row.is_foreign {
-            self.inputs[row.input].note_foreign_done(row.record.offset, row.order.stamp);
+            self.inputs[row.input].note_foreign_done(row.record.offset, row.order);
         }
         stamps.begin_row(row.order.stamp.max(self.watermark));
         self.move_origin(row.order, stamps);
@@ -154,7 +154,7 @@ impl TaskTimeline {
             );
         }
         // A row with the time 0 holds at any time.
-        let is_behind = (1..self.watermark).contains(&row.order.stamp) && !input.is_feedback();
+        let is_behind = (1..self.watermark).contains(&input.source_stamp(row.order)) && !input.is_feedback();
         std::mem::take(&mut input.displaced).max(is_behind.into())
     }
 

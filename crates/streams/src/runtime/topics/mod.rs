@@ -8,7 +8,7 @@ mod shape;
 use super::error::StreamsError;
 use super::settings::Options;
 use crate::plan::Plan;
-use integrity::StartCheck;
+use integrity::{ProgressRule, StartCheck, progress_topic};
 use ottla_client::{Client, Route};
 use ottla_host::{CollectTree, Host};
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
@@ -62,10 +62,39 @@ pub(super) async fn prepare(
         if tries == 0 && !options.accepts_change {
             renamed::check(client, application, &shape, &missing).await?;
         }
-        create(client, &missing, options, tries >= TRIES_MAX).await?;
+        let missing = missing.iter().map(|it| creatable(&it.name, it.partitions, options.topics.of(it), options));
+        create(client, missing.collect(), tries >= TRIES_MAX).await?;
         tries += 1;
         host.tasks.sleep_until(host.clock.monotonic() + PAUSE).await;
     }
+}
+
+/// Creates the progress topic unless it exists. Returns `Off` if the application runs without it.
+///
+/// An empty topic can replace a deleted one, because the first commit of each task writes all its offsets.
+pub(super) async fn prepare_progress(
+    client: &Client,
+    application: &str,
+    options: &Options,
+) -> Result<ProgressRule, StreamsError> {
+    let rule = options.topics.progress;
+    let name = progress_topic(application);
+    let mut tries = 0;
+    while rule != ProgressRule::Off && partitions(client, [&*name].into_iter()).await?.is_empty() {
+        if tries > 0 {
+            client.host().sleep(PAUSE).await;
+        }
+        let topic = creatable(&name, 1, options.topics.of_progress(), options);
+        match create(client, vec![topic], tries >= TRIES_MAX).await {
+            Err(error @ StreamsError::Create { .. }) if rule == ProgressRule::Optional => {
+                tracing::warn!(%error, "the application runs without a progress topic, so its offsets can expire");
+                return Ok(ProgressRule::Off);
+            }
+            created => created?,
+        }
+        tries += 1;
+    }
+    Ok(rule)
 }
 
 /// Finds the topics that match the patterns of sources.
@@ -104,23 +133,26 @@ async fn partitions<'a>(
     Ok(reply.body().map_err(StreamsError::Answer)?.topics.iter().filter_map(count).collect_tree())
 }
 
-/// Asks the controller to make topics. Only a refusal that will last is an error, unless this is the last try.
-async fn create(
-    client: &Client,
-    topics: &[&InternalTopic],
+fn creatable(
+    name: &str,
+    partitions: i32,
+    settings: BTreeMap<String, String>,
     options: &Options,
-    is_last: bool,
-) -> Result<(), StreamsError> {
+) -> CreatableTopic<'static> {
     let setting =
         |(name, value): (String, String)| CreatableTopicConfig { name: name.into(), value: Some(value.into()) };
-    let topic = |topic: &&InternalTopic| CreatableTopic {
-        name: topic.name.clone().into(),
-        num_partitions: topic.partitions,
+    CreatableTopic {
+        name: name.to_owned().into(),
+        num_partitions: partitions,
         replication_factor: options.replication,
-        configs: options.topics.of(topic).into_iter().map(setting).collect(),
+        configs: settings.into_iter().map(setting).collect(),
         ..CreatableTopic::default()
-    };
-    let request = CreateTopicsRequest { topics: topics.iter().map(topic).collect(), ..CreateTopicsRequest::default() };
+    }
+}
+
+/// Asks the controller to make topics. Only a refusal that will last is an error, unless this is the last try.
+async fn create(client: &Client, topics: Vec<CreatableTopic<'static>>, is_last: bool) -> Result<(), StreamsError> {
+    let request = CreateTopicsRequest { topics, ..CreateTopicsRequest::default() };
     let reply = match client.call(&Route::Controller, &request).await {
         Ok(reply) => reply,
         Err(error) if is_last => return Err(error.into()),

@@ -1,5 +1,6 @@
 //! Whether the state of an application is found under the names that its topology has now.
 
+use super::integrity::progress_topic;
 use super::{InternalTopic, Shape};
 use crate::runtime::StreamsError;
 use crate::stores::changelog_of;
@@ -35,7 +36,8 @@ fn store_of<'a>(application: &str, topic: &'a str) -> Option<&'a str> {
 /// Returns the stores that have a changelog topic and are not in the topology.
 async fn orphans(client: &Client, application: &str, shape: &Shape) -> Result<Vec<String>, RequestError> {
     let topics = client.admin().list(Topics::all()).await?;
-    let is_known = |name: &str| shape.internal.iter().any(|topic| topic.name == name);
+    let is_known =
+        |name: &str| name == progress_topic(application) || shape.internal.iter().any(|topic| topic.name == name);
     let left = topics.iter().filter(|topic| !is_known(&topic.name));
     let mut left: Vec<&str> = left.filter_map(|topic| store_of(application, &topic.name)).collect();
     if !left.is_empty() {

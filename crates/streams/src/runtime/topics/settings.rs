@@ -1,7 +1,7 @@
 //! The settings with which internal topics are created.
 
 use super::InternalTopic;
-use super::integrity::CheckLevel;
+use super::integrity::{CheckLevel, ProgressRule};
 use crate::plan::Plan;
 use crate::stores::StoreKind;
 use ottla_host::CollectTree;
@@ -15,6 +15,13 @@ const REPARTITION: &[(&str, &str)] =
     &[("cleanup.policy", "delete"), ("segment.bytes", "52428800"), ("retention.ms", "-1")];
 const ROWS: &[(&str, &str)] = &[("cleanup.policy", "compact")];
 const WINDOWS: &[(&str, &str)] = &[("cleanup.policy", "compact,delete")];
+/// Small segments keep the part short that is not compacted. `delete` only allows a reset to delete the records.
+const PROGRESS: &[(&str, &str)] = &[
+    ("cleanup.policy", "compact,delete"),
+    ("retention.ms", "-1"),
+    ("retention.bytes", "-1"),
+    ("segment.bytes", "16777216"),
+];
 
 /// Settings of changelog topics by the names of their stores.
 pub(in crate::runtime) type ByStore = BTreeMap<String, BTreeMap<String, String>>;
@@ -29,6 +36,7 @@ pub(in crate::runtime) struct TopicSettings {
     pub(in crate::runtime) has_retention: bool,
     pub(in crate::runtime) additional_retention_ms: i64,
     pub(in crate::runtime) check_level: CheckLevel,
+    pub(in crate::runtime) progress: ProgressRule,
     /// [`Lineage::added_stores`](crate::Lineage::added_stores).
     pub(in crate::runtime) added_stores: Vec<String>,
 }
@@ -41,6 +49,12 @@ impl TopicSettings {
         Err(Fault(format!(
             "set_changelog names the store {store}, but the stores with a changelog topic are {logged:?}"
         )))
+    }
+
+    /// Returns the settings of the progress topic, to which `topic.*` must not give a retention.
+    pub(super) fn of_progress(&self) -> BTreeMap<String, String> {
+        let own = PROGRESS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        self.all.clone().into_iter().chain(own).collect_tree()
     }
 
     /// Returns the settings of a topic. As in Kafka Streams, each of these overrides those before it: the defaults, `topic.*`, the

@@ -4,11 +4,12 @@ use super::joining::topics_of;
 use super::{Shared, TICK, Worker};
 use crate::runtime::settings::Role;
 use crate::runtime::writer::Ending;
-use crate::runtime::{ShapeError, StreamsError, topics};
-use ottla_client::TopicPartition;
+use crate::runtime::{IntegrityError, ShapeError, StreamsError, topics};
+use ottla_client::{DataLoss, LossKind, TopicPartition};
 use ottla_host::Monotonic;
 use std::cell::Cell;
 use std::rc::Rc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Time between two looks at the topics, unless `metadata.max.age.ms` says something else.
@@ -56,6 +57,22 @@ impl Worker {
         let task = self.shared.common.shape.task_of(&place.topic, place.partition);
         let ledger = self.ends.ledger.as_ref().filter(|_| task.is_some_and(|task| self.engine.runs(task)));
         Ok(ledger.map_or(Ok(()), |ledger| ledger.check_received(place, offset))?)
+    }
+
+    /// Fails if the consumer has passed deleted records that a running task needs. Other deleted records are counted.
+    pub(super) fn check_unread(&mut self) -> Result<(), IntegrityError> {
+        let Shared { common, options, unread, .. } = &*self.shared;
+        for DataLoss { place, kind, consumed_to, reset_to, .. } in self.consumer.take_losses() {
+            let runs = common.shape.task_of(&place.topic, place.partition).is_some_and(|task| self.engine.runs(task));
+            if kind != LossKind::Skipped || !runs || self.resets.get(&place) == Some(&consumed_to) {
+                continue;
+            }
+            if options.topics.check_level.needs_all_records(common.is_internal(&place.topic)) {
+                return Err(IntegrityError::Unread { place, first: consumed_to, last: reset_to - 1 });
+            }
+            unread.fetch_add(reset_to.abs_diff(consumed_to), Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Has the tasks begin again with the present inputs, if these have changed. The first worker of the process looks, and the

@@ -68,6 +68,8 @@ pub(super) struct Shared {
     pub(super) moves: Arc<Moves>,
     /// Records of changelogs that were read since the start.
     pub(super) restored: AtomicU64,
+    /// Offsets of inputs that were deleted before they were read.
+    pub(super) unread: AtomicU64,
     /// What each worker has shown last, by its number.
     pub(super) reports: Mutex<BTreeMap<usize, ThreadReport>>,
     pub(super) time_reports: Mutex<BTreeMap<usize, TimeReport>>,
@@ -104,6 +106,8 @@ struct Worker {
     open_at: Option<Monotonic>,
     /// First records of partitions without a committed position, which a task that begins again needs too.
     first: BTreeMap<TopicPartition, i64>,
+    /// The offsets that an operator had set when their tasks opened. They may lie before the start of a log.
+    resets: BTreeMap<TopicPartition, i64>,
     /// Partitions of which too many records wait.
     paused: Partitions,
     commit_times: CommitTimes,
@@ -154,6 +158,7 @@ pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), Strea
         others_until: None,
         open_at: None,
         first,
+        resets: BTreeMap::new(),
         paused,
         commit_times,
         probe_at: None,
@@ -209,12 +214,15 @@ impl Worker {
             }
             self.answer();
             self.hold_input(is_busy);
+            // A position also passes deleted records. The next event reports that loss, so no commit may come in between.
+            self.engine.pass(&|place| Some(self.consumer.position(place)?.offset));
             let shared = self.shared.clone();
             let event = tokio::select! {
                 biased;
                 event = self.consumer.next_event_within(patience) => event,
                 () = shared.queries.inboxes[self.number].rung() => Ok(None),
             };
+            self.check_unread()?;
             match event {
                 Ok(Some(event)) => self.handle(event).await?,
                 Ok(None) => {}
@@ -358,7 +366,6 @@ impl Worker {
         if !self.write().await? {
             return Ok(Ending::Void);
         }
-        self.engine.pass(&|place| Some(self.consumer.position(place)?.offset));
         let (engine, shape) = (&self.engine, &self.shared.common.shape);
         let is_run =
             |place: &TopicPartition| shape.task_of(&place.topic, place.partition).is_some_and(|task| engine.runs(task));

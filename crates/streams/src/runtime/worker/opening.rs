@@ -70,9 +70,9 @@ impl Worker {
         if places.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let committed = self.consumer.committed(&places).await?;
+        let mut committed = self.consumer.committed(&places).await?;
         let shared = self.shared.clone();
-        self.ends.ledger = integrity::verify(&shared, &self.consumer, opened, &committed).await?;
+        self.ends.ledger = integrity::verify(&shared, &self.consumer, opened, &mut committed).await?;
         let restorer = Restorer::new(&shared);
         let task_of: BTreeMap<TopicPartition, TaskId> =
             stores.iter().map(|(task, restoring)| (restoring.changelog.clone(), *task)).collect_tree();
@@ -141,6 +141,7 @@ impl Worker {
         for place in &places {
             if let Some(committed) = committed.get(place) {
                 self.engine.resume(place, committed);
+                self.resets.extend(committed.metadata.is_empty().then(|| (place.clone(), committed.offset)));
                 self.consumer
                     .seek_to(place, Position { offset: committed.offset, leader_epoch: committed.leader_epoch });
             } else {

@@ -9,7 +9,6 @@ impl Worker {
     /// Gives the tasks what the last probe has found, and starts the next one.
     pub(super) fn follow_watermarks(&mut self) {
         let Some(rules) = &self.shared.common.time else { return };
-        self.engine.pass(&|place| Some(self.consumer.position(place)?.offset));
         if let Some(survey) = self.time_probe.take(rules) {
             self.engine.learn_time(&survey);
         }

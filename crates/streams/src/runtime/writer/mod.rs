@@ -8,6 +8,7 @@ mod transactions;
 use super::engine::{Chosen, Outbox, Produced};
 use super::error::StreamsError;
 use super::settings::Role;
+use super::topics::integrity::ProgressRecord;
 use super::worker::Shared;
 pub(super) use ends::Ends;
 pub(super) use limits::Limits;
@@ -112,7 +113,8 @@ impl Writer {
         }
         if let Some(ledger) = ends.account() {
             ledger.add_due(&mut named, || offsets(true), starts);
-            ledger.seal(&mut named);
+            let records = ledger.seal(&mut named);
+            self.write_progress(&ledger.progress_topic(), &records).await?;
         }
         match self {
             Writer::AtLeastOnce(_) => match consumer.commit_offsets(&named).await {
@@ -121,6 +123,21 @@ impl Writer {
                 Err(error) => Err(error.into()),
             },
             Writer::ExactlyOnce(transactions) => transactions.commit(consumer, named).await,
+        }
+    }
+
+    /// With at least once, all results before these offsets are written already, so a task that goes on from them loses nothing.
+    async fn write_progress(&mut self, topic: &str, records: &[ProgressRecord]) -> Result<(), StreamsError> {
+        for record in records {
+            let record = NewRecord::to(topic).partition(0).key(record.key()).value(record.value());
+            match self {
+                Writer::AtLeastOnce(producer) => drop(producer.enqueue(record).await?),
+                Writer::ExactlyOnce(transactions) => transactions.enqueue(record).await?,
+            }
+        }
+        match self {
+            Writer::AtLeastOnce(producer) => Ok(producer.flush().await?),
+            Writer::ExactlyOnce(_) => Ok(()),
         }
     }
 

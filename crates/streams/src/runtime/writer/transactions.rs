@@ -14,7 +14,7 @@
 use super::{Ending, Ends, Positions, new_record};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::Outbox;
-use ottla_client::{Client, Consumer, Outcome, Renewing, SendError, TransactionError};
+use ottla_client::{Client, Consumer, NewRecord, Outcome, Renewing, SendError, TransactionError};
 
 /// The transactions of a worker, one after the other.
 pub(in crate::runtime) struct Transactions {
@@ -44,6 +44,11 @@ impl Transactions {
             ends.note(&record, delivery);
         }
         Ok(())
+    }
+
+    /// Like `write`, for a record of the worker itself.
+    pub(super) async fn enqueue(&mut self, record: NewRecord<'_, String, String>) -> Result<(), StreamsError> {
+        Ok(self.producer.enqueue(record).await.map(drop)?)
     }
 
     /// Waits until the records have their offsets, if the commit seals them. A failure is reported by the commit.

@@ -1,6 +1,7 @@
 //! Compares the topics with the seals of the group's offsets. No clock and no network.
 
 use super::IntegrityError;
+use super::progress::ProgressRecord;
 use super::seal::{LogReach, OffsetSeal, TopicMark};
 use super::tracked::{CheckLevel, TopicRole, TrackedTopic};
 use crate::runtime::topics::Shape;
@@ -26,6 +27,24 @@ impl GroupHistory {
 
     pub(super) fn is_sealed(&self) -> bool {
         !self.seals.is_empty()
+    }
+
+    pub(super) fn has_cut_seals(&self) -> bool {
+        self.seals.values().any(OffsetSeal::is_cut)
+    }
+
+    /// Takes the whole seals from the progress topic. Returns false if that topic has another commit than the group.
+    pub(super) fn complete_seals(&mut self, records: Vec<ProgressRecord>) -> bool {
+        let mut agrees = true;
+        for ProgressRecord { place, committed, whole_seal, .. } in records {
+            // The metadata contains the offset that was sealed.
+            if self.offsets.get(&place).is_some_and(|it| it.metadata != committed.metadata) {
+                agrees = false;
+            } else if let Some((seal, whole)) = self.seals.get_mut(&place).zip(whole_seal) {
+                *seal = whole;
+            }
+        }
+        agrees
     }
 
     /// Returns whether a task has committed with these very topics. It has verified all of them before.
@@ -95,7 +114,7 @@ impl GroupHistory {
         if topic.is_guarded && self.seals.get(&place).is_some_and(|seal| seal.offset > committed.offset.min(log.end)) {
             return Err(IntegrityError::Shortened { place });
         }
-        let needs_all = topic.role == TopicRole::Repartition || level == CheckLevel::Records;
+        let needs_all = level.needs_all_records(topic.role == TopicRole::Repartition);
         // An offset without metadata comes from an operator.
         if needs_all && committed.offset < log.start && !committed.metadata.is_empty() {
             return Err(IntegrityError::Unread { place, first: committed.offset, last: log.start - 1 });

@@ -2,6 +2,7 @@
 
 use super::IntegrityError;
 use super::history::GroupHistory;
+use super::progress::{ProgressRecord, ProgressRule, progress_topic};
 use super::seal::{LogReach, OffsetSeal, TopicMark};
 use super::tracked::{TopicRole, TrackedTopic, lineage};
 use crate::runtime::engine::Common;
@@ -21,6 +22,7 @@ pub(in crate::runtime) struct TopicLedger {
     topics: Vec<LedgerTopic>,
     /// The tasks whose seals are older than their changelogs, or than the ledger.
     due: BTreeSet<TaskId>,
+    progress: ProgressRule,
     has_lacked_room: bool,
 }
 
@@ -73,10 +75,15 @@ impl TopicLedger {
         topics: Vec<TrackedTopic>,
         history: &GroupHistory,
         opened: &BTreeSet<TaskId>,
+        progress: ProgressRule,
     ) -> TopicLedger {
         let lineage = lineage(&topics);
         let topics = topics.into_iter().map(|tracked| LedgerTopic::new(tracked, history)).collect();
-        TopicLedger { common: common.clone(), lineage, topics, due: opened.clone(), has_lacked_room: false }
+        TopicLedger { common: common.clone(), lineage, topics, due: opened.clone(), progress, has_lacked_room: false }
+    }
+
+    pub(in crate::runtime) fn progress_topic(&self) -> String {
+        progress_topic(&self.common.application)
     }
 
     /// Notes that the worker has written a partition up to an offset.
@@ -127,8 +134,8 @@ impl TopicLedger {
     }
 
     /// Each offset gets the changelogs of its task. The first one of each topic also gets the shared topics, so that those marks
-    /// outlast the deletion of any one input.
-    pub(in crate::runtime) fn seal(&mut self, offsets: &mut Positions) {
+    /// outlast the deletion of any one input. Returns the records for the progress topic.
+    pub(in crate::runtime) fn seal(&mut self, offsets: &mut Positions) -> Vec<ProgressRecord> {
         for topic in self.topics.iter_mut().filter(|topic| topic.tracked.role == TopicRole::Source) {
             let name = topic.tracked.name.clone();
             for (place, committed) in offsets.iter().filter(|(place, _)| place.topic == name) {
@@ -136,25 +143,33 @@ impl TopicLedger {
             }
         }
         let mut last_topic = None;
+        let mut records = Vec::new();
         for (place, committed) in offsets {
             let Some(task) = self.common.shape.task_of(&place.topic, place.partition) else { continue };
-            let mut marks: Vec<TopicMark> = self.topics.iter().filter_map(|topic| topic.changelog_mark(task)).collect();
-            if last_topic.replace(&place.topic) != Some(&place.topic) {
-                marks.extend(self.shared_marks(SHARED_BYTES_MAX / self.common.shape.inputs(task).count().max(1)));
-            }
-            let is_cut = self
-                .topics
-                .iter()
-                .filter(|topic| !topic.reaches.is_empty())
-                .any(|topic| marks.iter().any(|mark| mark.reaches.is_empty() && mark.key == topic.tracked.key()));
-            let fits = OffsetSeal { lineage: self.lineage, offset: committed.offset, marks }.write(place, committed);
-            if (is_cut || !fits) && !std::mem::replace(&mut self.has_lacked_room, true) {
+            let is_first = last_topic.replace(&place.topic) != Some(&place.topic);
+            let offset = committed.offset;
+            let seal_within = |room| {
+                let own = self.topics.iter().filter_map(|topic| topic.changelog_mark(task));
+                let shared = is_first.then(|| self.shared_marks(room)).into_iter().flatten();
+                OffsetSeal { lineage: self.lineage, offset, marks: own.chain(shared).collect() }
+            };
+            let seal = seal_within(SHARED_BYTES_MAX / self.common.shape.inputs(task).count().max(1));
+            let fits = seal.write(place, committed);
+            let has_topic = self.progress != ProgressRule::Off;
+            records.extend(has_topic.then(|| ProgressRecord {
+                place: place.clone(),
+                topic_id: self.topics.iter().find(|it| it.tracked.name == place.topic).map_or(0, |it| it.tracked.id),
+                committed: committed.clone(),
+                whole_seal: seal.is_cut().then(|| seal_within(usize::MAX)),
+            }));
+            if (seal.is_cut() && !has_topic || !fits) && !std::mem::replace(&mut self.has_lacked_room, true) {
                 tracing::warn!(
                     %place,
                     "the metadata of an offset has no room for all partitions: reset the application after a failover, because its checks may miss repeated records"
                 );
             }
         }
+        records
     }
 
     fn shared_marks(&self, mut room: usize) -> impl Iterator<Item = TopicMark> {

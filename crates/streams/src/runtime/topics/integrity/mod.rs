@@ -7,6 +7,7 @@
 mod error;
 mod history;
 mod ledger;
+mod progress;
 mod seal;
 mod tail;
 mod tracked;
@@ -14,6 +15,8 @@ mod watch;
 
 pub use error::IntegrityError;
 pub(in crate::runtime) use ledger::TopicLedger;
+pub use progress::progress_topic;
+pub(in crate::runtime) use progress::{ProgressRecord, ProgressRule};
 pub(in crate::runtime) use tracked::CheckLevel;
 pub(in crate::runtime) use watch::watch;
 
@@ -24,12 +27,12 @@ use crate::runtime::settings::Role;
 use crate::runtime::worker::Shared;
 use crate::runtime::writer::Positions;
 use history::GroupHistory;
-use ottla_client::admin::{LogOffsets, Offsets};
-use ottla_client::{At, Client, Consumer, Partitions, RequestError, TopicPartition};
+use ottla_client::admin::{LogOffsets, Offsets, TopicDescription};
+use ottla_client::{At, Client, CommitError, Consumer, Partitions, RequestError, TopicPartition};
 use ottla_host::{CollectTree, Host};
 use ottla_wire::ErrorCode;
 use seal::LogReach;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use tail::LogTail;
 use tracked::{TopicRole, TrackedTopic, describe, lineage};
@@ -97,12 +100,12 @@ impl StartCheck<'_> {
 }
 
 /// Verifies the topics for tasks that open at the offsets `committed`. Returns the ledger for all tasks of the worker, or None
-/// if the checks are off. The other tasks have just committed.
+/// if the checks are off. The other tasks have just committed. Offsets that the group has lost are added to `committed`.
 pub(in crate::runtime) async fn verify(
     shared: &Shared,
     consumer: &Consumer,
     opened: &BTreeSet<TaskId>,
-    committed: &Positions,
+    committed: &mut Positions,
 ) -> Result<Option<TopicLedger>, StreamsError> {
     let common = &shared.common;
     if shared.options.topics.check_level == CheckLevel::Off {
@@ -112,16 +115,62 @@ pub(in crate::runtime) async fn verify(
     let mut offsets = group_offsets(shared.clients.of(Role::Consumer), &common.application).await?;
     offsets.extend(committed.clone());
     let topics = TrackedTopic::all(&common.topology.0, &common.shape, &shared.options.topics);
+    let mut lost = lost_offsets(shared, topics.clone(), &offsets).await?;
+    offsets.extend(lost.clone());
+    lost.retain(|place, _| common.shape.task_of(&place.topic, place.partition).is_some_and(|it| opened.contains(&it)));
+    if !lost.is_empty() {
+        tracing::info!(inputs = lost.len(), "the group has lost its offsets: tasks go on from the progress topic");
+        // The group needs them also if a check fails, because the remedy is a reset of these offsets.
+        match consumer.commit_offsets(&lost).await {
+            Ok(()) | Err(CommitError::Moved) => committed.extend(lost),
+            Err(error) => return Err(error.into()),
+        }
+    }
     let history = GroupHistory::new(offsets, &common.shape);
     let mut check = OpeningCheck { shared, opened, topics, history, is_new_lineage: false };
     check.read_topics().await?;
+    let disagreement = check.complete_seals().await?;
     check.compare()?;
-    if let Some(error) = check.find_unaccounted().await?
+    if let Some(error) = check.find_unaccounted().await?.or(disagreement)
         && !check.has_moved_on(consumer).await?
     {
         return Err(error.into());
     }
-    Ok(Some(TopicLedger::new(common, check.topics, &check.history, opened)))
+    Ok(Some(TopicLedger::new(common, check.topics, &check.history, opened, shared.options.topics.progress)))
+}
+
+/// Returns the offsets that only the progress topic has.
+async fn lost_offsets(
+    shared: &Shared,
+    mut topics: Vec<TrackedTopic>,
+    offsets: &Positions,
+) -> Result<Positions, StreamsError> {
+    let mut lacking = inputs(&shared.common.shape);
+    lacking.retain(|place| !offsets.contains_key(place));
+    if lacking.is_empty() || shared.options.topics.progress == ProgressRule::Off {
+        return Ok(Positions::new());
+    }
+    let mut records = progress::read(shared.clients.of(Role::Restore), &shared.common.application).await?;
+    identify(shared, &mut topics).await?;
+    records.retain(|record| lacking.contains(&record.place) && topics.iter().any(|topic| record.is_of(topic)));
+    Ok(records.into_iter().map(|record| (record.place, record.committed)).collect_tree())
+}
+
+fn inputs(shape: &Shape) -> Partitions {
+    let inputs = shape.tasks().flat_map(|task| shape.inputs(task));
+    inputs.map(|(topic, partition)| TopicPartition::new(topic, partition)).collect_tree()
+}
+
+/// Gives the topics their present ids, and returns their descriptions.
+async fn identify(
+    shared: &Shared,
+    topics: &mut [TrackedTopic],
+) -> Result<BTreeMap<String, TopicDescription>, StreamsError> {
+    let found = describe(shared.clients.of(Role::Admin), &shared.host, topics).await??;
+    for topic in topics {
+        found.get(&topic.name).into_iter().for_each(|description| topic.identify(description));
+    }
+    Ok(found)
 }
 
 async fn group_offsets(client: &Client, group: &str) -> Result<Positions, RequestError> {
@@ -135,10 +184,7 @@ impl OpeningCheck<'_> {
     /// A partition without a leader holds the tasks back only if they have to verify all topics.
     async fn read_topics(&mut self) -> Result<(), StreamsError> {
         let client = self.shared.clients.of(Role::Admin);
-        let found = describe(client, &self.shared.host, &self.topics).await??;
-        for topic in &mut self.topics {
-            found.get(&topic.name).into_iter().for_each(|description| topic.identify(description));
-        }
+        let found = identify(self.shared, &mut self.topics).await?;
         self.is_new_lineage = !self.history.knows(lineage(&self.topics));
         let needs_all = self.is_new_lineage && self.history.is_sealed();
         let partitions = found.values().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
@@ -158,6 +204,17 @@ impl OpeningCheck<'_> {
             topic.logs = (0..topic.logs.len()).map(|partition| log(topic.place(partition))).collect();
         }
         Ok(())
+    }
+
+    /// Reads the seals that the offsets had no room for. Without those of the group's commit, repeated output would pass unnoticed.
+    async fn complete_seals(&mut self) -> Result<Option<IntegrityError>, StreamsError> {
+        let Shared { clients, common, options, .. } = self.shared;
+        if !self.is_new_lineage || !self.history.has_cut_seals() || options.topics.progress == ProgressRule::Off {
+            return Ok(None);
+        }
+        let agrees = self.history.complete_seals(progress::read(clients.of(Role::Restore), &common.application).await?);
+        let place = TopicPartition::new(progress_topic(&common.application), 0);
+        Ok((!agrees && options.is_exactly_once).then_some(IntegrityError::Ahead { place }))
     }
 
     fn is_opened(&self, topic: &TrackedTopic, partition: usize) -> bool {
@@ -250,10 +307,7 @@ impl OpeningCheck<'_> {
         if !self.is_new_lineage {
             return Ok(false);
         }
-        let shape = &self.shared.common.shape;
-        let inputs = shape.tasks().flat_map(|task| shape.inputs(task));
-        let places: Partitions = inputs.map(|(topic, partition)| TopicPartition::new(topic, partition)).collect_tree();
-        let now = consumer.committed(&places).await?;
+        let now = consumer.committed(&inputs(&self.shared.common.shape)).await?;
         let before = &self.history.offsets;
         Ok(now.iter().any(|(place, it)| {
             before.get(place).is_none_or(|was| was.offset != it.offset || was.metadata != it.metadata)

@@ -83,22 +83,34 @@ impl OffsetSeal {
     /// Returns None if an operator, Kafka Streams or an earlier release has committed the offset.
     pub(super) fn read(place: &TopicPartition, committed: &Committed) -> Option<OffsetSeal> {
         let entries = Progress::decode(&committed.metadata).closed;
-        let parse = |(name, offset): (String, i64)| {
-            let mut words = name.strip_prefix(PREFIX)?.split(' ');
-            let mut number = || u32::from_str_radix(words.next()?, 16).ok();
-            let lineage = number()?;
-            number().filter(|input| *input == digest(place.topic.as_bytes()) && offset >= committed.offset)?;
-            Some(OffsetSeal { lineage, offset, marks: words.map(TopicMark::parse).collect::<Option<_>>()? })
-        };
-        entries.into_iter().find_map(parse)
+        let mut current = entries.iter().filter(|(_, offset)| **offset >= committed.offset);
+        current.find_map(|(name, offset)| OffsetSeal::parse(place, name, *offset))
+    }
+
+    pub(super) fn parse(place: &TopicPartition, text: &str, offset: i64) -> Option<OffsetSeal> {
+        let mut words = text.strip_prefix(PREFIX)?.split(' ');
+        let mut number = || u32::from_str_radix(words.next()?, 16).ok();
+        let lineage = number()?;
+        number().filter(|input| *input == digest(place.topic.as_bytes()))?;
+        Some(OffsetSeal { lineage, offset, marks: words.map(TopicMark::parse).collect::<Option<_>>()? })
+    }
+
+    pub(super) fn text(&self, place: &TopicPartition) -> String {
+        let mut text = format!("{PREFIX}{:x} {:x}", self.lineage, digest(place.topic.as_bytes()));
+        text.extend(self.marks.iter().map(TopicMark::text));
+        text
+    }
+
+    /// Returns whether the partitions of a topic were left out. A topic that could not be described has no id either.
+    pub(super) fn is_cut(&self) -> bool {
+        self.marks.iter().any(|mark| mark.reaches.is_empty() && mark.id != 0)
     }
 
     /// Replaces the seal in the metadata of an offset. Returns false if the metadata has no room for it.
     pub(super) fn write(&self, place: &TopicPartition, committed: &mut Committed) -> bool {
         let mut progress = Progress::decode(&committed.metadata);
         progress.closed.retain(|name, _| !name.starts_with(PREFIX));
-        let mut name = format!("{PREFIX}{:x} {:x}", self.lineage, digest(place.topic.as_bytes()));
-        name.extend(self.marks.iter().map(TopicMark::text));
+        let name = self.text(place);
         progress.closed.insert(name.clone(), self.offset);
         committed.metadata = progress.encode();
         let fits = committed.metadata.len() <= METADATA_MAX;

@@ -65,6 +65,11 @@ impl CheckLevel {
             _ => CheckLevel::Off,
         }
     }
+
+    /// Returns whether the deletion of an input's unread records stops the application.
+    pub(in crate::runtime) fn needs_all_records(self, is_internal: bool) -> bool {
+        self >= if is_internal { CheckLevel::State } else { CheckLevel::Records }
+    }
 }
 
 impl TopicRole {
@@ -76,17 +81,14 @@ impl TopicRole {
 }
 
 impl TrackedTopic {
+    pub(super) fn new(name: String, role: TopicRole, is_guarded: bool) -> TrackedTopic {
+        TrackedTopic { name, role, is_guarded, id: 0, generation: 0, logs: Vec::new() }
+    }
+
     /// Returns the topics of an application. Those that match a pattern may come and go, so its sources are left out.
     pub(super) fn all(plan: &Plan, shape: &Shape, settings: &TopicSettings) -> Vec<TrackedTopic> {
         let shape = shape.newest();
-        let topic = |name: &String, role, least| TrackedTopic {
-            name: name.clone(),
-            role,
-            is_guarded: settings.check_level >= least,
-            id: 0,
-            generation: 0,
-            logs: Vec::new(),
-        };
+        let topic = |name: &String, role, least| TrackedTopic::new(name.clone(), role, settings.check_level >= least);
         let is_source =
             |name: &&String| plan.patterns().next().is_none() && shape.internal.iter().all(|it| it.name != **name);
         let for_sources = if shape.internal.is_empty() { CheckLevel::Topics } else { CheckLevel::State };

@@ -1,7 +1,8 @@
 //! Describes the topics of a running application now and then.
 
 use super::IntegrityError;
-use super::tracked::{TrackedTopic, describe};
+use super::progress::{ProgressRule, progress_topic};
+use super::tracked::{TopicRole, TrackedTopic, describe};
 use crate::runtime::settings::Role;
 use crate::runtime::worker::Shared;
 use std::cell::Cell;
@@ -11,7 +12,10 @@ use std::time::Duration;
 /// Returns when a guarded topic is deleted or replaced. It sets `has_grown` while an input has partitions that no task reads.
 pub(in crate::runtime) async fn watch(shared: &Shared, interval: Duration, has_grown: &Cell<bool>) -> IntegrityError {
     let common = &shared.common;
-    let topics = TrackedTopic::all(&common.topology.0, &common.shape, &shared.options.topics);
+    let mut topics = TrackedTopic::all(&common.topology.0, &common.shape, &shared.options.topics);
+    if shared.options.topics.progress != ProgressRule::Off {
+        topics.push(TrackedTopic::new(progress_topic(&common.application), TopicRole::Result, true));
+    }
     let mut ids = BTreeMap::new();
     loop {
         match describe(shared.clients.of(Role::Admin), &shared.host, &topics).await {
