@@ -30,6 +30,11 @@ impl Bench {
         self.runtime.block_on(self.client.admin().describe(Offsets::of("app"))).unwrap()
     }
 
+    /// Waits for the first commit.
+    fn first_offsets(&self) -> Positions {
+        std::iter::repeat_with(|| self.offsets()).find(|offsets| !offsets.is_empty()).unwrap()
+    }
+
     /// Commits offsets with their metadata, as a mirror does.
     fn put_back(&self, offsets: &Positions) {
         self.runtime.block_on(async {
@@ -95,12 +100,7 @@ fn result_ahead_of_its_offsets_is_found_when_a_topic_has_changed() {
     };
     let running = copy(&["word-counts"]).start().unwrap();
     bench.wait_for("first", 1);
-    let earlier = loop {
-        match bench.offsets() {
-            offsets if offsets.is_empty() => {}
-            offsets => break offsets,
-        }
-    };
+    let earlier = bench.first_offsets();
     bench.runtime.block_on(async {
         let line = NewRecord::to("lines").partition(earlier.keys().next().unwrap().partition).value("second");
         bench.client.producer().start().await.unwrap().send(line).await.unwrap();
@@ -167,4 +167,50 @@ fn new_partition_of_an_input_is_read_without_a_restart() {
         client.producer().start().await.unwrap().send(NewRecord::to("lines").partition(3).value("new")).await.unwrap();
     });
     bench.wait_for("new", 1);
+}
+
+#[test]
+fn records_that_are_deleted_ahead_of_a_running_task_stop_it_at_each_start() {
+    let bench = Bench::new();
+    let strict = || bench.checked().set("ottla.topics.check", "records").set("group.instance.id", "only");
+    let running = strict().start().unwrap();
+    bench.wait_for("first", 1);
+    let place = bench.first_offsets().into_keys().find(|place| place.topic == "lines").unwrap();
+    bench.runtime.block_on(async {
+        // The task cannot read the record while its transaction is open.
+        let mut producer = bench.client.transactional("open").start().await.unwrap();
+        let transaction = producer.begin().await.unwrap();
+        transaction.send(NewRecord::to("lines").partition(place.partition).value("lost")).await.unwrap();
+        bench.client.admin().delete(Records::all_of(place.clone())).await.unwrap();
+        assert!(transaction.commit().await.unwrap().is_committed());
+    });
+    let unread = IntegrityError::Unread { place, first: 1, last: 1 };
+    assert!(matches!(running.wait(), Err(StreamsError::Integrity(error)) if error == unread));
+    assert_eq!(stop_of(strict()), unread);
+}
+
+#[test]
+fn progress_topic_finds_repeated_output_in_more_partitions_than_an_offset_has_room_for() {
+    let bench = Bench::new();
+    bench.create("wide", 100);
+    // The inputs of a task share the room.
+    let inputs = Vec::from_iter((0..8).map(|number| format!("in-{number}")));
+    inputs.iter().for_each(|topic| bench.create(topic, 3));
+    let copy = |outputs: &[&str]| {
+        let builder = StreamsBuilder::new();
+        let lines = inputs.iter().fold(builder.stream::<(), String>("lines"), |all, it| all.merge(&builder.stream(it)));
+        outputs.iter().for_each(|topic| _ = lines.to(topic));
+        bench.application(builder.build().unwrap()).exactly_once().set("ottla.progress.topic", "required")
+    };
+    let running = copy(&["wide"]).start().unwrap();
+    let earlier = bench.first_offsets();
+    bench.runtime.block_on(async {
+        let line = NewRecord::to("lines").partition(earlier.keys().next().unwrap().partition).value("second");
+        bench.client.producer().start().await.unwrap().send(line).await.unwrap();
+    });
+    while bench.offsets().values().all(|committed| committed.offset < 2) {}
+    running.close_with(crate::Closing::Leave).unwrap();
+    bench.put_back(&earlier);
+    let error = stop_of(copy(&["wide", "other"]));
+    assert!(matches!(error, IntegrityError::Ahead { place } if place.topic == crate::progress_topic("app")));
 }
