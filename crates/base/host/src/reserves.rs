@@ -14,6 +14,9 @@ const DISK_PART: u64 = 50;
 const DISK_RESERVE_MAX: u64 = 64 << 20;
 /// Each connection needs a few kilobytes outside of all budgets. A process admits one for this much of its memory.
 const MEMORY_PER_CONNECTION: usize = 32 << 10;
+/// A kind of background work gets one worker for so many processors.
+const PROCESSORS_PER_WORKER: usize = 4;
+const BACKGROUND_WORKERS_MAX: usize = 8;
 /// Time between two warnings about refused connections.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -24,6 +27,11 @@ pub trait ProcessLimits: Send + Sync {
 
     /// Returns the bytes of memory that the process may use.
     fn memory_bytes(&self) -> usize;
+
+    /// Returns the number of processors that the process may use.
+    fn processors(&self) -> usize {
+        1
+    }
 
     /// Returns the size of a ballast file on a large disk.
     fn ballast_bytes_max(&self) -> u64 {
@@ -141,6 +149,13 @@ impl Reserves {
         self.memory_bytes() / part
     }
 
+    /// Returns the default number of workers for a kind of background work, of which each needs `bytes_each` of its share.
+    #[must_use]
+    pub fn workers_for(&self, consumer: MemoryUse, bytes_each: usize) -> usize {
+        let affordable = self.memory_for(consumer) / bytes_each.max(1);
+        (self.limits.processors() / PROCESSORS_PER_WORKER).min(affordable).clamp(1, BACKGROUND_WORKERS_MAX)
+    }
+
     /// Counts an accepted connection whose listener may reach up to `highest`. Returns None if it must be closed.
     pub fn seat(self: &Arc<Self>, highest: Rank, now: Monotonic) -> Option<Seat> {
         let budget = self.descriptors();
@@ -233,7 +248,7 @@ impl From<Shortage> for io::Error {
 
 #[cfg(test)]
 mod tests {
-    use super::{Arc, Monotonic, ProcessLimits, Rank, Reserves};
+    use super::{Arc, MemoryUse, Monotonic, ProcessLimits, Rank, Reserves};
 
     struct OpenFiles(usize);
 
@@ -245,6 +260,16 @@ mod tests {
         fn memory_bytes(&self) -> usize {
             256 << 20
         }
+
+        fn processors(&self) -> usize {
+            16
+        }
+    }
+
+    #[test]
+    fn background_workers_follow_the_processors_as_far_as_their_memory_reaches() {
+        let reserves = Reserves::new(Arc::new(OpenFiles(1024)));
+        assert_eq!([1, 16, 128].map(|mib| reserves.workers_for(MemoryUse::Compaction, mib << 20)), [4, 2, 1]);
     }
 
     #[test]

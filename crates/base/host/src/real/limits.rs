@@ -1,5 +1,6 @@
 //! The limits of this process: its rlimits, its control groups and the memory of the machine.
 
+use super::runtime::{THREADS, default_threads};
 use crate::reserves::{ProcessLimits, Reserves};
 use rustix::process::{Resource, getrlimit};
 use std::path::Path;
@@ -19,11 +20,17 @@ pub fn process_reserves() -> Arc<Reserves> {
 struct RealLimits {
     /// Read at the first use, so that a client reads no files.
     memory_bytes: OnceLock<usize>,
+    processors: OnceLock<usize>,
 }
 
 impl ProcessLimits for RealLimits {
     fn descriptors(&self) -> usize {
         getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
+    }
+
+    fn processors(&self) -> usize {
+        // The start of the runtime reports a wrong value.
+        *self.processors.get_or_init(|| default_threads(&std::env::var_os(THREADS).unwrap_or_default()).unwrap_or(1))
     }
 
     fn memory_bytes(&self) -> usize {

@@ -22,7 +22,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// Threads for what tokio itself must block on, which is the resolution of host names.
 const BLOCKING_THREADS_MAX: usize = 8;
 /// The environment variable for the number of workers, and its largest value.
-const THREADS: &str = "TOKIO_WORKER_THREADS";
+pub(super) const THREADS: &str = "TOKIO_WORKER_THREADS";
 const THREADS_MAX: usize = 4096;
 
 /// Worker threads and the host whose tasks run on them. Drop it outside of tasks.

@@ -8,8 +8,10 @@ use super::wait::Wait;
 use super::works::Works;
 use super::{Around, Lags, request};
 use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::OptionFuture;
 use ottla_client::{CallError, Connection, OpenError};
-use ottla_host::{Backoff, Host, Monotonic};
+use ottla_host::{Backoff, BoxFuture, Host, Monotonic};
 use ottla_log::epochs::EpochEnd;
 use ottla_messages::api::ApiKey;
 use ottla_messages::fetch::{FetchResponse, PartitionData};
@@ -21,6 +23,7 @@ use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use ottla_wire::{ApiVersion, DecodeError, ErrorCode, Records};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// Shortest pause after a failure; `replica.fetch.backoff.ms` is the longest, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -35,13 +38,34 @@ const QUIET_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A change to the set of partitions that a fetcher replicates.
 pub(super) enum Order {
-    Follow(Arc<Partition>, LeaderEpoch),
+    Follow(FollowOrder),
     Leave(PartitionId),
+    /// The fetcher leaves all partitions, finishes its operations, and ends. No order follows.
+    Retire,
+}
+
+/// A partition to replicate in a leader epoch.
+pub(super) struct FollowOrder {
+    pub(super) partition: Arc<Partition>,
+    pub(super) epoch: LeaderEpoch,
+    /// The fetcher drops it when it has left the partition and all its operations on the log have ended.
+    pub(super) tenure: oneshot::Sender<()>,
+    /// The other end of the tenure of a former fetcher in the same epoch.
+    pub(super) predecessor: Option<oneshot::Receiver<()>>,
 }
 
 struct Copied {
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
+    tenure: Arc<oneshot::Sender<()>>,
+}
+
+impl Copied {
+    /// Returns an operation that keeps the tenure until it ends.
+    fn in_tenure(&self, operation: impl Future<Output = Done> + Send + 'static) -> BoxFuture<'static, Done> {
+        let tenure = self.tenure.clone();
+        Box::pin(operation.inspect(move |_| drop(tenure)))
+    }
 }
 
 /// Why an exchange with the leader failed.
@@ -79,6 +103,7 @@ pub(super) struct Fetcher {
     wait: Wait,
     /// When the quiet partitions were last confirmed.
     confirmed_at: Monotonic,
+    is_retired: bool,
 }
 
 /// Events that a fetcher handles while it waits for its leader.
@@ -103,17 +128,23 @@ impl Fetcher {
             registered: None,
             failures: 0,
             confirmed_at: Monotonic::default(),
+            is_retired: false,
         }
     }
 
-    /// Replicates until the broker stops.
+    /// Replicates until the broker stops or the fetcher is retired.
     pub(super) async fn run(mut self) {
         loop {
             self.take_orders();
+            if self.is_retired {
+                break;
+            }
             self.finish_works().await;
             match self.core.request(self.now()) {
                 Some(request) => {
-                    if let Err(failure) = self.exchange(&request).await {
+                    if let Err(failure) = self.exchange(&request).await
+                        && !self.is_retired
+                    {
                         self.fail(&failure).await;
                     }
                 }
@@ -126,6 +157,10 @@ impl Fetcher {
                 }
             }
         }
+        self.connection = None;
+        while !self.works.is_empty() {
+            self.works.next().await;
+        }
     }
 
     fn now(&self) -> Monotonic {
@@ -135,11 +170,19 @@ impl Fetcher {
     fn take_orders(&mut self) {
         for order in self.inbox.take() {
             match order {
-                Order::Follow(partition, epoch) => {
-                    let id = partition.id();
-                    self.copied.insert(id, Copied { partition: partition.clone(), epoch });
+                Order::Follow(FollowOrder { partition, epoch, tenure, predecessor }) => {
+                    let copied = Copied { partition: partition.clone(), epoch, tenure: Arc::new(tenure) };
                     self.wait.partition_added(self.now());
-                    self.works.begin(Box::pin(follow(partition, epoch)));
+                    self.works.begin(copied.in_tenure(async move {
+                        OptionFuture::from(predecessor).await;
+                        follow(partition, epoch).await
+                    }));
+                    self.copied.insert(copied.partition.id(), copied);
+                }
+                Order::Retire => {
+                    self.copied.iter().for_each(|(id, _)| self.lags.forget(*id));
+                    self.copied = PartitionMap::default();
+                    self.is_retired = true;
                 }
                 Order::Leave(id) => {
                     self.copied.remove(&id);
@@ -196,11 +239,11 @@ impl Fetcher {
             }
             (Effect::StartBehindTier { epoch }, Some(connection)) => {
                 let behind = Behind { around: self.around.clone(), connection: connection.clone(), partition, epoch };
-                self.works.begin(Box::pin(behind.start()));
+                self.works.begin(copied.in_tenure(behind.start()));
             }
             (effect, _) => {
                 let around = self.around.clone();
-                self.works.begin(Box::pin(carry_out(around, partition, copied.epoch, effect, data)));
+                self.works.begin(copied.in_tenure(carry_out(around, partition, copied.epoch, effect, data)));
             }
         }
     }

@@ -25,13 +25,14 @@ use crate::storage::{Replication, Storage};
 use crate::tier::fetch::RemoteReader;
 use crate::timings::Timings;
 use arc_swap::ArcSwap;
-use fetcher::{Fetcher, Order};
+use fetcher::{Fetcher, FollowOrder, Order};
 use inbox::Inbox;
 use isolation::Isolation;
 use isr::IsrChanges;
 use ottla_client::Identity;
 use ottla_host::Host;
 use ottla_host::metric::{Scrape, SharedCounter};
+use ottla_host::reserves::MemoryUse;
 use ottla_host::tasks::TaskHandle;
 use ottla_log::Claim;
 use ottla_metadata::{BrokerConfig, Image};
@@ -41,7 +42,6 @@ use ottla_replica::{Partition, Proposals, Written};
 use ottla_wire::ids::{BrokerId, LeaderEpoch};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use successors::OpenBatch;
@@ -196,22 +196,41 @@ struct Source {
 /// controller.
 pub(crate) struct Replicator {
     around: Arc<Around>,
-    /// `num.replica.fetchers`.
-    for_each_leader: AtomicU64,
     lags: Arc<Lags>,
     isr_changes: Arc<IsrChanges>,
     open_batches: Arc<Inbox<OpenBatch>>,
     state: Mutex<State>,
 }
 
+/// A partition that a fetcher replicates.
+struct FollowedPartition {
+    partition: Arc<Partition>,
+    source: Source,
+    epoch: LeaderEpoch,
+    /// Closes when that fetcher can no longer change the log.
+    released: oneshot::Receiver<()>,
+}
+
 #[derive(Default)]
 struct State {
-    /// Fetchers run for as long as the broker: there are as many as other brokers, and idle ones cost nothing.
+    /// `num.replica.fetchers`.
+    for_each_leader: u64,
+    /// Fetchers run until their number changes. Idle ones cost nothing.
     inboxes: BTreeMap<Source, Arc<Inbox<Order>>>,
     /// Current source of each follower partition.
-    copied: BTreeMap<PartitionId, (Source, LeaderEpoch)>,
+    copied: BTreeMap<PartitionId, FollowedPartition>,
     tasks: Vec<Arc<dyn TaskHandle>>,
     is_stopped: bool,
+}
+
+impl State {
+    fn source(&self, id: PartitionId, leader: BrokerId) -> Source {
+        let mut hash = u64::from(id.index.0.unsigned_abs());
+        for byte in id.topic.0 {
+            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+        Source { leader, number: (hash >> 32) % self.for_each_leader }
+    }
 }
 
 impl Replicator {
@@ -249,11 +268,10 @@ impl Replicator {
         let settling = host.tasks.spawn("batches of a deposed leader", Box::pin(settling));
         Arc::new(Replicator {
             around,
-            for_each_leader: AtomicU64::new(1),
             lags: Arc::default(),
             isr_changes,
             open_batches,
-            state: Mutex::new(State { tasks: vec![sending, settling], ..State::default() }),
+            state: Mutex::new(State { for_each_leader: 1, tasks: vec![sending, settling], ..State::default() }),
         })
     }
 
@@ -285,14 +303,6 @@ impl Replicator {
         self.around.contacts.lock().assigned(now, partition.id(), followers);
     }
 
-    fn source(&self, id: PartitionId, leader: BrokerId) -> Source {
-        let mut hash = u64::from(id.index.0.unsigned_abs());
-        for byte in id.topic.0 {
-            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-        }
-        Source { leader, number: (hash >> 32) % self.for_each_leader.load(Ordering::Relaxed) }
-    }
-
     fn order(&self, state: &mut State, source: Source, order: Order) {
         if state.is_stopped {
             return;
@@ -309,21 +319,44 @@ impl Replicator {
     }
 
     /// Replicates the partition from a leader in an epoch. None stops its replication.
-    fn copy(&self, partition: &Arc<Partition>, from: Option<(Source, LeaderEpoch)>) {
+    fn copy(&self, partition: &Arc<Partition>, from: Option<(BrokerId, LeaderEpoch)>) {
         let id = partition.id();
         let mut state = self.state.lock();
-        let former = match from {
-            Some(from) => state.copied.insert(id, from),
-            None => state.copied.remove(&id),
-        };
-        if former == from {
+        if state.copied.get(&id).map(|former| (former.source.leader, former.epoch)) == from {
             return;
         }
-        if let Some((source, _)) = former.filter(|(source, _)| from.is_none_or(|(next, _)| next != *source)) {
-            self.order(&mut state, source, Order::Leave(id));
+        if let Some(former) = state.copied.remove(&id)
+            && from.is_none_or(|(leader, _)| leader != former.source.leader)
+        {
+            self.order(&mut state, former.source, Order::Leave(id));
         }
-        if let Some((source, epoch)) = from {
-            self.order(&mut state, source, Order::Follow(partition.clone(), epoch));
+        if let Some((leader, epoch)) = from {
+            let (tenure, released) = oneshot::channel();
+            let source = state.source(id, leader);
+            state.copied.insert(id, FollowedPartition { partition: partition.clone(), source, epoch, released });
+            let order = FollowOrder { partition: partition.clone(), epoch, tenure, predecessor: None };
+            self.order(&mut state, source, Order::Follow(order));
+        }
+    }
+
+    /// Replaces all fetchers by `count` new ones for each leader.
+    ///
+    /// The leader epochs stay, so they do not fence the former fetchers. A late truncation by one of them could remove records
+    /// that its successor has confirmed. So each partition waits until its former fetcher has released it.
+    fn resize(&self, count: u64) {
+        let mut state = self.state.lock();
+        if std::mem::replace(&mut state.for_each_leader, count) == count {
+            return;
+        }
+        std::mem::take(&mut state.inboxes).values().for_each(|inbox| inbox.put(Order::Retire));
+        state.tasks.retain(|task| !task.is_finished());
+        for (id, former) in std::mem::take(&mut state.copied) {
+            let FollowedPartition { partition, epoch, .. } = former;
+            let (tenure, released) = oneshot::channel();
+            let source = state.source(id, former.source.leader);
+            state.copied.insert(id, FollowedPartition { partition: partition.clone(), source, epoch, released });
+            let order = FollowOrder { partition, epoch, tenure, predecessor: Some(former.released) };
+            self.order(&mut state, source, Order::Follow(order));
         }
     }
 }
@@ -332,7 +365,7 @@ impl Replication for Replicator {
     fn assigned(&self, partition: &Arc<Partition>, assignment: &Assignment) {
         let leader = assignment.leader.filter(|leader| *leader != self.around.node);
         let follows = leader.filter(|_| assignment.replicas.contains(&self.around.node));
-        let from = follows.map(|leader| (self.source(partition.id(), leader), assignment.leader_epoch));
+        let from = follows.map(|leader| (leader, assignment.leader_epoch));
         self.copy(partition, from);
         let leads = assignment.leader == Some(self.around.node);
         let in_sync = assignment.isr.iter().copied().filter(|id| leads && *id != self.around.node);
@@ -360,8 +393,13 @@ impl Replication for Replicator {
     }
 
     fn configure(&self, config: &BrokerConfig) {
-        let count = u64::try_from(config.number("num.replica.fetchers")).unwrap_or(1).max(1);
-        self.for_each_leader.store(count, Ordering::Relaxed);
+        let count = if config.given.contains_key("num.replica.fetchers") {
+            config.number("num.replica.fetchers").unsigned_abs().max(1)
+        } else {
+            let response_bytes = self.around.settings.response_bytes_max.unsigned_abs() as usize;
+            self.around.host.reserves.workers_for(MemoryUse::ClusterRequests, response_bytes) as u64
+        };
+        self.resize(count);
     }
 
     fn stop(&self) {

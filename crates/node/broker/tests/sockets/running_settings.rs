@@ -80,7 +80,7 @@ fn rates_of_throttles_are_checked_and_shown() {
 
 #[test]
 fn change_that_the_broker_could_not_run_with_is_refused() {
-    let fixture = Fixture::start(&[]);
+    let fixture = Fixture::start(&[("log.cleaner.threads", "1")]);
     let mut client = Client::connect(fixture.address);
     for (broker, name, value, reason) in [
         ("", "log.retention.ms", "0", "must be unlimited (-1) or"),

@@ -1,6 +1,7 @@
 //! Broker settings that are changed while the broker runs (KIP-226): which may be, how they are checked, and what holds then.
 
 use ottla_host::CollectTree;
+use ottla_host::reserves::Reserves;
 use ottla_host::setting::{Effect, Fault, Kind, Reach, Setting, Valid};
 
 use super::broker;
@@ -131,19 +132,21 @@ pub fn check(changed: &Configs, is_cluster: bool) -> Result<(), Fault> {
 ///
 /// # Errors
 /// The step is too large, or it cordons a directory that the broker does not have.
-pub fn check_step(present: &BrokerConfig, wanted: &BrokerConfig) -> Result<(), Fault> {
+pub fn check_step(present: &BrokerConfig, wanted: &BrokerConfig, reserves: &Reserves) -> Result<(), Fault> {
     if present.given.get(CORDONED_LOG_DIRS) != wanted.given.get(CORDONED_LOG_DIRS) {
         wanted.check_cordoned()?;
     }
+    // A step is allowed if either the described number or the fitted one allows it.
+    let [running, next] = [present, wanted].map(|config| config.cleaner.fitted(&config.given, reserves).threads);
     let (present, wanted) = (present.cleaner.threads, wanted.cleaner.threads);
     let rule = if present == wanted {
         return Ok(());
     } else if wanted == 0 {
         "should be at least 1".to_owned()
-    } else if wanted < present / 2 {
+    } else if next < present / 2 {
         format!("cannot be reduced to less than half the current value {present}")
-    } else if wanted > present.max(1) * 2 {
-        format!("cannot be increased to more than double the current value {present}")
+    } else if wanted > running.max(1) * 2 {
+        format!("cannot be increased to more than double the current value {running}")
     } else {
         return Ok(());
     };

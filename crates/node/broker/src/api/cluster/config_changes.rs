@@ -90,7 +90,7 @@ pub(super) fn check_own(cx: &RequestContext, kind: ListenerKind, change: &Config
     // Stored settings that cannot be applied may need several changes to be repaired.
     let Ok(present) = running(&before) else { return Ok(()) };
     let wanted = running(&after).map_err(wrong)?;
-    dynamic::check_step(&present, &wanted).map_err(wrong)?;
+    dynamic::check_step(&present, &wanted, &cx.host.reserves).map_err(wrong)?;
     let checked = cx.access.tls_listeners().iter().try_for_each(|tls| tls.check_change(&cx.host, &present, &wanted));
     checked.map_err(|error| wrong(Fault(error.to_string())))
 }

@@ -4,9 +4,10 @@
 //! nothing and shows that the producers were not blocked. If no request ends it, the producers may have waited for their
 //! responses, so holds pause for a time that grows with each such case. A hold only delays a fetch, so no promise depends on it.
 
+use ottla_host::striped::Padded;
 use ottla_host::{Host, Monotonic};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -34,6 +35,10 @@ pub(crate) struct ReplicationRounds {
     pace: Mutex<RoundPace>,
     /// A copy of `pace.is_held`, which spares other requests the lock.
     is_held: AtomicBool,
+    /// A copy of [`RoundPace::steady_until`], in nanoseconds.
+    steady_until: AtomicU64,
+    /// The bytes of this round. A race may count a request for the wrong round, which `ROUND_MAX` still ends.
+    bytes: Padded<AtomicUsize>,
     released: Notify,
 }
 
@@ -41,17 +46,21 @@ pub(crate) struct ReplicationRounds {
 struct RoundPace {
     /// When the last round ended.
     since: Monotonic,
-    bytes: usize,
     is_held: bool,
     pause: Duration,
     paused_until: Monotonic,
 }
 
 impl ReplicationRounds {
-    /// Notes a produce request whose batches are in their logs.
+    /// Notes a produce request whose batches are in their logs. Only a request that begins or ends a round takes the lock.
     pub(crate) fn note_request(&self, now: impl FnOnce() -> Monotonic, bytes: usize, urgency: Urgency) {
-        if urgency == Urgency::Pipelined || self.is_held() {
-            self.change(|pace| pace.note_request(now(), bytes, urgency));
+        if urgency == Urgency::Blocked && !self.is_held() {
+            return;
+        }
+        let now = now();
+        let bytes = self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        if urgency == Urgency::Blocked || bytes >= ROUND_BYTES || now.0 >= self.steady_until.load(Ordering::Relaxed) {
+            self.change(|pace| pace.note_request(now, bytes, urgency));
         }
     }
 
@@ -77,6 +86,10 @@ impl ReplicationRounds {
     fn change(&self, change: impl FnOnce(&mut RoundPace)) {
         let mut pace = self.pace.lock();
         change(&mut pace);
+        self.steady_until.store(pace.steady_until().0, Ordering::Relaxed);
+        if !pace.is_held {
+            self.bytes.store(0, Ordering::Relaxed);
+        }
         let has_ended = self.is_held.swap(pace.is_held, Ordering::SeqCst) && !pace.is_held;
         drop(pace);
         if has_ended {
@@ -90,9 +103,13 @@ impl RoundPace {
         self.is_held.then(|| self.since + ROUND_MAX)
     }
 
-    fn note_request(&mut self, now: Monotonic, bytes: usize, urgency: Urgency) {
-        self.bytes += bytes;
-        let is_due = now.since(self.since) >= ROUND || self.bytes >= ROUND_BYTES;
+    /// Returns the time before which a small pipelined request neither begins nor ends a hold.
+    fn steady_until(&self) -> Monotonic {
+        if self.is_held { self.since + ROUND } else { self.paused_until }
+    }
+
+    fn note_request(&mut self, now: Monotonic, round_bytes: usize, urgency: Urgency) {
+        let is_due = now.since(self.since) >= ROUND || round_bytes >= ROUND_BYTES;
         if !is_due && urgency == Urgency::Pipelined && now >= self.paused_until {
             self.is_held = true;
             return;
@@ -113,13 +130,14 @@ impl RoundPace {
     }
 
     fn end_round(&mut self, now: Monotonic) {
-        (self.since, self.bytes, self.is_held) = (now, 0, false);
+        self.since = now;
+        self.is_held = false;
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Monotonic, ROUND_BYTES, RoundPace, Urgency};
+    use super::{Monotonic, ROUND_BYTES, ReplicationRounds, RoundPace, Urgency};
     use std::time::Duration;
 
     fn at(micros: u64) -> Monotonic {
@@ -128,10 +146,10 @@ mod tests {
 
     /// Returns for requests at these times whether each is held.
     fn holds<const N: usize>(micros: [u64; N], bytes: usize, urgency: Urgency) -> [bool; N] {
-        let mut pace = RoundPace::default();
+        let rounds = ReplicationRounds::default();
         micros.map(|micros| {
-            pace.note_request(at(micros), bytes, urgency);
-            pace.is_held
+            rounds.note_request(|| at(micros), bytes, urgency);
+            rounds.is_held()
         })
     }
 
@@ -139,6 +157,19 @@ mod tests {
     fn dense_requests_share_a_round_that_a_later_request_ends() {
         let held = holds([0, 700, 1400, 2100, 2800, 4200], 1000, Urgency::Pipelined);
         assert_eq!(held, [false, true, true, false, true, false]);
+    }
+
+    #[test]
+    fn requests_inside_a_round_take_no_lock_and_their_bytes_end_it() {
+        let rounds = ReplicationRounds::default();
+        let note = |micros| rounds.note_request(|| at(micros), ROUND_BYTES / 4, Urgency::Pipelined);
+        [0, 1].into_iter().for_each(note);
+        let locked = rounds.pace.lock();
+        [2, 3].into_iter().for_each(note);
+        drop(locked);
+        assert!(rounds.is_held());
+        note(4);
+        assert!(!rounds.is_held());
     }
 
     #[test]

@@ -8,7 +8,6 @@ use crate::storage::cleaner::Look;
 use crate::storage::holds::Retention;
 use crate::storage::threads::on_thread;
 use ottla_host::Host;
-use ottla_host::reserves::MemoryUse;
 use ottla_log::compact::{CompactError, Compaction, Group, Limits, Plan, Progress};
 use ottla_log::log::Swapped;
 use ottla_log::{Log, LogDir};
@@ -62,7 +61,7 @@ impl From<io::Error> for Ended {
 /// Compacts logs, one after the other, until the task is aborted.
 pub(super) async fn work(storage: Arc<Storage>, number: usize, settings_changed: Arc<Notify>) {
     while storage.until_open().await.is_ok() {
-        let config = storage.settings().cleaner.clone();
+        let config = current_config(&storage);
         if number >= config.threads {
             settings_changed.notified().await;
             continue;
@@ -84,6 +83,11 @@ pub(super) async fn work(storage: Arc<Storage>, number: usize, settings_changed:
     }
 }
 
+fn current_config(storage: &Storage) -> CleanerConfig {
+    let settings = storage.settings();
+    settings.cleaner.fitted(&settings.given, &storage.host().reserves)
+}
+
 impl Worker {
     fn lane(&self, dir: &LogDir) -> String {
         format!("{} cleaner {}", dir.lane(), self.number)
@@ -98,7 +102,7 @@ impl Worker {
         let mut has_compacted = false;
         for partition in due {
             has_compacted |= self.compact_if_due(&partition).await;
-            let is_over = self.host.clock.monotonic() > end || self.config != self.storage.settings().cleaner;
+            let is_over = self.host.clock.monotonic() > end || self.config != current_config(&self.storage);
             if has_compacted && is_over {
                 break;
             }
@@ -185,12 +189,8 @@ impl Worker {
 
     async fn compact(&self, partition: &Arc<Partition>, plan: Plan) -> Result<ottla_log::compact::Stats, Ended> {
         let threads = self.config.threads.max(1);
-        let mut keys_bytes = self.config.dedupe_bytes;
-        if !self.storage.settings().given.contains_key("log.cleaner.dedupe.buffer.size") {
-            keys_bytes = keys_bytes.min(self.host.reserves.memory_for(MemoryUse::Compaction));
-        }
         let limits = Limits {
-            keys_bytes: keys_bytes / threads,
+            keys_bytes: self.config.dedupe_bytes / threads,
             keys_load_ppm: self.config.dedupe_load_ppm,
             buffer_bytes: self.config.io_buffer_bytes / threads,
         };

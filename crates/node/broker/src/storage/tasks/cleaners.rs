@@ -31,7 +31,7 @@ pub(super) fn start(storage: &Arc<Storage>) -> Arc<dyn TaskHandle> {
     let (follower, weak) = (cleaners.clone(), Arc::downgrade(storage));
     storage.follow_settings(Box::new(move |config| {
         if let Some(storage) = weak.upgrade() {
-            follower.configure(&storage, &config.cleaner);
+            follower.configure(&storage, &config.cleaner.fitted(&config.given, &storage.host().reserves));
         }
     }));
     cleaners

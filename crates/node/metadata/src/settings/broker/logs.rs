@@ -11,7 +11,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("compression.gzip.level", Kind::Int, "-1").valid(Valid::BetweenOrMinusOne(1, 9)).cluster_wide().doc("Compression level if `compression.type` is `gzip`; -1 selects gzip's default."),
     Setting::new("compression.lz4.level", Kind::Int, "9").valid(Valid::Between(1, 17)).cluster_wide().without_effect("lz4 is written at one strength, that of level 9"),
     Setting::new("compression.zstd.level", Kind::Int, "3").valid(Valid::Between(-131_072, 22)).cluster_wide().doc("Compression level if `compression.type` is `zstd`."),
-    Setting::new("log.cleaner.threads", Kind::Int, "1").valid(Valid::AtLeast(0)).cluster_wide().doc("Number of threads that compact logs."),
+    Setting::new("log.cleaner.threads", Kind::Int, "1").valid(Valid::AtLeast(0)).cluster_wide().doc("Number of threads that compact logs. If it is not set, a broker uses one for every four processors, at most 8."),
     Setting::new("log.cleaner.io.max.bytes.per.second", Kind::Double, "1.7976931348623157E308").cluster_wide().doc("Limit on the average rate at which the log cleaner reads and writes."),
     Setting::new("log.cleaner.dedupe.buffer.size", Kind::Long, "134217728").cluster_wide().doc("Memory for the log cleaner's map of keys, shared by all its threads. Keys that do not fit are compacted in a later pass."),
     Setting::new("log.cleaner.io.buffer.size", Kind::Int, "524288").valid(Valid::AtLeast(0)).cluster_wide().doc("Memory for reading and writing in compactions, shared by all their threads."),

@@ -19,7 +19,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("replica.fetch.backoff.ms", Kind::Int, "1000").valid(Valid::AtLeast(0)).doc("Delay before a follower fetches a partition again after an error. It is shorter for a new partition and after a change of leader."),
     Setting::new("replica.fetch.min.bytes", Kind::Int, "1").high().doc("Minimum bytes for which the leader waits, up to replica.fetch.wait.max.ms, before it responds to a follower's fetch."),
     Setting::new("replica.fetch.response.max.bytes", Kind::Int, "10485760").valid(Valid::AtLeast(0)).doc("Maximum size of the response to a follower's fetch."),
-    Setting::new("num.replica.fetchers", Kind::Int, "1").valid(Valid::AtLeast(1)).high().cluster_wide().doc("Number of connections over which a broker replicates from each leader. A change takes effect for each partition with its next leader epoch."),
+    Setting::new("num.replica.fetchers", Kind::Int, "1").valid(Valid::AtLeast(1)).high().cluster_wide().doc("Number of connections over which a broker replicates from each leader. If it is not set, a broker uses one for every four processors, at most 8."),
     Setting::new("replica.high.watermark.checkpoint.interval.ms", Kind::Long, "5000").high().doc("Interval between writes of the high watermark checkpoint."),
     Setting::new("fetch.purgatory.purge.interval.requests", Kind::Int, "1000").without_effect(NO_PURGATORY),
     Setting::new("producer.purgatory.purge.interval.requests", Kind::Int, "1000").without_effect(NO_PURGATORY),
