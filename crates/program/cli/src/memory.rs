@@ -2,6 +2,7 @@
 #![expect(unsafe_code, reason = "the allocator's crate has no wrappers for these functions")]
 
 use mimalloc::MiMalloc;
+use ottla_host::Runtime;
 use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::{c_int, c_long};
 use std::thread;
@@ -15,6 +16,13 @@ const BLOCK_ALIGNMENT: usize = size_of::<usize>();
 
 /// Time between two returns of free memory.
 const RETURN_EVERY: Duration = Duration::from_secs(2);
+/// A change of the resident memory by so many KiB makes the sleeping threads trim their heaps, for `TRIM_ROUNDS` returns.
+const CHANGE_KIB: u64 = 4 << 10;
+const TRIM_ROUNDS: u64 = 3;
+/// Those rounds are repeated after so many returns, because a load can end without a change of the resident memory.
+const TRIM_PERIOD: u64 = 30;
+/// mimalloc keeps the last empty page of a block size for so many collections (`MI_RETIRE_CYCLES`).
+const RETIRE_CYCLES: usize = 16;
 
 /// The number of mimalloc's option `page_max_reclaim`.
 const PAGE_MAX_RECLAIM: c_int = 41;
@@ -74,16 +82,37 @@ pub(crate) fn configure() {
 
 /// Starts the thread. The allocator returns free pages only while it allocates new ones, so a server that has become idle
 /// would otherwise keep the memory of its busiest moment.
-pub(crate) fn return_unused() {
-    let started = thread::Builder::new().name("ottla-memory".to_owned()).spawn(|| {
+pub(crate) fn return_unused(runtime: &Runtime) {
+    let threads = runtime.threads();
+    let started = thread::Builder::new().name("ottla-memory".to_owned()).spawn(move || {
+        let mut level_kib = 0;
+        let mut steady_rounds = 0;
         loop {
             thread::sleep(RETURN_EVERY);
+            if let Some(kib) = resident_kib().filter(|kib| kib.abs_diff(level_kib) >= CHANGE_KIB) {
+                level_kib = kib;
+                steady_rounds = 0;
+            }
+            if steady_rounds % TRIM_PERIOD < TRIM_ROUNDS {
+                threads.visit_sleepers(trim_heap);
+            }
+            steady_rounds += 1;
             mi_collect(false);
         }
     });
     if let Err(error) = started {
         tracing::warn!(%error, "free memory is returned late, because a thread cannot be started");
     }
+}
+
+/// Frees the empty pages of the calling thread. A forced collection would also return pages that busy threads are about to reuse.
+fn trim_heap() {
+    (0..RETIRE_CYCLES).for_each(|_| mi_collect(false));
+}
+
+fn resident_kib() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?.split_whitespace().next()?.parse().ok()
 }
 
 #[cfg(test)]

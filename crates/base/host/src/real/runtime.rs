@@ -5,6 +5,7 @@ use super::crew::{Crews, SHARD_THREADS, shards_for};
 use super::disk::RealDisk;
 use super::limits::process_reserves;
 use super::net::RealNet;
+use super::sleepers::RuntimeThreads;
 use super::tasks::RealTasks;
 use crate::Host;
 use crate::loggers::NoLoggers;
@@ -59,6 +60,12 @@ impl Runtime {
     #[must_use]
     pub fn host(&self) -> Host {
         host_on(self.runtime.handle(), self.shards.clone(), self.clock)
+    }
+
+    /// Returns the threads of the workers and of the shards.
+    #[must_use]
+    pub fn threads(&self) -> RuntimeThreads {
+        RuntimeThreads(self.shard_runtimes.iter().chain([&self.runtime]).map(|one| one.handle().clone()).collect())
     }
 
     /// Runs `main` on the calling thread, and what it spawns on the workers.

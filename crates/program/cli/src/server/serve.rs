@@ -48,8 +48,8 @@ pub(super) fn serve(config: BrokerConfig, start: &Start) -> Result<(), Failure> 
         tracing::warn!("{warning}");
     }
     raise_file_limit();
-    crate::memory::return_unused();
     let runtime = Runtime::start_sharded(0).during(|| "start threads".to_owned())?;
+    crate::memory::return_unused(&runtime);
     let host = Host { loggers: start.loggers.clone(), ..runtime.host() };
     let formatted = if start.format_if_empty { storage::format_if_empty(&host, &config)? } else { false };
     let own = config.clone();

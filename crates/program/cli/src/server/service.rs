@@ -117,8 +117,8 @@ pub(super) fn as_process(
     work: impl AsyncFnOnce(Host, BoxFuture<'static, &'static str>) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     raise_file_limit();
-    crate::memory::return_unused();
     let runtime = Runtime::start(threads).during(|| "start threads".to_owned())?;
+    crate::memory::return_unused(&runtime);
     let served = runtime.block_on(Box::pin(async {
         let signal = stop_signal().during(|| "listen for signals".to_owned())?;
         work(Host { loggers, ..runtime.host() }, Box::pin(signal)).await

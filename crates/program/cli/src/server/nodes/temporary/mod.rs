@@ -26,8 +26,8 @@ const LINE_BYTES_MAX: u64 = 64 << 10;
 pub(in crate::server) fn run(arguments: &QuickStart) -> Result<(), Failure> {
     let log = logging::start(arguments.log_format, "warn");
     raise_file_limit();
-    crate::memory::return_unused();
     let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
+    crate::memory::return_unused(&runtime);
     runtime.block_on(async {
         let stop = stop_signal().during(|| "listen for signals".to_owned())?;
         let mut hangup = signal(SignalKind::hangup()).during(|| "listen for signals".to_owned())?;
