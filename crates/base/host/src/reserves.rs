@@ -2,6 +2,10 @@
 //!
 //! Clients cannot take what a node needs to stay in its cluster, to serve reads, and to be repaired.
 
+mod producers;
+
+pub use producers::{PRODUCER_STATE_BYTES, ProducerCount, ProducerStates};
+
 use crate::Monotonic;
 use crate::planted::{self, Bug};
 use std::io;
@@ -41,6 +45,8 @@ pub trait ProcessLimits: Send + Sync {
 
 /// The three budgets. All hosts of a process share one value.
 pub struct Reserves {
+    /// The producer states in all logs.
+    pub producers: Arc<ProducerStates>,
     limits: Arc<dyn ProcessLimits>,
     /// Open connections of all listeners.
     connections: AtomicUsize,
@@ -89,6 +95,10 @@ pub enum MemoryUse {
     Requests,
     /// Fetches, heartbeats and the requests between nodes.
     ClusterRequests,
+    /// The state of one kind of ids: producers, transactional ids or groups.
+    Ids,
+    /// The fetch sessions of consumers.
+    FetchSessions,
     /// The keys of a compaction.
     Compaction,
     /// Remote records on their way to consumers.
@@ -110,7 +120,13 @@ pub struct Seat {
 impl Reserves {
     /// Returns the budgets of a process without connections.
     pub fn new(limits: Arc<dyn ProcessLimits>) -> Arc<Reserves> {
-        Arc::new(Reserves { limits, connections: 0.into(), excess: 0.into(), next_warning: 0.into() })
+        Arc::new(Reserves {
+            producers: Arc::default(),
+            limits,
+            connections: 0.into(),
+            excess: 0.into(),
+            next_warning: 0.into(),
+        })
     }
 
     /// Returns the budget of a log directory on a file system of `total` bytes.
@@ -143,8 +159,8 @@ impl Reserves {
         let part = match consumer {
             MemoryUse::Requests if planted::active(Bug::FixedRequestMemory) => return 512 << 20,
             MemoryUse::Requests => 4,
-            MemoryUse::Compaction | MemoryUse::Tier | MemoryUse::Lake | MemoryUse::Search => 8,
-            MemoryUse::ClusterRequests | MemoryUse::ConnectTask => 16,
+            MemoryUse::Ids | MemoryUse::Compaction | MemoryUse::Tier | MemoryUse::Lake | MemoryUse::Search => 8,
+            MemoryUse::FetchSessions | MemoryUse::ClusterRequests | MemoryUse::ConnectTask => 16,
         };
         self.memory_bytes() / part
     }

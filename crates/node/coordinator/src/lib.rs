@@ -7,6 +7,7 @@
 pub mod group;
 mod line;
 pub mod machine;
+pub mod memory;
 pub mod runtime;
 pub mod share;
 pub mod transaction;

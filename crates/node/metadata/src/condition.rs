@@ -2,6 +2,10 @@
 //!
 //! Each line is a word and a value. Brokers and tools of different releases meet, so a word never changes its meaning.
 
+mod ids;
+
+pub use ids::{IdKind, IdMemory};
+
 use ottla_host::WallClock;
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
@@ -53,6 +57,8 @@ lines! {
     hung_dirs: Vec<String> = "hung-dir",
     /// The size of the journal in each of its log directories.
     journal_bytes: Option<i64> = "journal",
+    /// The memory of each kind of ids.
+    ids: Vec<IdMemory> = "ids",
     /// The logs that it has set aside.
     strays: Option<StrayLogs> = "strays",
     /// Why Strimzi's storage quota holds its producers.

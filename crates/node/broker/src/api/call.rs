@@ -1,7 +1,9 @@
 //! The input of a request handler, and the encoding of its response.
 
 use crate::api::context::RequestContext;
+use crate::coordinators::ids::IdCreator;
 use crate::partitions::region::Region;
+use crate::security::access::Caller;
 use ottla_metadata::acl::{Operation, Resource};
 
 use crate::api::session::{ClientSession, Sender, Stage};
@@ -95,6 +97,12 @@ impl<R> Call<'_, R> {
     pub(crate) fn count_error(&self, cx: &RequestContext, api: &'static str, code: ErrorCode) {
         cx.partitions.meters.count_error(api, code);
         self.note(|timeline| timeline.error = timeline.error.or(Some(code.name())));
+    }
+
+    /// Returns the caller as the budget for ids counts it.
+    pub(crate) fn creator(&self) -> IdCreator<'_> {
+        let address = self.peer.address.ip().to_canonical();
+        IdCreator { principal: self.peer.principal().as_str(), client_id: self.client_id, address }
     }
 
     /// Charges bytes sent or received to the client's quota.

@@ -1,4 +1,4 @@
-//! Starts what watches clients: their rates, their telemetry, and the check of their schemas.
+//! Starts what watches clients: their ids, their rates, their telemetry, and the check of their schemas.
 
 use super::{Broker, StartError};
 use crate::api::context::RequestContext;
@@ -14,12 +14,15 @@ pub(super) fn configure(cx: &RequestContext) -> Result<(), StartError> {
     }
     let clients = cx.partitions.clients.clone();
     cx.partitions.storage.follow_settings(Box::new(move |settings| clients.set_subnets(&settings.rack_subnets)));
+    let ids = cx.coordinators.ids.clone();
+    cx.partitions.storage.follow_settings(Box::new(move |settings| ids.configure(settings)));
     cx.partitions.schemas.connect_as_configured(&cx.config.given).map_err(StartError::Registry)
 }
 
-pub(super) fn start_tasks(cx: &RequestContext) -> [Arc<dyn TaskHandle>; 3] {
+pub(super) fn start_tasks(cx: &RequestContext) -> [Arc<dyn TaskHandle>; 4] {
     let clients = &cx.partitions.clients;
     [
+        cx.host.tasks.spawn("memory of ids", Box::pin(cx.coordinators.clone().measure_ids())),
         cx.host.tasks.spawn("client rates", Box::pin(clients.clone().keep_rates())),
         cx.host.tasks.spawn("client telemetry", Box::pin(clients.telemetry.clone().forward(cx.host.clone()))),
         cx.host.tasks.spawn("schema check", Box::pin(cx.partitions.schemas.clone().renew())),

@@ -1,7 +1,9 @@
 //! The coordinators of this broker: state machines backed by the records of an internal topic.
 
+mod admission;
 pub(crate) mod end_offsets;
 mod groups;
+pub(crate) mod ids;
 mod markers;
 mod replica;
 mod routing;
@@ -18,6 +20,7 @@ use crate::peers::brokers::Brokers;
 use crate::peers::outgoing::Outgoing;
 use crate::storage::Storage;
 use arc_swap::ArcSwap;
+use ids::IdBudget;
 use markers::MarkerWriter;
 use ottla_coordinator::group::Groups;
 use ottla_coordinator::transaction::Transactions;
@@ -31,6 +34,7 @@ use std::time::Duration;
 /// The coordinators of this broker, by what they coordinate.
 pub(crate) struct Coordinators {
     pub(crate) groups: Arc<Shards<Groups>>,
+    pub(crate) ids: Arc<IdBudget>,
     pub(crate) transactions: Shards<Transactions>,
     /// The client of the share coordinators, on this broker and on others.
     pub(crate) share_states: Arc<StateClient>,
@@ -65,6 +69,7 @@ impl Coordinators {
         let timing = &config.shares.coordinator;
         Coordinators {
             groups,
+            ids: Arc::new(IdBudget::new(host, config)),
             share_states: Arc::new(share_states),
             prune_interval: timing.prune_interval.max(timing.cold_snapshot_interval),
             config: config.clone(),

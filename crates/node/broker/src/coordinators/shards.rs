@@ -4,6 +4,7 @@ use super::replica::Led;
 use crate::partitions::{Registry, TopicReplicas};
 use arc_swap::ArcSwap;
 use ottla_coordinator::Machine;
+use ottla_coordinator::memory::Footprint;
 use ottla_coordinator::runtime::{Order, Plan, RuntimeSettings, Shard, run};
 use ottla_host::{BoxFuture, Host};
 use ottla_metadata::image::Partition;
@@ -15,11 +16,14 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::watch;
 
 /// Maximum time that a clean shutdown waits for pending writes to commit.
 const FINISH_MAX: Duration = Duration::from_secs(5);
+/// Pause before another attempt to read a state machine that is at work.
+const READ_PAUSE: Duration = Duration::from_millis(1);
 
 /// How this broker runs state machines of one kind.
 pub(crate) trait Kind:
@@ -102,6 +106,33 @@ impl<M: Kind> Shards<M> {
     /// Returns every local state machine with its partition.
     pub(crate) fn all(&self) -> Vec<(i32, Shard<M>)> {
         self.running.load().iter().map(|(index, running)| (*index, running.shard.clone())).collect()
+    }
+
+    /// Reads the state machine of partition `index`, if it serves on this broker. It waits for no disk.
+    pub(super) async fn read<T>(&self, index: i32, read: impl Fn(&M) -> T) -> Option<T> {
+        loop {
+            if let Poll::Ready(found) = self.shard(index)?.try_read(&read) {
+                return found;
+            }
+            self.host.sleep(READ_PAUSE).await;
+        }
+    }
+
+    /// Returns the memory of the state machines that serve.
+    pub(super) async fn memory_bytes(&self) -> usize
+    where
+        M: Footprint,
+    {
+        let mut sum = 0;
+        for (index, _) in self.all() {
+            let bytes = self.read(index, M::memory_bytes).await.unwrap_or(0);
+            sum += bytes;
+            if bytes > 1 << 20 {
+                // Other tasks get the thread between long measurements.
+                self.host.sleep(READ_PAUSE).await;
+            }
+        }
+        sum
     }
 
     /// Applies a newer image, whose partitions are already open. State machines start and stop with this broker's

@@ -178,6 +178,7 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     cluster::collect(cx, scrape);
     requests::collect(cx, scrape);
     topics::collect(cx, scrape);
+    reserves::collect_ids(&cx.coordinators.ids, scrape);
     cx.partitions.clients.read(|roster| listing::collect(roster, scrape));
     cx.partitions.clients.read_zones(|zones| zones.collect(scrape));
     cx.partitions.clients.telemetry.collect(scrape);

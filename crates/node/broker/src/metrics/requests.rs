@@ -76,7 +76,13 @@ pub(super) fn collect(cx: &RequestContext, scrape: &mut Scrape<'_>) {
     }
     collect_timings(&cx.timings, scrape);
     cx.partitions.meters.collect(scrape);
-    for ((limited, user, client), per_second, throttled) in cx.access.quotas.usage() {
+    let mut quotas = cx.access.quotas.usage();
+    if !quotas.is_empty() {
+        cx.partitions.clients.read(|roster| {
+            quotas.retain(|((_, _, client), ..)| client.as_ref().is_none_or(|id| roster.series.has_series(id)));
+        });
+    }
+    for ((limited, user, client), per_second, throttled) in quotas {
         let [rate, throttle] = match limited {
             Limited::Produce => &PRODUCE_QUOTA,
             Limited::Fetch => &FETCH_QUOTA,

@@ -1,5 +1,6 @@
 //! The budgets for connections and memory, and their use.
 
+use crate::coordinators::ids::IdBudget;
 use crate::net::limits::Limits;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_host::reserves::Reserves;
@@ -37,6 +38,24 @@ const USED: Metric =
     of_budget("ottla_request_memory_used_bytes", Unit::Bytes, "Memory that requests and unsent responses hold");
 const WAITING: Metric =
     of_budget("ottla_request_memory_waiting", Unit::Count, "Partial requests that have had to wait for memory");
+const IDS_USED: Metric = of_budget(
+    "ottla_ids_memory_used_bytes",
+    Unit::Bytes,
+    "Estimated memory of `producers`, `transactional-ids` or `groups`",
+);
+const IDS_LIMIT: Metric = of_budget(
+    "ottla_ids_memory_limit_bytes",
+    Unit::Bytes,
+    "Memory of a kind of ids beyond which new ones begin to be refused",
+);
+
+/// Exports the budgets for ids.
+pub(super) fn collect_ids(ids: &IdBudget, scrape: &mut Scrape<'_>) {
+    for memory in ids.report() {
+        scrape.put(&IDS_USED, &[memory.kind.name()], memory.used_bytes as f64);
+        scrape.put(&IDS_LIMIT, &[memory.kind.name()], memory.share_bytes as f64);
+    }
+}
 
 /// Exports the budgets.
 pub(crate) fn collect(reserves: &Reserves, limits: &Limits, scrape: &mut Scrape<'_>) {

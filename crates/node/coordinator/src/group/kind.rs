@@ -4,6 +4,7 @@ use super::classic::Expiry;
 use super::command::Listing;
 use super::offsets::{Commit, CommitTopic};
 use super::{Change, DecisionContext, Fault, consumer, streams};
+use crate::memory::Footprint;
 use ottla_host::CollectTree;
 use ottla_metadata::Image;
 use ottla_metadata::image::TopicChange;
@@ -14,12 +15,15 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 /// A group of any protocol.
-pub trait GroupKind: Any + Debug + Send + Sync {
+pub trait GroupKind: Any + Debug + Footprint + Send + Sync {
     /// Returns the group's entry in ListGroups.
     fn listing(&self, id: &Arc<str>) -> Listing;
 
     /// Returns the number of members.
     fn member_count(&self) -> usize;
+
+    /// Returns whether the group knows this member id.
+    fn has_member(&self, id: &str) -> bool;
 
     /// Returns whether the group has no members.
     fn is_empty(&self) -> bool {

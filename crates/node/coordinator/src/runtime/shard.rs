@@ -4,6 +4,7 @@ use super::batch::Marker;
 use super::shared::{Answered, Shared};
 use crate::machine::{Machine, Refused};
 use std::sync::Arc;
+use std::task::Poll;
 use tokio::sync::{mpsc, oneshot};
 
 /// Capacity of one partition's queue. Further callers wait.
@@ -87,6 +88,12 @@ where
             return Err(Refused::NotCoordinator.into());
         }
         answer.await.unwrap_or_else(|_| Err(Refused::NotCoordinator.into()))
+    }
+
+    /// Reads the machine with its uncommitted changes. The result is None unless the machine serves.
+    /// It is pending while another thread works on the machine, and the caller is not woken.
+    pub fn try_read<T>(&self, read: impl FnOnce(&M) -> T) -> Poll<Option<T>> {
+        self.shared.try_read(read)
     }
 
     /// Returns whether the machine has ended, so that every command is refused.

@@ -6,6 +6,7 @@ use crate::machine::{Machine, Now};
 use ottla_host::Clock;
 use parking_lot::Mutex;
 use std::sync::Arc;
+use std::task::Poll;
 use tokio::sync::Notify;
 
 /// The answer to a command of the machine `M`.
@@ -61,6 +62,12 @@ impl<M: Machine> Shared<M> {
             self.sooner.notify_one();
         }
         Some(answer)
+    }
+
+    /// Reads the machine if it serves, unless another thread works on it.
+    pub(super) fn try_read<T>(&self, read: impl FnOnce(&M) -> T) -> Poll<Option<T>> {
+        let Some(open) = self.open.try_lock() else { return Poll::Pending };
+        Poll::Ready(open.as_ref().and_then(|open| open.state.machine()).map(read))
     }
 
     /// Waits until the next deadline moves earlier.

@@ -4,6 +4,7 @@ use super::command::{Answer, Command, Operation, ShareKey, StateError, StateWrit
 use super::states::{Change, Progress, Snapshot, State, States, UNKNOWN};
 use super::{checkpoint, combine, record};
 use crate::machine::{Decision, Machine, Now, Origin, Refused, Stored, Ticket};
+use crate::memory::{Footprint, ID_BYTES};
 use ottla_host::planted::{self, Bug};
 use ottla_host::{Monotonic, WallClock};
 use ottla_metadata::Image;
@@ -22,6 +23,13 @@ type Applied = Result<(Vec<Change>, Answer), StateError>;
 pub struct ShareStates {
     pub(super) states: States,
     updates_per_snapshot: usize,
+}
+
+impl Footprint for ShareStates {
+    fn memory_bytes(&self) -> usize {
+        let states = self.states.all.iter();
+        states.map(|(key, state)| ID_BYTES + key.group.len() + size_of_val(&*state.current.progress.batches)).sum()
+    }
 }
 
 impl ShareStates {

@@ -198,11 +198,23 @@ impl Log {
     /// Checks a batch against its producer's state. A batch that seems out of order may repeat one that only the log has.
     fn check_producer(&mut self, facts: &Facts, origin: Origin, pending: &[(Facts, i64)]) -> Verdict {
         let verdict = self.producers.check(facts, origin, pending);
+        if verdict == Verdict::Accept && origin.is_client() && self.lacks_memory_for(facts.producer_id) {
+            return Verdict::Refuse(Refusal::TooManyProducers);
+        }
         if !matches!(verdict, Verdict::Refuse(Refusal::OutOfOrderSequence { .. })) {
             return verdict;
         }
         self.recall_batches(facts);
         self.producers.check(facts, origin, pending)
+    }
+
+    /// Returns whether a producer needs a new state, for which there is no room. Forgetting another one could double its retry.
+    fn lacks_memory_for(&self, producer_id: i64) -> bool {
+        producer_id >= 0
+            && self.producer_count.is_scarce()
+            && self.home().claim == Claim::Records
+            && self.producers.get(producer_id).is_none()
+            && !self.producer_count.admits(producer_id)
     }
 
     fn admit(&self, append: &Append<'_>, timestamp: i64) -> Result<Facts, Refusal> {
@@ -351,6 +363,7 @@ impl Log {
                 self.note_aborted(&completed);
             }
         }
+        self.count_producers();
         if transactions {
             self.view.set_unstable(self.producers.first_unstable());
         }

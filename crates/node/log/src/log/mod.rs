@@ -41,6 +41,7 @@ use crate::producers::{FirstBatch, Guard, Producers, Refusal, changes_cluster};
 use crate::view::View;
 use active::Active;
 use ottla_host::WallClock;
+use ottla_host::reserves::ProducerCount;
 use ottla_wire::Uuid;
 use ottla_wire::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use std::io;
@@ -56,6 +57,7 @@ pub struct Log {
     /// None until the log has a segment. The file of an empty segment may not exist yet.
     active: Option<Box<Active>>,
     producers: Producers,
+    producer_count: ProducerCount,
     /// Number of the newest guard that was issued by `begin_verification`.
     last_guard: u64,
     /// Offset of the newest producer snapshot on disk, or the offset where a replay would start without one.
@@ -124,6 +126,7 @@ impl Log {
         let view = View::new(home, Vec::new(), Epochs::default(), 0, 0);
         view.set_tiered(config.tiering.is_some());
         let mut log = Log {
+            producer_count: dir.host().reserves.producers.add_log(),
             view: Arc::new(view),
             config,
             topic_id: None,
@@ -257,6 +260,12 @@ impl Log {
     /// Removes expired producers (`producer.id.expiration.ms`).
     pub fn expire_producers(&mut self, now: WallClock) {
         self.producers.expire(self.expiry_time(now).0, self.config.producer_expiration_ms);
+        self.count_producers();
+    }
+
+    /// Updates the count of the process. Every addition is followed by it, and the next expiry covers the rare removals.
+    fn count_producers(&mut self) {
+        self.producer_count.set(self.producers.iter().len());
     }
 
     /// Asserts the invariants of the log in debug builds.

@@ -138,6 +138,7 @@ fn unloaded(home: Home, found: &Found, start: i64, config: Arc<LogConfig>, now: 
         view.set_tiered_end(if first > start { first } else { 0 });
     }
     Ok(Log {
+        producer_count: view.log_dir().host().reserves.producers.add_log(),
         view: Arc::new(view),
         config,
         topic_id,

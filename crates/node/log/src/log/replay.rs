@@ -90,6 +90,11 @@ impl Log {
                 self.replay_segment(segment, from, &mut previous)?;
             }
         }
+        self.count_producers();
+        if self.producer_count.is_scarce() {
+            // The replay has also brought back the producers that had expired.
+            self.expire_producers(self.view.log_dir().host().clock.wall());
+        }
         self.view.set_unstable(self.producers.first_unstable());
         Ok(())
     }

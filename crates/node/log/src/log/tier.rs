@@ -180,6 +180,7 @@ impl Log {
         let path = self.home().file_path(tier.end.0, FileKind::Snapshot);
         self.home().disk().replace(&path, &tier.producer_snapshot, true)?;
         self.producers = producers;
+        self.count_producers();
         self.snapshot = tier.end.0;
         self.has_snapshot = true;
         self.begin_at(start, tier.end, now)?;

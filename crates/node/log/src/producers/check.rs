@@ -68,6 +68,9 @@ pub enum Refusal {
     /// CORRUPT_MESSAGE: a control batch whose marker cannot be read.
     #[error("the marker cannot be read")]
     Damaged,
+    /// The producer is new to the log, and the memory for producers is used up (NOT_ENOUGH_REPLICAS, which clients retry).
+    #[error("the broker has no memory for further producers; see ottla health")]
+    TooManyProducers,
     /// Disk space or descriptors have run out; the log stays readable (KAFKA_STORAGE_ERROR).
     #[error("the disk is full, or the broker has too many open files")]
     DiskFull,

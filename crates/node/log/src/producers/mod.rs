@@ -160,6 +160,7 @@ impl Producers {
             producer.batches.pop_front();
         }
         let Facts { last_sequence, offset_delta, timestamp, .. } = *facts;
+        producer.batches.reserve_exact(1);
         producer.batches.push_back(Batch { last_sequence, last_offset, offset_delta, timestamp });
         if facts.is_transactional && producer.open_transaction.is_none() {
             producer.open_transaction = Some(base_offset);

@@ -102,6 +102,7 @@ fn producer(entry: &ProducerEntry) -> Producer {
     producer.open_transaction = Some(entry.current_txn_first_offset).filter(|first| *first >= 0);
     if entry.last_offset >= 0 {
         producer.may_lack_batches = true;
+        producer.batches.reserve_exact(1);
         producer.batches.push_back(Batch {
             last_sequence: entry.last_sequence,
             last_offset: entry.last_offset,

@@ -4,6 +4,7 @@ use super::brokers::held_by;
 use super::{Finding, Kind, Severity};
 use crate::facts::{Facts, Subject};
 use crate::words::{counted, quoted, span_ms};
+use ottla_metadata::condition::{IdKind, IdMemory};
 
 /// A removal of committed records is reported for this long.
 const RECENT_MS: i64 = 86_400_000;
@@ -57,6 +58,42 @@ pub(super) fn removals(facts: &Facts, findings: &mut Vec<Finding>) {
         let finding = Finding::new(Kind::RecordsRemoved, Severity::Critical, &sentence, &evidence, &command);
         findings.push(finding.about(Subject::Broker(broker.id)));
     }
+}
+
+pub(super) fn ids(facts: &Facts, findings: &mut Vec<Finding>) {
+    for broker in &facts.brokers {
+        let filling = broker.condition.ids.iter().filter(|it| it.used_bytes > it.share_bytes / 2);
+        findings
+            .extend(filling.map(|memory| id_finding(&broker.id.to_string(), memory).about(Subject::Broker(broker.id))));
+    }
+}
+
+fn id_finding(broker: &str, memory: &IdMemory) -> Finding {
+    let (remedy, command) = match memory.kind {
+        IdKind::Producers => (
+            "Let idle ones expire sooner, but later than their delivery.timeout.ms; that takes up to 10 minutes",
+            "ottla configs --alter --broker-defaults --add-config producer.id.expiration.ms=3600000",
+        ),
+        IdKind::TransactionalIds => ("Lower transactional.id.expiration.ms", "ottla transactions list"),
+        IdKind::Groups => ("Delete unused groups", "ottla groups --list"),
+    };
+    let noun = memory.kind.name().replace('-', " ");
+    let origin = memory.creator.as_ref().map_or_else(
+        || "This broker has not seen who creates them.".to_owned(),
+        |creator| format!("Most new ones come from {creator}."),
+    );
+    let advice = format!(
+        "{origin} Make the application reuse its {noun}. {remedy}. With spare memory, raise ottla.ids.memory.bytes."
+    );
+    let percent = memory.used_bytes.saturating_mul(100) / memory.share_bytes.max(1);
+    if memory.is_refusing {
+        let sentence = format!("Broker {broker} refuses new {noun}, which use {percent} % of their memory");
+        let evidence = format!("The refused clients wait and retry. {advice}");
+        return Finding::new(Kind::IdsFull, Severity::Critical, &sentence, &evidence, command);
+    }
+    let sentence = format!("Broker {broker} uses {percent} % of its memory for {noun}");
+    let evidence = format!("From 100 % on, it begins to refuse new ones. {advice}");
+    Finding::new(Kind::IdsFilling, Severity::Warning, &sentence, &evidence, command)
 }
 
 pub(super) fn compactions(facts: &Facts, findings: &mut Vec<Finding>) {

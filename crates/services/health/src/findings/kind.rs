@@ -61,6 +61,10 @@ kinds! {
     MemoryFull = "memory-full",
     /// A broker has truncated committed records.
     RecordsRemoved = "records-removed",
+    /// Producers, transactional ids or groups use half of their memory on a broker.
+    IdsFilling = "ids-filling",
+    /// A broker refuses new producers, transactional ids or groups.
+    IdsFull = "ids-full",
     /// A broker has given up compacting a log.
     CompactionStopped = "compaction-stopped",
     /// A broker deletes nothing by time, because it does not trust its clock.

@@ -33,6 +33,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     condition::removals,
     clocks::wrong,
     condition::compactions,
+    condition::ids,
     condition::renewals,
     condition::servers,
     services::expiring_state,

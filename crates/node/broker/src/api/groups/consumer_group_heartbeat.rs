@@ -47,6 +47,14 @@ pub(crate) async fn handle<'a>(
     {
         return refused(code, None);
     }
+    if call.request.member_epoch == 0
+        && let Err(code) = cx
+            .coordinators
+            .admit_join(call.creator(), &call.request.group_id, &call.request.member_id, call.frame.len())
+            .await
+    {
+        return refused(code, None);
+    }
     match beat(cx, &call, &group).await {
         Ok(beat) => shown(&beat),
         Err(fault) => refused(fault.code(), Some(fault.to_string())),

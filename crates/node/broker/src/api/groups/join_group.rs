@@ -41,6 +41,7 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, JoinGroupRequ
 async fn admit_member(cx: &RequestContext, call: &Call<'_, JoinGroupRequest<'_>>) -> Result<(), ErrorCode> {
     let request = &call.request;
     admit(cx, call, &request.group_id)?;
+    cx.coordinators.admit_join(call.creator(), &request.group_id, &request.member_id, call.frame.len()).await?;
     let first =
         request.protocols.first().filter(|_| request.member_id.is_empty() && request.protocol_type == "consumer");
     // Every version of a subscription begins with its number and the fields of the first.

@@ -52,6 +52,10 @@ async fn commit(cx: &RequestContext, call: &Asking<'_>) -> Codes {
     if commits.topics.is_empty() {
         return commits.refused(ErrorCode::NONE);
     }
+    let admitted = cx.coordinators.admit_commit(call.creator(), &request.group_id, &commits.topics, call.frame.len());
+    if let Err(code) = admitted.await {
+        return commits.refused(code);
+    }
     let command = Commit {
         group: Arc::from(&*request.group_id),
         who: identity(&request.member_id, request.group_instance_id.as_deref()),

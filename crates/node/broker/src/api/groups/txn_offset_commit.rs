@@ -77,6 +77,7 @@ async fn commit_in_transaction(
     let group = Arc::<str>::from(&*request.group_id);
     let index = partition_of(&cx.cluster.image(), &OFFSETS, &group).ok_or(ErrorCode::NOT_COORDINATOR)?;
     let producer = Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) };
+    cx.coordinators.admit_commit(call.creator(), &group, &topics, call.frame.len()).await?;
     // Take the claim before the confirmation. If the transaction ends in between, the coordinator rejects the commit.
     let command = offsets::Command::Claim(group.clone(), producer.id);
     let claim = match cx.coordinators.group(&group, Command::Offsets(command)).await {

@@ -47,7 +47,9 @@ async fn idempotent(cx: &RequestContext, call: &Call<'_, InitProducerIdRequest<'
         return Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
     // A client that bumps its epoch gets another id instead, which serves it as well.
-    expected(&call.request)?;
+    if expected(&call.request)?.is_none() {
+        cx.coordinators.ids.admit_producer(call.creator())?;
+    }
     Ok(Producer { id: cx.cluster.producer_id().await?, epoch: ProducerEpoch(0) })
 }
 
@@ -60,6 +62,7 @@ async fn transactional(
         return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     }
     let expected = expected(&call.request)?;
+    cx.coordinators.admit_transactional_id(call.creator(), id).await?;
     let transactional_id = Arc::<str>::from(id);
     let command = |fresh| {
         Command::Init(Init {

@@ -48,6 +48,7 @@ fn refused(refusal: Refusal) -> ErrorCode {
         Refusal::Unverified | Refusal::InvalidTransactionState => ErrorCode::INVALID_TXN_STATE,
         Refusal::CoordinatorFenced { .. } => ErrorCode::TRANSACTION_COORDINATOR_FENCED,
         Refusal::OffsetOutOfOrder => ErrorCode::UNKNOWN_SERVER_ERROR,
+        Refusal::TooManyProducers => ErrorCode::NOT_ENOUGH_REPLICAS,
         Refusal::Damaged => ErrorCode::CORRUPT_MESSAGE,
         Refusal::DiskFull | Refusal::Offline => ErrorCode::KAFKA_STORAGE_ERROR,
     }

@@ -11,6 +11,7 @@ use crate::tier::fetch::RemoteReader;
 use crate::timings::clients::Clients;
 use meters::Meters;
 use ottla_host::Host;
+use ottla_host::reserves::MemoryUse;
 use ottla_metadata::BrokerConfig;
 use ottla_wire::Uuid;
 use rounds::ReplicationRounds;
@@ -43,7 +44,10 @@ impl Partitions {
             schemas: Arc::new(SchemaCheck::new(host.clone())),
             storage,
             remote,
-            sessions: Sessions::new(config.network.fetch_sessions_max),
+            sessions: Sessions::new(
+                config.network.fetch_sessions_max,
+                host.reserves.memory_for(MemoryUse::FetchSessions),
+            ),
             rounds: ReplicationRounds::default(),
             meters: Meters::default(),
         }

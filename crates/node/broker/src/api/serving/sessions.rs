@@ -98,6 +98,8 @@ struct Open {
     audience: Audience,
     created: Monotonic,
     used: Monotonic,
+    /// Its part of [`Sessions::bytes`].
+    bytes: usize,
 }
 
 /// Eviction priority: follower sessions rank above consumer sessions, then by partition count.
@@ -124,6 +126,9 @@ struct Refusal {
 /// Lock order: `refusal`, then the parts in ascending order. Only the holder of `refusal` locks more than one part.
 pub(crate) struct Sessions {
     slots: usize,
+    /// The memory of the consumers' sessions. Beyond `bytes_max`, consumers fetch without a session.
+    bytes: AtomicUsize,
+    bytes_max: usize,
     parts: [Padded<Mutex<BTreeMap<i32, Open>>>; PARTS],
     /// Sessions in all parts. It grows only while `refusal` is locked.
     taken: AtomicUsize,
@@ -133,9 +138,11 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    pub(crate) fn new(slots: usize) -> Sessions {
+    pub(crate) fn new(slots: usize, bytes_max: usize) -> Sessions {
         Sessions {
             slots,
+            bytes: AtomicUsize::new(0),
+            bytes_max,
             parts: std::array::from_fn(|_| Padded::default()),
             taken: AtomicUsize::new(0),
             refusal: Padded::default(),
@@ -187,14 +194,35 @@ impl Sessions {
             open.used = now;
             open.session.clone()
         };
-        session.take_in(request);
+        let grown = session.take_in(request);
+        if grown > 0 && audience == Audience::Consumers {
+            self.grow(request.session_id, grown)?;
+        }
         Ok(Turn { session, id: request.session_id, is_full: false, opens: false })
+    }
+
+    fn has_room(&self, bytes: usize) -> bool {
+        bytes <= self.bytes_max.saturating_sub(self.bytes.load(Ordering::Relaxed))
+    }
+
+    /// Counts further bytes of a session, or evicts it.
+    fn grow(&self, id: i32, bytes: usize) -> Result<(), ErrorCode> {
+        if !self.has_room(bytes) {
+            self.evicted.fetch_add(u64::from(self.remove(id).is_some()), Ordering::Relaxed);
+            return Err(ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
+        }
+        if let Some(open) = self.part_of(id).lock().get_mut(&id) {
+            open.bytes += bytes;
+            self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Frees a slot. Dropping the session unregisters it from its partitions, so the caller does that without a lock.
     fn remove(&self, id: i32) -> Option<Open> {
         let removed = self.part_of(id).lock().remove(&id)?;
         self.taken.fetch_sub(1, Ordering::SeqCst);
+        self.bytes.fetch_sub(removed.bytes, Ordering::Relaxed);
         Some(removed)
     }
 
@@ -209,13 +237,21 @@ impl Sessions {
         if !turn.opens || turn.is_empty() {
             return;
         }
-        let mut refusal = self.refusal.lock();
+        let bytes = if audience == Audience::Consumers { turn.session.measure() } else { 0 };
+        if bytes > self.bytes_max {
+            return;
+        }
         let mut evicted = None;
-        if self.taken.load(Ordering::SeqCst) >= self.slots {
+        let mut refusal = self.refusal.lock();
+        if self.taken.load(Ordering::SeqCst) >= self.slots || !self.has_room(bytes) {
             let Some(victim) = self.search(&mut refusal, worth(audience, &turn.session), now) else { return };
             evicted = self.remove(victim);
             self.evicted.fetch_add(u64::from(evicted.is_some()), Ordering::Relaxed);
         }
+        if !self.has_room(bytes) {
+            return;
+        }
+        self.bytes.fetch_add(bytes, Ordering::Relaxed);
         let id = loop {
             let id = fresh_id();
             if id != NO_SESSION && !self.part_of(id).lock().contains_key(&id) {
@@ -224,7 +260,7 @@ impl Sessions {
         };
         let (session, epoch) = (turn.session.clone(), next_epoch(INITIAL));
         self.taken.fetch_add(1, Ordering::SeqCst);
-        self.part_of(id).lock().insert(id, Open { session, epoch, by_id, audience, created: now, used: now });
+        self.part_of(id).lock().insert(id, Open { session, epoch, by_id, audience, created: now, used: now, bytes });
         drop(refusal);
         drop(evicted);
         turn.session.index();

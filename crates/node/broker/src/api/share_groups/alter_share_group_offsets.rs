@@ -30,6 +30,7 @@ async fn alter<'a>(cx: &RequestContext, call: &Altering<'a>) -> Result<Vec<Topic
     if call.request.group_id.is_empty() {
         return Err(ErrorCode::INVALID_GROUP_ID.into());
     }
+    cx.coordinators.admit_commit(call.creator(), &call.request.group_id, &[], call.frame.len()).await?;
     let image = cx.cluster.image().clone();
     let (mut responses, mut known, mut starts) = (Vec::new(), Vec::new(), BTreeMap::new());
     for asked in &call.request.topics {

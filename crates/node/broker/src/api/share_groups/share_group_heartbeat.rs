@@ -22,7 +22,7 @@ type Beating<'a> = Call<'a, ShareGroupHeartbeatRequest<'a>>;
 
 /// Returns the member's epoch, and its partitions where they have changed.
 pub(crate) async fn handle<'a>(cx: &RequestContext, call: Beating<'a>) -> ShareGroupHeartbeatResponse<'a> {
-    if let Err(code) = check(cx, &call) {
+    if let Err(code) = check(cx, &call).await {
         return ShareGroupHeartbeatResponse { error_code: code.code(), ..ShareGroupHeartbeatResponse::default() };
     }
     match beat(cx, &call).await {
@@ -35,7 +35,7 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Beating<'a>) -> ShareG
     }
 }
 
-fn check(cx: &RequestContext, call: &Beating<'_>) -> Result<(), ErrorCode> {
+async fn check(cx: &RequestContext, call: &Beating<'_>) -> Result<(), ErrorCode> {
     admit(cx, call, &call.request.group_id)?;
     if !(1..=MEMBER_ID_MAX).contains(&call.request.member_id.encode_utf16().count()) {
         return Err(ErrorCode::INVALID_REQUEST);
@@ -48,6 +48,9 @@ fn check(cx: &RequestContext, call: &Beating<'_>) -> Result<(), ErrorCode> {
     // The last start offsets of a planned switch can be set only while the group has no members.
     if call.request.member_epoch == 0 {
         draining::admit_member(cx, call.request.subscribed_topic_names.iter().flatten())?;
+        cx.coordinators
+            .admit_join(call.creator(), &call.request.group_id, &call.request.member_id, call.frame.len())
+            .await?;
     }
     Ok(())
 }

@@ -48,6 +48,14 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, Request<'a>>)
             return refused(code, None);
         }
     }
+    if call.request.member_epoch == 0
+        && let Err(code) = cx
+            .coordinators
+            .admit_join(call.creator(), &call.request.group_id, &call.request.member_id, call.frame.len())
+            .await
+    {
+        return refused(code, None);
+    }
     match beat(cx, &call).await {
         Ok(beat) => shown(beat),
         Err(fault) => refused(fault.code(), Some(fault.to_string())),

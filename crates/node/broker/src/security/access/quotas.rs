@@ -17,6 +17,8 @@ use strimzi::SharedLimits;
 
 /// Maximum number of tracked clients. Clients choose their ids, and must not be able to exhaust memory.
 const SHARERS_MAX: usize = 10_000;
+/// Client ids that agree in so many bytes share their usage.
+const CLIENT_BYTES_MAX: usize = 512;
 /// Parts of the rates, each with its own lock.
 const PARTS: usize = 16;
 /// Maximum number of tracked clients in a part. It leaves room for an uneven spread of [`SHARERS_MAX`] clients.
@@ -181,6 +183,7 @@ impl Quotas {
             Some(shared) => shared.find(limited, user)?,
             None => find(&self.cluster.image(), limited, user, client)?,
         };
+        let client = &client[..client.floor_char_boundary(CLIENT_BYTES_MAX)];
         let sharer = (limited, limit.is_per_user.then(|| user.into()), limit.is_per_client.then(|| client.into()));
         Some((limit, sharer))
     }

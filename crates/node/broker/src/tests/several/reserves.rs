@@ -2,6 +2,8 @@
 
 mod connections;
 mod disks;
+mod fetchers;
+mod ids;
 
 use super::replicated::{BY_NAME, create, partitions, until_whole};
 use super::{NAMES, SECOND, ask, format_disk, start_with};
@@ -9,6 +11,9 @@ use ottla_client::{Connection, Reply};
 use ottla_host::planted::{self, Bug};
 use ottla_messages::api::Request;
 use ottla_messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_sim::{Node, Sim, seeds};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
@@ -84,6 +89,14 @@ impl Scene {
 
     async fn call<R: Request>(&self, at: usize, version: i16, request: &R) -> Option<Reply<R::Api>> {
         self.connect(at).await.call(request, Some(ApiVersion(version)), self.sim.now() + 10 * SECOND).await.ok()
+    }
+
+    /// Changes a setting of all brokers.
+    async fn configure(&self, name: &str, value: &str) {
+        let configs = vec![AlterableConfig { name: name.into(), config_operation: 0, value: Some(value.into()) }];
+        let resources = vec![AlterConfigsResource { resource_type: 4, resource_name: "".into(), configs }];
+        let reply = self.call(0, 1, &IncrementalAlterConfigsRequest { resources, validate_only: false }).await.unwrap();
+        assert_eq!(reply.body().unwrap().responses[0].error_code, 0);
     }
 
     async fn leader(&self) -> usize {

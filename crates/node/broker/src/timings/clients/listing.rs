@@ -10,6 +10,8 @@ use serde_json::{Map, Value, json};
 pub(crate) const KEY: &str = "ottla.clients";
 /// So many bytes fit into a string of the protocol.
 const PIECE_BYTES: usize = 30_000;
+/// A real principal has a colon, so no client can take the labels of the sum.
+const OTHERS: [&str; 4] = ["(others)"; 4];
 
 const fn of_client(name: &'static str, unit: Unit, doc: &'static str) -> Metric {
     Metric::counter(name, unit, doc).with_labels(&["principal", "client_id", "software", "version"])
@@ -25,17 +27,27 @@ const BYTES_READ: Metric =
     of_client("ottla_client_read_bytes_total", Unit::Bytes, "Bytes of batches that a client has fetched");
 
 pub(crate) fn collect(roster: &Roster, scrape: &mut Scrape<'_>) {
+    let mut other_connections = 0;
     for (labels, client) in labelled(roster) {
-        let total = client.traffic.total;
-        scrape.put(&CONNECTIONS, &labels, client.connections as f64);
-        for (metric, count) in [
-            (&RECORDS_WRITTEN, total.records_written),
-            (&BYTES_WRITTEN, total.bytes_written),
-            (&BYTES_READ, total.bytes_read),
-        ] {
-            if count > 0 {
-                scrape.put(metric, &labels, count as f64);
-            }
+        match client.labelled {
+            Some(total) => put_client(&labels, client.connections, total, scrape),
+            None => other_connections += client.connections,
+        }
+    }
+    if other_connections > 0 || roster.unlabelled != Volume::default() {
+        put_client(&OTHERS, other_connections, roster.unlabelled, scrape);
+    }
+}
+
+fn put_client(labels: &[&str], connections: u64, total: Volume, scrape: &mut Scrape<'_>) {
+    scrape.put(&CONNECTIONS, labels, connections as f64);
+    for (metric, count) in [
+        (&RECORDS_WRITTEN, total.records_written),
+        (&BYTES_WRITTEN, total.bytes_written),
+        (&BYTES_READ, total.bytes_read),
+    ] {
+        if count > 0 {
+            scrape.put(metric, labels, count as f64);
         }
     }
 }
@@ -84,11 +96,10 @@ fn rates(tally: &Tally, seconds: f64) -> Value {
     })
 }
 
-/// A real principal has a colon, so no client can take the labels of the sum.
 fn labelled(roster: &Roster) -> impl Iterator<Item = ([&str; 4], &Client)> {
     let named = roster.named.iter().map(|(name, client)| {
         let ClientName { principal, id, software } = &**name;
         ([principal.as_str(), id, &software.name, &software.version], client)
     });
-    named.chain(roster.others.iter().map(|others| (["(others)"; 4], others)))
+    named.chain(roster.others.iter().map(|others| (OTHERS, others)))
 }

@@ -6,6 +6,7 @@
 pub(crate) mod listing;
 mod presence;
 mod roster;
+mod series;
 pub(crate) mod telemetry;
 #[cfg(test)]
 mod tests;
@@ -15,6 +16,7 @@ pub(crate) mod zones;
 use ottla_host::{Host, Monotonic};
 use ottla_metadata::settings::config::subnets::RackSubnets;
 use parking_lot::{Mutex, MutexGuard};
+use presence::Report;
 pub(crate) use presence::{Presence, Software, Volume};
 use roster::Roster;
 use std::collections::BTreeMap;
@@ -75,7 +77,7 @@ impl Clients {
     pub(crate) fn disconnect(&self, connection: u64) {
         let mut state = self.state.lock();
         if let Some(presence) = state.open.remove(&connection) {
-            state.counted.take_from(&presence, self.host.clock.monotonic());
+            state.counted.take_from_closed(&presence, self.host.clock.monotonic());
         }
     }
 
@@ -109,9 +111,7 @@ impl Clients {
         let State { open, counted } = &mut *state;
         counted.roster.clear_connections();
         for presence in open.values() {
-            if let Some(client) = counted.take_from(presence, now) {
-                client.connections += 1;
-            }
+            counted.take_from_open(presence, now);
         }
         state
     }
@@ -125,18 +125,32 @@ impl Counted {
         }
     }
 
-    /// Returns the entry that got the counts of `presence`, unless that is a link between nodes.
-    fn take_from(&mut self, presence: &Presence, now: Monotonic) -> Option<&mut roster::Client> {
-        let report = presence.report()?;
+    fn take_from_open(&mut self, presence: &Presence, now: Monotonic) {
+        let Some(report) = presence.report() else { return };
+        self.roster.series.note_open(&report.name.id);
+        if let Some(client) = self.add(&report, now) {
+            client.connections += 1;
+        }
+    }
+
+    fn take_from_closed(&mut self, presence: &Presence, now: Monotonic) {
+        let Some(report) = presence.report() else { return };
+        self.add(&report, now);
+        self.roster.series.note_closed(&report.name.id, now);
+    }
+
+    /// Returns the entry that got the counts of `report`, unless that comes from a link between nodes.
+    fn add(&mut self, report: &Report, now: Monotonic) -> Option<&mut roster::Client> {
+        self.roster.series.note_use(&report.name.id, now);
         if let Some(zones) = &mut self.zones {
-            zones.add(&report, now);
+            zones.add(report, &self.roster.series, now);
         }
         if report.is_link {
             return None;
         }
         if let Some(usage) = &mut self.usage {
-            usage.add(&report);
+            usage.add(report);
         }
-        Some(self.roster.add(&report, now))
+        Some(self.roster.add(report, now))
     }
 }

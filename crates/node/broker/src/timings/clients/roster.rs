@@ -1,6 +1,7 @@
 //! The clients that are connected or were so lately, with their traffic, within fixed bounds.
 
 use super::presence::{ClientName, Report, Volume};
+use super::series::SeriesGate;
 use ottla_host::Monotonic;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -21,6 +22,9 @@ pub(crate) struct Roster {
     pub(crate) named: BTreeMap<Arc<ClientName>, Client>,
     /// The sum of the clients that found no room.
     pub(crate) others: Option<Client>,
+    pub(crate) series: SeriesGate,
+    /// The traffic that no client's own series has counted.
+    pub(super) unlabelled: Volume,
     /// Topics of all clients.
     flow_count: usize,
     /// The start of the current period.
@@ -34,6 +38,8 @@ pub(crate) struct Client {
     /// The address of one of its connections.
     pub(crate) address: IpAddr,
     pub(crate) traffic: Tally,
+    /// Its traffic since it has series of its own.
+    pub(super) labelled: Option<Volume>,
     pub(crate) topics: BTreeMap<Arc<str>, Tally>,
     since: Monotonic,
 }
@@ -50,14 +56,19 @@ pub(crate) struct Tally {
 impl Roster {
     /// Adds a report to the entry of its client, and returns that entry.
     pub(super) fn add(&mut self, report: &Report, now: Monotonic) -> &mut Client {
-        let client = if self.named.len() < CLIENTS_MAX || self.named.contains_key(&report.name) {
+        let is_named = self.named.len() < CLIENTS_MAX || self.named.contains_key(&report.name);
+        let client = if is_named {
             self.named.entry(report.name.clone()).or_insert_with(|| Client::new(report))
         } else {
             self.others.get_or_insert_with(|| Client::new(report))
         };
         client.address = report.address;
         client.traffic.seen = now;
+        if is_named && self.series.has_series(&report.name.id) {
+            client.labelled.get_or_insert_default();
+        }
         for (topic, volume) in &report.topics {
+            *client.labelled.as_mut().unwrap_or(&mut self.unlabelled) += *volume;
             client.traffic.add(*volume, now);
             let is_known = client.topics.contains_key(topic);
             if is_known || self.flow_count < FLOWS_MAX {
@@ -75,6 +86,7 @@ impl Roster {
     /// Begins another period, and forgets what has ended. In a full roster, clients that have left make room at once.
     pub(super) fn end_period(&mut self, now: Monotonic) {
         self.window = std::mem::replace(&mut self.period, now);
+        self.series.expire(self.window, now);
         let is_full = self.named.len() >= CLIENTS_MAX;
         self.named.retain(|_, client| client.connections > 0 || (!is_full && client.traffic.is_kept(now)));
         self.others.take_if(|others| !others.traffic.is_kept(now));
@@ -101,6 +113,7 @@ impl Client {
     fn new(report: &Report) -> Client {
         Client {
             connections: 0,
+            labelled: None,
             address: report.address,
             traffic: Tally::default(),
             topics: BTreeMap::new(),

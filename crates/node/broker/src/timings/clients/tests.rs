@@ -12,7 +12,7 @@ fn write(counted: &mut Counted, client_id: String, second: u64) {
     let presence = Presence::default();
     presence.introduce(Principal::user("ann"), client_id, [10, 0, 0, 1].into(), at(second));
     presence.add(&"orders".into(), Volume { records_written: 1, bytes_written: 300, ..Volume::default() });
-    counted.take_from(&presence, at(second));
+    counted.take_from_closed(&presence, at(second));
 }
 
 fn listed(counted: &Counted, second: u64) -> Vec<Value> {
@@ -45,6 +45,27 @@ fn rate_covers_two_periods_and_a_client_that_has_left_is_forgotten() {
     assert_eq!(rates, [Some(30.0), Some(0.0), None]);
 }
 
+#[test]
+fn hour_of_short_lived_client_ids_makes_few_series_and_a_lasting_client_gets_its_own() {
+    let mut counted = in_rack_a();
+    let mut labels = std::collections::BTreeSet::new();
+    let lasting = Presence::default();
+    lasting.introduce(Principal::user("ann"), "shop".to_owned(), [10, 0, 0, 1].into(), at(900));
+    for second in (0..3600).step_by(15) {
+        (0..10).for_each(|number| write(&mut counted, format!("job-{second}-{number}"), second));
+        if second >= 900 {
+            counted.take_from_open(&lasting, at(second));
+        }
+        labels.extend(
+            counted.roster.named.iter().filter(|(_, it)| it.labelled.is_some()).map(|(name, _)| name.id.clone()),
+        );
+        counted.end_period(at(second));
+    }
+    assert!(labels.remove("shop"));
+    assert_eq!((labels.len(), counted.roster.unlabelled.records_written), (106, 2400 - 106));
+    assert_eq!(flows(&counted, 3600), ["unknown produce orders (others) null 100.0"]);
+}
+
 /// Returns the counts of a broker in rack `a`.
 fn in_rack_a() -> Counted {
     let mut zones = ZoneLedger::new("a", at(0));
@@ -57,7 +78,7 @@ fn connect(counted: &mut Counted, client_id: &str, subnet: u8, act: impl Fn(&Pre
     let presence = Presence::default();
     presence.introduce(Principal::user("ann"), client_id.to_owned(), [10, 0, subnet, 1].into(), at(0));
     act(&presence);
-    counted.take_from(&presence, at(0));
+    counted.take_from_open(&presence, at(0));
 }
 
 fn flows(counted: &Counted, second: u64) -> Vec<String> {

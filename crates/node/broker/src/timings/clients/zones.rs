@@ -3,6 +3,7 @@
 //! Each byte is counted by one broker: the one that takes it from a producer, or sends it to a consumer or a follower.
 
 use super::presence::{ClientName, Report};
+use super::series::SeriesGate;
 use ottla_host::Monotonic;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_metadata::settings::config::subnets::RackSubnets;
@@ -122,7 +123,7 @@ impl ZoneLedger {
     }
 
     /// Adds the bytes of a report. A client is where its subnet is, because `client.rack` only says where it wants to read.
-    pub(super) fn add(&mut self, report: &Report, now: Monotonic) {
+    pub(super) fn add(&mut self, report: &Report, series: &SeriesGate, now: Monotonic) {
         for (topic, bytes) in &report.replicated {
             let name = self.name(FlowCause::Replicate, topic, None, report.stated_rack.clone());
             self.count(name, *bytes, report.address, now);
@@ -132,7 +133,8 @@ impl ZoneLedger {
         }
         let rack = self.subnets.rack_of(report.address).or(report.stated_rack.as_ref()).cloned();
         let ClientName { principal, id, .. } = &*report.name;
-        let client: [Arc<str>; 2] = [principal.as_str().into(), id.as_str().into()];
+        let id = if series.has_series(id) { id } else { OTHERS };
+        let client: [Arc<str>; 2] = [principal.as_str().into(), id.into()];
         for (topic, volume) in &report.topics {
             let causes = [
                 (FlowCause::Produce, volume.bytes_written),

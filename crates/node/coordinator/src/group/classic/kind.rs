@@ -4,12 +4,31 @@ use super::{ClassicGroup, Expiry, Timer, VolatileChange};
 use crate::group::command::Listing;
 use crate::group::offsets::Commit;
 use crate::group::{self, Change, Changeable, DecisionContext, Fault, GroupKind, Validated};
+use crate::memory::{ENTRY_BYTES, Footprint, MEMBER_BYTES, texts_bytes};
 use std::sync::Arc;
+
+impl Footprint for ClassicGroup {
+    fn memory_bytes(&self) -> usize {
+        let subscribed = self.head.subscribed.iter().flat_map(|topics| topics.iter());
+        let mut bytes = self.pending.len() * MEMBER_BYTES
+            + texts_bytes(subscribed.chain(&self.pending).chain(self.protocol_type()));
+        for member in self.members.values() {
+            bytes += MEMBER_BYTES + member.assignment.len();
+            bytes += texts_bytes([&member.id, &member.client.id].into_iter().chain(&member.instance_id));
+            bytes += member.protocols.iter().map(|it| ENTRY_BYTES + it.name.len() + it.metadata.len()).sum::<usize>();
+        }
+        bytes
+    }
+}
 
 impl GroupKind for ClassicGroup {
     fn listing(&self, id: &Arc<str>) -> Listing {
         let protocol_type = self.protocol_type().cloned().unwrap_or_default();
         Listing { group: Arc::clone(id), protocol_type, state: self.state().name(), kind: "classic" }
+    }
+
+    fn has_member(&self, id: &str) -> bool {
+        self.members.contains_key(id) || self.pending.contains(id)
     }
 
     fn member_count(&self) -> usize {

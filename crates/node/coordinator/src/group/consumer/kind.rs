@@ -5,11 +5,30 @@ use crate::group::classic::CONSUMER;
 use crate::group::command::Listing;
 use crate::group::offsets::Commit;
 use crate::group::{self, Change, ChangeList, Changeable, DecisionContext, Fault, GroupKind, TopicChanges, Validated};
+use crate::memory::{ENTRY_BYTES, Footprint, MEMBER_BYTES, texts_bytes};
 use std::sync::Arc;
+
+impl Footprint for ConsumerGroup {
+    fn memory_bytes(&self) -> usize {
+        let mut bytes = texts_bytes(self.topics.keys().chain(self.resolved.values().flat_map(|it| &it.topics)));
+        for member in self.members.values() {
+            let texts = [&member.id, &member.client.id, &member.pattern].into_iter().chain(&member.instance);
+            bytes += MEMBER_BYTES + texts_bytes(texts.chain(&member.rack).chain(&*member.names));
+            bytes += member.assigned.iter().map(|(_, partitions)| partitions.len() * ENTRY_BYTES).sum::<usize>();
+            let protocols = member.classic.iter().flat_map(|classic| &classic.protocols);
+            bytes += protocols.map(|(name, metadata)| ENTRY_BYTES + name.len() + metadata.len()).sum::<usize>();
+        }
+        bytes
+    }
+}
 
 impl GroupKind for ConsumerGroup {
     fn listing(&self, id: &Arc<str>) -> Listing {
         Listing { group: Arc::clone(id), protocol_type: CONSUMER.into(), state: self.state(), kind: "consumer" }
+    }
+
+    fn has_member(&self, id: &str) -> bool {
+        self.members.contains_key(id)
     }
 
     fn member_count(&self) -> usize {

@@ -2,6 +2,7 @@
 
 mod classic;
 mod consumer;
+mod memory;
 mod offsets;
 mod share;
 mod streams;

@@ -2,6 +2,7 @@
 
 use super::names::TopicNumber;
 use super::store::{Committed, Place};
+use crate::memory::{Footprint, ID_BYTES};
 use ottla_wire::ids::ProducerId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,6 +26,13 @@ pub(super) struct Pending {
     /// The producers with a pending offset, by partition. No set is empty.
     open: BTreeMap<GroupPlace, BTreeSet<ProducerId>>,
     next_order: u64,
+}
+
+impl Footprint for Pending {
+    fn memory_bytes(&self) -> usize {
+        let offers = self.offers.values().flat_map(BTreeMap::values);
+        offers.map(|offer| ID_BYTES + offer.offset.as_ref().map_or(0, |offset| offset.metadata.len())).sum()
+    }
 }
 
 impl Pending {

@@ -3,6 +3,7 @@
 use super::names::{Names, TopicNumber};
 use super::pending::Pending;
 use crate::machine::Origin;
+use crate::memory::{Footprint, OFFSET_BYTES};
 use ottla_host::CollectTree;
 use ottla_messages::records::group::{OffsetCommitKey, OffsetCommitValue};
 use ottla_wire::Uuid;
@@ -59,6 +60,14 @@ pub struct Offsets {
     groups: BTreeMap<Arc<str>, BTreeMap<Place, Committed>>,
     pending: Pending,
     count: usize,
+    /// The length of the metadata of all committed offsets.
+    metadata_bytes: usize,
+}
+
+impl Footprint for Offsets {
+    fn memory_bytes(&self) -> usize {
+        self.count * OFFSET_BYTES + self.metadata_bytes + self.pending.memory_bytes()
+    }
 }
 
 impl Offsets {
@@ -162,7 +171,9 @@ impl Offsets {
             Some(places) => places,
             None => self.groups.entry(group.clone()).or_default(),
         };
-        if places.insert((topic, partition), committed).is_some() {
+        self.metadata_bytes += committed.metadata.len();
+        if let Some(former) = places.insert((topic, partition), committed) {
+            self.metadata_bytes -= former.metadata.len();
             self.names.give_back(topic);
         } else {
             self.count += 1;
@@ -175,7 +186,8 @@ impl Offsets {
         let place = (topic, partition);
         let mut uses = self.pending.clear(group, place);
         if let Some(places) = self.groups.get_mut(group) {
-            if places.remove(&place).is_some() {
+            if let Some(former) = places.remove(&place) {
+                self.metadata_bytes -= former.metadata.len();
                 self.count -= 1;
                 uses += 1;
             }

@@ -6,11 +6,26 @@ use super::{heartbeat, plans};
 use crate::group::command::Listing;
 use crate::group::offsets::Commit;
 use crate::group::{self, Change, ChangeList, Changeable, DecisionContext, Fault, GroupKind, TopicChanges, Validated};
+use crate::memory::{Footprint, MEMBER_BYTES, texts_bytes};
 use std::sync::Arc;
+
+impl Footprint for ShareGroup {
+    fn memory_bytes(&self) -> usize {
+        let mut bytes = texts_bytes(self.subscribers.keys());
+        for member in self.members.values() {
+            bytes += MEMBER_BYTES + texts_bytes(member.topics.iter().chain([&member.client.id]).chain(&member.rack));
+        }
+        bytes
+    }
+}
 
 impl GroupKind for ShareGroup {
     fn listing(&self, id: &Arc<str>) -> Listing {
         Listing { group: Arc::clone(id), protocol_type: "share".into(), state: self.state(), kind: "share" }
+    }
+
+    fn has_member(&self, id: &str) -> bool {
+        self.members.contains_key(id)
     }
 
     fn member_count(&self) -> usize {

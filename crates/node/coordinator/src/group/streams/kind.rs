@@ -7,6 +7,7 @@ use super::topology::Topology;
 use crate::group::command::Listing;
 use crate::group::offsets::Commit;
 use crate::group::{self, Change, ChangeList, Changeable, DecisionContext, Fault, GroupKind, TopicChanges, Validated};
+use crate::memory::{Footprint, ID_BYTES, MEMBER_BYTES, texts_bytes};
 use std::sync::Arc;
 
 /// A commit with an older member epoch. It may name the partitions of tasks that the member has had since that epoch.
@@ -33,9 +34,27 @@ fn stale(member: &Member, request: i32) -> Fault {
     Fault::StaleEpoch { group: member.epoch, request }
 }
 
+impl Footprint for StreamsGroup {
+    fn memory_bytes(&self) -> usize {
+        let topics = self.topology.iter().flat_map(|topology| topology.required_topics());
+        let mut bytes = topics.map(|topic| ID_BYTES + topic.len()).sum::<usize>();
+        bytes += self.topology.as_ref().map_or(0, |topology| topology.subtopologies.len() * ID_BYTES);
+        for member in self.members.values() {
+            let texts = [&member.id, &member.client.id, &member.process].into_iter().chain(&member.instance);
+            bytes += MEMBER_BYTES + texts_bytes(texts.chain(member.tags.keys()).chain(member.tags.values()));
+            bytes += member.assigned.iter().count() * ID_BYTES;
+        }
+        bytes
+    }
+}
+
 impl GroupKind for StreamsGroup {
     fn listing(&self, id: &Arc<str>) -> Listing {
         Listing { group: Arc::clone(id), protocol_type: "streams".into(), state: self.state(), kind: "streams" }
+    }
+
+    fn has_member(&self, id: &str) -> bool {
+        self.members.contains_key(id)
     }
 
     fn member_count(&self) -> usize {

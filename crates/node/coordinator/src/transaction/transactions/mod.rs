@@ -20,6 +20,7 @@ use super::record::{self, RecordError};
 use super::settings::TransactionSettings;
 use super::state::{State, Transaction};
 use crate::machine::{Decision, Machine, Now, Origin, Refused, Stored, Ticket};
+use crate::memory::{ENTRY_BYTES, Footprint, ID_BYTES};
 use due::Check;
 use late::{Arrival, Connections, Kind};
 use markers::Outstanding;
@@ -152,6 +153,12 @@ fn is_final(answer: &Answer) -> bool {
 /// commit proves that this coordinator had no successor when it decided, because a successor does not fetch from it.
 fn barrier() -> Change {
     Change::Transaction("".into(), None)
+}
+
+impl Footprint for Transactions {
+    fn memory_bytes(&self) -> usize {
+        self.transactions.iter().map(|(id, one)| ID_BYTES + id.len() + one.partitions.len() * ENTRY_BYTES).sum()
+    }
 }
 
 impl Machine for Transactions {

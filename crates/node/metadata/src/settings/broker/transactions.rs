@@ -11,6 +11,7 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("transaction.state.log.num.partitions", Kind::Int, "50").valid(Valid::AtLeast(1)).high().doc("Number of partitions of __transaction_state when it is created; not to be changed afterwards."),
     Setting::new("transaction.state.log.segment.bytes", Kind::Int, "104857600").valid(Valid::AtLeast(1)).high().doc("Size of the segments of __transaction_state when it is created."),
     Setting::new("transaction.partition.verification.enable", Kind::Boolean, "true").low().cluster_wide().doc("Whether records of a transaction are accepted only if their partition has been added to it; newer clients are always checked (KIP-890)."),
+    Setting::new("ottla.ids.memory.bytes", Kind::Long, "0").valid(Valid::AtLeast(0)).cluster_wide().doc("Memory for producers, and as much each for transactional ids and for groups. Beyond it, a broker begins to refuse new ones; 0 for an eighth of the memory of the process."),
     Setting::new("producer.id.expiration.ms", Kind::Int, "86400000").valid(Valid::AtLeast(1)).low().cluster_wide().doc("Time after which an idle producer's state is forgotten."),
     Setting::new("producer.id.expiration.check.interval.ms", Kind::Int, "600000").valid(Valid::AtLeast(1)).low().internal().doc("Interval between looks for idle producers."),
     Setting::new("transactional.id.expiration.ms", Kind::Int, "604800000").valid(Valid::AtLeast(1)).high().doc("Time after which an unused transactional id is forgotten."),

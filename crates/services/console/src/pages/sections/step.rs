@@ -36,6 +36,8 @@ impl Step {
             | Kind::TelemetryLost
             | Kind::ServerDown
             | Kind::StrayLogs
+            | Kind::IdsFilling
+            | Kind::IdsFull
             | Kind::ClockWrong
             | Kind::BrokerBehindMetadata
             | Kind::DiskMoveFailed => own("See the broker"),

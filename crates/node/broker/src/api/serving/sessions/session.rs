@@ -13,6 +13,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// Initial state, which differs from all real offsets, so that they are always sent.
 const NOTHING: Told = Told { watermark: -1, log_start: -1 };
 
+/// The memory of a slot with its entries in the index and among the watchers, without the name of its topic.
+const SLOT_BYTES: usize = 256;
+
 /// A partition as a fetch takes it from its session.
 #[derive(Clone, Debug)]
 pub(crate) struct Item {
@@ -62,6 +65,8 @@ type Place = (i32, Uuid, Option<Arc<str>>);
 struct List {
     slots: Vec<Option<Kept>>,
     free: Vec<u32>,
+    /// The length of the longest topic name that `places` has had.
+    name_bytes: usize,
     /// Only in a session that outlives its request.
     places: BTreeMap<Place, u32>,
 }
@@ -88,10 +93,17 @@ impl Session {
         self.partitions.load(Ordering::Relaxed)
     }
 
+    /// Returns an estimate of the memory of a new session, once it is indexed.
+    pub(super) fn measure(&self) -> usize {
+        let mut list = self.list.lock();
+        list.name_bytes = list.slots.iter().flatten().map(|kept| kept.wanted.name().len()).max().unwrap_or(0);
+        list.bytes()
+    }
+
     /// Indexes the partitions by topic and partition number, for later incremental requests.
     pub(super) fn index(&self) {
         let mut list = self.list.lock();
-        let List { slots, free, places } = &mut *list;
+        let List { slots, free, places, .. } = &mut *list;
         for slot in 0..slots.len() {
             let Some(kept) = &slots[slot] else { continue };
             if let Some(former) = places.insert(kept.wanted.place(), slot as u32) {
@@ -102,9 +114,10 @@ impl Session {
         self.partitions.store(places.len(), Ordering::Relaxed);
     }
 
-    /// Applies the changes of an incremental request.
-    pub(super) fn take_in(&self, request: &FetchRequest<'_>) {
+    /// Applies the changes of an incremental request. Returns the bytes by which the session has grown.
+    pub(super) fn take_in(&self, request: &FetchRequest<'_>) -> usize {
         let mut list = self.list.lock();
+        let before = list.bytes();
         let mut named = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
         listed(request).for_each(|wanted| named.push(list.name(wanted)));
         for topic in &request.forgotten_topics_data {
@@ -115,10 +128,16 @@ impl Session {
         }
         self.partitions.store(list.places.len(), Ordering::Relaxed);
         self.ready.add(named.into_iter());
+        list.bytes() - before
     }
 }
 
 impl List {
+    /// It never shrinks, because free slots are kept.
+    fn bytes(&self) -> usize {
+        self.slots.len() * (SLOT_BYTES + self.name_bytes)
+    }
+
     /// Adds a partition or updates its fetch parameters. Returns its slot.
     fn name(&mut self, wanted: Wanted) -> u32 {
         let place = wanted.place();
@@ -132,6 +151,7 @@ impl List {
             self.slots.push(None);
             (self.slots.len() - 1) as u32
         });
+        self.name_bytes = self.name_bytes.max(wanted.name().len());
         self.slots[slot as usize] = Some(Kept::new(wanted));
         self.places.insert(place, slot);
         slot

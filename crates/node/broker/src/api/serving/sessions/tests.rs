@@ -140,7 +140,7 @@ fn at_rest(sessions: &Sessions, partitions: &[Arc<Partition>], kind: (bool, Audi
 fn a_fetch_looks_only_at_what_has_changed_or_is_named() {
     Sim::run(1, async |sim: Sim| {
         let partitions = partitions(&sim.node("a"), 4).await;
-        let sessions = Sessions::new(10);
+        let sessions = Sessions::new(10, usize::MAX);
         let id = at_rest(&sessions, &partitions, CONSUMER);
         append(&partitions[2]).await;
         let turn = sessions.begin(&request(id, 2, &[1]), CONSUMER, NOW).expect("next");
@@ -152,7 +152,7 @@ fn a_fetch_looks_only_at_what_has_changed_or_is_named() {
 fn a_new_watermark_is_told_and_an_error_each_time() {
     Sim::run(1, async |sim: Sim| {
         let partitions = partitions(&sim.node("a"), 3).await;
-        let sessions = Sessions::new(10);
+        let sessions = Sessions::new(10, usize::MAX);
         let id = at_rest(&sessions, &partitions, CONSUMER);
         for partition in &partitions {
             partition.ring();
@@ -170,7 +170,7 @@ fn a_new_watermark_is_told_and_an_error_each_time() {
 fn a_partition_with_data_goes_to_the_end_of_the_turn_order() {
     Sim::run(1, async |sim: Sim| {
         let partitions = partitions(&sim.node("a"), 3).await;
-        let sessions = Sessions::new(10);
+        let sessions = Sessions::new(10, usize::MAX);
         let id = at_rest(&sessions, &partitions, CONSUMER);
         for partition in &partitions {
             append(partition).await;
@@ -190,7 +190,7 @@ fn a_partition_with_data_goes_to_the_end_of_the_turn_order() {
 fn partitions_are_added_and_forgotten() {
     Sim::run(1, async |sim: Sim| {
         let partitions = partitions(&sim.node("a"), 4).await;
-        let sessions = Sessions::new(10);
+        let sessions = Sessions::new(10, usize::MAX);
         let id = at_rest(&sessions, &partitions[..2], CONSUMER);
         let mut changed = request(id, 2, &[3]);
         let forgotten = ForgottenTopic { topic: "t".into(), partitions: vec![0], ..ForgottenTopic::default() };
@@ -206,7 +206,7 @@ fn partitions_are_added_and_forgotten() {
 fn a_wait_ends_with_records_that_the_reader_may_have() {
     Sim::run(1, async |sim: Sim| {
         let partitions = partitions(&sim.node("a"), 2).await;
-        let sessions = Sessions::new(10);
+        let sessions = Sessions::new(10, usize::MAX);
         for kind in [CONSUMER, FOLLOWER] {
             let id = at_rest(&sessions, &partitions, kind);
             let turn = sessions.begin(&request(id, 2, &[0]), kind, NOW).expect("next");
@@ -222,7 +222,9 @@ fn a_wait_ends_with_records_that_the_reader_may_have() {
 fn a_change_ends_one_wait_also_without_a_session() {
     Sim::run(1, async |sim: Sim| {
         let partitions = partitions(&sim.node("a"), 1).await;
-        let turn = Sessions::new(10).begin(&request(0, -1, &[0]), CONSUMER, NOW).expect("a fetch needs no session");
+        let turn = Sessions::new(10, usize::MAX)
+            .begin(&request(0, -1, &[0]), CONSUMER, NOW)
+            .expect("a fetch needs no session");
         assert!(turn.rest(&look(&turn, &partitions, quiet), Shown::seen), "it is watched from now on");
         tokio::join!(biased; turn.changed(), append(&partitions[0]));
         // The new data is too little for a response.
@@ -239,7 +241,7 @@ fn a_change_ends_one_wait_also_without_a_session() {
 fn a_partition_that_was_not_watched_is_looked_at_again_before_a_wait() {
     Sim::run(1, async |sim: Sim| {
         let partitions = partitions(&sim.node("a"), 1).await;
-        let sessions = Sessions::new(10);
+        let sessions = Sessions::new(10, usize::MAX);
         let turn = open(&sessions, &[0], CONSUMER, NOW);
         let turn = sessions.begin(&request(turn.id(), 1, &[0]), CONSUMER, NOW).expect("next");
         let shown = look(&turn, &partitions, quiet);
@@ -252,7 +254,7 @@ fn a_partition_that_was_not_watched_is_looked_at_again_before_a_wait() {
 
 #[test]
 fn wrong_ids_epochs_and_naming_are_refused() {
-    let sessions = Sessions::new(10);
+    let sessions = Sessions::new(10, usize::MAX);
     let id = open(&sessions, &[0], CONSUMER, NOW).id();
     let refused = |request, by_id| sessions.begin(&request, (by_id, Audience::Consumers), NOW).err();
     assert_eq!(refused(request(id + 1, 1, &[]), false), Some(ErrorCode::FETCH_SESSION_ID_NOT_FOUND));
@@ -264,7 +266,7 @@ fn wrong_ids_epochs_and_naming_are_refused() {
 
 #[test]
 fn a_full_cache_takes_sessions_worth_more() {
-    let sessions = Sessions::new(1);
+    let sessions = Sessions::new(1, usize::MAX);
     let mut id = open(&sessions, &[0, 1], CONSUMER, NOW).id();
     let mut opens = |wanted: &[i32], kind, now| {
         let opened = open(&sessions, wanted, kind, now).id();
@@ -293,7 +295,7 @@ fn opens_now(sessions: &Sessions, wanted: &[i32], now: Monotonic) -> bool {
 
 #[test]
 fn a_failed_search_is_repeated_after_a_pause_and_a_free_slot_is_taken_at_once() {
-    let sessions = Sessions::new(1);
+    let sessions = Sessions::new(1, usize::MAX);
     open(&sessions, &[0], CONSUMER, NOW);
     let at = |ms: u64| Monotonic(ms * 1_000_000);
     assert!(!opens_now(&sessions, &[0], at(119_990)));
@@ -306,7 +308,7 @@ fn a_failed_search_is_repeated_after_a_pause_and_a_free_slot_is_taken_at_once() 
 
 #[test]
 fn threads_that_open_and_evict_together_fill_exactly_the_slots() {
-    let sessions = Sessions::new(100);
+    let sessions = Sessions::new(100, usize::MAX);
     std::thread::scope(|scope| {
         for kind in [CONSUMER, FOLLOWER].repeat(16) {
             let sessions = &sessions;
@@ -314,4 +316,20 @@ fn threads_that_open_and_evict_together_fill_exactly_the_slots() {
         }
     });
     assert_eq!(sessions.count(), (100, 200));
+}
+
+#[test]
+fn sessions_of_consumers_stay_within_their_memory_and_followers_are_exempt() {
+    let sessions = Sessions::new(10, 1000);
+    let open_three = |kind| {
+        let mut turn = sessions.begin(&request(NO_SESSION, 0, &[0, 1, 2]), kind, NOW).unwrap();
+        sessions.keep(&mut turn, || NEXT_ID.fetch_add(1, Ordering::Relaxed), kind, NOW);
+        turn.id()
+    };
+    let ids = [CONSUMER, CONSUMER, FOLLOWER].map(open_three);
+    assert_eq!(ids.map(|id| id != NO_SESSION), [true, false, true]);
+    assert!(sessions.begin(&request(ids[0], 1, &[2]), CONSUMER, NOW).is_ok());
+    let grown = sessions.begin(&request(ids[0], 2, &[3]), CONSUMER, NOW);
+    assert_eq!(grown.err(), Some(ErrorCode::FETCH_SESSION_ID_NOT_FOUND));
+    assert_ne!(open_three(CONSUMER), NO_SESSION);
 }
