@@ -104,6 +104,18 @@ pub enum Bug {
     ShortenedLeader,
     /// A leader goes on appending until a planned change has deposed it.
     AbruptHandOver,
+    /// A compaction removes tombstones and markers while a replica is out of sync.
+    UnheldDeletion,
+    /// A follower appends compacted batches, whatever their leader has purged.
+    UnprovenGap,
+    /// A stray log is deleted because of the leader's table of epochs.
+    TrustedEpochs,
+    /// A leader does not verify the batches that a reader fetches again and again.
+    UnnoticedStall,
+    /// A repair copies another replica's batches without verifying them.
+    UncheckedRepair,
+    /// A repaired segment lacks its transaction index.
+    ForgottenRepairedAbort,
     /// A broker serves before it has followed the metadata to its own registration.
     EarlyUnfence,
     /// A follower of the metadata quorum fetches on before it has flushed what it has.
@@ -219,7 +231,7 @@ pub enum Bug {
 }
 
 /// All of them.
-pub const ALL: [Bug; 100] = [
+pub const ALL: [Bug; 106] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -264,6 +276,12 @@ pub const ALL: [Bug; 100] = [
     Bug::HastyLastLeader,
     Bug::ShortenedLeader,
     Bug::AbruptHandOver,
+    Bug::UnheldDeletion,
+    Bug::UnprovenGap,
+    Bug::TrustedEpochs,
+    Bug::UnnoticedStall,
+    Bug::UncheckedRepair,
+    Bug::ForgottenRepairedAbort,
     Bug::EarlyUnfence,
     Bug::EarlyFetch,
     Bug::UncountedMember,

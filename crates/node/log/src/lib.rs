@@ -13,6 +13,7 @@ pub mod removed;
 mod segment;
 pub mod shortened;
 pub mod stray;
+pub mod verify;
 mod view;
 
 pub use config::{LogConfig, Tiering};

@@ -1,14 +1,19 @@
-//! Reads where a stray log ends. The log is not opened, because the checkpoints of its name may belong to another log.
+//! Sets segments aside as a stray log, and reads where such a log ends.
+//!
+//! A stray log is not opened, because the checkpoints of its name may belong to another log.
 
+use crate::dir::LogDir;
 use crate::dir::meta::parse_partition_metadata;
-use crate::dir::names::{FileKind, PARTITION_METADATA, SWAP};
+use crate::dir::names::{DirKind, FileKind, PARTITION_METADATA, PartitionName, SWAP};
 use crate::epochs::EpochEnd;
 use crate::segment::scan::{REPLAY, Scan, Stop};
+use crate::view::View;
 use ottla_host::disk::Open;
-use ottla_host::{Disk, WallClock};
+use ottla_host::{Disk, Host, WallClock};
 use ottla_wire::Uuid;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 
 /// Most bytes of `partition.metadata`.
 const METADATA_BYTES_MAX: u64 = 4 << 10;
@@ -22,6 +27,67 @@ pub struct StrayContent {
     pub last: Option<EpochEnd>,
     /// The latest change of a segment's file, or the largest timestamp in the last segment if that is later.
     pub newest: WallClock,
+}
+
+/// Returns 32 hexadecimal digits that make a directory name unique.
+#[must_use]
+pub fn unique(host: &Host) -> String {
+    let mut bytes = [0; 16];
+    host.chance.fill("directory name", &mut bytes);
+    format!("{:032x}", u128::from_be_bytes(bytes))
+}
+
+/// Creates an empty stray log for the segments of a log, and returns its directory. Call it on the log directory's thread.
+///
+/// # Errors
+/// Returns the error of the disk.
+pub fn create_for(view: &View) -> io::Result<PathBuf> {
+    let dir = view.log_dir();
+    let metadata = dir.disk().read(&view.path().join(PARTITION_METADATA), METADATA_BYTES_MAX)?.unwrap_or_default();
+    let path = dir.path().join(view.name().dir_name(DirKind::Stray, &unique(dir.host())));
+    dir.disk().create_dir_all(&path)?;
+    if let Err(error) = dir.disk().replace(&path.join(PARTITION_METADATA), &metadata, true) {
+        dir.disk().remove_dir_all(&path)?;
+        return Err(error);
+    }
+    dir.losses.has_new_stray.store(true, Ordering::SeqCst);
+    dir.disk().sync_dir(dir.path())?;
+    Ok(path)
+}
+
+/// Moves all segments of a log into the stray log at `path`. The caller holds the writer, and empties the log next.
+///
+/// # Errors
+/// Returns the error of the disk.
+pub fn move_segments(view: &View, path: &Path) -> io::Result<()> {
+    let home = view.home();
+    // The last segment goes first, so that a crash leaves a log without a gap.
+    for segment in view.segments().iter().rev() {
+        for kind in [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
+            match home.disk().rename(&home.file_path(segment.base(), kind), &path.join(kind.name(segment.base()))) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                renamed => renamed?,
+            }
+        }
+    }
+    home.disk().sync_dir(path)
+}
+
+/// Deletes the stray log at `path`, unless it is gone. The rename lets the next start finish an interrupted deletion.
+///
+/// # Errors
+/// Returns the error of the disk.
+pub fn delete(host: &Host, name: &PartitionName, path: &Path) -> io::Result<()> {
+    let doomed = path.with_file_name(name.dir_name(DirKind::Delete, &unique(host)));
+    match host.disk.rename(path, &doomed) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        renamed => renamed.and_then(|()| host.disk.remove_dir_all(&doomed)),
+    }
+}
+
+/// Returns whether [`create_for`] has added a stray log to the directory since the last call.
+pub fn take_added(dir: &LogDir) -> bool {
+    dir.losses.has_new_stray.swap(false, Ordering::SeqCst)
 }
 
 /// Reads the stray log in the directory `path`. It may walk all headers of a segment, so call it on a thread that may wait.

@@ -43,6 +43,10 @@ lines! {
     role: Option<String> = "role",
     /// The number of logs that it cannot compact.
     uncleanable: Option<usize> = "uncleanable",
+    /// The brokers for which it has kept tombstones and markers for longer than `delete.retention.ms`.
+    deletion_holds: Vec<DeletionHold> = "deletion-hold",
+    /// Its damaged segments, or the first ones of many.
+    damaged: Vec<DamagedSegment> = "damaged",
     /// For how long it has had metadata that is not completely in effect, from one second on.
     metadata_lag_ms: Option<i64> = "metadata-lag",
     /// Its latest removal of committed records.
@@ -115,6 +119,24 @@ pub struct StrayLogs {
     pub example: String,
 }
 
+/// A replica that is out of sync, so that the others keep their tombstones and markers.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DeletionHold {
+    /// The broker of that replica.
+    pub broker: i32,
+    /// The name of one such partition.
+    pub example: String,
+}
+
+/// A segment with unreadable batches.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DamagedSegment {
+    /// The name of its partition.
+    pub partition: String,
+    /// Sentences with the file, the offsets, and the state of the repair.
+    pub details: String,
+}
+
 /// A truncation of committed records.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RecordRemoval {
@@ -181,6 +203,8 @@ macro_rules! two_parts {
 }
 
 two_parts!(ConnectionCount, |it: Self| (it.open, it.limit), |(open, limit)| Self { open, limit });
+two_parts!(DeletionHold, |it: Self| (it.broker, it.example), |(broker, example)| Self { broker, example });
+two_parts!(DamagedSegment, |it: Self| (it.partition, it.details), |(partition, details)| Self { partition, details });
 two_parts!(StrayLogs, |it: Self| (it.count, it.example), |(count, example)| Self { count, example });
 two_parts!(RecordRemoval, |it: Self| (it.at.0, it.copy.unwrap_or_default()), |(at, copy): (i64, String)| Self {
     at: WallClock(at),

@@ -8,6 +8,7 @@ mod answers;
 mod aside;
 mod checkpoints;
 mod context;
+mod deletions;
 mod durability;
 mod follow;
 mod markers;
@@ -16,6 +17,7 @@ mod queue;
 mod removed;
 mod reports;
 mod role;
+mod stalls;
 #[cfg(test)]
 mod tests;
 mod tier;
@@ -78,6 +80,9 @@ pub struct Partition {
     durability: Durability,
     /// What the writer's holder is to tell the state.
     reports: Reports,
+    /// Of consumers, and of followers.
+    lowest_reads: [stalls::LowestRead; 2],
+    absences: deletions::Absences,
     waiting: Waiting,
 }
 
@@ -129,6 +134,8 @@ impl Partition {
             durability: Durability::new(&log),
             queue: WriteQueue::new(log, replica),
             reports: Reports::default(),
+            lowest_reads: Default::default(),
+            absences: deletions::Absences::default(),
             waiting: Waiting::default(),
         });
         if context.durable {
@@ -236,6 +243,9 @@ impl Partition {
             ReadLimit::Stable => self.stable(),
             ReadLimit::End => self.view.end(),
         };
+        if reading.from < upto && reading.from >= self.view.start() {
+            self.note_read(&reading);
+        }
         let slice = self.view.read(reading.from, upto, reading.max_bytes, reading.at_least_one)?;
         if slice.file.is_some() {
             self.activate();

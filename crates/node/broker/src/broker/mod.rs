@@ -576,6 +576,7 @@ fn connect_parts(
     replicator.report_directories(storage, cluster.controller.another("directories"));
     replicator.watch_followers(storage, cluster.controller.another("followers"));
     replicator.clear_strays(&cluster, storage);
+    replicator.repair_damage(&cluster, storage);
     storage.replicate_with(replicator);
     Ok(cx)
 }

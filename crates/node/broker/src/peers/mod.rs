@@ -3,4 +3,5 @@
 pub(crate) mod brokers;
 pub(crate) mod epoch_ends;
 pub(crate) mod outgoing;
+pub(crate) mod replica_reads;
 pub(crate) mod tls_settings;

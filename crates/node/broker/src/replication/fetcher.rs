@@ -3,7 +3,7 @@
 
 use super::behind::{Behind, skips_copied};
 use super::inbox::Inbox;
-use super::operations::{Done, ask_bounds, carry_out, follow};
+use super::operations::{Done, LeaderResponse, ask_bounds, carry_out, follow};
 use super::wait::Wait;
 use super::works::Works;
 use super::{Around, Lags, request};
@@ -241,7 +241,9 @@ impl Fetcher {
                 let behind = Behind { around: self.around.clone(), connection: connection.clone(), partition, epoch };
                 self.works.begin(copied.in_tenure(behind.start()));
             }
-            (effect, _) => {
+            (effect, connection) => {
+                let data =
+                    data.zip(connection.clone()).map(|(fetched, connection)| LeaderResponse { fetched, connection });
                 let around = self.around.clone();
                 self.works.begin(copied.in_tenure(carry_out(around, partition, copied.epoch, effect, data)));
             }

@@ -9,6 +9,7 @@ mod isr;
 mod leader_logs;
 mod metrics;
 mod operations;
+mod repair;
 mod request;
 pub(crate) mod shortened;
 mod strays;
@@ -294,6 +295,14 @@ impl Replicator {
         let leaders = Brokers::new(&cluster.host, &cluster.config, cluster.control.outgoing(), "former-replica");
         let clear = strays::run(self.around.clone(), storage.clone(), leaders);
         let task = self.around.host.tasks.spawn("former replicas", Box::pin(clear));
+        self.state.lock().tasks.push(task);
+    }
+
+    /// Starts repairing damaged segments from other replicas.
+    pub(crate) fn repair_damage(&self, cluster: &Cluster, storage: &Arc<Storage>) {
+        let sources = Brokers::new(&cluster.host, &cluster.config, cluster.control.outgoing(), "repair");
+        let repair = repair::run(self.around.clone(), storage.clone(), sources);
+        let task = self.around.host.tasks.spawn("damaged segments", Box::pin(repair));
         self.state.lock().tasks.push(task);
     }
 

@@ -2,6 +2,7 @@
 
 use super::Around;
 use super::request::{self, EARLIEST, LATEST};
+use crate::peers::replica_reads::PURGED_END;
 use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_log::Refusal;
@@ -26,10 +27,17 @@ pub(super) struct Done {
     pub(super) event: Event,
 }
 
+/// A leader's records, with the connection that has brought them.
+pub(super) struct LeaderResponse {
+    pub(super) fetched: FetchedRecords,
+    pub(super) connection: Arc<Connection>,
+}
+
 /// An offset in the leader's log, with the leader epoch of its record.
 #[derive(Clone, Copy)]
 pub(super) struct Listed {
     pub(super) offset: Offset,
+    timestamp: i64,
     pub(super) epoch: LeaderEpoch,
 }
 
@@ -62,23 +70,26 @@ pub(super) async fn carry_out(
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
     effect: Effect,
-    fetched: Option<FetchedRecords>,
+    fetched: Option<LeaderResponse>,
 ) -> Done {
     let now = || around.host.clock.monotonic();
     // When an append of records began, plus the time for which it was throttled.
     let mut began = None;
     let done = match (effect, fetched) {
-        (Effect::Append { .. }, Some(fetched)) if around.saves_room(&partition) => {
+        (Effect::Append { .. }, Some(LeaderResponse { fetched, .. })) if around.saves_room(&partition) => {
             // The fetches go on, because retention needs the watermark and the log start that they bring.
             let taken = partition.append_fetched(FetchedRecords { batches: Bytes::new(), ..fetched }).await;
             drop(fetched.batches);
             around.host.sleep(FULL_DISK_PAUSE).await;
             taken
         }
-        (Effect::Append { .. }, Some(fetched)) => {
+        (Effect::Append { .. }, Some(LeaderResponse { fetched, connection })) => {
             let bytes = fetched.batches.len();
             let before = (bytes > 0).then(now);
-            let appended = partition.append_fetched(fetched).await;
+            let appended = match partition.unproven_gap(&fetched).await {
+                None => partition.append_fetched(fetched).await,
+                Some(gap) => Box::pin(pass_gap(&around, &connection, &partition, fetched, gap)).await,
+            };
             if let Some(before) = before {
                 around.copied_bytes.add(bytes as u64);
                 began = Some(before + around.throttle(&partition, bytes).await);
@@ -104,6 +115,22 @@ pub(super) async fn carry_out(
         around.timings.record_copy(now().since(began));
     }
     finished
+}
+
+/// Appends compacted batches if the leader has purged nothing from `gap` on, and otherwise copies the partition anew. The leader
+/// has read the batches before this request, and its purged end only rises within an epoch.
+async fn pass_gap(
+    around: &Around,
+    connection: &Connection,
+    partition: &Arc<Partition>,
+    fetched: FetchedRecords,
+    gap: Offset,
+) -> Result<(), CopyError> {
+    match ask_offset(around, connection, partition, (fetched.epoch, PURGED_END)).await {
+        Ok(purged) if purged.timestamp == PURGED_END && purged.offset <= gap => partition.append_fetched(fetched).await,
+        Err(code) if code.retriable() => Err(CopyError::Changed),
+        Ok(_) | Err(_) => partition.copy_anew(&fetched).await,
+    }
 }
 
 /// Returns the result of an operation that has failed with `code`, or has succeeded, once the log is as durable as the
@@ -153,7 +180,11 @@ pub(super) async fn ask_offset(
     let found = response.topics.iter().flat_map(|topic| &topic.partitions).next();
     let found = found.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;
     match found.error_code {
-        0 => Ok(Listed { offset: Offset(found.offset), epoch: LeaderEpoch(found.leader_epoch) }),
+        0 => Ok(Listed {
+            offset: Offset(found.offset),
+            timestamp: found.timestamp,
+            epoch: LeaderEpoch(found.leader_epoch),
+        }),
         code => Err(ErrorCode::from_code(code)),
     }
 }

@@ -6,24 +6,28 @@
 //!
 //! - The cluster has its partition under the topic id in the log's directory. So the topic was neither deleted nor forgotten.
 //! - Every replica of the partition is in sync. So the cluster is not short of copies.
-//! - The leader has committed the log's last record: it has the record's leader epoch up to that offset, and with it all earlier
-//!   records. Or the leader's log starts behind that record, and the stray log is older than the topic's `retention.ms`.
+//! - The leader has committed the log's last record: its first batch from that offset on has the record's leader epoch. One broker
+//!   wrote both, so the logs were equal up to there. Or the leader's log starts behind that record, and the stray log is older than
+//!   the topic's `retention.ms`.
 //!
 //! A log with records that only this broker had, after a kill or an unclean election, fails the last test until they have expired.
 
 use super::Around;
 use super::leader_logs::{LeaderLog, query};
 use crate::peers::brokers::Brokers;
+use crate::peers::replica_reads::ReplicaRead;
 use crate::storage::Storage;
 use crate::storage::other_files::StrayDir;
 use crate::storage::threads::on_thread;
+use ottla_host::planted::{self, Bug};
 use ottla_log::epochs::EpochEnd;
 use ottla_log::stray::{self, StrayContent};
 use ottla_metadata::Image;
 use ottla_metadata::image::{NO_LEADER, Partition as Fact};
 use ottla_metadata::survey::Question;
 use ottla_replica::fetch::PartitionId;
-use ottla_wire::ids::BrokerId;
+use ottla_wire::batch::StoredHeader;
+use ottla_wire::ids::{BrokerId, LeaderEpoch};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -115,12 +119,24 @@ async fn redundant<'a>(
         let questions = replicas.iter().map(|(id, replica)| (*id, replica.question)).collect();
         let logs = query(brokers, leader, questions, storage.host().clock.monotonic() + QUERY_MAX).await;
         for (id, log) in logs.unwrap_or_default() {
-            let is_proven =
-                |it: &&FormerReplica<'_>| is_committed(&log, it.last) || (it.is_expired && it.last.end <= log.start);
-            redundant.extend(replicas.get(&id).filter(is_proven).map(|replica| replica.dir));
+            let Some(&FormerReplica { dir, last, is_expired, .. }) = replicas.get(&id) else { continue };
+            let read = ReplicaRead { broker: leader, partition: id, from: last.end.plus(-1), bytes_max: 1 };
+            if (is_expired && last.end <= log.start)
+                || (is_committed(&log, last) && has_epoch(storage, brokers, read, last.epoch).await)
+            {
+                redundant.push(dir);
+            }
         }
     }
     redundant
+}
+
+/// Returns whether the first batch of `read` has this epoch. The leader's table of epochs is no proof: in a log that was copied
+/// after a compaction, an epoch seems to last until the first remaining batch of the next one.
+async fn has_epoch(storage: &Storage, brokers: &Brokers, read: ReplicaRead, epoch: LeaderEpoch) -> bool {
+    let batches = read.fetch(brokers, storage.host().clock.monotonic() + QUERY_MAX).await.unwrap_or_default();
+    StoredHeader::read(&batches).is_ok_and(|first| first.leader_epoch() == epoch && first.last_offset() >= read.from)
+        || planted::active(Bug::TrustedEpochs)
 }
 
 fn whole_partition(image: &Image, id: PartitionId) -> Option<&Fact> {
@@ -129,7 +145,7 @@ fn whole_partition(image: &Image, id: PartitionId) -> Option<&Fact> {
     (is_whole && fact.leader != NO_LEADER).then_some(fact)
 }
 
-/// Returns whether the leader has committed all records up to `last`.
+/// Returns whether the leader's epochs and its high watermark cover `last`.
 fn is_committed(log: &LeaderLog, last: EpochEnd) -> bool {
     log.holds(last.end) && last.end <= log.watermark
 }

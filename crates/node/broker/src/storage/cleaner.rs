@@ -4,9 +4,12 @@ use super::Storage;
 use ottla_host::Monotonic;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_log::compact::{Plan, Stats};
+use ottla_metadata::Image;
+use ottla_metadata::condition::DeletionHold;
 use ottla_replica::Partition;
 use ottla_wire::Uuid;
 use parking_lot::Mutex;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -141,7 +144,7 @@ impl Cleaner {
         state.looked = now;
     }
 
-    /// Forgets a partition that is gone.
+    /// Forgets a partition that is gone or repaired.
     pub(crate) fn forget(&self, partition: &Partition) {
         self.state.lock().uncleanable.remove(&id_of(partition));
     }
@@ -173,6 +176,25 @@ impl Cleaner {
 }
 
 impl Storage {
+    /// Returns the brokers that have been out of sync for longer than `delete.retention.ms` in compacted partitions led here.
+    pub(crate) fn deletion_holds(&self, image: &Image) -> Vec<DeletionHold> {
+        let now = self.host.clock.monotonic();
+        let mut examples = BTreeMap::new();
+        self.registry.each_topic(|hosted| {
+            let Some(topic) = image.topic_by_id(&hosted.id).filter(|_| hosted.rules.is_compacted()) else { return };
+            let retention = LazyCell::new(|| {
+                Duration::from_millis(self.topic_config(image, topic).delete_retention_ms.unsigned_abs())
+            });
+            for partition in hosted.open().filter(|partition| partition.leads().is_ok()) {
+                for (broker, _) in partition.absences().into_iter().filter(|(_, since)| now.since(*since) > *retention)
+                {
+                    examples.entry(broker.0).or_insert_with(|| partition.view().name().to_string());
+                }
+            }
+        });
+        examples.into_iter().map(|(broker, example)| DeletionHold { broker, example }).collect()
+    }
+
     /// Exports the compaction metrics.
     pub(crate) fn collect_cleaner(&self, scrape: &mut Scrape<'_>) {
         for dir in self.dirs() {

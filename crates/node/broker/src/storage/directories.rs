@@ -109,9 +109,15 @@ impl Storage {
     }
 
     /// Queues a directory assignment for the controller.
-    pub(super) fn tell_directory(&self, partition: &Partition, directory: Uuid) {
+    pub(crate) fn tell_directory(&self, partition: &Partition, directory: Uuid) {
         self.misplaced.replicas.lock().insert((partition.topic_id(), partition.index()), directory);
         self.misplaced.more.notify_one();
+    }
+
+    /// Takes back what [`Storage::tell_directory`] has queued.
+    pub(crate) fn withdraw_directory(&self, partition: &Partition, image: &Image) {
+        let fact = image.partition(partition.topic(), partition.index());
+        self.compare_directory(partition, fact.and_then(|fact| fact.directory_of(self.config.node_id)));
     }
 
     /// Queues a moved replica's new directory for the controller.

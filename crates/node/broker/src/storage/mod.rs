@@ -5,6 +5,7 @@
 
 mod backlog;
 pub(crate) mod cleaner;
+pub(crate) mod damages;
 mod directories;
 mod follow;
 pub(crate) mod holds;
@@ -20,6 +21,7 @@ mod room;
 mod settings;
 mod shortened;
 mod start;
+mod swap;
 pub(crate) mod tasks;
 pub(crate) mod threads;
 pub(crate) mod throttles;
@@ -34,11 +36,11 @@ pub(crate) use directories::Placement;
 use holds::{Hold, Holds};
 use listing::DirListing;
 use moves::Moves;
-use open::unique;
 use ottla_host::metric::Scrape;
 use ottla_host::{BoxFuture, Host};
 use ottla_log::log::finish_moves;
 use ottla_log::removed::{Loss, latest_loss};
+use ottla_log::stray::unique;
 use ottla_log::{LogConfig, LogDir, PartitionName, PendingDeletion};
 use ottla_metadata::{BrokerConfig, Image};
 use ottla_replica::state::Assignment;
@@ -108,6 +110,8 @@ pub(crate) struct Storage {
     /// The defaults with which the topics are hosted.
     topic_defaults: Mutex<settings::TopicDefaults>,
     cleaner: Arc<Cleaner>,
+    /// The damaged segments.
+    pub(crate) damages: damages::Damages,
     /// Copies partitions from their leaders; none in a cluster of one broker.
     replication: OnceLock<Arc<dyn Replication>>,
     /// None without `remote.log.storage.system.enable`.
@@ -189,6 +193,7 @@ impl Storage {
             default_config: Arc::new(default_config),
             topic_defaults: Mutex::default(),
             cleaner: Arc::default(),
+            damages: damages::Damages::default(),
             replication: OnceLock::new(),
             tier: OnceLock::new(),
             holds: OnceLock::new(),

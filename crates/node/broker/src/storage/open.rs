@@ -4,6 +4,7 @@ use crate::partitions::TopicReplicas;
 use ottla_host::Host;
 use ottla_log::dir::names::DirKind;
 use ottla_log::log::{OpenError, Opening};
+use ottla_log::stray::unique;
 use ottla_log::{Claim, Log, LogConfig, LogDir, PartitionName};
 use ottla_replica::state::Assignment;
 use ottla_wire::Uuid;
@@ -64,11 +65,4 @@ pub(super) fn set_aside(host: &Host, dir: &LogDir, name: &PartitionName, dir_nam
     dir.host().disk.rename(&dir.path().join(dir_name), &dir.path().join(to))?;
     dir.forget_log(name);
     Ok(())
-}
-
-/// Returns 32 hexadecimal digits that make a directory name unique.
-pub(super) fn unique(host: &Host) -> String {
-    let mut bytes = [0; 16];
-    host.chance.fill("directory name", &mut bytes);
-    data_encoding::HEXLOWER.encode(&bytes)
 }

@@ -4,7 +4,7 @@ use super::Storage;
 use crate::storage::threads::on_directory_thread;
 use ottla_log::dir::names::DirKind;
 use ottla_log::journal::JOURNAL;
-use ottla_log::{LogDir, PartitionName, PendingDeletion};
+use ottla_log::{LogDir, PartitionName, stray};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,18 +32,17 @@ impl Storage {
         self.other_files.load_full()
     }
 
-    /// Deletes a stray log. The rename comes first, so that the next start finishes a deletion that a crash interrupts.
+    /// Deletes a stray log.
     pub(crate) async fn delete_stray(&self, stray: &StrayDir) -> io::Result<()> {
-        let doomed = stray.log_dir.path().join(stray.name.dir_name(DirKind::Delete, &self.unique()));
-        let (disk, from, to) = (self.host.disk.clone(), stray.path.clone(), doomed.clone());
-        on_directory_thread(&self.host, &stray.log_dir, move || disk.rename(&from, &to)).await?;
-        self.doom(&stray.log_dir, PendingDeletion { paths: vec![doomed], due: self.host.clock.wall() });
-        Ok(())
+        let own = stray.clone();
+        on_directory_thread(&self.host, &stray.log_dir, move || stray::delete(own.log_dir.host(), &own.name, &own.path))
+            .await
     }
 
-    /// Lists the directories once, and again as long as they have strays. Only a start sets logs aside.
+    /// Lists the directories once, and again as long as they have strays.
     pub(super) async fn review_other_files(&self) {
-        if !self.is_open() || self.other_files().is_some_and(|known| known.strays.is_empty()) {
+        let has_more = self.dirs().iter().any(|dir| stray::take_added(dir));
+        if !self.is_open() || (!has_more && self.other_files().is_some_and(|known| known.strays.is_empty())) {
             return;
         }
         let mut all = OtherFiles::default();

@@ -2,6 +2,7 @@
 
 mod added;
 mod administered;
+mod agreeing;
 mod audited;
 mod coordinated;
 mod deleted;

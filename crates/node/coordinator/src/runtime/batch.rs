@@ -9,6 +9,8 @@ use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 
 /// Most bytes that a record takes beside its key and value.
 const RECORD_OVERHEAD: usize = 32;
+/// Most bytes of a record's key in the log. The key contains the id of its group or its transaction.
+const LOGGED_KEY_BYTES: usize = 200;
 
 /// Returns an upper bound of the bytes that `records` need in a batch.
 fn size_of(records: &[Stored]) -> usize {
@@ -91,8 +93,19 @@ impl Making {
         } else if records.iter().all(|(_, value)| value.is_none()) {
             Ok(Fit::Several)
         } else {
-            Err(Refused::TooLarge)
+            Err(self.refuse(records))
         }
+    }
+
+    /// Logs the limit, because the error codes of Kafka's protocol do not name it.
+    fn refuse(&self, records: &[Stored]) -> Refused {
+        let key = records.first().map_or(&[][..], |(key, _)| key);
+        tracing::error!(
+            key = %key.get(..LOGGED_KEY_BYTES).unwrap_or(key).escape_ascii(), bytes = size_of(records), limit = self.bytes_max,
+            "a coordinator's write is larger than max.message.bytes of its internal topic, and is refused. If a group \
+             rebalances for ever, raise that setting of __consumer_offsets with `ottla configs`"
+        );
+        Refused::TooLarge
     }
 
     /// Whether one more record finds room.
@@ -121,7 +134,7 @@ impl Making {
         now: WallClock,
     ) -> Result<Append, Refused> {
         if HEADER_SIZE + size_of(records) > self.bytes_max {
-            return Err(Refused::TooLarge);
+            return Err(self.refuse(records));
         }
         let builder = BatchBuilder::new(Offset(0)).compression(self.compression);
         let mut builder = builder.producer(without_sequence(id, epoch)).transactional();

@@ -31,6 +31,8 @@ pub(crate) struct Rules {
     pub(crate) now: i64,
     /// Delete horizons up to this time have passed.
     pub(crate) expiry_time: i64,
+    /// Tombstones and markers stay beyond their horizons, because another replica may lack them.
+    pub(crate) holds_deletions: bool,
     pub(crate) delete_retention_ms: i64,
     /// Most bytes of a batch after decompression.
     pub(crate) inflated_bytes_max: usize,
@@ -52,6 +54,8 @@ pub(crate) struct Filtered {
     pub(crate) left: Left,
     pub(crate) records_read: u64,
     pub(crate) records_left: u64,
+    /// Whether a tombstone or a marker may have gone because of its horizon.
+    pub(crate) has_purged: bool,
     /// An aborted transaction whose marker this batch is, for the new segment's index.
     pub(crate) aborted: Option<AbortedTransaction>,
 }
@@ -77,7 +81,10 @@ impl Rules {
     ) -> Result<Filtered, BatchError> {
         let fate = self.fate(batch, transactions)?;
         let records_read = u64::try_from(batch.record_count()).unwrap_or(0);
-        let done = |left, records_left| Filtered { left, records_read, records_left, aborted: fate.aborted };
+        let done = |left, records_left| {
+            let has_purged = self.is_past_horizon(batch) && records_left < records_read;
+            Filtered { left, records_read, records_left, has_purged, aborted: fate.aborted }
+        };
         let empty = || if fate.stays_empty { Left::Part(BatchBuilder::emptied(batch)) } else { Left::Nothing };
         if fate.drops_records {
             return Ok(done(empty(), 0));
@@ -111,8 +118,7 @@ impl Rules {
                 Some(Ended::Aborted(transaction)) => fate.aborted = Some(transaction),
                 Some(Ended::Committed) | None => {}
             }
-            let is_over = batch.delete_horizon_ms().is_some_and(|horizon| horizon <= self.expiry_time);
-            fate.drops_records = fate.ends_nothing && is_over;
+            fate.drops_records = fate.ends_nothing && self.is_past_horizon(batch);
         } else {
             fate.drops_records = transactions.pass_records(producer_id, batch.is_transactional(), last_offset);
         }
@@ -128,6 +134,10 @@ impl Rules {
         Ok(fate)
     }
 
+    fn is_past_horizon(&self, batch: &ValidBatch<'_>) -> bool {
+        !self.holds_deletions && batch.delete_horizon_ms().is_some_and(|horizon| horizon <= self.expiry_time)
+    }
+
     /// Whether a record of a user stays.
     fn keeps(&self, batch: &ValidBatch<'_>, record: &Record<'_>, newest: &NewestOffsets) -> bool {
         if record.offset.0 > self.through {
@@ -136,8 +146,7 @@ impl Rules {
         // Records without a key are from before the topic was compacted.
         let Some(key) = record.key else { return false };
         let is_newest = newest.get(key).is_none_or(|offset| record.offset.0 >= offset);
-        let is_over = batch.delete_horizon_ms().is_some_and(|horizon| horizon <= self.expiry_time);
-        let may_go = is_over || planted::active(Bug::ShortTombstones);
+        let may_go = self.is_past_horizon(batch) || planted::active(Bug::ShortTombstones);
         is_newest && (record.value.is_some() || !may_go)
     }
 }

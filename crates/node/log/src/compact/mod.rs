@@ -12,6 +12,7 @@ mod filter;
 mod keys;
 mod output;
 pub(crate) mod plan;
+mod repair;
 mod source;
 mod transactions;
 mod work;
@@ -19,6 +20,7 @@ mod work;
 pub(crate) use filter::LastOfProducer;
 pub(crate) use output::{CleanedSegment, aside};
 pub use plan::{LogSpan, Plan, SegmentSpan, plan};
+pub use repair::{Repair, RepairScope, RepairStep};
 pub(crate) use work::Subject;
 pub use work::{Compaction, Group, Limits, Progress, Stats, inflated_bytes_max};
 

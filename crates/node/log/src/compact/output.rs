@@ -96,7 +96,7 @@ impl Output {
         })
     }
 
-    fn size(&self) -> u64 {
+    pub(crate) fn size(&self) -> u64 {
         self.written + self.pending.len() as u64
     }
 

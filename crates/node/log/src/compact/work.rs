@@ -62,6 +62,7 @@ pub(crate) struct Subject {
     pub(crate) producers: BTreeMap<i64, LastOfProducer>,
     pub(crate) watermark: Offset,
     pub(crate) now: WallClock,
+    pub(crate) holds_deletions: bool,
 }
 
 /// Compacted segments that are ready to take the place of others.
@@ -74,6 +75,8 @@ pub struct Group {
     pub(crate) end: i64,
     /// At least one, the first with the base of the first original.
     pub(crate) segments: Vec<CleanedSegment>,
+    /// The offset after the last tombstone or marker that they may lack.
+    pub(crate) purged_end: Option<Offset>,
     /// Entries of the journal that the swap waits for.
     pub(crate) announced: Option<Awaited>,
 }
@@ -131,6 +134,8 @@ pub struct Compaction {
     source: Option<Source>,
     outputs: Vec<CleanedSegment>,
     output: Option<Output>,
+    /// See [`Group::purged_end`].
+    purged_end: Option<Offset>,
     buffer: Vec<u8>,
     scratch: Vec<u8>,
     stats: Stats,
@@ -160,7 +165,7 @@ fn of_batch(source: &Source, offset: Offset, error: &BatchError) -> CompactError
 
 impl Compaction {
     pub(crate) fn new(subject: Subject, plan: Plan, limits: Limits) -> Compaction {
-        let Subject { view, config, producers, watermark, now } = subject;
+        let Subject { view, config, producers, watermark, now, holds_deletions } = subject;
         let segments = view.segments();
         let rules = Rules {
             through: plan.first_dirty.0 - 1,
@@ -168,6 +173,7 @@ impl Compaction {
             watermark: watermark.0,
             now: view.log_dir().host().clock_doubt(now).map_or(now, |doubt| now.max(doubt.expected)).0,
             expiry_time: view.log_dir().host().expiry_time_at(now).0,
+            holds_deletions,
             delete_retention_ms: config.delete_retention_ms,
             inflated_bytes_max: inflated_bytes_max(&view.log_dir().host().reserves),
         };
@@ -188,6 +194,7 @@ impl Compaction {
             source: None,
             outputs: Vec::new(),
             output: None,
+            purged_end: None,
             buffer: Vec::new(),
             scratch: Vec::new(),
             stats: Stats::default(),
@@ -350,6 +357,9 @@ impl Compaction {
             let filtered = filtered.map_err(|error| of_batch(&source, batch.base_offset(), &error))?;
             self.stats.records_read += filtered.records_read;
             self.stats.records_left += filtered.records_left;
+            if filtered.has_purged {
+                self.purged_end = Some(batch.next_offset());
+            }
             match &filtered.left {
                 Left::Nothing => {}
                 Left::Whole => self.push(&bytes, &batch)?,
@@ -392,7 +402,8 @@ impl Compaction {
         self.groups.pop_front();
         self.phase = Phase::Copy(0);
         let originals = self.segments.drain(..count).collect();
-        Ok(Progress::Ready(Group { originals, end, segments: std::mem::take(&mut self.outputs), announced: None }))
+        let segments = std::mem::take(&mut self.outputs);
+        Ok(Progress::Ready(Group { originals, end, segments, purged_end: self.purged_end.take(), announced: None }))
     }
 
     /// Removes the files of a compaction that does not go on.

@@ -24,11 +24,13 @@ pub(crate) struct CopyLedger {
     pub(crate) unconfirmed: VecDeque<(PathBuf, u64)>,
 }
 
-/// What a log directory remembers of its losses. Only its own thread changes it.
+/// What a log directory remembers of its losses.
 #[derive(Default)]
 pub(crate) struct Losses {
     /// Whether the copies of earlier processes were looked for.
     pub(crate) is_listed: AtomicBool,
+    /// Whether a log was set aside since the stray logs were listed.
+    pub(crate) has_new_stray: AtomicBool,
     /// A leaf of the lock order.
     latest: Mutex<Option<Loss>>,
     /// None if the directory has to be listed. A leaf of the lock order.

@@ -41,6 +41,22 @@ impl Log {
         self.cleaned = Some(cleaned.min(self.view.end()));
     }
 
+    /// Sets whether compaction keeps all tombstones and markers, because another replica may lack them.
+    pub fn set_holds_deletions(&mut self, holds: bool) {
+        self.holds_deletions = holds && !planted::active(Bug::UnheldDeletion);
+    }
+
+    /// Returns the offset from which this log is known to have lost no tombstone and no marker to its delete horizon.
+    #[must_use]
+    pub fn purged_end(&self) -> Offset {
+        self.purged_end
+    }
+
+    /// Records that the log may lack tombstones and markers before `end`.
+    pub fn raise_purged_end(&mut self, end: Offset) {
+        self.purged_end = self.purged_end.max(end);
+    }
+
     /// Returns the part of the log below the last stable offset that can be compacted, or None if there is none. This
     /// may read the first batches of segments, so call it on a thread that serves no requests.
     pub fn plan_compaction(&self, stable: Offset, now: WallClock) -> io::Result<Option<Plan>> {
@@ -81,7 +97,11 @@ impl Log {
         };
         let producers = self.producers.iter().map(|(id, producer)| (id, last_of(producer))).collect_tree();
         let (view, config) = (Arc::clone(&self.view), Arc::clone(&self.config));
-        Compaction::new(Subject { view, config, producers, watermark, now }, plan, limits)
+        Compaction::new(
+            Subject { view, config, producers, watermark, now, holds_deletions: self.holds_deletions },
+            plan,
+            limits,
+        )
     }
 
     /// Writes to the journal that a group will replace its originals. Otherwise the replay after a power loss would
@@ -103,7 +123,9 @@ impl Log {
         let at = segments.iter().position(|segment| Arc::ptr_eq(segment, first))?;
         let here = segments.get(at..at + group.originals.len())?;
         let are_same = here.iter().zip(&group.originals).all(|(one, other)| Arc::ptr_eq(one, other));
-        (are_same && group.end <= self.recovery_point && !self.takes_nothing()).then_some(at)
+        // A replica may have been added since the compaction began.
+        let is_held = self.holds_deletions && group.purged_end.is_some();
+        (are_same && !is_held && group.end <= self.recovery_point && !self.takes_nothing()).then_some(at)
     }
 
     /// Replaces the original segments by compacted ones. At every step the files have the names that Kafka uses:
@@ -130,6 +152,7 @@ impl Log {
         })?;
         let mut segments = Vec::clone(&self.view.segments());
         segments.splice(at..at + group.originals.len(), replacements(group));
+        self.raise_purged_end(group.purged_end.unwrap_or(Offset(0)));
         self.view.set_segments(segments);
         self.entries.change();
         self.check();

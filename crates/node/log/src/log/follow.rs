@@ -67,9 +67,10 @@ impl Log {
             if batch.as_ref().is_ok_and(|(header, _)| header.leader_epoch() > epoch) {
                 break;
             }
-            let checked = batch
-                .map_err(FollowError::from)
-                .and_then(|(header, bytes)| check_follows(&header, bytes, run.end).map(|facts| (header, bytes, facts)));
+            let checked = batch.map_err(FollowError::from).and_then(|(header, bytes)| {
+                check_gap(&header, &records[at + bytes.len()..], run.end)?;
+                check_follows(&header, bytes, run.end).map(|facts| (header, bytes, facts))
+            });
             let (header, bytes, facts) = match checked {
                 Ok(checked) => checked,
                 Err(error) => {
@@ -159,6 +160,18 @@ impl Log {
     fn refuse_follower(&self, what: &str, error: &std::io::Error) -> FollowError {
         FollowError::Storage(self.refuse(what, error))
     }
+}
+
+/// Refuses a batch behind a gap if the batches in `rest` do not follow it. No checksum covers its offset, and a damaged one would
+/// make the follower skip records.
+fn check_gap(header: &StoredHeader<'_>, rest: &[u8], end: i64) -> Result<(), FollowError> {
+    if header.offset().0 > end
+        && let Ok(next) = StoredHeader::read(rest)
+        && next.offset() <= header.last_offset()
+    {
+        return Err(FollowError::Offset { found: next.offset(), end: header.next_offset() });
+    }
+    Ok(())
 }
 
 /// Checks that a batch is intact and may follow the offset `end`. Returns its producer data if it has a producer.

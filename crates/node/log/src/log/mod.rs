@@ -10,6 +10,7 @@ mod journalled;
 mod recall;
 mod recover;
 mod relocation;
+mod repair;
 mod replay;
 mod retention;
 mod roll;
@@ -24,6 +25,7 @@ pub use compaction::Swapped;
 pub use follow::{FollowError, Followed};
 pub use recover::{OpenError, Opening};
 pub use relocation::{MoveError, Relocation, finish_moves};
+pub use repair::VerifySource;
 pub use retention::{DeletePlan, DeleteReason, plan as plan_retention};
 pub use tier::{BehindError, TierEnd};
 
@@ -70,6 +72,12 @@ pub struct Log {
     recovery_point: i64,
     /// The log is compacted up to this offset: after that compaction, no key occurred twice below it.
     cleaned: Option<Offset>,
+    /// See [`Log::purged_end`]. It is not stored, so it begins as the end of an opened log.
+    purged_end: Offset,
+    /// See [`Log::set_holds_deletions`].
+    holds_deletions: bool,
+    /// See [`Log::take_marked`].
+    marked: Vec<Offset>,
     /// After a truncation, the log appends nothing until this revision of the checkpoints is durable.
     awaited_checkpoints: Option<CheckpointRevision>,
     /// When a sync last finished, or the log was opened.
@@ -138,6 +146,9 @@ impl Log {
             outdated: Vec::new(),
             recovery_point: 0,
             cleaned: None,
+            purged_end: Offset(0),
+            holds_deletions: false,
+            marked: Vec::new(),
             awaited_checkpoints: None,
             last_flush: now,
             epochs_dirty: false,

@@ -105,13 +105,14 @@ impl Log {
         let failed = |error| OpenError::Io { partition: name.clone(), error };
         let names = leftovers::settle(&home).map_err(failed)?;
         let mut stored = stored_segments(&home, &names).map_err(failed)?;
-        damage::protect(&home, &names, &mut stored, opening).map_err(failed)?;
+        let marked = damage::protect(&home, &names, &mut stored, opening).map_err(failed)?;
         if let Some(large) = stored.iter().find(|stored| stored.size > SEGMENT_BYTES_MAX) {
             let Stored { base, size, .. } = *large;
             return Err(OpenError::TooLarge { partition: name.clone(), base: Offset(base), size });
         }
         let found = Found { stored, snapshots: snapshots_among(names.iter().map(String::as_str)) };
-        let log = open_stored(home, found, opening, config, now).map_err(failed)?;
+        let mut log = open_stored(home, found, opening, config, now).map_err(failed)?;
+        log.marked.extend(marked);
         dir.note_opened(name);
         Ok(log)
     }
@@ -150,6 +151,9 @@ fn unloaded(home: Home, found: &Found, start: i64, config: Arc<LogConfig>, now: 
         outdated: Vec::new(),
         recovery_point: 0,
         cleaned: None,
+        purged_end: Offset(0),
+        holds_deletions: false,
+        marked: Vec::new(),
         awaited_checkpoints: None,
         last_flush: now,
         epochs_dirty: false,
@@ -196,6 +200,7 @@ fn open_stored(home: Home, found: Found, opening: Opening, config: Arc<LogConfig
     }
     log.restore_memory(checked_from, has_producers.then_some(snapshots), now)?;
     let end = log.end();
+    log.purged_end = Offset(end);
     log.recovery_point = match opening.last_end {
         LastEnd::Clean => end,
         LastEnd::Killed | LastEnd::Lost | LastEnd::SyncFailed => opening.recovery_point.0.clamp(0, end),
@@ -289,6 +294,7 @@ impl Log {
             let check = self.check_of(here, opening, unsynced)?;
             let load::Loaded { mut active, is_damaged, kept_end } = self.load_segment(here, check, now)?;
             if let Some(end) = kept_end {
+                self.marked.push(Offset(here.base));
                 segments.push(Arc::new(damage::keep(self.home(), here, active, end)?));
                 last = is_last.then(|| self.reload_segment(end, 0, now)).transpose()?;
                 continue;

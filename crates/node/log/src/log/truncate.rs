@@ -40,6 +40,7 @@ impl Log {
         let kept = segments.partition_point(|segment| segment.base() <= end.0);
         // Otherwise keys that are written again above `end` would count as compacted.
         self.cleaned = self.cleaned.map(|cleaned| cleaned.min(end));
+        self.purged_end = self.purged_end.min(end);
         // The truncated segment must be synced again, including its new length.
         self.recovery_point = self.recovery_point.min(segments[kept - 1].base());
         self.limit_flushes(segments[kept - 1].base());
@@ -215,6 +216,7 @@ impl Log {
         self.view.set_unstable(None);
         self.snapshot = start.0;
         self.cleaned = None;
+        self.purged_end = start;
         self.recovery_point = start.0;
         self.limit_flushes(start.0);
         self.update_epochs(Epochs::clear);

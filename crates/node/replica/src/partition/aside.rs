@@ -28,7 +28,7 @@ impl Partition {
         result.await.expect("offloaded work has run when its future ends")
     }
 
-    fn offload(&self, work: impl FnOnce() + Send + 'static) {
+    pub(super) fn offload(&self, work: impl FnOnce() + Send + 'static) {
         // It runs without being waited for.
         drop(self.tasks.offload(self.view.log_dir().lane(), Box::new(work)));
     }

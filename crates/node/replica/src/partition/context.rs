@@ -8,7 +8,7 @@ use ottla_host::striped::Striped;
 use ottla_wire::ids::{BrokerId, ProducerId};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -38,6 +38,8 @@ pub struct BrokerContext {
     /// Idempotent producers of which this broker has refused a batch. Lock order: a leaf.
     refused: Mutex<BTreeSet<ProducerId>>,
     pub(super) active: ActivePartitions,
+    /// The partitions with reads since their last [`Partition::take_stalls`]. Lock order: a leaf.
+    pub(super) read: Mutex<Vec<Weak<Partition>>>,
 }
 
 impl BrokerContext {
@@ -53,6 +55,7 @@ impl BrokerContext {
             eligible: Striped::default(),
             refused: Mutex::default(),
             active: ActivePartitions::default(),
+            read: Mutex::default(),
         })
     }
 
@@ -66,6 +69,12 @@ impl BrokerContext {
     #[must_use]
     pub fn active_partitions(&self) -> Vec<Arc<Partition>> {
         self.active.all()
+    }
+
+    /// Returns the partitions that were read. Each is listed again only after its [`Partition::take_stalls`].
+    pub fn take_read_partitions(&self) -> Vec<Arc<Partition>> {
+        let read = std::mem::take(&mut *self.read.lock());
+        read.iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Says who takes the ISRs that partitions propose. To be called before the first partition has a follower.

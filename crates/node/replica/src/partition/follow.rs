@@ -82,6 +82,7 @@ impl Partition {
         let mut outcome = Ok(());
         if !fetched.batches.is_empty() {
             self.activate();
+            self.note_copying(writer, fetched);
             let appended = self.view.log_dir().appends().note(
                 || self.clock.monotonic(),
                 || writer.log.append_as_follower(fetched.epoch, self.clock.wall(), &fetched.batches),
@@ -100,6 +101,7 @@ impl Partition {
         }
         let (watermark, log_start) = (fetched.watermark, fetched.log_start);
         self.step(writer, Event::Copied { end: self.view.end(), watermark, log_start });
+        self.finish_fresh_copy(writer, fetched);
         outcome
     }
 
@@ -157,6 +159,10 @@ impl Partition {
             this.check_follows(writer, epoch)?;
             let to = to(&this);
             this.keep_removed(to);
+            if !writer.is_copy && writer.log.config().compact && Some(to) < writer.log.cleaned() {
+                // Compaction has removed values for the sake of records that the partition has lost.
+                return this.begin_fresh_copy(writer, epoch, this.view.start().min(to));
+            }
             let to = if writer.is_copy { this.sound_end(writer, to) } else { to };
             this.truncate_writer(writer, |log, now| log.truncate_to(to, now).map(drop))
         };
@@ -205,11 +211,16 @@ impl Partition {
 
     fn restart_writer(&self, writer: &mut Writer, at: Offset) -> Result<(), CopyError> {
         self.truncate_writer(writer, |log, now| log.truncate_fully(at, now))?;
+        self.resume_at(writer, at);
+        Ok(())
+    }
+
+    /// Lets the state continue at the start of an emptied log.
+    pub(super) fn resume_at(&self, writer: &mut Writer, at: Offset) {
         // The offsets before are gone for the leader, too: nothing there is left to be committed.
         writer.replica.resumed(at, &mut writer.effects);
         self.publish_role(writer);
         self.step(writer, Event::Copied { end: at, watermark: at, log_start: at });
-        Ok(())
     }
 
     /// Truncates the log, and corrects what is known of it elsewhere. The log appends nothing until the checkpoints are written.

@@ -2,6 +2,7 @@
 
 use super::Partition;
 use super::answers::{AppendError, RequiredAcks, Written};
+use super::deletions::FreshCopy;
 use super::write::DeferredBatches;
 use crate::state::{Effect, Replica};
 use crate::submit::{Submit, Weigh};
@@ -44,6 +45,7 @@ pub(super) struct Writer {
     pub(super) deferred: DeferredBatches,
     /// It is a replica of a mirror topic, as a leader or as a follower.
     pub(super) is_copy: bool,
+    pub(super) fresh_copy: Option<Box<FreshCopy>>,
 }
 
 /// The only way to a partition's writer. Methods that may write take the partition that owns the queue.
@@ -70,6 +72,7 @@ impl WriteQueue {
             effects: Vec::new(),
             deferred: DeferredBatches::default(),
             is_copy: false,
+            fresh_copy: None,
         };
         WriteQueue { submit: Submit::new(writer), handed_over: AtomicBool::new(false) }
     }

@@ -137,6 +137,7 @@ impl Partition {
         let moment = self.moment();
         writer.replica.step(&moment, event, &mut writer.effects);
         writer.is_copy = assignment.intake.is_copy();
+        self.hold_deletions(writer, assignment);
         self.await_tier_if_short(writer);
         if assignment.leader.is_some() && self.lost_watermark.swap(-1, Ordering::SeqCst) >= 0 {
             // The checkpointed watermark must not cover the records that take the place of the lost ones.

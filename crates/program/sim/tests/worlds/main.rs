@@ -304,7 +304,14 @@ fn world_of(bug: Bug) -> Option<World> {
         Bug::EarlyTask | Bug::LostOffsets => streams_world,
         Bug::EarlyFetch | Bug::KeptVoters => return None,
         // The simulated clusters of `ottla-broker` plant these.
-        Bug::ShortenedLeader | Bug::AbruptHandOver => return None,
+        Bug::ShortenedLeader
+        | Bug::AbruptHandOver
+        | Bug::UnheldDeletion
+        | Bug::UnprovenGap
+        | Bug::TrustedEpochs
+        | Bug::UnnoticedStall
+        | Bug::UncheckedRepair
+        | Bug::ForgottenRepairedAbort => return None,
         Bug::UncountedMember
         | Bug::EarlyTakeBack
         | Bug::EarlyJoin

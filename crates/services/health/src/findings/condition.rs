@@ -228,7 +228,7 @@ pub(super) fn strays(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
         let Some(strays) = &broker.condition.strays else { continue };
         let sentence = format!("Broker {} has set {} aside", broker.id, counted(strays.count, "log"));
-        let evidence = "The partitions were deleted or moved while it was down, or the cluster has lost its record of them. \
+        let evidence = "The partitions were deleted or moved while it was down, are copied anew, or are unknown to the cluster. \
                         It deletes such a directory only once the cluster has all its records. If this lasts, save what you \
                         need from the directories that end in -stray, and remove them.";
         let command = format!("ls -l {}", quoted(&strays.example));

@@ -67,6 +67,10 @@ kinds! {
     IdsFull = "ids-full",
     /// A broker has given up compacting a log.
     CompactionStopped = "compaction-stopped",
+    /// Compaction keeps tombstones for a replica that has long been out of sync.
+    DeletionHeld = "deletion-held",
+    /// A replica has a damaged segment that is not repaired yet.
+    SegmentDamaged = "segment-damaged",
     /// A broker deletes nothing by time, because it does not trust its clock.
     ClockWrong = "clock-wrong",
     /// The disk of a log directory completes no writes.

@@ -9,6 +9,7 @@ mod groups;
 mod kind;
 mod queries;
 mod quorum;
+mod replicas;
 mod services;
 mod timings;
 mod topics;
@@ -31,9 +32,11 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     condition::connections,
     condition::metadata_lags,
     condition::removals,
+    replicas::damaged_segments,
     clocks::wrong,
     condition::compactions,
     condition::ids,
+    replicas::deletion_holds,
     condition::renewals,
     condition::servers,
     services::expiring_state,

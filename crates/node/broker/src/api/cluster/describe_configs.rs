@@ -196,6 +196,8 @@ fn condition(cx: &RequestContext) -> BrokerCondition {
         connections: Some(ConnectionCount { open: reserves.connections(), limit: reserves.descriptors().clients }),
         role: cx.config.roles.controller.then(|| CONTROLLER.to_owned()),
         uncleanable: Some(storage.cleaner().uncleanable()),
+        damaged: storage.damages.report(),
+        deletion_holds: storage.deletion_holds(&image),
         metadata_lag_ms: i64::try_from(lag.as_millis()).ok().filter(|_| lag.as_secs() > 0),
         removal: storage.latest_loss().map(|loss| RecordRemoval { at: loss.at, copy: loss.copy.as_deref().map(text) }),
         memory_waits: Some(cx.timings.memory_waits()),

@@ -7,6 +7,7 @@ use crate::api::draining;
 use crate::api::records::{fetch, led, outcome, replica};
 use crate::partitions::TopicReplicas;
 use crate::partitions::hand_over::{self, ANNOUNCEMENT};
+use crate::peers::replica_reads::PURGED_END;
 use crate::storage::threads::on_directory_thread;
 use crate::tier::fetch::{RemoteFault, RemoteReader};
 use futures_util::future::join_all;
@@ -40,6 +41,8 @@ enum Mark {
     LatestTiered,
     /// The first offset that was not.
     EarliestPendingUpload,
+    /// The offset from which compaction has purged no tombstone and no marker.
+    PurgedEnd,
     At(i64),
 }
 
@@ -54,6 +57,7 @@ impl Mark {
             -4 => since(list_offsets::EARLIEST_LOCAL, Mark::EarliestLocal),
             -5 => since(list_offsets::LATEST_TIERED, Mark::LatestTiered),
             -6 => since(list_offsets::EARLIEST_PENDING_UPLOAD, Mark::EarliestPendingUpload),
+            PURGED_END => Some(Mark::PurgedEnd),
             timestamp => (timestamp >= 0).then_some(Mark::At(timestamp)),
         }
     }
@@ -167,6 +171,10 @@ async fn look(
     let view = partition.view();
     Ok(match mark {
         Mark::Latest => is_known.map(|()| at(end, Some(partition.leader_epoch())))?,
+        Mark::PurgedEnd => {
+            let offset = partition.when_free(|log| log.purged_end()).await;
+            Some(TimestampOffset { timestamp: PURGED_END, offset, leader_epoch: LeaderEpoch::UNKNOWN })
+        }
         Mark::Earliest => at(view.start(), view.epoch_of(view.start())),
         Mark::EarliestLocal => at(view.local_start(), view.epoch_of(view.local_start())),
         Mark::LatestTiered | Mark::EarliestPendingUpload => {
@@ -239,9 +247,12 @@ async fn search(cx: &RequestContext, partition: &Partition, mark: Mark) -> Outco
     let search = move || match mark {
         Mark::At(timestamp) => view.offset_for_timestamp(timestamp),
         Mark::MaxTimestamp => view.offset_of_max_timestamp(),
-        Mark::Latest | Mark::Earliest | Mark::EarliestLocal | Mark::LatestTiered | Mark::EarliestPendingUpload => {
-            Ok(None)
-        }
+        Mark::PurgedEnd
+        | Mark::Latest
+        | Mark::Earliest
+        | Mark::EarliestLocal
+        | Mark::LatestTiered
+        | Mark::EarliestPendingUpload => Ok(None),
     };
     on_directory_thread(&cx.host, &dir, search).await.map_err(|error| outcome::read(&error))
 }

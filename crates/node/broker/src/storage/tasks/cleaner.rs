@@ -8,8 +8,7 @@ use crate::storage::cleaner::Look;
 use crate::storage::holds::Retention;
 use crate::storage::threads::on_thread;
 use ottla_host::Host;
-use ottla_log::compact::{CompactError, Compaction, Group, Limits, Plan, Progress};
-use ottla_log::log::Swapped;
+use ottla_log::compact::{CompactError, Compaction, Limits, Plan, Progress};
 use ottla_log::{Log, LogDir};
 use ottla_metadata::settings::config::cleaner::CleanerConfig;
 use ottla_replica::{CheckpointKind, Partition};
@@ -23,8 +22,6 @@ use tokio::sync::Notify;
 const TURN_BYTES: u64 = 8 << 20;
 /// Steps per second when throttled.
 const TURNS_A_SECOND: u64 = 10;
-/// Interval between checks whether the journal has recorded a segment swap.
-const ANNOUNCED_INTERVAL: Duration = Duration::from_millis(1);
 /// A round lasts for `log.cleaner.backoff.ms`, and for at least this many times its look at all logs.
 const ROUND_PER_SCAN: u32 = 10;
 /// During a round, the checkpoint of compaction is written after one compaction for this many of its entries. An entry that a
@@ -141,6 +138,7 @@ impl Worker {
         let cleaner = self.storage.cleaner();
         let Some(taken) = cleaner.is_free(partition).then(|| cleaner.take(partition)).flatten() else { return false };
         let dir = partition.view().log_dir().clone();
+        let generation = partition.view().generation();
         let storage = self.storage.clone();
         let own = partition.clone();
         let planned = on_thread(&self.host, &self.lane(&dir), move || plan(&storage, &own)).await;
@@ -151,7 +149,7 @@ impl Worker {
             return false;
         }
         let begun = self.host.clock.monotonic();
-        let ended = self.compact(partition, plan).await;
+        let ended = self.compact(partition, plan, generation).await;
         let name = partition.view().name();
         match ended {
             Ok(stats) => {
@@ -175,6 +173,9 @@ impl Worker {
             )) => {
                 tracing::error!(partition = %name, %error, "the log cannot be compacted and grows from now on");
                 taken.is_uncleanable(plan.dirty_bytes);
+                if let CompactError::Damaged { segment, .. } = error {
+                    self.storage.damages.suspect(partition, segment);
+                }
             }
         }
         false
@@ -187,7 +188,13 @@ impl Worker {
         saved.inspect_err(|error| dir.fail_unless_full("write a checkpoint", error)).is_ok()
     }
 
-    async fn compact(&self, partition: &Arc<Partition>, plan: Plan) -> Result<ottla_log::compact::Stats, Ended> {
+    /// Carries out a plan that was made for this generation of the log.
+    async fn compact(
+        &self,
+        partition: &Arc<Partition>,
+        plan: Plan,
+        generation: u64,
+    ) -> Result<ottla_log::compact::Stats, Ended> {
         let threads = self.config.threads.max(1);
         let limits = Limits {
             keys_bytes: self.config.dedupe_bytes / threads,
@@ -205,18 +212,20 @@ impl Worker {
             let (before, begun) = (bytes_of(&compaction), self.host.clock.monotonic());
             let (same, progress) = on_thread(&self.host, &lane, move || turn(compaction, turn_bytes)).await;
             compaction = same;
-            if partition.is_readable().is_err() {
+            // A truncation removes files, which is no fault of the disk. The writer is free only when it has ended.
+            let is_same = |log: &mut Log| log.view().generation() == generation;
+            if partition.is_readable().is_err() || !partition.when_free(is_same).await {
                 break Err(Ended::Changed);
             }
             match progress {
                 Ok(Progress::Working) => {}
-                Ok(Progress::Ready(group)) => {
-                    if let Err(ended) = self.swap(partition, group).await {
-                        break Err(ended);
-                    }
-                }
+                Ok(Progress::Ready(group)) => match self.storage.swap_in(partition, group, &lane, |_| true).await {
+                    Ok(true) => {}
+                    Ok(false) => break Err(Ended::Changed),
+                    Err(error) => break Err(error.into()),
+                },
                 Ok(Progress::Done(cleaned)) => {
-                    partition.when_free(|log| log.set_cleaned(cleaned)).await;
+                    partition.when_free(|log| is_same(log).then(|| log.set_cleaned(cleaned))).await;
                     return Ok(compaction.stats());
                 }
                 Err(error) => break Err(Ended::Failed(error)),
@@ -234,31 +243,6 @@ impl Worker {
             tracing::warn!(partition = %partition.view().name(), %error, "files of an unfinished compaction are left");
         }
         ended
-    }
-
-    /// Replaces the original segments with the compacted ones.
-    async fn swap(&self, partition: &Arc<Partition>, mut group: Group) -> Result<(), Ended> {
-        if !partition.when_free(|log| log.announce(&mut group)).await {
-            return Err(Ended::Changed);
-        }
-        while !group.is_announced() {
-            if partition.view().log_dir().is_offline() {
-                return Err(Ended::Changed);
-            }
-            self.host.tasks.sleep_until(self.host.clock.monotonic() + ANNOUNCED_INTERVAL).await;
-        }
-        let (dir, now) = (partition.view().log_dir().clone(), self.host.clock.wall());
-        let (own, partition) = (dir.clone(), partition.clone());
-        let work = move || -> io::Result<_> {
-            let Some(Swapped { flush, doomed }) = partition.on_thread(|log| log.swap_in(&group, now))? else {
-                return Ok(None);
-            };
-            own.sync_now(&flush).map_err(io::Error::other)?;
-            Ok(Some(doomed))
-        };
-        let doomed = on_thread(&self.host, &self.lane(&dir), work).await?.ok_or(Ended::Changed)?;
-        self.storage.doom(&dir, doomed);
-        Ok(())
     }
 }
 

@@ -9,6 +9,7 @@ mod facts;
 mod mover;
 mod reserves;
 mod retention;
+mod verifier;
 
 pub(crate) use checkpoints::write_log_starts;
 pub(crate) use close::close;
@@ -81,6 +82,11 @@ static TABLE: &[Row] = &[
         run: |storage| Box::pin(async move { storage.review_other_files().await }),
     },
     Row {
+        name: "suspected segments",
+        interval: |_| millis(2_000),
+        run: |storage| Box::pin(async move { verifier::verify_suspects(&storage).await }),
+    },
+    Row {
         name: "codec memory",
         interval: |_| millis(10_000),
         run: |_| Box::pin(async { ottla_wire::codec::release_memory() }),
@@ -137,7 +143,8 @@ pub(crate) fn start(host: &Host, config: &BrokerConfig, storage: &Arc<Storage>) 
         host.tasks.spawn(row.name, Box::pin(repeat(host.clone(), storage.clone(), row, interval)))
     });
     let mover = host.tasks.spawn("log directory mover", Box::pin(mover::work(storage.clone())));
-    rows.chain([cleaners::start(storage), mover]).collect()
+    let verifier = host.tasks.spawn("segment verifier", Box::pin(verifier::work(storage.clone())));
+    rows.chain([cleaners::start(storage), mover, verifier]).collect()
 }
 
 async fn repeat(host: Host, storage: Arc<Storage>, row: &'static Row, interval: Duration) {

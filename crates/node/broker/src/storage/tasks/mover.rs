@@ -86,17 +86,21 @@ impl Mover {
 
     async fn make(&self, partition: &Arc<Partition>, wanted: &Wanted) {
         let (name, from, to) = (partition.view().name(), partition.view().log_dir().clone(), &wanted.to);
+        let generation = partition.view().generation();
         // Block compaction, which would replace the segments being copied.
         let ended = match self.storage.cleaner().take(partition) {
             Some(_taken) => self.copy(partition, to).await,
             None => Ok(false),
         };
+        // A truncation removes files, which is no fault of the disk. The writer is free only when it has ended.
+        let is_truncated = partition.when_free(|log| log.view().generation() != generation).await;
         let after = match ended {
             Ok(true) => {
                 tracing::info!(partition = %name, from = %from.path().display(), to = %to.path().display(), "replica moved");
                 return;
             }
             Ok(false) => SOON,
+            Err(MoveError::From(_)) if is_truncated => SOON,
             Err(error) => {
                 self.storage.moves().note_failure(name, to, &error);
                 match &error {

@@ -98,10 +98,11 @@ async fn without_leader(cluster: &Cluster) {
     start(cluster, &[2, 3]).await;
 }
 
-async fn elect_unclean(cluster: &Cluster) {
+pub(super) async fn elect_unclean(cluster: &Cluster) {
     let request = ElectLeadersRequest { election_type: 1, topic_partitions: None, ..Default::default() };
     let reply = cluster.call(2, 2, &request).await;
-    assert_eq!(reply.body().expect("a whole response").replica_election_results[0].partition_result[0].error_code, 0);
+    let topics = reply.body().expect("a whole response").replica_election_results;
+    assert_eq!(topics.iter().flat_map(|topic| &topic.partition_result).next().map(|it| it.error_code), Some(0));
     cluster.sim.sleep(SECOND).await;
 }
 

@@ -33,7 +33,7 @@ const FREQUENT_CHECKS: [(&str, &str); 6] = [
 ];
 
 /// Returns the rest of the line with this start in a broker's report for health.
-async fn reported(cluster: &Cluster, id: usize, start: &str) -> Option<String> {
+pub(super) async fn reported(cluster: &Cluster, id: usize, start: &str) -> Option<String> {
     let resource = DescribeConfigsResource {
         resource_type: ConfigResource::BROKER,
         resource_name: id.to_string().into(),

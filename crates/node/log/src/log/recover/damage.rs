@@ -13,6 +13,7 @@ use crate::home::Home;
 use crate::log::active::Active;
 use crate::segment::Segment;
 use ottla_host::disk::Open;
+use ottla_wire::ids::Offset;
 use std::io;
 
 const MARK: &str = ".damaged-";
@@ -22,11 +23,19 @@ pub(in crate::log) fn mark_name(base: i64, size: u64) -> String {
     format!("{base:020}{MARK}{size}")
 }
 
-/// Sets `written_end` of the segments that cannot contain a torn write. Removes marks that no longer apply.
-pub(super) fn protect(home: &Home, names: &[String], stored: &mut [Stored], opening: Opening) -> io::Result<()> {
+/// Sets `written_end` of the segments that cannot contain a torn write. Removes marks that no longer apply, and returns
+/// the base offsets of the marked segments.
+pub(super) fn protect(
+    home: &Home,
+    names: &[String],
+    stored: &mut [Stored],
+    opening: Opening,
+) -> io::Result<Vec<Offset>> {
+    let mut marked = Vec::new();
     let mut marks: Vec<&String> = names.iter().filter(|name| name.contains(MARK)).collect();
     for segment in stored {
         let is_marked = marks.extract_if(.., |name| **name == mark_name(segment.base, segment.size)).count() > 0;
+        marked.extend(is_marked.then_some(Offset(segment.base)));
         let is_last = segment.next_base == i64::MAX;
         let is_refetched = is_last && opening.can_refetch;
         if is_marked || (opening.last_end == LastEnd::Clean && !is_refetched) {
@@ -36,7 +45,7 @@ pub(super) fn protect(home: &Home, names: &[String], stored: &mut [Stored], open
     for name in marks {
         home.disk().remove_file(&home.path().join(name))?;
     }
-    Ok(())
+    Ok(marked)
 }
 
 /// Marks a damaged segment and returns it as a closed one that ends at `end`. `valid` is its part before the damage.
@@ -61,8 +70,8 @@ pub(super) fn keep(home: &Home, stored: Stored, mut valid: Active, end: i64) -> 
     }
     tracing::error!(
         file = %path.display(), position, bytes, first_offset = offset, last_offset = end - 1,
-        "damaged segment kept; consumers cannot read these offsets. Check the disk, then restore the file, or truncate \
-         it at this position to give them up"
+        "damaged segment kept; consumers cannot read these offsets. Check the disk. Unless another replica has them, \
+         restore the file, or truncate it at this position to give them up"
     );
     Ok(Segment::closed(stored.base, stored.size, end))
 }

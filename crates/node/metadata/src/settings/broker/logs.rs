@@ -16,6 +16,8 @@ pub(super) const ROWS: &[Setting] = &[
     Setting::new("log.cleaner.dedupe.buffer.size", Kind::Long, "134217728").cluster_wide().doc("Memory for the log cleaner's map of keys, shared by all its threads. Keys that do not fit are compacted in a later pass."),
     Setting::new("log.cleaner.io.buffer.size", Kind::Int, "524288").valid(Valid::AtLeast(0)).cluster_wide().doc("Memory for reading and writing in compactions, shared by all their threads."),
     Setting::new("log.cleaner.io.buffer.load.factor", Kind::Double, "0.9").cluster_wide().doc("Fraction of log.cleaner.dedupe.buffer.size that may be filled."),
+    Setting::new("ottla.log.verify.interval.ms", Kind::Long, "604800000").valid(Valid::AtLeast(-1)).cluster_wide().doc("Interval at which the broker verifies the checksums of each closed segment; -1 or 0 for never."),
+    Setting::new("ottla.log.verify.bytes.per.second", Kind::Long, "16777216").valid(Valid::AtLeast(1 << 20)).cluster_wide().doc("Limit on the rate at which the broker reads segments to verify their checksums."),
     Setting::new("log.cleaner.backoff.ms", Kind::Long, "15000").valid(Valid::AtLeast(0)).cluster_wide().doc("Time for which the log cleaner sleeps when there is no log to compact."),
     Setting::new("log.cleaner.min.cleanable.ratio", Kind::Double, "0.5").valid(Valid::Fraction(0.0, 1.0)).cluster_wide().doc("A log is compacted when its uncompacted part exceeds this fraction of its size. Topics override it as min.cleanable.dirty.ratio."),
     Setting::new("log.cleaner.enable", Kind::Boolean, "true").doc("Whether the log cleaner runs. If not, compacted topics, including `__consumer_offsets`, grow without limit."),

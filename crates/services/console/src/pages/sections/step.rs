@@ -26,6 +26,8 @@ impl Step {
             Kind::ConnectionsFull
             | Kind::RecordsRemoved
             | Kind::CompactionStopped
+            | Kind::DeletionHeld
+            | Kind::SegmentDamaged
             | Kind::CertificateRefused
             | Kind::GroupsFileRefused
             | Kind::AuditStuck

@@ -1,0 +1,59 @@
+//! Reads committed batches from any replica of another broker, which may be Apache Kafka.
+
+use super::brokers::Brokers;
+use super::epoch_ends::{DEBUGGING_REPLICA, VERSION};
+use bytes::Bytes;
+use ottla_host::Monotonic;
+use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_replica::fetch::PartitionId;
+use ottla_wire::ErrorCode;
+use ottla_wire::ids::{BrokerId, Offset};
+
+/// The timestamp with which a follower requests [`ottla_log::Log::purged_end`] in ListOffsets. The response repeats it. Apache
+/// Kafka refuses it, or returns a record's timestamp.
+pub(crate) const PURGED_END: i64 = -1_000_002;
+
+/// A part of a replica's log.
+#[derive(Clone, Copy)]
+pub(crate) struct ReplicaRead {
+    pub(crate) broker: BrokerId,
+    pub(crate) partition: PartitionId,
+    pub(crate) from: Offset,
+    /// The first batch is returned whatever its size.
+    pub(crate) bytes_max: i32,
+}
+
+impl ReplicaRead {
+    /// Returns the batches, which are not verified.
+    pub(crate) async fn fetch(self, brokers: &Brokers, deadline: Monotonic) -> Result<Bytes, ErrorCode> {
+        let partition = FetchPartition {
+            partition: self.partition.index.0,
+            fetch_offset: self.from.0,
+            partition_max_bytes: self.bytes_max,
+            ..FetchPartition::default()
+        };
+        let topic = FetchTopic { topic_id: self.partition.topic, partitions: vec![partition], ..FetchTopic::default() };
+        let request = FetchRequest {
+            replica_id: DEBUGGING_REPLICA,
+            min_bytes: 1,
+            topics: vec![topic],
+            ..FetchRequest::default()
+        };
+        let connection = brokers.connection_until(self.broker, deadline).await.ok_or(ErrorCode::NETWORK_EXCEPTION)?;
+        let reply =
+            connection.call(&request, Some(VERSION), deadline).await.map_err(|_| ErrorCode::NETWORK_EXCEPTION)?;
+        let response = reply.body().map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
+        let data = response
+            .responses
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .next()
+            .ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;
+        match ErrorCode::from_code(data.error_code) {
+            ErrorCode::NONE => {
+                Ok(data.records.map(|records| reply.frame().slice_ref(records.bytes())).unwrap_or_default())
+            }
+            code => Err(code),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! The damaged segments of this broker, from their discovery until their repair.
+
+use ottla_host::{Backoff, Monotonic};
+use ottla_log::verify::SegmentDamage;
+use ottla_metadata::condition::DamagedSegment;
+use ottla_replica::Partition;
+use ottla_wire::ids::Offset;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Most segments in a report, which is one string of the protocol.
+const REPORTED_MAX: usize = 8;
+/// Pauses between the attempts of a repair.
+const RETRIES: Backoff = Backoff::up_to(Duration::from_secs(2), Duration::from_secs(300));
+
+/// A damaged segment, and the state of its repair.
+#[derive(Clone)]
+pub(crate) struct KnownDamage {
+    pub(crate) partition: Arc<Partition>,
+    pub(crate) damage: SegmentDamage,
+    /// Whether the leadership was handed over. That happens once, because the successor may be damaged too.
+    pub(crate) has_yielded: bool,
+    path: PathBuf,
+    failures: u32,
+    last_failure: Option<String>,
+    due: Monotonic,
+}
+
+/// Lock order: both locks are leaves.
+#[derive(Default)]
+pub(crate) struct Damages {
+    known: Mutex<BTreeMap<PathBuf, KnownDamage>>,
+    /// Segments to verify soon, each by one of its offsets.
+    suspects: Mutex<Vec<(Arc<Partition>, Offset)>>,
+}
+
+impl Damages {
+    /// Has a segment verified from `from` on.
+    pub(crate) fn suspect(&self, partition: &Arc<Partition>, from: Offset) {
+        self.suspects.lock().push((partition.clone(), from));
+    }
+
+    pub(super) fn next_suspect(&self) -> Option<(Arc<Partition>, Offset)> {
+        self.suspects.lock().pop()
+    }
+
+    /// Adds a damaged segment, unless it is known.
+    pub(super) fn add(&self, partition: &Arc<Partition>, damage: SegmentDamage) {
+        let path = damage.path(partition.view());
+        self.known.lock().entry(path.clone()).or_insert_with(|| {
+            tracing::error!(
+                file = %path.display(), position = damage.position, first_offset = damage.offset.0, last_offset = damage.end().0 - 1,
+                "damaged segment found; it is repaired if other replicas have its records. Check the disk"
+            );
+            let partition = partition.clone();
+            KnownDamage { partition, damage, has_yielded: false, path, failures: 0, last_failure: None, due: Monotonic::default() }
+        });
+    }
+
+    /// Forgets the segments that have left their logs, and returns the one that has waited longest for a repair.
+    pub(crate) fn next_due(&self, now: Monotonic) -> Option<KnownDamage> {
+        let is_gone = |it: &KnownDamage| it.partition.is_readable().is_err() || !it.damage.is_in(it.partition.view());
+        let gone: Vec<_> = self.known.lock().extract_if(.., |_, known| is_gone(known)).collect();
+        // A truncation or a move between disks keeps the bytes in a new segment.
+        gone.iter().for_each(|(_, known)| self.suspect(&known.partition, known.damage.offset));
+        self.known.lock().values().filter(|known| known.due <= now).min_by_key(|known| known.due).cloned()
+    }
+
+    /// Schedules the next attempt after a failed repair.
+    pub(crate) fn postpone(&self, mut known: KnownDamage, reason: String, now: Monotonic) {
+        if known.last_failure.as_ref() != Some(&reason) {
+            tracing::warn!(file = %known.path.display(), reason, "a damaged segment is not repaired yet; see `ottla health`");
+        }
+        known.failures += 1;
+        known.due = now + RETRIES.after(known.failures);
+        known.last_failure = Some(reason);
+        self.known.lock().insert(known.path.clone(), known);
+    }
+
+    /// Describes the first segments for health.
+    pub(crate) fn report(&self) -> Vec<DamagedSegment> {
+        let describe = |KnownDamage { partition, damage, path, last_failure, .. }: &KnownDamage| DamagedSegment {
+            partition: partition.view().name().to_string(),
+            details: format!(
+                "{} is damaged from byte {}, within offsets {} to {}. The repair {}.",
+                path.display(),
+                damage.position,
+                damage.offset,
+                damage.end().0 - 1,
+                last_failure.as_ref().map_or("is under way".to_owned(), |reason| format!("waits, because {reason}"))
+            ),
+        };
+        self.known.lock().values().take(REPORTED_MAX).map(describe).collect()
+    }
+}

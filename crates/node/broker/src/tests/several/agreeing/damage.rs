@@ -1,0 +1,102 @@
+//! Bytes of stored batches flip.
+
+use super::{COMPACT, DELETE, ReplicaWorld, VERIFY_OFTEN, catches};
+use crate::tests::several::machines::reported;
+use crate::tests::several::planned::reassign;
+use ottla_host::disk::{Open, write_all_at};
+use ottla_host::planted::Bug;
+use ottla_sim::Sim;
+
+/// Brokers 1 and 2 have a closed segment with two values and an aborted transaction. Nothing is compacted.
+async fn written(sim: Sim, settings: &[(&'static str, &'static str)]) -> ReplicaWorld {
+    let slow = [("log.roll.ms", "5000"), ("log.cleaner.min.compaction.lag.ms", "3600000")];
+    let world = ReplicaWorld::start(sim, &[1, 2], &[&slow, settings].concat()).await;
+    world.put("a", Some("first")).await;
+    world.put("b", Some("second")).await;
+    world.interrupt(async {}).await;
+    world.work(7).await;
+    world
+}
+
+fn damage(world: &ReplicaWorld, id: usize, value: &str) {
+    let (path, position) = world.find(id, value).unwrap();
+    world.flip(id, &path, position);
+}
+
+#[test]
+fn leader_hands_over_and_is_repaired_when_a_new_replica_stalls() {
+    for policy in [DELETE, COMPACT] {
+        catches(Bug::UnnoticedStall, async |sim: Sim| {
+            let world = written(sim, &[policy]).await;
+            damage(&world, 1, "second");
+            reassign(&world.cluster, 0, &[1, 2, 3]).await;
+            world.sleep(15).await;
+            if world.state().await == (2, 3) { world.dissenters(&[1, 2, 3]).await } else { vec![3] }
+        });
+    }
+}
+
+#[test]
+fn unread_damage_is_repaired_with_its_aborted_transactions() {
+    for policy in [DELETE, COMPACT] {
+        catches(Bug::ForgottenRepairedAbort, async |sim: Sim| {
+            let world = written(sim, &[policy, VERIFY_OFTEN]).await;
+            damage(&world, 2, "never shown");
+            world.sleep(12).await;
+            world.dissenters(&[2, 1]).await
+        });
+    }
+}
+
+#[test]
+fn repair_takes_each_batch_from_a_replica_that_has_it_intact() {
+    catches(Bug::UncheckedRepair, async |sim: Sim| {
+        let world = written(sim, &[DELETE]).await;
+        damage(&world, 1, "first");
+        damage(&world, 2, "second");
+        for _ in 0..8 {
+            world.read().await;
+            world.sleep(3).await;
+        }
+        world.dissenters(&[1, 2]).await
+    });
+}
+
+#[test]
+fn damage_without_an_intact_source_stays_and_is_reported_after_a_restart() {
+    for (policy, other) in [(DELETE, "first"), (COMPACT, "second")] {
+        Sim::run(1, async |sim: Sim| {
+            let world = written(sim, &[policy]).await;
+            damage(&world, 1, "first");
+            damage(&world, 2, other);
+            let stored = || [1, 2].map(|id| world.files(id, "00000.log"));
+            let before = stored();
+            for _ in 0..5 {
+                assert_eq!(world.read().await, None);
+                world.sleep(3).await;
+            }
+            world.cluster.stop_broker(1).await;
+            world.restart(1).await;
+            world.sleep(8).await;
+            let report = reported(&world.cluster, 1, "damaged t-0 /data/t-0/00000000000000000000.log").await.unwrap();
+            assert!(
+                report.contains("from byte 0, within offsets 0 to") && report.contains("no other replica"),
+                "{report}"
+            );
+            assert_eq!(stored(), before);
+        });
+    }
+}
+
+#[test]
+fn new_replica_takes_no_damaged_offset_for_a_gap() {
+    Sim::run(1, async |sim: Sim| {
+        let world = written(sim, &[DELETE]).await;
+        let (path, _) = world.find(1, "first").unwrap();
+        let file = world.cluster.broker(1).host().disk.open(&path, Open::Write).unwrap();
+        write_all_at(&*file, &2_i64.to_be_bytes(), 0).unwrap();
+        reassign(&world.cluster, 0, &[1, 2, 3]).await;
+        world.sleep(15).await;
+        assert_eq!(world.dissenters(&[3, 1, 2]).await, [0; 0]);
+    });
+}

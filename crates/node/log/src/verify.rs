@@ -1,0 +1,165 @@
+//! Verifies the stored batches of a segment, which a broker otherwise sends without reading them.
+
+use crate::dir::names::FileKind;
+use crate::segment::Segment;
+use crate::segment::lookup::Found;
+use crate::view::View;
+use ottla_host::File;
+use ottla_host::disk::read_exact_at;
+use ottla_wire::batch::{HEADER_SIZE, StoredBatches, StoredHeader};
+use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::io;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Bytes that one step reads, unless a batch is larger.
+const STEP_BYTES: u64 = 1 << 20;
+/// The error of a sector that the device cannot read.
+const EIO: i32 = 5;
+
+/// The first unreadable batch of a segment.
+#[derive(Clone, Debug)]
+pub struct SegmentDamage {
+    pub(crate) segment: Arc<Segment>,
+    /// The byte at which the batch begins.
+    pub position: u64,
+    /// The offset after the intact batches before it.
+    pub offset: Offset,
+}
+
+impl SegmentDamage {
+    /// Returns the offset after the segment.
+    #[must_use]
+    pub fn end(&self) -> Offset {
+        Offset(self.segment.end())
+    }
+
+    /// Returns the segment's file.
+    #[must_use]
+    pub fn path(&self, view: &View) -> PathBuf {
+        view.home().file_path(self.segment.base(), FileKind::Log)
+    }
+
+    /// Returns whether the log still serves this segment.
+    #[must_use]
+    pub fn is_in(&self, view: &View) -> bool {
+        view.start() < self.end() && view.segments().iter().any(|segment| Arc::ptr_eq(segment, &self.segment))
+    }
+}
+
+/// The result of [`Verification::step`].
+#[derive(Debug)]
+pub enum VerifyStep {
+    /// This many further bytes are intact.
+    Intact(u64),
+    /// The segment has ended before this offset.
+    Done(Offset),
+    /// The next batch is damaged, unless the segment has left its log meanwhile.
+    Damaged(SegmentDamage),
+}
+
+/// A segment that is verified from front to back.
+#[derive(Debug)]
+pub struct Verification {
+    view: Arc<View>,
+    segment: Arc<Segment>,
+    file: Arc<dyn File>,
+    /// The bytes that are left, or None before the first step.
+    bytes: Option<Range<u64>>,
+    /// The offset at which the verification began.
+    from: Offset,
+    /// The offset after the last intact batch.
+    next: Offset,
+}
+
+/// Returns the base offsets of the closed segments.
+#[must_use]
+pub fn closed_bases(view: &View) -> Vec<Offset> {
+    view.segments().windows(2).map(|pair| Offset(pair[0].base())).collect()
+}
+
+/// Returns whether a batch of this log can have the epoch. A follower stops at an epoch that is too high.
+pub(crate) fn has_plausible_epoch(view: &View, offset: Offset, epoch: LeaderEpoch) -> bool {
+    view.epoch_of(offset).and(view.latest_epoch()).is_none_or(|latest| (LeaderEpoch::UNKNOWN..=latest).contains(&epoch))
+}
+
+impl Verification {
+    pub(crate) fn new(view: Arc<View>, segment: Arc<Segment>, file: Arc<dyn File>, from: Offset) -> Verification {
+        Verification { next: Offset(segment.base()), view, segment, file, bytes: None, from }
+    }
+
+    /// Verifies the next batches. Call it on a thread that may wait.
+    ///
+    /// # Errors
+    /// Returns an error of the disk that proves nothing about the segment.
+    pub fn step(&mut self) -> io::Result<VerifyStep> {
+        let bytes = self.bytes.clone().map_or_else(|| self.locate(), Ok)?;
+        if bytes.is_empty() {
+            return Ok(VerifyStep::Done(Offset(self.segment.end())));
+        }
+        let intact = match self.read(&bytes) {
+            Ok(batches) => self.pass(&batches),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof || error.raw_os_error() == Some(EIO) => 0,
+            Err(error) => return Err(error),
+        };
+        if intact == 0 {
+            let offset = self.next.max(self.from);
+            return Ok(VerifyStep::Damaged(SegmentDamage {
+                segment: self.segment.clone(),
+                position: bytes.start,
+                offset,
+            }));
+        }
+        self.bytes = Some(bytes.start + intact..bytes.end);
+        Ok(VerifyStep::Intact(intact))
+    }
+
+    fn locate(&self) -> io::Result<Range<u64>> {
+        let size = self.segment.size();
+        if self.from.0 <= self.segment.base() {
+            return Ok(0..size);
+        }
+        Ok(match self.segment.position_of(self.view.home(), self.from.0)? {
+            Found::At(position) | Found::Damaged(position) => position..size,
+            Found::Behind => size..size,
+        })
+    }
+
+    /// Reads the front of `bytes`, with the whole first batch if its length is plausible.
+    fn read(&self, bytes: &Range<u64>) -> io::Result<Vec<u8>> {
+        let stored_end = bytes.end.min(self.file.len()?);
+        let read = |at: u64, length: u64| {
+            let mut buffer = vec![0; length.min(stored_end.saturating_sub(at)) as usize];
+            read_exact_at(&*self.file, &mut buffer, at).map(|()| buffer)
+        };
+        let front = read(bytes.start, STEP_BYTES)?;
+        let size = StoredHeader::read(&front).map_or(0, |header| header.size() as u64);
+        // A damaged length must not decide how much memory is taken.
+        let is_large = size > STEP_BYTES
+            && (bytes.start + size == bytes.end
+                || StoredHeader::read(&read(bytes.start + size, HEADER_SIZE as u64)?)
+                    .is_ok_and(|next| self.fits(&next)));
+        if is_large { read(bytes.start, size) } else { Ok(front) }
+    }
+
+    /// Passes the intact batches at the front, and returns their bytes.
+    fn pass(&mut self, batches: &[u8]) -> u64 {
+        let mut intact = 0;
+        for (header, bytes) in StoredBatches::new(batches).map_while(Result::ok) {
+            if !self.fits(&header) || header.verify(bytes).is_err() {
+                break;
+            }
+            self.next = header.next_offset();
+            intact += bytes.len() as u64;
+        }
+        intact
+    }
+
+    /// Checks the offset and the leader epoch, which no checksum covers.
+    fn fits(&self, header: &StoredHeader<'_>) -> bool {
+        (self.next..=header.last_offset()).contains(&header.offset())
+            && header.last_offset().0 < self.segment.end()
+            && has_plausible_epoch(&self.view, header.offset(), header.leader_epoch())
+    }
+}
