@@ -13,7 +13,7 @@ import traceback
 
 from . import (answers, applications, backups, cache, client, clients, cluster, compaction, connect, corpus, cuts, databases, dependency, elections, exchange,
                figures, groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
-               quick, registry, registry_figures, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
+               quick, registry, registry_figures, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
 from . import stored_stamps
 from .audit import run as run_audit
@@ -288,6 +288,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "mixed": _mixed_lane,
     "drill": run_drill,
     "drill-planted": run_drill_planted,
+    "repairs": repairs.run,
     "truncations": truncations.run,
 }
 

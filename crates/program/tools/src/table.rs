@@ -55,6 +55,8 @@ tools! {
     LeaderElection => topics::leader_election,
     /// Move replicas between brokers and log directories.
     ReassignPartitions => topics::reassign_partitions,
+    /// Compare what a consumer with read_committed gets from each replica.
+    ReplicaVerification => topics::replica_verification,
 
     /// Print the records of topics, decoded and filtered, as text, JSON or CSV.
     Consume => terminal::consume,

@@ -38,7 +38,7 @@ const GROUPS: [Group; 11] = [
     Group { heading: "Commands to secure a cluster", names: "secure acls delegation-tokens" },
     Group {
         heading: "Commands to find a problem",
-        names: "health explain why-slow tier take-over log-dirs dump-log broker-api-versions client-metrics",
+        names: "health explain why-slow tier take-over log-dirs replica-verification dump-log broker-api-versions client-metrics",
     },
     Group {
         heading: "Commands to measure and test",

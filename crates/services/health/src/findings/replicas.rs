@@ -30,7 +30,7 @@ pub(super) fn damaged_segments(facts: &Facts, findings: &mut Vec<Finding>) {
                 damaged.details
             );
             let topic = damaged.partition.rsplit_once('-').map_or("", |(topic, _)| topic);
-            let command = format!("ottla topics --describe --topic {}", quoted(topic));
+            let command = format!("ottla replica-verification --topics-include {}", quoted(topic));
             let finding = Finding::new(Kind::SegmentDamaged, Severity::Critical, &sentence, &evidence, &command);
             findings.push(finding.about(Subject::Broker(broker.id)));
         }
