@@ -110,7 +110,7 @@ pub trait File: Send + Sync + Debug {
     /// the next `sync` still reports a failed write. Blocks as `sync` does.
     fn wait_for_writeback(&self, _at: u64, _len: u64) {}
 
-    /// Asks the kernel to read a range ahead. May block: only on threads of the log directory.
+    /// Loads a range into the page cache. Blocks: only on threads of the log directory.
     fn read_ahead(&self, at: u64, len: u64) -> io::Result<()>;
 
     /// Whether a read of the range would be served from memory.

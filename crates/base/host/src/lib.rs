@@ -4,6 +4,7 @@ mod backoff;
 pub mod chance;
 pub mod clock;
 mod clock_watch;
+pub mod cold;
 pub mod disk;
 pub mod java;
 pub mod loggers;
@@ -65,6 +66,11 @@ impl Host {
     /// Waits for `time`.
     pub async fn sleep(&self, time: Duration) {
         self.tasks.sleep_until(self.clock.monotonic() + time).await;
+    }
+
+    /// Waits until the calling task may compute for a long time: see [`Tasks::poll_heavy`].
+    pub async fn before_heavy_work(&self) {
+        poll_fn(|task| self.tasks.poll_heavy(task)).await;
     }
 
     /// Returns None if `work` takes longer than `time`. Work that is ready at once needs no timer.

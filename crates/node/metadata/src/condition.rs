@@ -3,8 +3,10 @@
 //! Each line is a word and a value. Brokers and tools of different releases meet, so a word never changes its meaning.
 
 mod ids;
+mod saturation;
 
 pub use ids::{IdKind, IdMemory};
+pub use saturation::{LoadSource, SaturatedResource, Saturation};
 
 use ottla_host::WallClock;
 use std::fmt::{self, Display, Formatter};
@@ -53,6 +55,8 @@ lines! {
     removal: Option<RecordRemoval> = "removed",
     /// The number of requests that wait for memory.
     memory_waits: Option<usize> = "memory-waits",
+    /// The resources that its load has lately used up.
+    saturations: Vec<Saturation> = "saturated",
     /// Why it does not trust its clock.
     clock: Option<ClockSkew> = "clock",
     /// The time of its clock, in ms since 1970.

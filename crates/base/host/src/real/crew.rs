@@ -7,26 +7,33 @@
 //! - by the watch, when a turn takes long (a disk does not answer, much is to be decompressed). Nobody would look at the
 //!   sockets either until that turn is over.
 //!
-//! A member whose turns are heavy is worth waking a thread for: it has a task of its own for as long as they are.
+//! A member whose turns are long is worth waking a thread for: it has a task of its own for as long as they are. A client's
+//! member whose turns would delay the others leaves the workers (`client.rs`), for threads that the kernel preempts (`heavy.rs`).
 //!
 //! A broker with many processors has several crews (`shards.rs`).
 //!
 //! Why no member is left behind: it is put into the queue before the first runner is looked at, and a runner looks at the
 //! queue once more after it has said that it rests.
 
+mod client;
+mod heavy;
 mod load;
 mod member;
 mod pace;
+mod ready;
 mod shards;
 #[cfg(test)]
 mod tests;
 mod watch;
 
+pub(super) use client::{ClientWork, poll_heavy};
+pub(super) use heavy::{HeavyPool, HeavyQueue};
 use member::Member;
 use parking_lot::Mutex;
+use ready::ReadyQueue;
 pub(super) use shards::{Crews, SHARD_THREADS, shards_for};
-use std::collections::VecDeque;
 use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
@@ -42,7 +49,7 @@ const TURNS_MAX: usize = 256;
 /// The ready members, and who gives them their turns. `ready` is a leaf of the lock order.
 #[derive(Debug)]
 struct Crew {
-    ready: Mutex<VecDeque<Arc<Member>>>,
+    ready: Mutex<ReadyQueue<Arc<Member>>>,
     runners: Vec<Runner>,
     /// Number of runners that a backlog may wake. Only the watch wakes the others.
     backlog_runners: usize,
@@ -78,7 +85,7 @@ impl Crew {
     /// A crew with a runner for each thread of `runtime`.
     fn start(runtime: &Handle, backlog_runners: usize) -> Arc<Crew> {
         let crew = Arc::new(Crew {
-            ready: Mutex::default(),
+            ready: Mutex::new(ReadyQueue::new()),
             runners: (0..runtime.metrics().num_workers()).map(|_| Runner::new()).collect(),
             backlog_runners,
             runtime: runtime.clone(),
@@ -94,7 +101,8 @@ impl Crew {
     /// Queues a member and wakes no runner. The caller must be a runner, which looks at the queue again. Tokio would run a
     /// woken runner on the caller's thread, after a turn that may block, and the watch could not move it to another.
     fn push_quietly(&self, member: Arc<Member>) {
-        self.ready.lock().push_back(member);
+        let mut ready = self.ready.lock();
+        if member.is_restless() { ready.push_restless(member) } else { ready.push(member) }
     }
 
     fn push(&self, member: Arc<Member>) {
@@ -119,7 +127,10 @@ impl Crew {
             self.turns.taken.fetch_add(1, Ordering::SeqCst);
             let now = member.turn(Some(self));
             if now.duration_since(since) > ALONE && self.has_ready() {
-                self.call_another(self.backlog_runners);
+                if !self.call_another(self.backlog_runners) {
+                    // No thread may be left to look at the sockets. The runtime does that before it resumes a task that yields.
+                    return pin!(tokio::task::yield_now()).poll(context);
+                }
                 break;
             }
         }
@@ -130,23 +141,21 @@ impl Crew {
 
     /// The next member; None once the runner rests.
     fn next(&self, runner: &Runner) -> Option<Arc<Member>> {
-        let next = self.ready.lock().pop_front();
+        let next = self.ready.lock().pop();
         if next.is_some() {
             return next;
         }
         runner.is_awake.store(false, Ordering::SeqCst);
-        let late = self.ready.lock().pop_front();
+        let late = self.ready.lock().pop();
         if late.is_some() {
             runner.is_awake.store(true, Ordering::SeqCst);
         }
         late
     }
 
-    /// Wakes one of the first `runners` that rests, if there is one.
-    fn call_another(&self, runners: usize) {
-        if let Some(resting) = self.runners.iter().take(runners).find(|runner| !runner.is_awake.load(Ordering::SeqCst))
-        {
-            resting.wake();
-        }
+    /// Wakes one of the first `runners` that rests. Returns false if there is none.
+    fn call_another(&self, runners: usize) -> bool {
+        let resting = self.runners.iter().take(runners).find(|runner| !runner.is_awake.load(Ordering::SeqCst));
+        resting.inspect(|runner| runner.wake()).is_some()
     }
 }

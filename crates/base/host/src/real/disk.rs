@@ -4,6 +4,7 @@ use super::file::RealFile;
 use super::lock::lock_dir;
 use super::platform;
 use super::sync_pool::SyncPools;
+use crate::cold;
 use crate::disk::{DirLock, Disk, Entry, File, Open, Space, Stat};
 use crate::tasks::BoxFuture;
 use std::fs::{self, OpenOptions};
@@ -29,6 +30,7 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn File>> {
+        check_wait(path)?;
         let mut options = OpenOptions::new();
         options.read(true);
         match how {
@@ -59,6 +61,7 @@ impl Disk for RealDisk {
     }
 
     fn stat(&self, path: &Path) -> io::Result<Option<Stat>> {
+        check_wait(path)?;
         let found = match fs::metadata(path) {
             Ok(found) => found,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -111,4 +114,9 @@ impl Disk for RealDisk {
     fn sync_all(&self, files: Vec<Arc<dyn File>>) -> BoxFuture<'static, Vec<io::Result<()>>> {
         self.pools.sync_all(files)
     }
+}
+
+/// Fails if the caller may not wait, and finding `path` needs the device.
+fn check_wait(path: &Path) -> io::Result<()> {
+    if cold::may_wait() || platform::is_path_cached(path) { Ok(()) } else { Err(cold::miss()) }
 }

@@ -1,6 +1,7 @@
 //! A file of the machine, read and written at explicit positions.
 
 use super::platform;
+use crate::cold;
 use crate::disk::File;
 use rustix::io::retry_on_intr;
 use std::fs;
@@ -8,13 +9,11 @@ use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::Once;
+use std::sync::{Once, OnceLock};
 use std::time::Duration;
 
-/// Distance between two looks into a range: as the kernel reads ahead in larger pieces, one look speaks for its stride.
-const PROBE_STRIDE: u64 = 64 * 1024;
-/// A range is looked at in at most so many places before its last byte.
-const PROBES_MAX: u64 = 32;
+/// Bytes that are loaded in one step. Linux shortens a larger advice to the limits of the device.
+const LOAD_STEP: usize = 128 << 10;
 /// Bytes of blocks beyond its end that a file may keep. To free blocks can take milliseconds.
 const UNUSED_MAX: u64 = 1 << 20;
 /// The unit of `st_blocks`.
@@ -29,21 +28,30 @@ pub(super) struct RealFile {
     file: fs::File,
     /// Whether each write must be on the device when it returns.
     is_durable: bool,
+    can_refuse_to_wait: OnceLock<bool>,
 }
 
 impl RealFile {
     pub(super) fn new(file: fs::File) -> RealFile {
-        RealFile { file, is_durable: false }
+        RealFile { file, is_durable: false, can_refuse_to_wait: OnceLock::new() }
     }
 
     pub(super) fn open_durable(path: &Path) -> io::Result<RealFile> {
         let file = platform::open_durable(fs::File::options().read(true).write(true).create(true), path)?;
-        Ok(RealFile { file, is_durable: true })
+        Ok(RealFile { is_durable: true, ..RealFile::new(file) })
+    }
+
+    /// Returns whether the file system reports a miss. The files of other file systems, such as tmpfs, are read at once.
+    fn can_refuse_to_wait(&self) -> bool {
+        *self.can_refuse_to_wait.get_or_init(|| platform::can_refuse_to_wait(&self.file))
     }
 }
 
 impl File for RealFile {
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
+        if !cold::may_wait() && self.can_refuse_to_wait() {
+            return platform::read_cached(&self.file, buffer, at).ok_or_else(cold::miss);
+        }
         Ok(retry_on_intr(|| rustix::io::pread(&self.file, &mut *buffer, at))?)
     }
 
@@ -125,28 +133,17 @@ impl File for RealFile {
     }
 
     fn read_ahead(&self, at: u64, len: u64) -> io::Result<()> {
-        platform::start_read_ahead(&self.file, at, len)?;
-        // The advice returns before the device has answered; a byte of each stride waits for it.
-        let mut byte = [0];
-        for position in probes(at, len, u64::MAX) {
-            self.read_at(&mut byte, position)?;
-        }
-        Ok(())
+        let steps = || (at..at + len).step_by(LOAD_STEP).map(|from| (from, (at + len - from).min(LOAD_STEP as u64)));
+        steps().try_for_each(|(from, len)| platform::start_read_ahead(&self.file, from, len))?;
+        // The advice returns before the device has responded, and Linux may ignore it.
+        steps().try_for_each(|(from, len)| self.read_new(len as usize, from).map(drop))
     }
 
     fn is_cached(&self, at: u64, len: u64) -> bool {
-        probes(at, len, PROBES_MAX).all(|position| platform::is_byte_cached(&self.file, position))
+        len == 0 || !self.can_refuse_to_wait() || platform::is_range_cached(&self.file, at, len)
     }
 
     fn descriptor(&self) -> Option<BorrowedFd<'_>> {
         Some(self.file.as_fd())
     }
-}
-
-/// Positions at which a range is looked at: one a stride, at most `count_max`, and its last byte.
-fn probes(at: u64, len: u64, count_max: u64) -> impl Iterator<Item = u64> {
-    let count = len.div_ceil(PROBE_STRIDE).min(count_max);
-    let stride = (len / count.max(1)).max(PROBE_STRIDE);
-    let last = len.checked_sub(1).filter(|last| *last > 0);
-    (0..count).map(move |index| at + (index * stride).min(len - 1)).chain(last.map(|last| at + last))
 }

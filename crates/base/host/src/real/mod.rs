@@ -1,6 +1,7 @@
 //! The real outside of a machine: tokio for sockets, timers and tasks, the page cache and named threads for disks.
 
 mod clock;
+mod control;
 mod crew;
 mod disk;
 mod file;

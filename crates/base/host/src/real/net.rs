@@ -1,5 +1,6 @@
 //! TCP sockets of tokio without delay, with `sendfile` for regions of files.
 
+use super::control;
 use super::crew::Crews;
 use super::platform;
 use super::runtime::inside;
@@ -40,7 +41,7 @@ impl RealNet {
 impl Net for RealNet {
     fn resolve<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Vec<SocketAddr>>> {
         let lookup = async move { Ok(tokio::net::lookup_host((host, port)).await?.collect()) };
-        Box::pin(inside(self.runtime.clone(), lookup))
+        Box::pin(inside(control::runtime_or(&self.runtime), lookup))
     }
 
     fn bind(&self, mut address: SocketAddr) -> io::Result<Box<dyn BoundPort>> {
@@ -59,7 +60,7 @@ impl Net for RealNet {
             stream.set_nodelay(true)?;
             Ok(Box::new(RealStream { stream, peer: canonical(peer), shards: None, shard: None }) as Box<dyn Stream>)
         };
-        Box::pin(inside(self.runtime.clone(), connecting))
+        Box::pin(inside(control::runtime_or(&self.runtime), connecting))
     }
 }
 
@@ -105,7 +106,7 @@ impl BoundPort for RealPort {
         let _inside = runtime.enter();
         // Linux checks for lingering connections again. Accepted connections inherit the option, which the next process needs.
         socket.set_reuseaddr(true)?;
-        Ok(Box::new(RealListener { listener: socket.listen(backlog)?, address, shards }))
+        Ok(Box::new(RealListener { listener: socket.listen(backlog)?, address, shards, has_moved: false }))
     }
 }
 
@@ -113,6 +114,8 @@ struct RealListener {
     listener: TcpListener,
     address: SocketAddr,
     shards: Option<Arc<Crews>>,
+    /// Whether the socket is in the epoll instance of the control threads.
+    has_moved: bool,
 }
 
 impl Listener for RealListener {
@@ -121,6 +124,10 @@ impl Listener for RealListener {
     }
 
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Box<dyn Stream>>> {
+        if !self.has_moved && control::is_calling() {
+            self.listener = TcpListener::from_std(self.listener.as_fd().try_clone_to_owned()?.into())?;
+            self.has_moved = true;
+        }
         let (stream, peer) = ready!(self.listener.poll_accept(cx))?;
         stream.set_nodelay(true)?;
         // Kafka's brokers set it too: the kernel notices peers that vanished without closing.

@@ -1,12 +1,13 @@
 //! The tokio runtime of a process and the host made on it.
 
 use super::clock::{RealChance, RealClock};
-use super::crew::{Crews, SHARD_THREADS, shards_for};
+use super::control;
+use super::crew::{Crews, HeavyPool, SHARD_THREADS, shards_for};
 use super::disk::RealDisk;
 use super::limits::process_reserves;
 use super::net::RealNet;
 use super::sleepers::RuntimeThreads;
-use super::tasks::RealTasks;
+use super::tasks::{RealTasks, ServerThreads};
 use crate::Host;
 use crate::loggers::NoLoggers;
 use std::env;
@@ -17,7 +18,7 @@ use std::num::NonZero;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::runtime::Handle;
+use tokio::runtime::{Builder, Handle};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Threads for what tokio itself must block on, which is the resolution of host names.
@@ -29,8 +30,11 @@ const THREADS_MAX: usize = 4096;
 /// Worker threads and the host whose tasks run on them. Drop it outside of tasks.
 #[derive(Debug)]
 pub struct Runtime {
+    /// These two end first, because their tasks use the timers of the others.
+    heavy: Option<HeavyPool>,
+    control: Option<tokio::runtime::Runtime>,
     runtime: tokio::runtime::Runtime,
-    /// They end after `runtime`, whose workers poll their timers for heavy members. A timer panics once its runtime has ended.
+    /// They end after `runtime`, whose workers poll their timers for members with long turns. A timer panics once its runtime has ended.
     shard_runtimes: Vec<tokio::runtime::Runtime>,
     pub(super) shards: Option<Arc<Crews>>,
     clock: RealClock,
@@ -40,14 +44,25 @@ impl Runtime {
     /// Starts `workers` threads named `ottla-worker`; 0 means one for each processor.
     pub fn start(workers: usize) -> io::Result<Runtime> {
         let runtime = start_threads("ottla-worker", workers)?;
-        Ok(Runtime { runtime, shard_runtimes: Vec::new(), shards: None, clock: RealClock::start() })
+        Ok(Runtime {
+            heavy: None,
+            control: None,
+            runtime,
+            shard_runtimes: Vec::new(),
+            shards: None,
+            clock: RealClock::start(),
+        })
     }
 
     /// Like [`Runtime::start`], for a server with many connections. With four or more workers, brief tasks are divided
-    /// between shards, which have further threads named `ottla-shard`.
+    /// between shards, which have further threads named `ottla-shard`. Control tasks run on threads named `ottla-control`, and
+    /// the heavy work of clients on threads named `ottla-heavy`.
     pub fn start_sharded(workers: usize) -> io::Result<Runtime> {
         let mut started = Runtime::start(workers)?;
-        for _ in 0..shards_for(started.runtime.metrics().num_workers()) {
+        let workers = started.runtime.metrics().num_workers();
+        started.heavy = Some(HeavyPool::new(usable_processors(workers)));
+        started.control = Some(control::start(builder("ottla-control"))?);
+        for _ in 0..shards_for(workers) {
             started.shard_runtimes.push(start_threads("ottla-shard", SHARD_THREADS)?);
         }
         if !started.shard_runtimes.is_empty() {
@@ -59,7 +74,12 @@ impl Runtime {
     /// A host on this runtime: the machine's clocks, disks, network and chance.
     #[must_use]
     pub fn host(&self) -> Host {
-        host_on(self.runtime.handle(), self.shards.clone(), self.clock)
+        let server = ServerThreads {
+            shards: self.shards.clone(),
+            heavy: self.heavy.as_ref().map(HeavyPool::queue),
+            control: self.control.as_ref().map(|control| control.handle().clone()),
+        };
+        host_on(self.runtime.handle(), server, self.clock)
     }
 
     /// Returns the threads of the workers and of the shards.
@@ -76,24 +96,33 @@ impl Runtime {
     /// Ends all tasks at their next await, waiting at most `patience`.
     pub fn stop(self, patience: Duration) {
         let begun = Instant::now();
-        self.runtime.shutdown_timeout(patience);
-        for runtime in self.shard_runtimes {
+        self.heavy.iter().for_each(|heavy| heavy.stop(patience));
+        for runtime in self.control.into_iter().chain([self.runtime]).chain(self.shard_runtimes) {
             runtime.shutdown_timeout(patience.saturating_sub(begun.elapsed()));
         }
     }
 
     /// Ends all tasks at their next await and returns at once. Tasks may call it too.
     pub fn abandon(self) {
-        self.runtime.shutdown_background();
-        self.shard_runtimes.into_iter().for_each(tokio::runtime::Runtime::shutdown_background);
+        self.stop(Duration::ZERO);
     }
 }
 
 /// Starts `count` threads; 0 means one for each processor, or as many as `TOKIO_WORKER_THREADS` says.
 fn start_threads(name: &str, count: usize) -> io::Result<tokio::runtime::Runtime> {
     let count = if count > 0 { count } else { default_threads(&env::var_os(THREADS).unwrap_or_default())? };
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    builder.worker_threads(count).thread_name(name).max_blocking_threads(BLOCKING_THREADS_MAX).enable_all().build()
+    builder(name).worker_threads(count).build()
+}
+
+fn builder(name: &str) -> Builder {
+    let mut builder = Builder::new_multi_thread();
+    builder.thread_name(name).max_blocking_threads(BLOCKING_THREADS_MAX).enable_all();
+    builder
+}
+
+/// Returns how many processors so many threads can keep busy.
+pub(super) fn usable_processors(threads: usize) -> usize {
+    std::thread::available_parallelism().map_or(threads, |processors| threads.min(processors.get()))
 }
 
 /// Reads the value of the variable here, because tokio panics on a wrong one. An empty value counts as none.
@@ -111,16 +140,16 @@ pub(super) fn default_threads(value: &OsStr) -> io::Result<usize> {
 /// Returns a host on the tokio runtime that runs the caller, None outside of one.
 #[must_use]
 pub fn host_of_caller() -> Option<Host> {
-    Handle::try_current().ok().map(|runtime| host_on(&runtime, None, RealClock::start()))
+    Handle::try_current().ok().map(|runtime| host_on(&runtime, ServerThreads::default(), RealClock::start()))
 }
 
-fn host_on(runtime: &Handle, shards: Option<Arc<Crews>>, clock: RealClock) -> Host {
+fn host_on(runtime: &Handle, server: ServerThreads, clock: RealClock) -> Host {
     Host {
         clock: Arc::new(clock),
         clock_watch: Arc::default(),
         disk: Arc::new(RealDisk::new()),
-        net: Arc::new(RealNet::new(runtime.clone(), shards.clone())),
-        tasks: Arc::new(RealTasks::new(runtime.clone(), shards, clock)),
+        net: Arc::new(RealNet::new(runtime.clone(), server.shards.clone())),
+        tasks: Arc::new(RealTasks::new(runtime.clone(), server, clock)),
         chance: Arc::new(RealChance),
         loggers: Arc::new(NoLoggers),
         reserves: process_reserves(),

@@ -21,19 +21,18 @@ pub(super) mod linux {
         if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
     }
 
-    /// Returns how many pages of a range are being written to the device. Fails before Linux 6.5.
-    pub(crate) fn pages_under_writeback(file: BorrowedFd<'_>, at: u64, len: u64) -> io::Result<u64> {
+    /// Returns the counters of `struct cachestat` for a range: pages that are cached, dirty, under writeback, evicted and
+    /// recently evicted. Fails before Linux 6.5.
+    pub(crate) fn cachestat(file: BorrowedFd<'_>, at: u64, len: u64) -> io::Result<[u64; 5]> {
         /// The number of `cachestat` on x86-64 and arm64.
         const CACHESTAT: libc::c_long = 451;
-        /// The position of `nr_writeback` among the five counters of `struct cachestat`.
-        const WRITEBACK: usize = 2;
         let range = [at, len];
         let mut counters = [0_u64; 5];
         let no_flags: libc::c_uint = 0;
         // SAFETY: the descriptor is open for the length of the borrow. The kernel reads two and writes five 64-bit numbers.
         let done =
             unsafe { libc::syscall(CACHESTAT, file.as_raw_fd(), range.as_ptr(), counters.as_mut_ptr(), no_flags) };
-        if done == 0 { Ok(counters[WRITEBACK]) } else { Err(io::Error::last_os_error()) }
+        if done == 0 { Ok(counters) } else { Err(io::Error::last_os_error()) }
     }
 }
 

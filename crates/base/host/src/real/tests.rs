@@ -350,3 +350,21 @@ fn wrong_number_of_threads_is_an_error_that_names_the_variable() {
         assert!(threads(wrong).unwrap_err().to_string().starts_with("TOKIO_WORKER_THREADS is"), "{wrong}");
     }
 }
+
+#[test]
+fn read_without_waiting_misses_evicted_pages_in_the_middle_until_they_are_loaded() {
+    const MIB: u64 = 1 << 20;
+    let dir = tempfile::tempdir().unwrap();
+    let file = RealDisk::new().open(&dir.path().join("a"), Open::CreateNew).unwrap();
+    (0..6).for_each(|part| write_all_at(&*file, &vec![7; MIB as usize], part * MIB).unwrap());
+    file.sync().unwrap();
+    super::platform::drop_pages(file.descriptor().unwrap(), 2 * MIB, (2 * MIB).try_into().unwrap());
+    let read = |at| crate::cold::without_waiting(|| file.read_at(&mut [0], at).ok());
+    if read(3 * MIB).is_some() {
+        return eprintln!("not tested: the temporary directory's file system reports no miss of the page cache");
+    }
+    assert!(!file.is_cached(0, 6 * MIB));
+    file.read_ahead(0, 6 * MIB).unwrap();
+    assert!(file.is_cached(0, 6 * MIB));
+    assert_eq!(read(3 * MIB), Some(Some(1)));
+}

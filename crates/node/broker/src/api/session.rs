@@ -1,6 +1,7 @@
 //! A client session: a connection's principal, its listener, and the state that its requests share.
 
 mod commits;
+mod loads;
 mod pause;
 mod pipeline;
 mod redirects;
@@ -13,6 +14,7 @@ use crate::security::access::Caller;
 use crate::security::authentication::{Identity, Login};
 use crate::timings::clients::Presence;
 use commits::OutsideCommits;
+pub(crate) use loads::{ColdLoad, ColdLoads};
 use ottla_metadata::acl::{Membership, Principal};
 use ottla_wire::ids::BrokerId;
 use ottla_wire::sasl::Mechanism;
@@ -69,6 +71,8 @@ pub(crate) struct ClientSession {
     pub(crate) pause: Pause,
     /// Partitions with unwritten batches from the connection's requests.
     pub(crate) writes: PendingWrites,
+    /// Records that are being loaded from disks for the connection's fetches.
+    pub(crate) loads: Arc<ColdLoads>,
     /// The client's name and traffic.
     pub(crate) presence: Arc<Presence>,
     /// The monotonic time in nanoseconds before which produce requests do not wait for the end of a switch.
@@ -149,6 +153,7 @@ impl ClientSession {
             pipeline: Pipeline::default(),
             pause: Pause::default(),
             writes: PendingWrites::default(),
+            loads: ColdLoads::new(),
             presence: Arc::default(),
             unheld_until: AtomicU64::new(0),
             reporter: OnceLock::new(),

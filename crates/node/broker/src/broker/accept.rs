@@ -1,6 +1,7 @@
 //! Starts the accept loops of the listeners.
 
 use super::Broker;
+use crate::api::session::ListenerKind;
 use crate::net::bind::{BindError, Bound};
 use crate::net::listener::{Endpoint, accept_all};
 use crate::security::authentication::Encryption;
@@ -21,8 +22,11 @@ impl Broker {
                 self.tasks.push(self.server.host.tasks.spawn("identity provider", Box::pin(following)));
             }
             let endpoint = Endpoint { name, kind, share, demand };
-            let task = accept_all(self.server.clone(), endpoint, socket);
-            self.server.host.tasks.spawn("listener", Box::pin(task));
+            let task = Box::pin(accept_all(self.server.clone(), endpoint, socket));
+            match kind {
+                ListenerKind::Broker => self.server.host.tasks.spawn("listener", task),
+                ListenerKind::Controller => self.server.host.tasks.spawn_control("listener", task),
+            };
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use super::{Broker, StartError};
 use crate::api::context::RequestContext;
+use crate::timings::clients::DiskTimes;
 use crate::timings::collector::{CLIENT_METRICS, Collector};
 use ottla_host::setting::Fault;
 use ottla_host::tasks::TaskHandle;
@@ -21,9 +22,11 @@ pub(super) fn configure(cx: &RequestContext) -> Result<(), StartError> {
 
 pub(super) fn start_tasks(cx: &RequestContext) -> [Arc<dyn TaskHandle>; 4] {
     let clients = &cx.partitions.clients;
+    let storage = cx.partitions.storage.clone();
+    let disks = move || storage.dirs().iter().map(|dir| DiskTimes::of(dir)).collect();
     [
         cx.host.tasks.spawn("memory of ids", Box::pin(cx.coordinators.clone().measure_ids())),
-        cx.host.tasks.spawn("client rates", Box::pin(clients.clone().keep_rates())),
+        cx.host.tasks.spawn("client rates", Box::pin(clients.clone().keep_rates(disks))),
         cx.host.tasks.spawn("client telemetry", Box::pin(clients.telemetry.clone().forward(cx.host.clone()))),
         cx.host.tasks.spawn("schema check", Box::pin(cx.partitions.schemas.clone().renew())),
     ]

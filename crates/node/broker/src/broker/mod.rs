@@ -291,7 +291,7 @@ impl Broker {
                     introduced.await;
                 }
             };
-            host.tasks.spawn("controller registration", Box::pin(registration));
+            host.tasks.spawn_control("controller registration", Box::pin(registration));
         }
         if config.quorum.joins_by_itself {
             self.join_quorum(&home);
@@ -390,7 +390,7 @@ impl Broker {
             endpoints: told(config, &self.addresses, ListenerKind::Controller),
             interval: Duration::from_millis(2 * config.quorum.fetch_timeout_ms),
         };
-        host.tasks.spawn("vote of this controller", Box::pin(joining.run()));
+        host.tasks.spawn_control("vote of this controller", Box::pin(joining.run()));
     }
 
     /// Requests unfencing, and waits until this broker's image reflects it.

@@ -53,7 +53,7 @@ pub(super) fn read(
         host: host.clone(),
         clocks: Clocks::default(),
     };
-    host.tasks.spawn("metadata reader", Box::pin(reader.run(feed)));
+    host.tasks.spawn_control("metadata reader", Box::pin(reader.run(feed)));
     Following { progress }
 }
 

@@ -184,9 +184,9 @@ pub(crate) fn follow(
     opened: (Quorum, Feed),
 ) -> (Following, HostOrder) {
     let newsstand = Arc::new(Newsstand::default());
-    host.tasks.spawn("controller duties", Box::pin(control::duties::see_to(host.clone(), control.clone())));
-    host.tasks.spawn("unclean elections", Box::pin(control.clone().elect_unclean()));
-    host.tasks.spawn("quorum leadership", Box::pin(control.clone().watch_leadership(opened.0.leadership())));
+    host.tasks.spawn_control("controller duties", Box::pin(control::duties::see_to(host.clone(), control.clone())));
+    host.tasks.spawn_control("unclean elections", Box::pin(control.clone().elect_unclean()));
+    host.tasks.spawn_control("quorum leadership", Box::pin(control.clone().watch_leadership(opened.0.leadership())));
     let following = controller::read(host, (control, node), newsstand.clone(), opened);
     (following, metadata::follow(host, control, followers, newsstand))
 }

@@ -101,7 +101,7 @@ impl Registration {
             rival_seen: OnceLock::new(),
             task: OnceLock::new(),
         });
-        let task = host.tasks.spawn("broker registration", Box::pin(registration.clone().keep()));
+        let task = host.tasks.spawn_control("broker registration", Box::pin(registration.clone().keep()));
         let is_first = registration.task.set(task).is_ok();
         debug_assert!(is_first, "it has one task");
         registration
@@ -294,6 +294,8 @@ impl Registration {
     }
 
     async fn beat(&self, beat: Beat) {
+        // A broker whose workers all hang serves no client, so it must lose its session. Heavy work and cold reads run elsewhere.
+        self.host.tasks.probe_workers().await;
         let failed_directories = (self.own.failed_directories)();
         let request = BrokerHeartbeatRequest {
             broker_id: self.config.node_id.0,

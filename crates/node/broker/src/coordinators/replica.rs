@@ -1,12 +1,12 @@
 //! Adapts a local partition as a coordinator's replica, for one leader epoch.
 
 use crate::partitions::Registry;
+use crate::partitions::reads;
 use bytes::Bytes;
 use ottla_coordinator::machine::Refused;
 use ottla_coordinator::runtime::{Append, Content, Replica, ReplicaError, WriteLimits};
-use ottla_host::disk::read_exact_at;
-use ottla_host::{BoxFuture, Host};
-use ottla_log::{Origin, Refusal, Slice};
+use ottla_host::BoxFuture;
+use ottla_log::{Origin, Refusal};
 use ottla_replica::{
     AppendError, ChangeSignal, FetchError, Partition, ReadLimit, ReadOptions, RequiredAcks, Unavailable, Watching,
 };
@@ -16,7 +16,6 @@ use std::sync::Arc;
 
 /// A partition that this broker leads in leader epoch `epoch`.
 pub(super) struct Led {
-    host: Host,
     partition: Arc<Partition>,
     epoch: LeaderEpoch,
     /// Has the current settings of the topic.
@@ -27,10 +26,10 @@ pub(super) struct Led {
 }
 
 impl Led {
-    pub(super) fn new(host: Host, partition: Arc<Partition>, epoch: LeaderEpoch, registry: Arc<Registry>) -> Led {
+    pub(super) fn new(partition: Arc<Partition>, epoch: LeaderEpoch, registry: Arc<Registry>) -> Led {
         let signal = ChangeSignal::new();
         let ringing = partition.ring_on_change(&signal);
-        Led { host, partition, epoch, registry, signal, _ringing: ringing }
+        Led { partition, epoch, registry, signal, _ringing: ringing }
     }
 
     /// Checks that this broker still leads the partition in this leader epoch.
@@ -71,31 +70,11 @@ impl Led {
         self.check()?;
         let max_bytes = u32::try_from(bytes_max).unwrap_or(u32::MAX);
         let reading = ReadOptions { from, max_bytes, at_least_one: true, upto: ReadLimit::End };
-        let slice = self.partition.read(reading).map_err(|error| match error {
+        let bytes = reads::copy(&self.partition, reading).await.map_err(|error| match error {
             FetchError::Unavailable(why) => unavailable(why),
             FetchError::Read(error) => ReplicaError::Failed(error.to_string()),
         })?;
-        self.bring_in(&slice).await;
-        let Some(file) = slice.file.as_ref().filter(|_| slice.length > 0) else { return Ok(Vec::new()) };
-        let mut bytes = vec![0; slice.length as usize];
-        let read = read_exact_at(&**file, &mut bytes, slice.position);
-        read.map_err(|error| ReplicaError::Failed(format!("read records: {error}")))?;
-        if slice.is_valid() { Ok(bytes) } else { Err(ReplicaError::NotLeader) }
-    }
-
-    /// Loads uncached data into the page cache on the log directory's thread.
-    async fn bring_in(&self, slice: &Slice) {
-        let Some(file) = slice.file.clone().filter(|_| slice.length > 0) else { return };
-        let (at, length) = (slice.position, u64::from(slice.length));
-        if file.is_cached(at, 1) && file.is_cached(at + length - 1, 1) {
-            return;
-        }
-        let read = move || {
-            if let Err(error) = file.read_ahead(at, length) {
-                tracing::debug!(%error, "cannot read ahead");
-            }
-        };
-        self.host.tasks.offload(self.partition.view().log_dir().lane(), Box::new(read)).await;
+        bytes.ok_or(ReplicaError::NotLeader)
     }
 }
 

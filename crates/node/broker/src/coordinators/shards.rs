@@ -195,7 +195,7 @@ impl<M: Kind> Shards<M> {
         let (latest, epoch) = (news.clone(), fact.leader_epoch);
         let plan = Plan {
             host: self.host.clone(),
-            replica: Arc::new(Led::new(self.host.clone(), partition, epoch, self.registry.clone())),
+            replica: Arc::new(Led::new(partition, epoch, self.registry.clone())),
             settings: M::runtime(&self.config),
             load_bytes: M::load_bytes(&self.config),
             fresh: Box::new(move || M::fresh(&settings, &latest.borrow(), epoch)),

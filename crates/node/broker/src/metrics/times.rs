@@ -23,7 +23,7 @@ pub(super) async fn time_in_cluster(
         && partition.is_readable().is_ok()
         && (partition.view().start()..partition.watermark()).contains(&offset)
     {
-        return time_at(&cx.host, cx.partitions.remote.as_deref(), partition, offset).await;
+        return time_at(cx.partitions.remote.as_deref(), partition, offset).await;
     }
     let image = cx.cluster.image();
     let fact = image.topic(topic)?;

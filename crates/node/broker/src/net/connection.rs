@@ -7,11 +7,14 @@
 //! Between queueing batches and writing them, the connection yields, so that other readable connections of the thread
 //! can add their batches. The first connection to resume writes for all. A connection that is alone, or has read a
 //! large request, does not yield.
+//!
+//! A connection also yields between two requests when it has used up its time slice.
 
 mod closing;
 mod flight;
 mod intake;
 mod parting;
+mod slice;
 mod stall;
 mod watches;
 
@@ -28,6 +31,7 @@ use flight::{Flight, State};
 use intake::Accounts;
 use ottla_host::net::Stream;
 use ottla_host::{BoxFuture, Monotonic};
+use slice::TimeSlice;
 use stall::StallWatch;
 use std::collections::VecDeque;
 use std::future::Future;
@@ -66,6 +70,7 @@ pub(crate) struct Connection {
     /// Memory of the responses that the last write has left in the outbox.
     unsent_bytes: usize,
     stall: StallWatch,
+    slice: TimeSlice,
     /// Whether the last read found no further byte of a partial request.
     awaits_rest: bool,
     /// Whether a write has shown that the client has left.
@@ -114,6 +119,7 @@ impl Connection {
             accounts: Accounts::new(&server.limits),
             unsent_bytes: 0,
             stall: StallWatch::default(),
+            slice: TimeSlice::default(),
             awaits_rest: false,
             is_unwritable: false,
             is_guest: false,
@@ -192,6 +198,7 @@ impl Connection {
             Poll::Ready(Ok(bytes)) => {
                 self.stall.note_moved(bytes);
                 self.last_read = self.server.host.clock.monotonic();
+                self.slice.note_time(self.last_read);
                 if front == Front::Nothing || self.watches.first_read.is_none() {
                     self.watches.first_read = Some(self.last_read);
                 }
@@ -275,7 +282,7 @@ impl Connection {
             self.accounts.of_inbox().leave_queue();
             self.accounts.traffic = Traffic::of(key);
             self.stall.excuse();
-            if self.is_paused(task) || !self.may_begin(key) {
+            if self.is_paused(task) || !self.may_begin(key) || !self.has_time_for(key, length, task) {
                 break;
             }
             if self.is_guest && table::is_produce(key) {
@@ -422,6 +429,7 @@ impl Future for Connection {
         if this.ending.is_none() && this.server.is_stopping() {
             this.ending = Some(End::Stopping);
         }
+        this.slice = TimeSlice::default();
         for turn in 0..TURNS_MAX {
             let end = match this.counted_turn(task) {
                 Turn::Again => continue,

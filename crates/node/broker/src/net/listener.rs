@@ -11,10 +11,13 @@ use crate::security::authentication::{Demand, Identity, Login};
 use bytes::BytesMut;
 use ottla_host::net::{Listener, Stream};
 use ottla_host::reserves::{Rank, Seat};
+use ottla_host::tasks::WorkAccount;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::ready;
 use std::time::Duration;
 
 /// Backoff after `accept` fails for lack of file descriptors or memory.
@@ -68,7 +71,7 @@ async fn start(server: &Arc<Server>, endpoint: &Endpoint, stream: Box<dyn Stream
     if let Some(wait) =
         stream.peer_addr().ok().and_then(|address| server.cx.access.quotas.hold_connection(address.ip()))
     {
-        server.run(close_after(server.clone(), wait, stream, seat));
+        server.run(endpoint.kind, Arc::default(), close_after(server.clone(), wait, stream, seat));
         return;
     }
     if let Err(error) = try_start(server, endpoint, stream, seat, guests).await {
@@ -130,10 +133,10 @@ async fn try_start(
     let Some(permit) = permitted(server, endpoint, address).await else { return Ok(()) };
     server.meters.created.add(1);
     let ends = (address, stream.local_addr()?);
-    let arrival = Arrival { server: server.clone(), endpoint: endpoint.clone(), ends };
+    let arrival = Arrival { server: server.clone(), endpoint: endpoint.clone(), ends, account: Arc::default() };
     let visit = seat.is_guest().then(|| guests.welcome(&server.host));
     let server = server.clone();
-    server.clone().run(async move {
+    server.clone().run(endpoint.kind, arrival.account.clone(), async move {
         let _permit = permit;
         let _seat = seat;
         if let Some(visit) = visit {
@@ -154,6 +157,7 @@ struct Arrival {
     endpoint: Endpoint,
     /// Peer address and local address.
     ends: (SocketAddr, SocketAddr),
+    account: Arc<WorkAccount>,
 }
 
 impl Arrival {
@@ -181,9 +185,14 @@ impl Arrival {
     async fn encrypt(&self, stream: Box<dyn Stream>) -> Result<(Box<dyn Stream>, Identity), End> {
         let Demand { tls, sasl } = &self.endpoint.demand;
         let Some(tls) = tls else { return Ok((stream, Identity::ANONYMOUS)) };
-        let handshake = tls.accept(&self.server.host, stream);
-        let handshake = async { handshake.await.map_err(End::of_handshake) };
-        let stream = before_requests(&self.server, Some(HANDSHAKE_MAX), handshake).await?;
+        let mut steps = pin!(tls.accept(&self.server.host, stream));
+        let handshake = poll_fn(|task| {
+            ready!(self.server.host.tasks.poll_heavy(task));
+            steps.as_mut().poll(task).map_err(End::of_handshake)
+        });
+        let stream = before_requests(&self.server, Some(HANDSHAKE_MAX), handshake).await;
+        self.server.cx.partitions.clients.note_handshake(self.ends.0.ip(), self.account.take_worked());
+        let stream = stream?;
         // With SASL, the principal comes from the login and not from the certificate.
         let is_named = sasl.is_none();
         let identity = if is_named { tls.identity(&stream) } else { Ok(Identity::ANONYMOUS) };
@@ -192,7 +201,9 @@ impl Arrival {
 
     fn session(&self, identity: Identity) -> ClientSession {
         let Endpoint { name, kind, .. } = &self.endpoint;
-        ClientSession::new(self.server.cx.clone(), identity, self.ends, *kind, name.clone())
+        let session = ClientSession::new(self.server.cx.clone(), identity, self.ends, *kind, name.clone());
+        session.presence.set_account(self.account.clone());
+        session
     }
 }
 

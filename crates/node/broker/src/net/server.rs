@@ -2,6 +2,7 @@
 
 use crate::api::context::RequestContext;
 use crate::api::meters::Meters;
+use crate::api::session::ListenerKind;
 use crate::api::table::TABLE;
 use crate::net::end::End;
 use crate::net::inbox::Pool;
@@ -11,7 +12,7 @@ use crate::net::sockets::SocketList;
 use ottla_auth::audit::Actor;
 use ottla_host::Host;
 use ottla_host::striped::Striped;
-use ottla_host::tasks::TaskHandle;
+use ottla_host::tasks::{TaskHandle, WorkAccount};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -113,7 +114,12 @@ impl Server {
     }
 
     /// Spawns `connection` as a task that is tracked for shutdown.
-    pub(crate) fn run(self: &Arc<Self>, connection: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn run(
+        self: &Arc<Self>,
+        kind: ListenerKind,
+        account: Arc<WorkAccount>,
+        connection: impl Future<Output = ()> + Send + 'static,
+    ) {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         self.running.lock().insert(id, None);
         let running = Running { server: self.clone(), id };
@@ -121,7 +127,10 @@ impl Server {
             let _running = running;
             connection.await;
         };
-        let handle = self.host.tasks.spawn_brief("connection", Box::pin(task));
+        let handle = match kind {
+            ListenerKind::Broker => self.host.tasks.spawn_client("connection", account, Box::pin(task)),
+            ListenerKind::Controller => self.host.tasks.spawn_control("connection", Box::pin(task)),
+        };
         if let Some(entry) = self.running.lock().get_mut(&id) {
             *entry = Some(handle);
         }

@@ -4,13 +4,13 @@
 pub(crate) mod copies;
 pub(crate) mod hand_over;
 pub(crate) mod markers;
+pub(crate) mod reads;
 pub(crate) mod region;
 
 use arc_swap::ArcSwap;
-use ottla_host::Host;
 use ottla_host::reserves::Reserves;
 use ottla_log::compact::inflated_bytes_max;
-use ottla_log::{LogConfig, Slice, Tiering};
+use ottla_log::{LogConfig, Tiering};
 use ottla_messages::produce;
 use ottla_metadata::mirror::MirrorTopic;
 use ottla_metadata::settings::topic_config::SchemaValidation;
@@ -27,8 +27,6 @@ use std::sync::{Arc, OnceLock};
 
 /// Parts of the registry. They keep the search for a topic short.
 const SHARDS: usize = 64;
-/// A log smaller than this is assumed to be in the page cache.
-const WARM_BYTES: u64 = 32 << 20;
 
 /// Validation and compression rules for a topic's batches.
 #[derive(Clone, Copy, Debug)]
@@ -229,26 +227,6 @@ pub(crate) fn count(counter: &AtomicU64, by: u64) {
     if by > 0 {
         counter.fetch_add(by, Ordering::Relaxed);
     }
-}
-
-/// Returns whether reading a slice of `partition` would wait for the disk.
-pub(crate) fn is_cold(partition: &Partition, slice: &Slice) -> bool {
-    let Some(file) = slice.file.as_ref().filter(|_| slice.length > 0) else { return false };
-    let last = slice.position + u64::from(slice.length) - 1;
-    // Checking both ends is enough: the middle was read or written with one of them, and older pages are evicted first.
-    partition.view().size() >= WARM_BYTES && !(file.is_cached(slice.position, 1) && file.is_cached(last, 1))
-}
-
-/// Loads a cold slice into the page cache on the log directory's thread.
-pub(crate) async fn read_ahead(host: &Host, partition: &Partition, slice: &Slice) {
-    let Some(file) = slice.file.clone().filter(|_| is_cold(partition, slice)) else { return };
-    let (at, length) = (slice.position, u64::from(slice.length));
-    let read = move || {
-        if let Err(error) = file.read_ahead(at, length) {
-            tracing::debug!(%error, "cannot read ahead");
-        }
-    };
-    host.tasks.offload(partition.view().log_dir().lane(), Box::new(read)).await;
 }
 
 type Shard<K> = ArcSwap<SharedMap<K, Arc<TopicReplicas>>>;

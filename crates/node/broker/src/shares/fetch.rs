@@ -4,10 +4,10 @@ use super::download::Wanted;
 use super::error::ShareError;
 use super::led::LedShare;
 use super::member::Member;
-use super::reader::{Reader, Stop};
+use super::reader::{LoadedRecords, Reader, Stop, reading};
 use super::services::{Services, Warning};
 use super::waiting::Waiting;
-use crate::partitions::read_ahead;
+use crate::partitions::reads;
 use crate::partitions::region::Piece;
 use ottla_log::Rest;
 use ottla_metadata::settings::config::shares::ShareSettings;
@@ -104,10 +104,13 @@ impl Fetch<'_> {
         let max_bytes = u32::try_from(bytes_min).unwrap_or(u32::MAX);
         let available = |share: &Arc<LedShare>| {
             let Some(from) = share.next_offset(self.settings) else { return 0 };
-            match share.partition().read(ReadOptions { from, max_bytes, at_least_one: true, upto: self.upto() }) {
-                Ok(slice) if slice.rest == Rest::None => slice.length as usize,
-                // The attempt deals with an error.
-                Ok(_) | Err(_) => bytes_min,
+            match reads::try_locate(
+                share.partition(),
+                ReadOptions { from, max_bytes, at_least_one: true, upto: self.upto() },
+            ) {
+                Some(Ok(records)) if records.slice.rest == Rest::None => records.slice.length as usize,
+                // The attempt deals with an error, and with a cold log.
+                Some(Ok(_) | Err(_)) | None => bytes_min,
             }
         };
         self.shares.iter().flatten().map(available).fold(0, usize::saturating_add) >= bytes_min
@@ -140,9 +143,10 @@ impl Fetch<'_> {
 
     /// The log is read under the share partition's lock, so cold data is read ahead without the lock first.
     async fn acquire(&self, share: &Arc<LedShare>, limits: FetchLimits) -> Result<Fetched, ShareError> {
-        let mut warm = None;
+        let mut loaded = None;
         loop {
-            let mut reader = Reader::new(share.partition(), self.services.remote.as_deref(), self.upto(), warm);
+            let has_loaded = loaded.is_some();
+            let mut reader = Reader::new(share.partition(), self.services.remote.as_deref(), self.upto(), loaded);
             reader.downloaded = self.services.remote.as_ref().and_then(|_| share.download.take());
             let mut acquired = share.acquire((self.member, self.settings), limits, &mut reader)?;
             let Reader { kept, stop, .. } = reader;
@@ -152,21 +156,22 @@ impl Fetch<'_> {
                 share.waiting.announce();
             }
             // A busy key has a record for every fetch. The keys behind it would never be reached in a cold log.
-            if let Some(Stop::Cold(slice)) = &stop
+            if let Some(Stop::Cold(from)) = &stop
                 && acquired.records > 0
                 && self.settings.orders_by_key
             {
-                read_ahead(&self.services.host, share.partition(), slice).await;
+                self.load(share, *from).await;
             }
             match stop.filter(|_| acquired.records == 0) {
-                Some(Stop::Cold(slice)) if warm.is_none() => {
-                    read_ahead(&self.services.host, share.partition(), &slice).await;
-                    warm = Some(slice.first_offset);
-                }
+                Some(Stop::Cold(from)) if !has_loaded => loaded = Some(self.load(share, from).await),
                 Some(Stop::Unreadable(reason)) => return Err(self.unreadable(share, &reason)),
                 Some(Stop::Cold(_) | Stop::Remote(_)) | None => return Ok(Fetched { acquired, pieces: kept }),
             }
         }
+    }
+
+    async fn load(&self, share: &LedShare, from: Offset) -> LoadedRecords {
+        LoadedRecords { from, outcome: reads::load(share.partition(), reading(from, self.upto())).await }
     }
 
     /// Counts the remote bytes among `kept`, and begins to download what the reader has stopped at.

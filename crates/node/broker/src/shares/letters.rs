@@ -14,6 +14,7 @@ use ottla_wire::ids::{Offset, PartitionIndex};
 use post::Target;
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum letters in a batch.
@@ -33,12 +34,12 @@ enum Fault {
 pub(super) struct Sender<'a> {
     services: &'a Services,
     key: &'a ShareKey,
-    source: &'a Partition,
+    source: &'a Arc<Partition>,
     pauses: Pauses,
 }
 
 impl<'a> Sender<'a> {
-    pub(super) fn new(services: &'a Services, key: &'a ShareKey, source: &'a Partition) -> Sender<'a> {
+    pub(super) fn new(services: &'a Services, key: &'a ShareKey, source: &'a Arc<Partition>) -> Sender<'a> {
         Sender { services, key, source, pauses: BACKOFF.pauses() }
     }
 

@@ -5,6 +5,7 @@ mod warnings;
 
 use super::error::ShareError;
 use super::services::Services;
+use crate::partitions::reads;
 use ottla_coordinator::share::{self, ShareKey, StateBatch};
 use ottla_metadata::settings::config::shares::ShareStart;
 use ottla_replica::Partition;
@@ -13,7 +14,6 @@ use ottla_wire::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::oneshot;
 
 /// The start offset of a share partition that no leader has resolved.
 pub(super) const UNRESOLVED: i64 = -1;
@@ -122,14 +122,11 @@ fn written(stored: &share::StoredState, provenance: Provenance) -> StoredState {
     StoredState::Written { start: Offset(stored.start), ranges: stored.batches.iter().map(range).collect(), provenance }
 }
 
-/// Searches on the thread of the log directory, because index and batch may have to come from the disk.
 async fn first_younger_than(services: &Services, partition: &Partition, age: Duration) -> Result<Offset, ShareError> {
-    let (view, end) = (partition.view().clone(), partition.watermark());
+    let end = partition.watermark();
     let timestamp = services.host.clock.wall().0.saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
-    let (done, found) = oneshot::channel();
-    let search = move || drop(done.send(view.offset_for_timestamp(timestamp.max(0))));
-    services.host.tasks.offload(partition.view().log_dir().lane(), Box::new(search)).await;
-    let Ok(Ok(mut found)) = found.await else { return Err(ErrorCode::KAFKA_STORAGE_ERROR.into()) };
+    let found = reads::search(partition.view(), move |view| view.offset_for_timestamp(timestamp.max(0))).await;
+    let mut found = found.map_err(|_| ErrorCode::KAFKA_STORAGE_ERROR)?;
     if let Some(reader) = services.remote.as_ref().filter(|_| partition.view().has_remote_records()) {
         let search = reader.find_time(partition, timestamp.max(0), reader.settings().list_offsets_timeout);
         // The error is retriable, and no start is stored until the search succeeds.

@@ -179,11 +179,8 @@ async fn find(shares: &Shares) -> Found {
     for Position { key, partition, first, lag, progress } in positions {
         let first = first.max(partition.view().start());
         let lag = lag.min(partition.watermark().0 - first.0).max(0);
-        let time = if lag > 0 && host.clock.monotonic() < deadline {
-            time_at(host, remote, &partition, first).await
-        } else {
-            None
-        };
+        let time =
+            if lag > 0 && host.clock.monotonic() < deadline { time_at(remote, &partition, first).await } else { None };
         // A record may have no timestamp, as in format 0.
         let age = time.filter(|time| *time >= 0).map(|time| (host.clock.wall().0 - time).max(0));
         let labels = [key.group.to_string(), partition.topic().to_string(), key.partition.to_string()];

@@ -1,6 +1,6 @@
 //! Reads the batches of a partition for one fetch. It reads only their headers, unless it is asked for records.
 
-use crate::partitions::is_cold;
+use crate::partitions::reads::{LocalRead, LocalRecords, try_read};
 use crate::partitions::region::Piece;
 use crate::tier::fetch::{Remote, RemoteFault, RemoteReader};
 use bytes::Bytes;
@@ -24,8 +24,8 @@ const WALKED_OFFSETS_MAX: i64 = 64;
 
 /// Why a reader has stopped before the end of the log.
 pub(super) enum Stop {
-    /// The slice is not in the page cache, and reading it would block the thread.
-    Cold(Slice),
+    /// The records from this offset on are not in the page cache, and have to be loaded first.
+    Cold(Offset),
     /// The records from this offset on are in remote storage, and have to be downloaded first.
     Remote(Offset),
     /// The log cannot be read; the text says where and why.
@@ -36,6 +36,12 @@ pub(super) enum Stop {
 pub(super) struct Downloaded {
     pub(super) from: Offset,
     pub(super) outcome: Result<Remote, RemoteFault>,
+}
+
+/// The outcome of a read from the disk that has been waited for.
+pub(super) struct LoadedRecords {
+    pub(super) from: Offset,
+    pub(super) outcome: LocalRead,
 }
 
 /// The batches that a reader is in.
@@ -67,8 +73,8 @@ struct Batch {
 pub(super) struct Reader<'a> {
     partition: &'a Partition,
     upto: ReadLimit,
-    /// The slice that begins at this offset was read ahead, so it is not checked again.
-    warm: Option<Offset>,
+    /// What was loaded for this reader. It is used even if the page cache has lost a part of it.
+    loaded: Option<LoadedRecords>,
     /// None without remote storage.
     remote: Option<&'a RemoteReader>,
     /// What was downloaded after a former reader had stopped. It is used even if the store's memory has lost it.
@@ -91,12 +97,12 @@ impl<'a> Reader<'a> {
         partition: &'a Partition,
         remote: Option<&'a RemoteReader>,
         upto: ReadLimit,
-        warm: Option<Offset>,
+        loaded: Option<LoadedRecords>,
     ) -> Reader<'a> {
         Reader {
             partition,
             upto,
-            warm,
+            loaded,
             remote,
             downloaded: None,
             window: None,
@@ -142,8 +148,13 @@ impl<'a> Reader<'a> {
 
     /// Looks up the window that begins with the batch for `offset`. Returns its position.
     fn open(&mut self, offset: Offset) -> Option<u64> {
-        let slice = match self.partition.read(reading(offset, self.upto)) {
-            Ok(slice) => Some(slice).filter(|slice| !slice.is_empty())?,
+        let loaded = self.loaded.take_if(|loaded| loaded.from == offset).map(|loaded| loaded.outcome);
+        let Some(read) = try_read(self.partition, reading(offset, self.upto)).or(loaded) else {
+            self.stop = Some(Stop::Cold(offset));
+            return None;
+        };
+        let LocalRecords { slice, aborted } = match read {
+            Ok(records) => Some(records).filter(|records| !records.slice.is_empty())?,
             // The log start or the leader has changed just now. The next fetch sees that.
             Err(FetchError::Unavailable(_) | FetchError::Read(ReadError::OutOfRange { .. })) => return None,
             Err(FetchError::Read(ReadError::Tiered { .. })) => return self.open_remote(offset),
@@ -152,12 +163,8 @@ impl<'a> Reader<'a> {
                 return None;
             }
         };
-        if self.warm != Some(slice.first_offset) && is_cold(self.partition, &slice) {
-            self.stop = Some(Stop::Cold(slice));
-            return None;
-        }
         let position = slice.position;
-        self.enter(Window::Local(slice), None);
+        self.enter(Window::Local(slice), aborted);
         Some(position)
     }
 

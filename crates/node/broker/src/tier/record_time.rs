@@ -1,9 +1,7 @@
 //! The timestamp of the record at an offset. That of a remote record is estimated, so that a scrape downloads nothing.
 
 use super::fetch::{RemoteReader, estimate_time};
-use crate::partitions::read_ahead;
-use ottla_host::Host;
-use ottla_host::disk::read_exact_at;
+use crate::partitions::reads;
 use ottla_replica::{Partition, ReadLimit, ReadOptions};
 use ottla_wire::batch::{StoredBatches, ValidBatch};
 use ottla_wire::ids::Offset;
@@ -15,22 +13,12 @@ pub(crate) const LOOK_BYTES: u32 = 4096;
 const UNFOLDED_BYTES_MAX: usize = 1 << 20;
 
 /// Returns the timestamp of the first record at or after `offset` in ms since 1970, or None if it cannot be read.
-pub(crate) async fn time_at(
-    host: &Host,
-    remote: Option<&RemoteReader>,
-    partition: &Arc<Partition>,
-    offset: Offset,
-) -> Option<i64> {
+pub(crate) async fn time_at(remote: Option<&RemoteReader>, partition: &Arc<Partition>, offset: Offset) -> Option<i64> {
     if partition.view().is_remote(offset) {
         return estimate_time(&*remote?.tier.remote_log(partition)?, offset);
     }
     let reading = ReadOptions { from: offset, max_bytes: LOOK_BYTES, at_least_one: true, upto: ReadLimit::Watermark };
-    let slice = partition.read(reading).ok()?;
-    read_ahead(host, partition, &slice).await;
-    let file = slice.file.as_ref().filter(|_| slice.length > 0)?;
-    let mut bytes = vec![0; slice.length as usize];
-    read_exact_at(&**file, &mut bytes, slice.position).ok()?;
-    if slice.is_valid() { first_time(&bytes, offset) } else { None }
+    first_time(&reads::copy(partition, reading).await.ok()??, offset)
 }
 
 /// Like [`time_at`], for batches in memory.

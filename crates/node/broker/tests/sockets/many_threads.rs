@@ -82,3 +82,33 @@ fn each_acknowledged_record_is_read_once_and_in_order() {
         nodes.stop();
     }
 }
+
+/// Large requests move to the threads for heavy work, and the small ones behind them do not. No sequence numbers keep the order.
+#[test]
+fn recompressed_batches_keep_their_order_across_threads() {
+    let nodes = ThreeNodes::start(1, false);
+    let clients = Runtime::start(1).unwrap();
+    let load = Box::pin(async {
+        let client = Client::connect(&nodes.address(1).to_string()).await.unwrap();
+        client
+            .admin()
+            .create(Topic::named("t").partitions(1).replicas(3).set("compression.type", "gzip"))
+            .await
+            .unwrap();
+        let config =
+            client.producer().set("enable.idempotence", false).set("batch.size", 0).set("compression.type", "none");
+        let producer = config.start().await.unwrap();
+        let first = producer.send(NewRecord::to("t").value("first")).await.unwrap().offset.unwrap();
+        let mut deliveries = Vec::new();
+        for number in 0..200 {
+            let value = "x".repeat(if number % 3 == 0 { 50_000 } else { 1 });
+            deliveries.push(producer.enqueue(NewRecord::to("t").value(value.as_str())).await.unwrap());
+        }
+        for (offset, delivery) in (first + 1..).zip(deliveries) {
+            assert_eq!(delivery.await.unwrap().offset, Some(offset));
+        }
+    });
+    clients.block_on(clients.host().within(PATIENCE, load)).expect("a request was left behind");
+    drop(clients);
+    nodes.stop();
+}

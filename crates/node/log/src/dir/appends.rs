@@ -9,6 +9,8 @@ use std::time::Duration;
 /// An append normally takes microseconds. If one takes longer than this, the device does not respond, or the kernel
 /// throttles writers until dirty pages are written back.
 const LONG: Duration = Duration::from_millis(3);
+/// An append that takes longer than this has waited for the disk, and not only for a processor.
+const STALLED: Duration = Duration::from_millis(20);
 /// The time of the last progress is stored at most this often, so that all threads keep it in their caches.
 const PRECISION: Duration = Duration::from_micros(100);
 /// Append rate of a burst, in bytes per second.
@@ -26,6 +28,7 @@ pub struct Appends {
     /// Monotonic time of the last rate measurement, in milliseconds.
     counted: AtomicU64,
     is_burst: AtomicBool,
+    stalled_ns: AtomicU64,
 }
 
 /// The appends of some threads.
@@ -49,7 +52,10 @@ impl Appends {
         let done = append();
         let ended = now();
         if self.waited(ended) > PRECISION {
-            self.since.store(ended.0, Ordering::SeqCst);
+            let waited = ended.since(Monotonic(self.since.swap(ended.0, Ordering::SeqCst)));
+            if waited > STALLED {
+                self.stalled_ns.fetch_add(waited.as_nanos() as u64, Ordering::Relaxed);
+            }
         }
         under_way.fetch_sub(1, Ordering::SeqCst);
         done
@@ -60,6 +66,12 @@ impl Appends {
         let now = now();
         // The first check spares a busy directory the look at all stripes. The last one excludes an append that has just begun.
         self.waited(now) > LONG && self.are_under_way() && self.waited(now) > LONG
+    }
+
+    /// Returns for how long appends have waited for the disk since the start. Appends that wait together count once.
+    #[must_use]
+    pub fn stalled_time(&self) -> Duration {
+        Duration::from_nanos(self.stalled_ns.load(Ordering::Relaxed))
     }
 
     fn waited(&self, now: Monotonic) -> Duration {
@@ -112,6 +124,16 @@ mod tests {
             assert!(!appends.take_long(ms(107)), "one that ends shows that the device answers");
         });
         assert!(!appends.take_long(ms(104)));
+    }
+
+    #[test]
+    fn only_long_appends_count_as_stalls() {
+        let appends = Appends::default();
+        for (begun, ended) in [(1_000, 1_005), (2_000, 2_200), (9_000, 9_000)] {
+            let ms = std::cell::Cell::new(begun);
+            appends.note(|| Monotonic(ms.get() * 1_000_000), || ms.set(ended));
+        }
+        assert_eq!(appends.stalled_time().as_millis(), 200);
     }
 
     #[test]

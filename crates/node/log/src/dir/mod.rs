@@ -33,6 +33,7 @@ use marker::CLEAN_SHUTDOWN;
 use meta::{META_PROPERTIES, MetaError, MetaProperties};
 use names::{DirKind, MOVED, PartitionName};
 use offsets::OffsetCheckpoints;
+use ottla_host::cold::ReaderPool;
 use ottla_host::disk::DirLock;
 use ottla_host::reserves::Shortage;
 use ottla_host::{Disk, Host, Watched};
@@ -120,6 +121,7 @@ pub struct LogDir {
     /// Called when the directory goes offline.
     on_failure: OnceLock<Box<dyn Fn() + Send + Sync>>,
     appends: Appends,
+    readers: ReaderPool,
     pub(crate) writeback: Arc<Writeback>,
     room: Room,
     pub(crate) losses: losses::Losses,
@@ -163,6 +165,7 @@ impl LogDir {
             journal_found,
             replayed,
             writeback: Writeback::new(&lane),
+            readers: ReaderPool::new(&lane),
             lane,
             meta,
             last_end,
@@ -326,6 +329,12 @@ impl LogDir {
     #[must_use]
     pub fn is_offline(&self) -> bool {
         self.offline.load(Ordering::Acquire)
+    }
+
+    /// Returns the threads for reads that miss the page cache.
+    #[must_use]
+    pub fn readers(&self) -> &ReaderPool {
+        &self.readers
     }
 
     /// Returns the measurements of appends to the partitions of this directory.

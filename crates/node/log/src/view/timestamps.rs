@@ -13,8 +13,7 @@ use std::sync::Arc;
 
 impl View {
     /// Returns the first record at or after the log start whose timestamp is at least `timestamp`. The caller checks
-    /// whether consumers may see it. This may read and decompress a batch, so call it on the log directory's thread if
-    /// the data is not in memory.
+    /// whether consumers may see it. This may read and decompress a batch, and wait for the disk.
     pub fn offset_for_timestamp(&self, timestamp: i64) -> Result<Option<TimestampOffset>, ReadError> {
         for segment in self.segments().iter() {
             if segment.size() == 0 || segment.max_timestamp(self.home())? < timestamp {

@@ -84,7 +84,7 @@ impl Quorum {
         let place = (host.clone(), dir.to_owned(), peers);
         let mut task = Task::new(place, config, (state, log, publisher, recovered.kraft), channels);
         task.begin(effects).await.map_err(StartError::Failed)?;
-        host.tasks.spawn("metadata quorum", Box::pin(task.run()));
+        host.tasks.spawn_control("metadata quorum", Box::pin(task.run()));
         Ok((quorum, feed))
     }
 }

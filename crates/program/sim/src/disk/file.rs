@@ -4,6 +4,7 @@ use super::content::{Capture, PAGE};
 use super::fault::{Fault, Operation};
 use super::world::{World, eio, enospc};
 use crate::limits::Descriptor;
+use ottla_host::cold;
 use ottla_host::disk::{DirLock, File, Open};
 use parking_lot::{Mutex, MutexGuard};
 use std::fmt;
@@ -76,7 +77,13 @@ impl SimFile {
 
 impl File for SimFile {
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
+        if !cold::may_wait() && !self.is_cached(at, buffer.len() as u64) {
+            return Err(cold::miss());
+        }
         let mut world = self.world()?;
+        if self.how != Open::Durable {
+            world.evicted.load(self.id, at..at.saturating_add(buffer.len() as u64), &self.path);
+        }
         world.take_planned(&self.path, |fault| fault == Fault::ReadError).map_or(Ok(()), |_| Err(eio()))?;
         let at = usize::try_from(at).unwrap_or(usize::MAX);
         let content = world.content(self.id)?;
@@ -161,14 +168,14 @@ impl File for SimFile {
         self.world()?.write_back(self.id, at..at.saturating_add(len))
     }
 
-    fn read_ahead(&self, _at: u64, _len: u64) -> io::Result<()> {
-        self.world().map(drop)
+    fn read_ahead(&self, at: u64, len: u64) -> io::Result<()> {
+        self.world().map(|mut world| world.evicted.load(self.id, at..at + len, &self.path))
     }
 
-    fn is_cached(&self, _at: u64, _len: u64) -> bool {
+    fn is_cached(&self, at: u64, len: u64) -> bool {
         let Ok(mut world) = self.world() else { return true };
         let rate = world.rates.cold_read;
-        let is_cold = world.random.chance(rate);
+        let is_cold = world.random.chance(rate) || world.evicted.has_any(self.id, at..at + len);
         if is_cold {
             world.meet("cold read");
         }

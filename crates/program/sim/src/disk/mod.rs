@@ -1,5 +1,6 @@
 //! A disk in memory that keeps only what it has promised to: see `SimDisk`.
 
+mod cache;
 mod content;
 mod fault;
 mod file;
@@ -14,6 +15,7 @@ pub use fault::{Crash, Fault, FaultRates, Met};
 
 use crate::clock::SimClock;
 use crate::limits::{Descriptor, SimLimits};
+pub(crate) use cache::on_dedicated_thread;
 use content::Capture;
 use fault::Operation;
 use file::SimFile;
@@ -24,6 +26,7 @@ use ottla_host::disk::{DirLock, Disk, Entry, File, Open, Space, Stat};
 use parking_lot::Mutex;
 pub(crate) use slow::Stalls;
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -127,6 +130,19 @@ impl SimDisk {
     pub fn stall_lane(&self, part: &str, time: Duration) {
         let world = self.world.lock();
         world.stalls.begin_lane(part, world.clock.monotonic() + time);
+    }
+
+    /// Evicts a range of each file in `dir` from the page cache. A task that waits for these pages fails the test.
+    ///
+    /// # Panics
+    /// There is no such directory.
+    pub fn evict(&self, dir: &Path, bytes: Range<u64>) {
+        let mut world = self.world.lock();
+        let entries = world.names.find(dir).and_then(|dir| world.names.entries(dir).ok());
+        for file in entries.expect("the test names a directory").clone().into_values() {
+            let length = world.content(file).map_or(0, |content| content.len() as u64);
+            world.evicted.evict(file, bytes.start..bytes.end.min(length));
+        }
     }
 
     pub(crate) fn stalls(&self) -> Arc<Stalls> {

@@ -1,5 +1,6 @@
 //! The state of a simulated disk: its tree, its plan of faults, and the life of the node that uses it.
 
+use super::cache::EvictedPages;
 use super::content::{Capture, Content};
 use super::fault::{Crash, Fault, FaultRates, Met, Operation, crash_site};
 use super::file::SimFile;
@@ -59,6 +60,7 @@ pub(super) struct World {
     /// The number of the operation by which a failed sync is noted.
     noted_at: u64,
     pub(super) stalls: Arc<Stalls>,
+    pub(super) evicted: EvictedPages,
     open_files: BTreeMap<usize, Weak<SimFile>>,
 }
 
@@ -84,6 +86,7 @@ impl World {
             last_crash: None,
             noted_at: 0,
             stalls: Arc::default(),
+            evicted: EvictedPages::default(),
             open_files: BTreeMap::new(),
         }
     }

@@ -3,7 +3,7 @@
 use super::Exec;
 use super::timer::Sleep;
 use crate::clock::SimClock;
-use crate::disk::Stalls;
+use crate::disk::{Stalls, on_dedicated_thread};
 use crate::random::Random;
 use ottla_host::BoxFuture;
 use ottla_host::clock::Clock;
@@ -65,7 +65,7 @@ impl Lanes {
                     Sleep::new(Arc::clone(&self.exec), self.clock.clone(), end).await;
                 }
                 let Some((work, done)) = self.pop(&lane) else { return };
-                work();
+                on_dedicated_thread(work);
                 // Nobody need wait for it.
                 let _ = done.send(());
             }

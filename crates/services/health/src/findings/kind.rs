@@ -53,6 +53,8 @@ kinds! {
     BrokerOutOfSync = "broker-out-of-sync",
     /// A broker delays requests.
     BrokerSlow = "broker-slow",
+    /// The load of a broker uses up its processors or a disk.
+    BrokerSaturated = "broker-saturated",
     /// A broker has not put a change of the metadata into effect.
     BrokerBehindMetadata = "broker-behind-metadata",
     /// A broker refuses new clients.

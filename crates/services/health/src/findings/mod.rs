@@ -10,6 +10,7 @@ mod kind;
 mod queries;
 mod quorum;
 mod replicas;
+mod saturation;
 mod services;
 mod timings;
 mod topics;
@@ -57,6 +58,7 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     groups::loses_letters,
     groups::beyond_end,
     groups::behind,
+    saturation::saturated,
     timings::slow,
     topics::held_by_transaction,
     services::silent,

@@ -1,13 +1,13 @@
 //! The crews of a process. With many processors there is a shard for every two of them, which is a crew on a small runtime.
 //!
 //! A shard has its own queue, epoll instance and timer wheel, so members of different shards write no common memory. Only as
-//! many shards are in use as the load needs (`load.rs`), and a member that becomes ready is queued in one of those. While it is
-//! heavy, the workers of the main runtime give it its turns, so long turns are balanced over all processors. Each turn runs in
+//! many shards are in use as the load needs (`load.rs`), and a member that becomes ready is queued in one of those. While its
+//! turns are long, the workers of the main runtime run them, so they are balanced over all processors. Each turn runs in
 //! the context of a shard's runtime, by which sockets and timers follow their member.
 
-use super::Crew;
 use super::member::Member;
 use super::watch::Watch;
+use super::{ClientWork, Crew};
 use crate::striped::spread;
 use crate::tasks::{BoxFuture, TaskHandle};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub(in crate::real) fn shards_for(workers: usize) -> usize {
 /// The crew of the main runtime, and the shards.
 #[derive(Debug)]
 pub(in crate::real) struct Crews {
-    /// If there are shards, it has only the turns of heavy members.
+    /// If there are shards, it has only the turns of members with tasks of their own.
     pub(super) main: Arc<Crew>,
     pub(super) shards: Vec<Arc<Crew>>,
     /// Ids of the shards' runtimes. They are copied here because a crew's memory changes with each turn.
@@ -37,6 +37,8 @@ pub(in crate::real) struct Crews {
     in_use: AtomicUsize,
     /// Members that have ever joined.
     joined: AtomicU64,
+    /// Members whose own tasks are running or ready.
+    pub(super) on_workers: AtomicUsize,
     pub(super) watch: Watch,
 }
 
@@ -49,15 +51,25 @@ impl Crews {
             ids: shards.iter().map(|runtime| runtime.handle().id()).collect(),
             in_use: AtomicUsize::new(1),
             joined: AtomicU64::new(0),
+            on_workers: AtomicUsize::new(0),
             watch: Watch::default(),
         })
     }
 
     /// Gives `task` turns until it ends. Taking the shards in order would leave half of them idle if each client opened one
     /// connection to bootstrap and one to work.
-    pub(in crate::real) fn join(self: &Arc<Self>, task: BoxFuture<'static, ()>) -> Arc<dyn TaskHandle> {
+    pub(in crate::real) fn join(
+        self: &Arc<Self>,
+        client: Option<ClientWork>,
+        task: BoxFuture<'static, ()>,
+    ) -> Arc<dyn TaskHandle> {
         Watch::start(self);
-        Member::join(Arc::clone(self), self.joined.fetch_add(1, Ordering::Relaxed), task)
+        Member::join(Arc::clone(self), self.joined.fetch_add(1, Ordering::Relaxed), client, task)
+    }
+
+    /// Returns whether each worker has one long turn to run and another one waiting.
+    pub(super) fn are_workers_full(&self) -> bool {
+        self.on_workers.load(Ordering::Relaxed) >= 2 * self.main.runners.len()
     }
 
     /// Returns the crew that the member with this number belongs to now.

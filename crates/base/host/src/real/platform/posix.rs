@@ -72,7 +72,19 @@ pub(crate) fn start_read_ahead(_: &File, _at: u64, _len: u64) -> io::Result<()> 
 }
 
 /// POSIX has no read that refuses to wait. So every range is read at once, and a cold one blocks its thread.
-pub(crate) fn is_byte_cached(_: &File, _at: u64) -> bool {
+pub(crate) fn can_refuse_to_wait(_: &File) -> bool {
+    false
+}
+
+pub(crate) fn read_cached(_: &File, _buffer: &mut [u8], _at: u64) -> Option<usize> {
+    None
+}
+
+pub(crate) fn is_range_cached(_: &File, _at: u64, _len: u64) -> bool {
+    false
+}
+
+pub(crate) fn is_path_cached(_: &Path) -> bool {
     true
 }
 

@@ -201,6 +201,7 @@ fn condition(cx: &RequestContext) -> BrokerCondition {
         metadata_lag_ms: i64::try_from(lag.as_millis()).ok().filter(|_| lag.as_secs() > 0),
         removal: storage.latest_loss().map(|loss| RecordRemoval { at: loss.at, copy: loss.copy.as_deref().map(text) }),
         memory_waits: Some(cx.timings.memory_waits()),
+        saturations: cx.partitions.clients.saturations(),
         clock: cx
             .host
             .clock_doubt(now)

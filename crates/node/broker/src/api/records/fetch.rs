@@ -2,6 +2,7 @@
 //! ids, KIP-392 closest replica, KIP-595 divergence, KIP-951 new leaders, KIP-405 remote records). Record data goes from its file to the socket
 //! without being parsed.
 
+mod local;
 mod look;
 mod nearest;
 mod remote;
@@ -18,9 +19,10 @@ use crate::api::records::{is_end_provisional, topic};
 use crate::api::serving::rounds::ROUND_BYTES;
 use crate::api::serving::sessions::{Audience, Turn, Wanted, fresh_id};
 use crate::api::session::Stage;
-use crate::partitions::{TopicReplicas, read_ahead};
+use crate::partitions::TopicReplicas;
 use crate::peers::epoch_ends::DEBUGGING_REPLICA;
 use crate::timings::{FETCH_CONSUMER, FETCH_FOLLOWER};
+use local::LocalReads;
 use look::{Follower, Look, Looked, Place, Replicas, Tiered, note_progress, reading};
 use nearest::ConsumerRack;
 use ottla_host::Monotonic;
@@ -34,6 +36,8 @@ use std::time::Duration;
 
 /// How long a new high watermark waits for records that take it to a follower, if consumers read from followers.
 const WATERMARK_LINGER: Duration = Duration::from_millis(5);
+/// How long the records for a consumer wait for those of its other partitions that are on a disk.
+const COLD_LINGER: Duration = Duration::from_millis(10);
 
 /// How far a request reads.
 struct Limits {
@@ -43,11 +47,11 @@ struct Limits {
     min_bytes: usize,
 }
 
-/// What a request has found.
-struct Gathered {
-    looked: Vec<Looked>,
-    /// Whether all records were appended or committed while the request waited, so that they are in the page cache.
-    is_fresh: bool,
+/// The reads of one request.
+struct FetchReads<'a> {
+    limits: Limits,
+    local: LocalReads<'a>,
+    remote: RemoteReads<'a>,
 }
 
 /// Reads the partitions, waiting for enough data if necessary, and returns the response.
@@ -72,8 +76,14 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     if may_return && call.peer.redirects.lock().begin_review(cx.host.clock.monotonic()) {
         turn.wake_all();
     }
-    let Gathered { mut looked, is_fresh } = look_or_wait(cx, &call, &turn, follower, rack.as_ref()).await;
-    call.note(|timeline| timeline.resumed = Some(cx.host.clock.monotonic()));
+    let remote = RemoteReads::new(cx.partitions.remote.as_ref());
+    let mut reads = FetchReads { limits: limits(cx, &call, follower), local: LocalReads::new(call.peer), remote };
+    let mut looked = look_or_wait(cx, &call, &turn, &mut reads, rack.as_ref()).await;
+    // A wait for the disk counts as local time, and not as a wait for new records.
+    call.note(|timeline| timeline.resumed = Some(reads.local.cold_since.unwrap_or_else(|| cx.host.clock.monotonic())));
+    if reads.local.has_missed() {
+        Box::pin(await_cold(cx, &call.request, &mut reads, &mut looked)).await;
+    }
     if may_return {
         looked.iter_mut().for_each(|one| return_trip::leave_offset_to_leader(cx, one));
     }
@@ -91,9 +101,6 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Call<'a, FetchRequest<
     }
     cx.partitions.sessions.keep(&mut turn, || fresh_id(&cx.host), kind, cx.host.clock.monotonic());
     turn.settle(&mut looked, Looked::seen);
-    if !is_fresh {
-        read_cold_ahead(cx, &looked).await;
-    }
     if audience == Audience::Followers {
         note_sent(cx, &looked);
     }
@@ -207,27 +214,29 @@ async fn look_or_wait(
     cx: &RequestContext,
     call: &Call<'_, FetchRequest<'_>>,
     turn: &Turn,
-    follower: Option<Follower>,
+    reads: &mut FetchReads<'_>,
     rack: Option<&ConsumerRack<'_>>,
-) -> Gathered {
-    let limits = limits(cx, call, follower);
+) -> Vec<Looked> {
+    let follower = follower(&call.request);
     let max_wait = Duration::from_millis(u64::try_from(call.request.max_wait_ms).unwrap_or(0));
     let mut looked = take(cx, call, turn, rack).await;
     if let Some(follower) = follower {
         note_all(&mut looked, follower, cx.host.clock.monotonic());
     }
-    let mut remote = RemoteReads::new(cx.partitions.remote.as_ref());
-    look_all(&limits, &mut looked, &mut remote);
+    look_all(reads, &mut looked);
     // As in Kafka, a fetch with nothing but remote records waits for them even if the client wants no wait.
-    let remote_wait = remote.wait_max().filter(|_| looked.iter().all(|one| one.look.size() == 0));
+    let remote_wait = reads.remote.wait_max().filter(|_| looked.iter().all(|one| one.look.size() == 0));
     let max_wait = max_wait.max(remote_wait.unwrap_or_default());
     let is_held = follower.is_some() && cx.partitions.rounds.is_held() && can_wait(&looked);
-    if max_wait.is_zero() || turn.is_empty() || (is_enough(&limits, &looked) && !is_held) || cx.partitions.is_stopping()
+    if max_wait.is_zero()
+        || turn.is_empty()
+        || (is_enough(&reads.limits, &looked) && !is_held)
+        || cx.partitions.is_stopping()
     {
-        return Gathered { looked, is_fresh: false };
+        return looked;
     }
     // The end of a transaction can release records that are hours old.
-    let is_fresh = limits.upto != ReadLimit::Stable && looked.iter().all(|one| one.seen().is_at_end);
+    reads.local.is_fresh = reads.limits.upto != ReadLimit::Stable && looked.iter().all(|one| one.seen().is_at_end);
     let deadline = cx.host.clock.monotonic() + max_wait;
     let mut timer = cx.host.tasks.sleep_until(deadline);
     // The consumers of a follower see a record only when the follower has learnt that it is committed.
@@ -242,11 +251,12 @@ async fn look_or_wait(
         }
         // A newly watched partition may have changed before the watch began.
         let is_late = !turn.rest(&looked, Looked::seen)
-            && !is_enough(&limits, &looked)
+            && !is_enough(&reads.limits, &looked)
             && tokio::select! {
                 biased;
                 () = turn.changed() => false,
-                () = remote.ended() => false,
+                () = reads.remote.ended() => false,
+                () = reads.local.loaded() => false,
                 () = &mut timer => true,
                 // A follower sends another request when it has a partition to add.
                 () = call.peer.pipeline.until_followed(call.slot), if follower.is_some() => true,
@@ -257,9 +267,9 @@ async fn look_or_wait(
         if turn.is_incremental() {
             looked = take(cx, call, turn, rack).await;
         }
-        look_all(&limits, &mut looked, &mut remote);
-        if is_late || is_enough(&limits, &looked) || cx.partitions.is_stopping() {
-            return Gathered { looked, is_fresh };
+        look_all(reads, &mut looked);
+        if is_late || is_enough(&reads.limits, &looked) || cx.partitions.is_stopping() {
+            return looked;
         }
     }
 }
@@ -290,7 +300,8 @@ fn can_wait(looked: &[Looked]) -> bool {
         && !looked.iter().any(|one| one.look.is_urgent())
 }
 
-fn look_all(limits: &Limits, looked: &mut [Looked], remote: &mut RemoteReads<'_>) {
+fn look_all(FetchReads { limits, local, remote }: &mut FetchReads<'_>, looked: &mut [Looked]) {
+    local.begin_look();
     let mut left = limits.max_bytes;
     let mut any = false;
     for one in looked {
@@ -299,9 +310,11 @@ fn look_all(limits: &Limits, looked: &mut [Looked], remote: &mut RemoteReads<'_>
         let reading = reading(spec, limits.upto, left, !any);
         let found = one.place.as_ref().map_err(|code| *code);
         let read = found.and_then(|place| {
-            one.look.renew(&place.partition, spec, reading, (limits.replicas, one.withheld))?;
+            if one.look.renew(&place.partition, spec, limits.replicas, one.withheld)? {
+                local.read(&place.partition, reading, &mut one.look)?;
+            }
             match one.look.tiered {
-                Tiered::Awaited => remote.complete(&place.partition, reading, &mut one.look),
+                Tiered::Awaited => remote.complete(&place.partition, reading, &mut one.look, local),
                 Tiered::No | Tiered::Read(_) => Ok(()),
             }
         });
@@ -313,11 +326,27 @@ fn look_all(limits: &Limits, looked: &mut [Looked], remote: &mut RemoteReads<'_>
     }
 }
 
-/// Loads uncached data on the directory's thread, so that sending never waits for the disk.
-async fn read_cold_ahead(cx: &RequestContext, looked: &[Looked]) {
-    for one in looked {
-        if let (Ok(place), Some(slice)) = (&one.place, &one.look.slice) {
-            read_ahead(&cx.host, &place.partition, slice).await;
+/// Waits for the partitions that the last look has left out, as far as the reader expects their records. As in Kafka, a
+/// consumer gets no empty response while there are records, and a reader that wants no long poll gets all partitions.
+/// Backups and mirrors rely on the first rule: they take an empty response for a gap in a compacted log.
+async fn await_cold(
+    cx: &RequestContext,
+    request: &FetchRequest<'_>,
+    reads: &mut FetchReads<'_>,
+    looked: &mut [Looked],
+) {
+    let wants_all = request.max_wait_ms <= 0 || request.replica_id == DEBUGGING_REPLICA;
+    // Producers wait for a follower's next fetch, and a follower that sends none for seconds counts as cut off.
+    if follower(request).is_some() && !wants_all {
+        return;
+    }
+    let mut linger = cx.host.tasks.sleep_until(cx.host.clock.monotonic() + COLD_LINGER);
+    while reads.local.has_missed() {
+        let may_respond = !wants_all && looked.iter().any(|one| one.look.size() > 0 || one.look.is_urgent());
+        tokio::select! {
+            biased;
+            () = &mut linger, if may_respond => return,
+            () = reads.local.loaded() => look_all(reads, looked),
         }
     }
 }

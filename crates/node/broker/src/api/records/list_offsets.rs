@@ -8,9 +8,10 @@ use crate::api::records::{fetch, led, outcome, replica};
 use crate::partitions::TopicReplicas;
 use crate::partitions::hand_over::{self, ANNOUNCEMENT};
 use crate::peers::replica_reads::PURGED_END;
-use crate::storage::threads::on_directory_thread;
+use crate::partitions::reads;
 use crate::tier::fetch::{RemoteFault, RemoteReader};
 use futures_util::future::join_all;
+use ottla_log::View;
 use ottla_messages::list_offsets::{
     self, ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
@@ -240,11 +241,10 @@ fn is_end_known(call: &Call<'_, ListOffsetsRequest<'_>>, partition: &Partition) 
     }
 }
 
-/// Looks a time up on the thread of the directory: index and batch may have to come from the disk.
+/// Looks a time up in the local log. That is heavy work, because it may decompress a batch.
 async fn search(cx: &RequestContext, partition: &Partition, mark: Mark) -> Outcome {
-    let view = partition.view().clone();
-    let dir = view.log_dir().clone();
-    let search = move || match mark {
+    cx.host.before_heavy_work().await;
+    let search = move |view: &View| match mark {
         Mark::At(timestamp) => view.offset_for_timestamp(timestamp),
         Mark::MaxTimestamp => view.offset_of_max_timestamp(),
         Mark::PurgedEnd
@@ -254,5 +254,5 @@ async fn search(cx: &RequestContext, partition: &Partition, mark: Mark) -> Outco
         | Mark::LatestTiered
         | Mark::EarliestPendingUpload => Ok(None),
     };
-    on_directory_thread(&cx.host, &dir, search).await.map_err(|error| outcome::read(&error))
+    reads::search(partition.view(), search).await.map_err(|error| outcome::read(&error))
 }

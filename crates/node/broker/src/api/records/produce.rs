@@ -156,6 +156,10 @@ async fn submit_topic<'a>(
     for data in &topic.partition_data {
         let admitted = match &found {
             Ok(hosted) => {
+                if admission::is_heavy(call, hosted, data) {
+                    // The request is still at `Stage::Working`, so no later batch of the connection can overtake this one.
+                    cx.host.before_heavy_work().await;
+                }
                 let checked = match &conditions {
                     None => admission::check(cx, call, hosted, data),
                     Some(conditions) => conditions.check(cx, call, data, &mut request.asking_since).await,

@@ -22,6 +22,8 @@ use std::time::Duration;
 
 /// Time limit for creating a missing topic.
 const AUTO_CREATE_MAX: Duration = Duration::from_secs(10);
+/// Describing this many partitions is heavy work.
+const HEAVY_PARTITIONS: usize = 2_000;
 
 type Asking<'a> = Call<'a, MetadataRequest<'a>>;
 type ResponseTopic<'a> = MetadataResponseTopic<'a>;
@@ -31,7 +33,12 @@ pub(crate) async fn handle<'a>(cx: &RequestContext, call: Asking<'a>) -> Metadat
     let request = &call.request;
     let topics = match wanted(&call) {
         Wanted::Invalid(code) => return invalid(request, code),
-        Wanted::All => all(cx, &call),
+        Wanted::All => {
+            if has_many_partitions(&cx.cluster.image()) {
+                cx.host.before_heavy_work().await;
+            }
+            all(cx, &call)
+        }
         Wanted::Named(names) => named(cx, &call, &names).await,
         Wanted::Identified(ids) => identified(cx, &call, &ids),
     };
@@ -81,6 +88,10 @@ fn invalid<'a>(request: &MetadataRequest<'_>, code: ErrorCode) -> MetadataRespon
     let named = topics.map(|topic| (topic.name.clone().unwrap_or_default().into_owned(), topic.topic_id));
     let topics = named.map(|(name, id)| ResponseTopic { topic_id: id, is_internal: false, ..error(&name, code) });
     MetadataResponse { topics: topics.collect(), error_code: code.code(), ..MetadataResponse::default() }
+}
+
+fn has_many_partitions(image: &Image) -> bool {
+    image.topics().try_fold(HEAVY_PARTITIONS, |left, topic| left.checked_sub(topic.partitions.len())).is_none()
 }
 
 /// Topics that the caller may not see are left out.

@@ -122,7 +122,7 @@ impl Peers for Network {
                 }
             }
         };
-        self.0.host.tasks.spawn("raft request", Box::pin(exchange));
+        self.0.host.tasks.spawn_control("raft request", Box::pin(exchange));
     }
 }
 

@@ -1,8 +1,8 @@
 //! Builds a batch of dead letters. Headers name the record; its key and value are copied on request.
 
 use super::RECORDS_MAX;
-use crate::partitions::read_ahead;
-use crate::shares::reader::{Downloaded, Reader, Stop, reading};
+use crate::partitions::reads;
+use crate::shares::reader::{Downloaded, LoadedRecords, Reader, Stop, reading};
 use crate::shares::services::Services;
 use ottla_replica::{Partition, ReadLimit};
 use ottla_share::{DeadLetters, Reason, Source};
@@ -10,6 +10,7 @@ use ottla_wire::batch::{BatchBuilder, HEADER_SIZE, Header, NewRecord};
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// A batch takes no further letter at this size.
 const BATCH_BYTES: usize = 1 << 20;
@@ -21,7 +22,7 @@ const HEADER_OVERHEAD: usize = 4;
 pub(super) struct Origin<'a> {
     pub(super) services: &'a Services,
     pub(super) group: &'a str,
-    pub(super) partition: &'a Partition,
+    pub(super) partition: &'a Arc<Partition>,
 }
 
 /// A batch of letters.
@@ -133,18 +134,17 @@ impl Origin<'_> {
     /// Returns a reader that has the batch with `offset` in memory, if it can be read.
     async fn reader_at(&self, offset: Offset) -> Reader<'_> {
         let remote = self.services.remote.as_deref();
-        let mut reader = Reader::new(self.partition, remote, ReadLimit::Watermark, None);
-        match (reader.seek(offset), reader.stop.take(), remote) {
-            (None, Some(Stop::Cold(slice)), _) => {
-                read_ahead(&self.services.host, self.partition, &slice).await;
-                return Reader::new(self.partition, remote, ReadLimit::Watermark, Some(slice.first_offset));
-            }
-            (None, Some(Stop::Remote(from)), Some(remote)) => {
-                let outcome =
-                    Box::pin(remote.read_with_aborted(self.partition, reading(from, ReadLimit::Watermark))).await;
-                reader.downloaded = Some(Downloaded { from, outcome });
-            }
-            _ => {}
+        let outcome = reads::read(self.partition, reading(offset, ReadLimit::Watermark)).await;
+        if let Ok(records) = &outcome {
+            // This loads the transaction indexes. The reader reads them again if it needs them, and reports any error.
+            let end = records.slice.end_offset;
+            drop(reads::search(self.partition.view(), move |view| view.aborted_transactions(offset, end)).await);
+        }
+        let loaded = LoadedRecords { from: offset, outcome };
+        let mut reader = Reader::new(self.partition, remote, ReadLimit::Watermark, Some(loaded));
+        if let (None, Some(Stop::Remote(from)), Some(remote)) = (reader.seek(offset), reader.stop.take(), remote) {
+            let outcome = Box::pin(remote.read_with_aborted(self.partition, reading(from, ReadLimit::Watermark))).await;
+            reader.downloaded = Some(Downloaded { from, outcome });
         }
         reader
     }

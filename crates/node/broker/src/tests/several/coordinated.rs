@@ -46,7 +46,7 @@ pub(super) async fn commit_at(cluster: &Cluster, broker: usize, group: &str, com
 }
 
 /// Returns the offset of a group; None if the coordinator refuses.
-async fn offset(cluster: &Cluster, group: &str) -> Option<i64> {
+pub(super) async fn offset(cluster: &Cluster, group: &str) -> Option<i64> {
     let reply =
         cluster.call(1, 7, &OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() }).await;
     Some(reply.body().expect("a whole response").topics.first()?.partitions[0].committed_offset)

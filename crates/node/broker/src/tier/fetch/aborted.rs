@@ -1,6 +1,7 @@
 //! Finds the aborted transactions among remote records. Their markers may be in any later segment, remote or local.
 
 use super::{Miss, RemoteReader};
+use crate::partitions::reads;
 use crate::tier::{name_of, segment_ref};
 use ottla_log::AbortedTransaction;
 use ottla_replica::Partition;
@@ -29,7 +30,8 @@ impl RemoteReader {
         log: &RemoteLog,
         offsets: &Range<Offset>,
     ) -> Result<Vec<AbortedTransaction>, Miss> {
-        let local = partition.view().local_aborted(offsets.start, offsets.end)?;
+        let Range { start, end } = *offsets;
+        let local = reads::search(partition.view(), move |view| view.local_aborted(start, end)).await?;
         let lineage = Lineage::of(partition.view());
         let mut found = Vec::new();
         let mut from = offsets.start;

@@ -1,11 +1,10 @@
 //! Reads the partitions of the metadata topic that one broker leads, and applies their committed records.
 
 use super::work::Work;
+use crate::partitions::reads;
 use crate::peers::brokers::Brokers;
-use crate::storage::threads::on_directory_thread;
 use crate::tier::TopicError;
 use futures_util::future::join_all;
-use ottla_host::disk::read_exact_at;
 use ottla_messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use ottla_metadata::image::NO_LEADER;
 use ottla_metadata::internal::REMOTE_LOG_METADATA;
@@ -156,17 +155,8 @@ async fn read_once(work: &Work, partition: &Arc<Partition>) -> Result<(), TopicE
     let end = partition.watermark();
     let options =
         ReadOptions { from: position.next, max_bytes: READ_BYTES_MAX, at_least_one: true, upto: ReadLimit::Watermark };
-    let slice = partition.read(options).map_err(TopicError::local)?;
-    let Some(file) = slice.file.clone() else { return take(work, shard, &Fetched::Batches { bytes: &[], end }) };
-    let mut bytes = vec![0; slice.length as usize];
-    let at = slice.position;
-    let read = move || read_exact_at(&*file, &mut bytes, at).map(|()| bytes);
-    let bytes = on_directory_thread(&work.host, view.log_dir(), read).await.map_err(TopicError::local)?;
-    if slice.is_valid() {
-        take(work, shard, &Fetched::Batches { bytes: &bytes, end })
-    } else {
-        Err(TopicError::Leaderless)
-    }
+    let bytes = reads::copy(partition, options).await.map_err(TopicError::local)?.ok_or(TopicError::Leaderless)?;
+    take(work, shard, &Fetched::Batches { bytes: &bytes, end })
 }
 
 fn take(work: &Work, shard: PartitionIndex, fetched: &Fetched<'_>) -> Result<(), TopicError> {

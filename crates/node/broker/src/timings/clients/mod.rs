@@ -4,6 +4,7 @@
 //! move to the broker's [`Roster`] at intervals, when somebody reads it, and when the connection ends.
 
 pub(crate) mod listing;
+mod loads;
 mod presence;
 mod roster;
 mod series;
@@ -13,13 +14,17 @@ mod tests;
 mod usage;
 pub(crate) mod zones;
 
+pub(crate) use loads::DiskTimes;
+use loads::LoadLedger;
 use ottla_host::{Host, Monotonic};
+use ottla_metadata::condition::Saturation;
 use ottla_metadata::settings::config::subnets::RackSubnets;
 use parking_lot::{Mutex, MutexGuard};
 use presence::Report;
 pub(crate) use presence::{Presence, Software, Volume};
 use roster::Roster;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Telemetry;
@@ -47,6 +52,7 @@ struct State {
 #[derive(Default)]
 struct Counted {
     roster: Roster,
+    loads: LoadLedger,
     /// None until somebody asks for it.
     usage: Option<Usage>,
     /// None if the broker has no rack.
@@ -97,11 +103,27 @@ impl Clients {
         self.gather().counted.usage.replace(Usage::default()).unwrap_or_default()
     }
 
-    /// Moves the window of the rates, for as long as the task runs.
-    pub(crate) async fn keep_rates(self: Arc<Clients>) {
+    /// Counts a TLS handshake, which comes before its client has a name.
+    pub(crate) fn note_handshake(&self, address: IpAddr, worked: Duration) {
+        self.state.lock().counted.loads.add_handshake(address, worked);
+    }
+
+    /// Returns the resources that were saturated in the last whole period.
+    pub(crate) fn saturations(&self) -> Vec<Saturation> {
+        self.state.lock().counted.loads.saturations.clone()
+    }
+
+    /// Moves the window of the rates, for as long as the task runs. `disks` returns the times of the log directories.
+    pub(crate) async fn keep_rates(self: Arc<Clients>, disks: impl Fn() -> Vec<DiskTimes>) {
+        let processors = self.host.tasks.processors();
         loop {
+            let begun = self.host.clock.monotonic();
             self.host.sleep(PERIOD).await;
-            self.gather().counted.end_period(self.host.clock.monotonic());
+            let disks = disks();
+            let counted = &mut self.gather().counted;
+            let now = self.host.clock.monotonic();
+            counted.end_period(now);
+            counted.loads.end_period(now.since(begun), processors, disks);
         }
     }
 
@@ -145,6 +167,7 @@ impl Counted {
         if let Some(zones) = &mut self.zones {
             zones.add(report, &self.roster.series, now);
         }
+        self.loads.add(report);
         if report.is_link {
             return None;
         }

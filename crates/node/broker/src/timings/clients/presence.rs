@@ -1,12 +1,14 @@
 //! The name of one connection's client, and what it has written and read since its last report.
 
 use ottla_host::Monotonic;
+use ottla_host::tasks::WorkAccount;
 use ottla_metadata::acl::Principal;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::AddAssign;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Characters that are kept of the name and the version of a library.
 const NAME_CHARS_MAX: usize = 64;
@@ -54,6 +56,10 @@ pub(super) struct Report {
     pub(super) stated_rack: Option<Arc<str>>,
     /// Whether it is a link between nodes that has not written or read as a client.
     pub(super) is_link: bool,
+    /// The thread time that its requests have taken.
+    pub(super) worked: Duration,
+    /// Bytes that were loaded from disks for its fetches.
+    pub(super) bytes_loaded: u64,
 }
 
 /// The counts of one connection. Only a report competes with the connection for this leaf lock.
@@ -66,6 +72,8 @@ struct State {
     /// None before the first request after the login.
     unreported: Option<Report>,
     is_node: bool,
+    /// None without a connection.
+    account: Option<Arc<WorkAccount>>,
 }
 
 impl Software {
@@ -103,6 +111,8 @@ impl Presence {
             replicated: BTreeMap::new(),
             stated_rack: None,
             is_link: false,
+            worked: Duration::ZERO,
+            bytes_loaded: 0,
         });
     }
 
@@ -119,9 +129,22 @@ impl Presence {
         self.0.lock().software.clone().unwrap_or_default()
     }
 
-    /// Leaves the connection out of the roster, unless it also writes or reads as a client.
+    /// Leaves the connection out of the roster, unless it also writes or reads as a client. Producers wait for a follower, so
+    /// its connection never waits behind heavy work.
     pub(crate) fn set_node(&self) {
-        self.0.lock().is_node = true;
+        let mut state = self.0.lock();
+        state.is_node = true;
+        state.account.iter().for_each(|account| account.keep_live());
+    }
+
+    /// Takes the account of the connection's task.
+    pub(crate) fn set_account(&self, account: Arc<WorkAccount>) {
+        self.0.lock().account = Some(account);
+    }
+
+    /// Counts bytes that were loaded from a disk.
+    pub(crate) fn add_loaded(&self, bytes: u64) {
+        self.0.lock().unreported.iter_mut().for_each(|report| report.bytes_loaded += bytes);
     }
 
     /// Counts batches of `topic`.
@@ -151,6 +174,7 @@ impl Presence {
     pub(super) fn report(&self) -> Option<Report> {
         let mut state = self.0.lock();
         let is_node = state.is_node;
+        let worked = state.account.as_ref().map(|account| account.take_worked()).unwrap_or_default();
         let report = state.unreported.as_mut()?;
         Some(Report {
             name: report.name.clone(),
@@ -158,6 +182,8 @@ impl Presence {
             topics: std::mem::take(&mut report.topics),
             replicated: std::mem::take(&mut report.replicated),
             stated_rack: report.stated_rack.clone(),
+            worked,
+            bytes_loaded: std::mem::take(&mut report.bytes_loaded),
             ..*report
         })
     }

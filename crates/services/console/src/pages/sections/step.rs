@@ -44,7 +44,7 @@ impl Step {
             | Kind::BrokerBehindMetadata
             | Kind::DiskMoveFailed => own("See the broker"),
             Kind::QuorumIncomplete | Kind::ControllerWithoutVote => to("See the quorum", "/brokers"),
-            Kind::BrokerSlow | Kind::CertificateExpiring => to("Compare brokers", "/brokers"),
+            Kind::BrokerSlow | Kind::BrokerSaturated | Kind::CertificateExpiring => to("Compare brokers", "/brokers"),
             Kind::BrokerDown if finding.affected.is_empty() => own("See the broker"),
             Kind::BrokerDown | Kind::BrokerSilent | Kind::BrokerOutOfSync => own("See its partitions"),
             Kind::DiskFailed | Kind::DiskHung | Kind::DiskFull | Kind::DiskFilling => own("See its topics"),

@@ -88,7 +88,7 @@ async fn next_turn() {
 }
 
 #[test]
-fn a_member_runs_on_the_workers_while_it_is_heavy_and_stays_in_its_shard() {
+fn a_member_runs_on_the_workers_while_its_turns_are_long_and_stays_in_its_shard() {
     let runtime = Runtime::start_sharded(WORKERS).unwrap();
     let (sender, ids) = channel();
     let member = async move {
@@ -198,7 +198,7 @@ fn connections_are_served_while_two_threads_of_a_shard_wait_for_a_disk() {
     let mut clients = echoes(&host, 2 * SHARDS);
     for _ in 0..2 {
         // The member with the number 0 is in the first shard, however many are in use.
-        Member::join(runtime.shards.clone().unwrap(), 0, Box::pin(block(is_freed.clone(), blocked.clone())));
+        Member::join(runtime.shards.clone().unwrap(), 0, None, Box::pin(block(is_freed.clone(), blocked.clone())));
     }
     (0..2).for_each(|_| blocks.recv_timeout(PATIENCE).unwrap());
     let responded = thread::spawn(move || all_respond(&mut clients)).join();

@@ -1,16 +1,18 @@
 //! Linux's own calls for files, sockets and processes.
 
+mod cache;
 mod mount;
 
-pub(crate) use crate::real::syscall::linux::{pages_under_writeback, start_writeback};
+pub(crate) use crate::real::syscall::linux::start_writeback;
+pub(crate) use cache::{can_refuse_to_wait, is_path_cached, is_range_cached, pages_under_writeback, read_cached};
 pub(crate) use mount::mount_id;
 
 use rustix::fs::{Advice, FallocateFlags, OFlags, fadvise, fcntl_getfl, fcntl_setfl};
-use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
+use rustix::io::{Errno, retry_on_intr};
 use rustix::process::Signal;
 use rustix::time::ClockId;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, IoSliceMut};
+use std::io;
 use std::num::NonZeroU64;
 use std::os::fd::BorrowedFd;
 use std::os::linux::net::SocketAddrExt;
@@ -56,11 +58,6 @@ pub(crate) fn reserve(file: &File, len: u64) -> io::Result<()> {
 
 pub(crate) fn start_read_ahead(file: &File, at: u64, len: u64) -> io::Result<()> {
     Ok(fadvise(file, at, NonZeroU64::new(len), Advice::WillNeed)?)
-}
-
-/// A file system that refuses the flag, such as tmpfs, has no device to wait for.
-pub(crate) fn is_byte_cached(file: &File, at: u64) -> bool {
-    rustix::io::preadv2(file, &mut [IoSliceMut::new(&mut [0])], at, ReadWriteFlags::NOWAIT) != Err(Errno::AGAIN)
 }
 
 /// Drops the clean pages of a range from the page cache.

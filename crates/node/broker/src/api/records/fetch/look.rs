@@ -4,6 +4,7 @@ use crate::api::context::{FetchError, Partition, ReadError, ReadLimit, ReadOptio
 use crate::api::records::outcome;
 use crate::api::serving::sessions::{Item, Seen, Spec, Told};
 use crate::partitions::TopicReplicas;
+use crate::partitions::reads::LocalRecords;
 use bytes::Bytes;
 use ottla_host::Monotonic;
 use ottla_messages::fetch::{AbortedTransaction, EpochEndOffset};
@@ -153,14 +154,14 @@ impl Look {
         self.code != ErrorCode::NONE || self.diverging.is_some() || self.preferred.is_some()
     }
 
-    /// Reads a partition according to `spec`.
+    /// Checks the reader's position, and takes the offsets of the log. Returns whether the reader may get records.
     pub(super) fn renew(
         &mut self,
         partition: &Partition,
         spec: &Spec,
-        reading: ReadOptions,
-        (replicas, withheld): (Replicas, Option<Withheld>),
-    ) -> Result<(), ErrorCode> {
+        replicas: Replicas,
+        withheld: Option<Withheld>,
+    ) -> Result<bool, ErrorCode> {
         let serves = match replicas {
             Replicas::Leader => partition.leads(),
             Replicas::All => partition.is_readable(),
@@ -170,7 +171,7 @@ impl Look {
         *self = Look::without_records(partition);
         if let Some(withheld) = withheld {
             self.preferred = if let Withheld::Nearer(replica) = withheld { Some(replica) } else { None };
-            return Ok(());
+            return Ok(false);
         }
         if spec.offset == i64::MAX
             && spec.last_fetched_epoch >= 0
@@ -180,29 +181,27 @@ impl Look {
             let found = divergence(partition, spec);
             let look = found.map_or_else(Look::failed, |diverging| Look { diverging, ..Look::failed(ErrorCode::NONE) });
             *self = Look { told: Told { watermark: watermark.0, ..self.told }, ..look };
-            return Ok(());
+            return Ok(false);
         }
         self.diverging = divergence(partition, spec)?;
-        if self.diverging.is_some() { Ok(()) } else { self.read_local(partition, reading) }
+        Ok(self.diverging.is_none())
     }
 
-    /// Adds the local records, or notes that they are remote.
-    pub(super) fn read_local(&mut self, partition: &Partition, reading: ReadOptions) -> Result<(), ErrorCode> {
-        let read = partition.read(reading).and_then(|slice| {
-            if reading.upto == ReadLimit::Stable {
-                self.aborted = Some(aborted(partition, &slice)?);
-            }
-            self.slice = Some(slice);
-            Ok(())
-        });
-        match read {
-            Ok(()) => self.tiered = Tiered::No,
+    pub(super) fn take_records(&mut self, records: LocalRecords) {
+        self.aborted = records.aborted.as_deref().map(listed);
+        self.slice = Some(records.slice);
+        self.tiered = Tiered::No;
+    }
+
+    /// Notes that the records are remote, or returns the code of another error.
+    pub(super) fn take_error(&mut self, error: &FetchError, reading: ReadOptions) -> Result<(), ErrorCode> {
+        match error {
             // A follower does not copy remote records: it starts behind them.
-            Err(FetchError::Read(ReadError::Tiered { .. })) if reading.upto == ReadLimit::End => {
+            FetchError::Read(ReadError::Tiered { .. }) if reading.upto == ReadLimit::End => {
                 self.code = ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE;
             }
-            Err(FetchError::Read(ReadError::Tiered { .. })) => self.tiered = Tiered::Awaited,
-            Err(error) => return Err(outcome::fetch(&error)),
+            FetchError::Read(ReadError::Tiered { .. }) => self.tiered = Tiered::Awaited,
+            error => return Err(outcome::fetch(error)),
         }
         Ok(())
     }
@@ -261,14 +260,6 @@ pub(super) fn note_progress(
         NotFollower::Unassigned if spec.current_leader_epoch >= 0 => ErrorCode::UNKNOWN_LEADER_EPOCH,
         NotFollower::Unassigned | NotFollower::Outdated => ErrorCode::NOT_LEADER_OR_FOLLOWER,
     })
-}
-
-/// Returns the aborted transactions in the slice. All of its transactions were complete and indexed when it was read.
-fn aborted(partition: &Partition, slice: &Slice) -> Result<Vec<AbortedTransaction>, ReadError> {
-    if slice.is_empty() {
-        return Ok(Vec::new());
-    }
-    Ok(listed(&partition.view().aborted_transactions(slice.first_offset, slice.end_offset)?))
 }
 
 /// Returns aborted transactions as a response lists them.

@@ -1,5 +1,6 @@
 //! The reads from remote storage within one fetch. A look never waits for them: it takes what has arrived.
 
+use super::local::LocalReads;
 use super::look::{Look, Tiered, listed};
 use crate::api::context::{Partition, ReadLimit, ReadOptions};
 use crate::tier::fetch::{Remote, RemoteFault, RemoteReader};
@@ -50,6 +51,7 @@ impl<'a> RemoteReads<'a> {
         partition: &Arc<Partition>,
         reading: ReadOptions,
         look: &mut Look,
+        local: &mut LocalReads<'_>,
     ) -> Result<(), ErrorCode> {
         match self.outcome(partition, reading) {
             Some(Ok(Remote::Records(records))) => {
@@ -60,7 +62,7 @@ impl<'a> RemoteReads<'a> {
                 look.tiered = Tiered::Read(records.bytes.clone());
                 Ok(())
             }
-            Some(Ok(Remote::Passed(from))) => look.read_local(partition, ReadOptions { from: *from, ..reading }),
+            Some(Ok(Remote::Passed(from))) => local.read(partition, ReadOptions { from: *from, ..reading }, look),
             None | Some(Err(RemoteFault::Later)) => Ok(()),
             Some(Err(fault)) => Err(fault.code()),
         }

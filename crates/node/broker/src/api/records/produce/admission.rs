@@ -12,9 +12,13 @@ use bytes::Bytes;
 use ottla_messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use ottla_metadata::acl::{Operation, Resource};
 use ottla_wire::ErrorCode;
-use ottla_wire::batch::{BatchError, DoorRules, SharedBatch, ValidBatch};
-use ottla_wire::codec::Compression;
+use ottla_wire::batch::{BatchError, BatchHeader, DoorRules, SharedBatch, ValidBatch};
+use ottla_wire::codec::{Codec, Compression};
 use std::sync::Arc;
+
+/// From these sizes on, recompressing or decompressing the batches of a request is worth a move to another thread.
+const HEAVY_RECOMPRESSED_REQUEST: usize = 8 << 10;
+const HEAVY_COMPRESSED_REQUEST: usize = 128 << 10;
 
 /// A batch that may go into its partition's queue.
 pub(super) struct Admitted<'t> {
@@ -52,6 +56,20 @@ pub(super) fn count_batch(topic: &TopicReplicas, data: &PartitionProduceData<'_>
         count(&topic.meters.produce_failures, 1);
         count(&topic.meters.bytes_rejected, data.records.map_or(0, |records| records.len()) as u64);
     }
+}
+
+/// Returns whether [`check`] is heavy work. The size of the request decides, because many small batches add up.
+pub(super) fn is_heavy(
+    call: &Call<'_, ProduceRequest<'_>>,
+    topic: &TopicReplicas,
+    data: &PartitionProduceData<'_>,
+) -> bool {
+    let header = || BatchHeader::read(data.records?.bytes()).ok();
+    call.frame.len() >= HEAVY_RECOMPRESSED_REQUEST
+        && header().and_then(|header| header.codec()).is_some_and(|codec| {
+            topic.rules.recompression(codec).is_some()
+                || (codec != Codec::None && call.frame.len() >= HEAVY_COMPRESSED_REQUEST)
+        })
 }
 
 /// Validates the batch for one partition.
