@@ -176,7 +176,10 @@ async fn submit_topic<'a>(
                     request.openings.push(Opening { partition, batch, acks, at });
                 }
                 let is_idempotent = batch.get().has_producer_id();
-                if is_idempotent && batch.get().base_sequence() == 0 && batch.get().producer_epoch().0 == 0 {
+                if is_idempotent
+                    && batch.get().base_sequence() == 0
+                    && (batch.get().producer_epoch().0 == 0 || !batch.get().is_transactional())
+                {
                     cx.coordinators.ids.note_first_batch(call.creator(), batch.get().producer_id());
                 }
                 call.peer.writes.begin_storing(call.slot, partition);

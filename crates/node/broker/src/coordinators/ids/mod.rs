@@ -114,7 +114,7 @@ impl IdBudget {
         self.admit(IdKind::Producers, creator, Addition::NewId(PRODUCER_STATE_BYTES), 0)
     }
 
-    /// Notes a batch with sequence and epoch 0, whose producer may have its id from a broker with more room.
+    /// Notes a batch with sequence 0, whose producer may have its id from a broker with more room.
     /// Only the log refuses the batch, because it knows its producers and keeps their later batches behind a refused one.
     #[cold]
     pub(crate) fn note_first_batch(&self, creator: IdCreator<'_>, producer: ProducerId) {

@@ -36,6 +36,10 @@ impl DeferredBatches {
         if of_producer.count() >= OF_PRODUCER_MAX || self.0.contains(&batch) {
             return false;
         }
+        // The batches behind this one are in flight again, and must not be stored before it.
+        self.0.retain(|other| {
+            other.producer != batch.producer || other.epoch != batch.epoch || other.sequence < batch.sequence
+        });
         if self.0.len() >= DEFERRED_MAX {
             self.0.pop_front();
         }

@@ -116,6 +116,20 @@ fn new_producers_wait_at_the_bound_while_known_ones_keep_their_order_and_their_r
 }
 
 #[test]
+fn no_batch_of_an_expired_producer_overtakes_another_when_the_bound_lifts() {
+    holds(async |sim| {
+        let scene = with_share(sim, "5120").await;
+        let [jobs, shop] = ["jobs", "shop"].map(|id| Application(&scene, id));
+        first_refused(async |id| jobs.write(id, 0).await.0).await;
+        set_share(&scene, "3000").await;
+        let attempt = async || [shop.write(100, 7).await.1, shop.write(100, 8).await.1];
+        assert_eq!([attempt().await, attempt().await], [[-1, -1]; 2]);
+        set_share(&scene, "0").await;
+        assert_eq!([attempt().await, attempt().await], [[-1, -1], [25, 26]]);
+    });
+}
+
+#[test]
 fn application_that_leaks_groups_or_members_waits_first_and_known_groups_commit() {
     holds(async |sim| {
         let scene = with_share(sim, "60000").await;
