@@ -297,6 +297,11 @@ impl Link {
 
     /// Begins the work that a response asks for. Returns the bytes of its batches.
     fn answer(&mut self, response: &FetchResponse<'_>, frame: &Bytes, version: ApiVersion) -> usize {
+        // A source responds as soon as one partition has a result, and may have yet to load the records of the others.
+        let is_final = response.responses.iter().flat_map(|topic| &topic.partitions).all(|data| {
+            let is_served = data.error_code == 0 && data.diverging_epoch.epoch < 0 && data.preferred_read_replica < 0;
+            is_served && data.records.is_none_or(|records| records.bytes().is_empty())
+        });
         let mut bytes = 0;
         for topic in &response.responses {
             let ours = if version.can(fetch::TOPIC_IDS) {
@@ -310,7 +315,7 @@ impl Link {
                     Some(Records::Bytes(bytes)) if !bytes.is_empty() => frame.slice_ref(bytes),
                     Some(Records::Bytes(_) | Records::Elsewhere { .. }) | None => Bytes::new(),
                 };
-                let is_first = bytes == 0;
+                let is_first = bytes == 0 && (is_final || !batches.is_empty());
                 bytes += batches.len();
                 if let Some(held) =
                     self.take_out(PartitionId { topic: ours, index: PartitionIndex(data.partition_index) })
