@@ -18,6 +18,7 @@ mod removed;
 mod reports;
 mod role;
 mod stalls;
+mod tail;
 #[cfg(test)]
 mod tests;
 mod tier;
@@ -83,6 +84,8 @@ pub struct Partition {
     /// Of consumers, and of followers.
     lowest_reads: [stalls::LowestRead; 2],
     absences: deletions::Absences,
+    /// The monotonic time in nanoseconds until which the log's last page counts as cached.
+    tail_cached_until: AtomicU64,
     waiting: Waiting,
 }
 
@@ -134,6 +137,7 @@ impl Partition {
             durability: Durability::new(&log),
             queue: WriteQueue::new(log, replica),
             reports: Reports::default(),
+            tail_cached_until: AtomicU64::new(0),
             lowest_reads: Default::default(),
             absences: deletions::Absences::default(),
             waiting: Waiting::default(),

@@ -1,14 +1,14 @@
 //! Reads a log without blocking a worker. Each read is first tried without waiting for the disk. After a miss, the whole
 //! operation runs again on a reader thread of the log's directory, with its lookups in the indexes.
 
-use ottla_host::cold::without_waiting;
+use ottla_host::cold::{ReaderPool, without_waiting};
 use ottla_host::disk::read_exact_at;
 use ottla_log::{AbortedTransaction, ReadError, Slice, View};
 use ottla_replica::{FetchError, Partition, ReadLimit, ReadOptions};
 use std::sync::Arc;
 
 /// Bytes that a thread loads before the next reader has its turn. This bounds the reads that a write finds in the disk's queue.
-const LOAD_BYTES: usize = 512 << 10;
+const LOAD_BYTES: u32 = 512 << 10;
 
 /// Batches of the local log.
 #[derive(Clone)]
@@ -26,7 +26,7 @@ pub(crate) async fn search<T: Send + 'static>(view: &Arc<View>, find: impl Fn(&V
         return found;
     }
     let own = view.clone();
-    on_reader_thread(view, move || find(&own)).await
+    view.log_dir().readers().run(view.log_dir().host(), move || find(&own)).await
 }
 
 /// Finds records, which may themselves be cold. Returns None if finding them needs the disk.
@@ -43,23 +43,14 @@ pub(crate) fn try_read(partition: &Partition, reading: ReadOptions) -> Option<Lo
 
 /// Finds records and loads them into the page cache.
 pub(crate) async fn load(partition: &Arc<Partition>, reading: ReadOptions) -> LocalRead {
-    let own = partition.clone();
-    let records = on_reader_thread(partition.view(), move || locate(&own, reading)).await?;
-    let Slice { file: Some(file), position, length, .. } = &records.slice else { return Ok(records) };
-    let end = position + u64::from(*length);
-    for at in (*position..end).step_by(LOAD_BYTES) {
-        let file = file.clone();
-        let load = move || file.read_ahead(at, (end - at).min(LOAD_BYTES as u64));
-        on_reader_thread(partition.view(), load).await.map_err(ReadError::Io)?;
-    }
-    Ok(records)
+    load_by(partition.view().log_dir().readers(), partition, reading).await
 }
 
-/// Returns records once they are in the page cache.
+/// Returns records once they are in the page cache. The broker itself needs them, so they wait for no replay.
 pub(crate) async fn read(partition: &Arc<Partition>, reading: ReadOptions) -> LocalRead {
     match try_read(partition, reading) {
         Some(read) => read,
-        None => load(partition, reading).await,
+        None => load_by(partition.view().log_dir().urgent_readers(), partition, reading).await,
     }
 }
 
@@ -81,7 +72,20 @@ fn locate(partition: &Partition, reading: ReadOptions) -> LocalRead {
     Ok(LocalRecords { slice, aborted })
 }
 
-async fn on_reader_thread<T: Send + 'static>(view: &View, read: impl FnOnce() -> T + Send + 'static) -> T {
-    let dir = view.log_dir();
-    dir.readers().run(dir.host(), read).await
+async fn load_by(pool: &ReaderPool, partition: &Arc<Partition>, reading: ReadOptions) -> LocalRead {
+    let host = partition.view().log_dir().host();
+    let own = partition.clone();
+    let first = move || locate(&own, reading).and_then(|records| load_part(&records.slice, 0).map(|()| records));
+    let records = pool.run(host, first).await?;
+    for from in (LOAD_BYTES..records.slice.length).step_by(LOAD_BYTES as usize) {
+        let slice = records.slice.clone();
+        pool.run(host, move || load_part(&slice, from)).await?;
+    }
+    Ok(records)
+}
+
+fn load_part(slice: &Slice, from: u32) -> Result<(), FetchError> {
+    let Some(file) = &slice.file else { return Ok(()) };
+    let length = (slice.length - from).min(LOAD_BYTES);
+    Ok(file.read_ahead(slice.position + u64::from(from), length.into()).map_err(ReadError::Io)?)
 }

@@ -30,11 +30,13 @@ impl LogDir {
     pub async fn watch_for_hangs(self: Arc<Self>) {
         while !self.is_offline() {
             let before = self.write_progress();
-            let reads = self.readers.usage();
+            let reads = [&self.readers, &self.urgent_readers].map(|pool| (pool, pool.usage()));
             let thread = self.host.tasks.offload(&self.lane, Box::new(|| ()));
             let is_thread_busy = self.host.within(LOOK_INTERVAL, thread).await.is_none();
             self.host.sleep(LOOK_INTERVAL).await;
-            let has_waiting_work = is_thread_busy || self.readers.is_stuck_since(reads) || self.has_waiting_writes();
+            let has_waiting_work = is_thread_busy
+                || reads.iter().any(|(pool, usage)| pool.is_stuck_since(*usage))
+                || self.has_waiting_writes();
             if has_waiting_work && self.write_progress() == before {
                 self.await_probe().await;
             }

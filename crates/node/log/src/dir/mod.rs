@@ -122,6 +122,7 @@ pub struct LogDir {
     on_failure: OnceLock<Box<dyn Fn() + Send + Sync>>,
     appends: Appends,
     readers: ReaderPool,
+    urgent_readers: ReaderPool,
     pub(crate) writeback: Arc<Writeback>,
     room: Room,
     pub(crate) losses: losses::Losses,
@@ -166,6 +167,7 @@ impl LogDir {
             replayed,
             writeback: Writeback::new(&lane),
             readers: ReaderPool::new(&lane),
+            urgent_readers: ReaderPool::new(&format!("{lane} urgent")),
             lane,
             meta,
             last_end,
@@ -335,6 +337,12 @@ impl LogDir {
     #[must_use]
     pub fn readers(&self) -> &ReaderPool {
         &self.readers
+    }
+
+    /// Returns the threads for the reads that appends and coordinators wait for. Those must not queue behind a replay.
+    #[must_use]
+    pub fn urgent_readers(&self) -> &ReaderPool {
+        &self.urgent_readers
     }
 
     /// Returns the measurements of appends to the partitions of this directory.

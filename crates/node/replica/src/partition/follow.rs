@@ -64,7 +64,12 @@ impl Partition {
             Box::pin(self.begin_in_batch(&fetched, base)).await?;
             fetched.from = base;
         }
-        if self.view.log_dir().appends().take_long(|| self.clock.monotonic()) {
+        let mut now = self.clock.monotonic();
+        if !fetched.batches.is_empty() && self.has_cold_tail(now) {
+            Box::pin(self.load_tail()).await;
+            now = self.clock.monotonic();
+        }
+        if self.view.log_dir().appends().take_long(|| now) {
             // The thread of the caller has other leaders and requests to serve.
             let this = self.clone();
             return self

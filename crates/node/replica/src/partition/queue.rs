@@ -101,7 +101,7 @@ impl WriteQueue {
         }
     }
 
-    /// Writes what waits: on this thread, or on one of the directory if its appends take long.
+    /// Writes what waits: on this thread, or on one of the directory if the append may wait for the disk.
     pub(super) fn write_queued(&self, partition: &Partition) {
         // Reports need no disk. Each look at the queue comes after the writer was unlocked.
         while !self.submit.has_entries() {
@@ -109,7 +109,8 @@ impl WriteQueue {
                 return;
             }
         }
-        if partition.view.log_dir().appends().take_long(|| partition.clock.monotonic()) {
+        let now = partition.clock.monotonic();
+        if partition.view.log_dir().appends().take_long(|| now) || partition.has_cold_tail(now) {
             self.hand_over(partition);
         } else {
             self.write_here(partition);
@@ -146,7 +147,14 @@ impl WriteQueue {
                 partition.queue.write_here(&partition);
             }
         };
-        let task = async move { tasks.offload(&thread, Box::new(write)).await };
+        let own = partition.this.clone();
+        let task = async move {
+            // All appends of the directory may need that thread, so it waits for no read.
+            if let Some(cold) = own.upgrade().filter(|own| own.has_cold_tail(own.clock.monotonic())) {
+                cold.load_tail().await;
+            }
+            tasks.offload(&thread, Box::new(write)).await;
+        };
         partition.tasks.spawn("append on a thread of the directory", Box::pin(task));
     }
 

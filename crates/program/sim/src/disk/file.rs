@@ -92,6 +92,8 @@ impl File for SimFile {
 
     fn write_at(&self, parts: &[IoSlice<'_>], at: u64) -> io::Result<usize> {
         let mut world = self.writable()?;
+        // Linux reads a page before it changes a part of it.
+        world.evicted.load(self.id, at..at.next_multiple_of(PAGE as u64), &self.path);
         let at = usize::try_from(at).map_err(|_| io::ErrorKind::InvalidInput)?;
         self.check_alignment(parts, at)?;
         let bytes = parts.concat_bytes();

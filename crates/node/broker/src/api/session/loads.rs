@@ -3,7 +3,7 @@
 //! A load outlives the fetch that began it. So a fetch can return its warm partitions at once, and a later fetch finds the
 //! others in the page cache.
 
-use crate::api::context::{Partition, ReadOptions};
+use crate::api::context::{Partition, ReadOptions, Rest};
 use crate::partitions::reads::{self, LocalRead};
 use crate::timings::clients::Presence;
 use ottla_host::Watched;
@@ -38,12 +38,12 @@ pub(crate) struct ColdLoad {
 }
 
 impl ColdLoad {
-    /// Returns whether this is the same read, of a log that was not truncated since. An empty result holds only while the
-    /// log stands still, because backups and mirrors skip to the high watermark of an empty response.
+    /// Returns whether this is the same read, of a log that was not truncated since. A result that is empty or reaches the end
+    /// holds only while the log stands still. It would hide new records, and backups skip to the high watermark of an empty one.
     pub(crate) fn is_of(&self, partition: &Arc<Partition>, reading: ReadOptions) -> bool {
-        let is_empty = matches!(self.result.get(), Some(Ok(records)) if records.slice.is_empty());
+        let is_at_end = matches!(self.result.get(), Some(Ok(records)) if records.slice.is_empty() || records.slice.rest == Rest::None);
         Arc::ptr_eq(&self.partition, partition)
-            && (!is_empty || self.ends == ends_of(partition))
+            && (!is_at_end || self.ends == ends_of(partition))
             && self.reading == reading
             && self.generation == partition.view().generation()
     }

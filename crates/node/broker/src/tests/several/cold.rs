@@ -18,8 +18,8 @@ use std::ops::Range;
 
 const BATCHES: usize = 8;
 const EVERYTHING: Range<u64> = 0..u64::MAX;
-/// A part of the names of the reader threads.
-const READERS: &str = " read ";
+/// A part of the names of the threads that read for fetches.
+const READERS: &str = "data read ";
 
 /// Starts a cluster whose broker 1 leads so many partitions of `t`, with followers on the other brokers.
 async fn start(sim: Sim, count: usize) -> Cluster {
@@ -150,6 +150,21 @@ fn committed_readers_and_queues_skip_aborted_records_of_a_cold_log() {
 }
 
 #[test]
+fn leader_and_follower_append_to_a_quiet_log_while_replays_hold_all_readers() {
+    Sim::run(1, async |sim: Sim| {
+        let cluster = start(sim, 1).await;
+        fill(&cluster, 0).await;
+        cluster.sim.sleep(5 * SECOND).await;
+        for disk in [1, 2].map(|id| cluster.broker(id).disk()) {
+            disk.evict(format!("{DIR}/t-0").as_ref(), 40_000..u64::MAX);
+            disk.stall_lane(READERS, 60 * SECOND);
+        }
+        let reply = cluster.call(1, 9, &produce_request(-1, 0, &batch(&[b"new"]))).await;
+        assert_eq!(reply.body().unwrap().responses[0].partition_responses[0].error_code, 0);
+    });
+}
+
+#[test]
 fn lookup_by_time_reads_a_cold_log() {
     Sim::run(1, async |sim: Sim| {
         let cluster = start(sim, 1).await;
@@ -186,6 +201,6 @@ fn only_records_from_before_a_fetch_are_looked_up_in_the_page_cache() {
         cluster.call(1, 9, &produce_request(-1, 0, &batch(&[b"fresh"]))).await;
         assert_eq!(disk.met().get("cold read"), None);
         cluster.call(1, 11, &fetch_request(BATCHES as i64, 0)).await;
-        assert_eq!(disk.met().get("cold read"), Some(&2), "once before the load, and once after it");
+        assert_eq!(disk.met().get("cold read"), Some(&1));
     });
 }

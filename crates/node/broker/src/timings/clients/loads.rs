@@ -1,7 +1,6 @@
 //! Decides at the end of each period which resources of the broker were saturated, and who used most of each.
 
 use super::presence::Report;
-use ottla_host::cold::READER_THREADS;
 use ottla_log::LogDir;
 use ottla_metadata::condition::{LoadSource, SaturatedResource, Saturation};
 use std::collections::BTreeMap;
@@ -10,13 +9,14 @@ use std::time::Duration;
 
 /// A resource is saturated if it was busy for this part of a period. The rest of a busy thread's time goes to the runtime.
 const BUSY_MIN: f64 = 0.75;
+/// A disk counts as fully busy with so many reads in flight.
+const READS_OF_BUSY_DISK: u32 = 4;
 /// Sources that a period counts by name. At that number, the cheaper half is forgotten.
 const SOURCES_MAX: usize = 1_000;
 
 /// How long a log directory has been busy since the start.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct DiskTimes {
-    /// The average of its reader threads.
     reading: Duration,
     writing: Duration,
 }
@@ -41,7 +41,7 @@ pub(super) struct LoadLedger {
 
 impl DiskTimes {
     pub(crate) fn of(dir: &LogDir) -> DiskTimes {
-        DiskTimes { reading: dir.readers().usage().busy / READER_THREADS, writing: dir.appends().stalled_time() }
+        DiskTimes { reading: dir.readers().usage().busy / READS_OF_BUSY_DISK, writing: dir.appends().stalled_time() }
     }
 }
 

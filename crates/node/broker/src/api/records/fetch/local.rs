@@ -6,7 +6,9 @@ use crate::api::context::{Partition, ReadOptions};
 use crate::api::session::{ClientSession, ColdLoad};
 use crate::partitions::reads::{try_locate, try_read};
 use ottla_host::Monotonic;
+use ottla_replica::fetch::PartitionId;
 use ottla_wire::ErrorCode;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The local reads of one fetch. It allocates nothing while all records are in the page cache.
@@ -14,8 +16,8 @@ pub(super) struct LocalReads<'a> {
     peer: &'a ClientSession,
     /// Whether all records were appended or committed while the request waited, so that they are in the page cache.
     pub(super) is_fresh: bool,
-    /// The loads that the fetch has begun or joined.
-    loads: Vec<Arc<ColdLoad>>,
+    /// The partitions that were cold, each with the loads that the fetch has begun or joined.
+    loads: BTreeMap<PartitionId, Vec<Arc<ColdLoad>>>,
     /// The number of the connection's ended loads when the latest look first left a partition out.
     missed_at: Option<u64>,
     /// Since when the looks have been waiting for a disk.
@@ -24,7 +26,7 @@ pub(super) struct LocalReads<'a> {
 
 impl<'a> LocalReads<'a> {
     pub(super) fn new(peer: &'a ClientSession) -> LocalReads<'a> {
-        LocalReads { peer, is_fresh: false, loads: Vec::new(), missed_at: None, cold_since: None }
+        LocalReads { peer, is_fresh: false, loads: BTreeMap::new(), missed_at: None, cold_since: None }
     }
 
     /// Forgets the partitions that the former look has left out.
@@ -46,10 +48,16 @@ impl<'a> LocalReads<'a> {
         reading: ReadOptions,
         look: &mut Look,
     ) -> Result<(), ErrorCode> {
+        // Each load that ends causes a look, which must not ask the kernel about all other cold partitions again.
+        if !self.loads.is_empty()
+            && let Some(loads) = self.loads.get(&partition.id())
+            && (loads.is_empty() || loads.iter().any(|load| load.is_of(partition, reading)))
+        {
+            return self.read_cold(partition, reading, look);
+        }
         match if self.is_fresh { try_locate(partition, reading) } else { try_read(partition, reading) } {
             Some(Ok(records)) => look.take_records(records),
             Some(Err(error)) => look.take_error(&error, reading)?,
-            None if reading.max_bytes == 0 && !reading.at_least_one => {}
             None => self.read_cold(partition, reading, look)?,
         }
         Ok(())
@@ -64,12 +72,14 @@ impl<'a> LocalReads<'a> {
         look: &mut Look,
     ) -> Result<(), ErrorCode> {
         let ended = self.peer.loads.ended.get();
-        match self.loads.iter().find_map(|load| load.result.get().filter(|_| load.is_of(partition, reading))) {
+        let loads = self.loads.entry(partition.id()).or_default();
+        match loads.iter().find_map(|load| load.result.get().filter(|_| load.is_of(partition, reading))) {
             Some(Ok(records)) => look.take_records(records.clone()),
             Some(Err(error)) => look.take_error(error, reading)?,
+            None if reading.max_bytes == 0 && !reading.at_least_one => {}
             None => {
-                if !self.loads.iter().any(|load| load.is_of(partition, reading)) {
-                    self.loads.extend(self.peer.loads.begin(partition, reading, &self.peer.presence));
+                if !loads.iter().any(|load| load.is_of(partition, reading)) {
+                    loads.extend(self.peer.loads.begin(partition, reading, &self.peer.presence));
                 }
                 self.is_fresh = false;
                 self.missed_at.get_or_insert(ended);
