@@ -1,4 +1,4 @@
-//! Repairs damaged segments from other replicas, one at a time. [`Repair`] states why that loses no record.
+//! Repairs damaged segments from other replicas, one at a time. [`Repair`] states which records that keeps.
 //!
 //! A damaged leader first hands its partition over, so that readers need not wait for the repair.
 
@@ -92,8 +92,8 @@ impl RepairAttempt<'_> {
     async fn run(&self, has_yielded: &mut bool) -> Result<(), RepairError> {
         let intact = self.intact_sources().await?;
         if !*has_yielded && self.partition.leads().is_ok() && intact.iter().any(|id| self.is_in_sync(*id)) {
-            *has_yielded = true;
             self.hand_over().await;
+            *has_yielded = self.partition.leads().is_err();
         }
         let _taken = self.storage.cleaner().take(&self.partition).ok_or(RepairError::Changed)?;
         let end = self.settle().await?;

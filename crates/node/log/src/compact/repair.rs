@@ -1,7 +1,8 @@
 //! Builds replacements for damaged segments from the batches of other replicas. They are swapped in like compacted ones.
 //!
-//! No record is given up: the originals stay until their replacements are complete, verified and synced. The log's end, its
-//! leader epochs and its producers do not change, so the replica stays in sync.
+//! The originals stay until their replacements are complete, verified and synced. The log's end, its
+//! leader epochs and its producers do not change, so the replica stays in sync. A gap in the source of a compacted log counts as
+//! the work of compaction, because nothing in the files can prove otherwise.
 
 use super::output::{CleanedSegment, Output, remove_leftovers};
 use super::work::Group;

@@ -67,6 +67,14 @@ pub enum CopyError {
     /// The log could not be truncated. Either it is unchanged after a shortage, or its directory is offline.
     #[error("truncate the log: {0}")]
     Truncate(#[from] std::io::Error),
+    /// The replica has to be copied anew, and the disk has no room for both copies. The log is unchanged.
+    #[error(
+        "the replica stays out of sync until its disk has room for a second copy of {bytes} bytes; free some space"
+    )]
+    NoRoom {
+        /// The size of the log.
+        bytes: u64,
+    },
     /// The log cannot start behind this remote segment, and is unchanged.
     #[error(transparent)]
     Behind(ottla_log::BehindError),

@@ -40,6 +40,8 @@ pub struct BrokerContext {
     pub(super) active: ActivePartitions,
     /// The partitions with reads since their last [`Partition::take_stalls`]. Lock order: a leaf.
     pub(super) read: Mutex<Vec<Weak<Partition>>>,
+    /// The replicas that are copied anew, with their former sizes. Lock order: after a writer, before the absences.
+    pub(super) new_copies: Mutex<Vec<(Weak<Partition>, u64)>>,
 }
 
 impl BrokerContext {
@@ -56,6 +58,7 @@ impl BrokerContext {
             refused: Mutex::default(),
             active: ActivePartitions::default(),
             read: Mutex::default(),
+            new_copies: Mutex::default(),
         })
     }
 

@@ -91,17 +91,40 @@ impl Partition {
             if this.view.end() != from {
                 return Err(CopyError::Changed);
             }
-            this.begin_fresh_copy(writer, epoch, log_start.min(from).max(Offset(0)))
+            this.claim_room()?;
+            let former = this.set_log_aside(writer, log_start.min(from).max(Offset(0)))?;
+            writer.fresh_copy = Some(Box::new(FreshCopy { epoch, former: Some(former) }));
+            Ok(())
         };
         self.write_on_directory_thread(work).await
     }
 
-    pub(super) fn begin_fresh_copy(
-        &self,
-        writer: &mut Writer,
-        epoch: LeaderEpoch,
-        at: Offset,
-    ) -> Result<(), CopyError> {
+    /// Checks that a second copy fits beside the copies under way. A full disk would stop them all, and every producer.
+    fn claim_room(&self) -> Result<(), CopyError> {
+        let dir = self.view.log_dir();
+        let space = dir.measure_space()?;
+        let mut copies = self.context.new_copies.lock();
+        let mut promised = 0;
+        copies.retain(|(other, size)| {
+            let is_absent = |other: &Arc<Partition>| other.absences().iter().any(|(id, _)| *id == self.context.broker);
+            let Some(other) = other.upgrade().filter(|other| other.id() != self.id() && is_absent(other)) else {
+                return false;
+            };
+            if Arc::ptr_eq(other.view.log_dir(), dir) {
+                promised += size.saturating_sub(other.view.size());
+            }
+            true
+        });
+        let bytes = self.view.size();
+        if space.file_system.total > 0 && promised + bytes > space.usable {
+            return Err(CopyError::NoRoom { bytes });
+        }
+        copies.push((self.this.clone(), bytes));
+        Ok(())
+    }
+
+    /// Moves the segments to a stray log, whose path it returns. The empty log continues at `at`.
+    pub(super) fn set_log_aside(&self, writer: &mut Writer, at: Offset) -> Result<PathBuf, CopyError> {
         self.view.log_dir().check_headroom(Claim::Upkeep)?;
         let former = stray::create_for(&self.view)?;
         self.truncate_writer(writer, |log, now| {
@@ -112,10 +135,9 @@ impl Partition {
         tracing::warn!(
             partition = %self.view.name(), former = %former.display(),
             "the replica is copied anew, because compaction may have made it differ from its leader. The former log stays \
-             until the copy is complete"
+             until the cluster is known to have its records"
         );
-        writer.fresh_copy = Some(Box::new(FreshCopy { epoch, former: Some(former) }));
-        Ok(())
+        Ok(former)
     }
 
     /// Notes what rule 2 has to know of batches that are about to be appended.

@@ -165,8 +165,9 @@ impl Partition {
             let to = to(&this);
             this.keep_removed(to);
             if !writer.is_copy && writer.log.config().compact && Some(to) < writer.log.cleaned() {
-                // Compaction has removed values for the sake of records that the partition has lost.
-                return this.begin_fresh_copy(writer, epoch, this.view.start().min(to));
+                // Compaction has removed values for the sake of records that the partition has lost. The stray log may be
+                // their only copy, so the end of the new copy does not delete it.
+                return this.set_log_aside(writer, this.view.start().min(to)).map(drop);
             }
             let to = if writer.is_copy { this.sound_end(writer, to) } else { to };
             this.truncate_writer(writer, |log, now| log.truncate_to(to, now).map(drop))

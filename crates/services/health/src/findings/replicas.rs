@@ -25,8 +25,8 @@ pub(super) fn damaged_segments(facts: &Facts, findings: &mut Vec<Finding>) {
             let sentence = format!("Broker {} has a damaged segment of {}", broker.id, damaged.partition);
             let evidence = format!(
                 "{} Consumers and new replicas that read from this broker stop there. If this lasts, start a broker with an \
-                 intact replica. Or stop this one, and restore the file from a backup, or truncate it at that byte to give \
-                 up these offsets.",
+                 intact replica. Or save the directories of all replicas, stop this broker, and restore the file from a \
+                 backup, or truncate it at that byte to give up these offsets.",
                 damaged.details
             );
             let topic = damaged.partition.rsplit_once('-').map_or("", |(topic, _)| topic);

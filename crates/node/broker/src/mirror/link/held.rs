@@ -162,11 +162,13 @@ impl Held {
             CopyError::Changed | CopyError::Unavailable(_) => follower.release(None),
             CopyError::Append(FollowError::Batch(_)) => follower.damaged(log),
             CopyError::Append(FollowError::Offset { .. }) => follower.fail(Failure::Unrelated(log.end.plus(-1))),
-            CopyError::Append(FollowError::Storage(_)) | CopyError::Truncate(_) | CopyError::Behind(_) => follower
-                .release(Some(Trouble::new(
-                    format!("The copy cannot be stored: {error}."),
-                    "Check the log directory of the partition's leader here.",
-                ))),
+            CopyError::Append(FollowError::Storage(_))
+            | CopyError::Truncate(_)
+            | CopyError::NoRoom { .. }
+            | CopyError::Behind(_) => follower.release(Some(Trouble::new(
+                format!("The copy cannot be stored: {error}."),
+                "Check the log directory of the partition's leader here.",
+            ))),
         });
         Next::Nothing
     }

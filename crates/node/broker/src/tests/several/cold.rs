@@ -1,5 +1,4 @@
 //! Records that are not in the page cache delay only their readers. The simulated disk fails a test whose task waits for them.
-#![expect(clippy::unwrap_used, reason = "a test fails by unwrap")]
 
 use super::coordinated::{commit_at, offset};
 use super::replicated::partitions;

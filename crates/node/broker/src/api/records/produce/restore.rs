@@ -128,9 +128,10 @@ fn refusal(error: &CopyError) -> Refusal {
         CopyError::Unavailable(why) => outcome::unavailable(*why),
         CopyError::Changed => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         CopyError::Append(FollowError::Batch(_) | FollowError::Offset { .. }) => ErrorCode::INVALID_RECORD,
-        CopyError::Append(FollowError::Storage(_)) | CopyError::Truncate(_) | CopyError::Behind(_) => {
-            ErrorCode::KAFKA_STORAGE_ERROR
-        }
+        CopyError::Append(FollowError::Storage(_))
+        | CopyError::Truncate(_)
+        | CopyError::NoRoom { .. }
+        | CopyError::Behind(_) => ErrorCode::KAFKA_STORAGE_ERROR,
     };
     Refusal::new(code, error.to_string())
 }

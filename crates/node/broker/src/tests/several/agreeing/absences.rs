@@ -63,6 +63,24 @@ fn replica_from_an_old_snapshot_is_copied_anew() {
     });
 }
 
+#[test]
+fn replica_is_copied_anew_only_when_both_copies_fit() {
+    Sim::run(1, async |sim: Sim| {
+        let world = ReplicaWorld::start(sim, &[1, 3], &[COMPACT]).await;
+        world.put("large", Some(&"x".repeat(900_000))).await;
+        world.cluster.stop_broker(3).await;
+        world.work(8).await;
+        world.cluster.stop_broker(1).await;
+        world.restart(1).await;
+        world.cluster.broker(3).disk().set_capacity(1_600_000);
+        world.restart(3).await;
+        assert_eq!((world.state().await, world.has_stray(3)), ((1, 1), false));
+        world.cluster.broker(3).disk().set_capacity(1 << 30);
+        world.sleep(10).await;
+        assert_eq!(world.dissenters(&[3, 1]).await, [0; 0]);
+    });
+}
+
 /// Broker 3 is down with a record that the partition has lost, after `seconds` of further work. Broker 2 leads.
 async fn after_unclean_election(sim: Sim, seconds: u32) -> ReplicaWorld {
     let world = ReplicaWorld::start(sim, &[3, 2], &[COMPACT]).await;
@@ -86,6 +104,7 @@ fn value_returns_if_an_unclean_election_has_lost_its_successor() {
         world.work(1).await;
         world.restart(3).await;
         assert_eq!(world.dissenters(&[3, 2]).await, [0; 0]);
+        assert!(world.has_stray(3), "the former log has the only copy of a record");
     });
 }
 
