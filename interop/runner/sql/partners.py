@@ -63,6 +63,17 @@ class PartnerStory:
     def counted_disorder(self) -> None:
         self._until_note("PROMPT", "may have met an outdated partner: 2")
         self._until_note("PATIENT", "may have met a newer partner: 1")
+        self._load("fares", [("bus", -3000)])
+        self._until_note("PROMPT", "may have replaced newer rows: 1")
+
+    def skewed_clocks(self) -> None:
+        self.site.sql(f"""CREATE STREAM trips (item STRING KEY, n INT) WITH (KAFKA_TOPIC='trips', {OPTIONS});
+            CREATE TABLE tolls (item STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='tolls', {OPTIONS})""")
+        start = int(time.time() * 1000) - 10 * MINUTE_MS
+        self.site.sql(f"""INSERT INTO tolls (ROWTIME, item, n) VALUES ({start}, 'bus', 1);
+            INSERT INTO tolls (ROWTIME, item, n) VALUES ({start - 5}, 'bus', 2); INSERT INTO trips VALUES ('bus', 7);
+            CREATE STREAM tolled AS SELECT s.item AS item, s.n AS trip, t.n AS toll FROM trips s JOIN tolls t ON s.item = t.item""")
+        self.site.until_rows("SELECT trip, toll FROM tolled", [(7, 2)])
 
     def behind_an_outer_join(self) -> None:
         """Order 2 is never paid, so it leaves the first join an hour after its time. The price has changed twice by then."""
@@ -210,6 +221,7 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "a record without a value makes no later row of a stream late": story.null_in_a_stream,
             "an older row behind a deletion that was processed is counted": story.row_behind_a_deletion,
             "rows and changes that come out of order meet by their own times": story.disorder,
+            "without a time column, the last record of a key is its row": story.skewed_clocks,
             "a row that waits in an outer join meets the row of its own time": story.behind_an_outer_join,
             "the delay of an outer join outlives its query": story.behind_an_ended_outer_join,
             "a table with a join by a foreign key has the row of each time": story.behind_a_foreign_key,

@@ -27,6 +27,8 @@ pub(crate) struct EarlyRows {
     joined_until: Mutex<HashMap<u16, i64>>,
     /// The number of changes that came after such a row, although they are not newer.
     late_changes: AtomicU64,
+    /// The number of changes that are older than the history of their table.
+    changes_beyond_grace: AtomicU64,
 }
 
 impl EarlyRows {
@@ -64,6 +66,11 @@ impl EarlyRows {
                 &self.late_changes,
                 JOIN_WAIT,
             ),
+            (
+                "Changes of a table came later than the grace of their join, and may have replaced newer rows",
+                &self.changes_beyond_grace,
+                JOIN_GRACE,
+            ),
         ];
         kinds.into_iter().filter_map(|(rows, count, setting)| {
             let count = count.load(Ordering::Relaxed);
@@ -83,6 +90,10 @@ impl EarlyRows {
     pub(super) fn note_late_change(&self, join: usize, key: &SqlRow, time: i64) {
         let is_missed = self.joined_until.lock().get(&key_hash(join, key)).is_some_and(|latest| *latest >= time);
         self.late_changes.fetch_add(u64::from(is_missed), Ordering::Relaxed);
+    }
+
+    pub(super) fn note_change_beyond_grace(&self) {
+        self.changes_beyond_grace.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(super) fn note_early_row(&self) {

@@ -35,10 +35,10 @@ pub(super) struct TableHistory {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ChangeOrder {
     Stamps,
-    Times,
     /// A deletion has no time column, so its time cannot show that a later record is older.
     TimesBetweenDeletions,
-    /// Each change that a query writes includes the earlier ones, so it holds no earlier than they do.
+    /// Each change that a query writes includes the earlier ones, so it holds no earlier than they do. The same holds
+    /// without a time column: the last record of a key is its row, whatever the clocks of its producers say.
     RisingTimes,
 }
 
@@ -69,7 +69,7 @@ impl QueryBuilder<'_> {
             _ if self.additions.join_grace_ms + lead_ms == 0 => ChangeOrder::Stamps,
             _ if self.additions.derived_topics.contains(&source.relation.topic) => ChangeOrder::RisingTimes,
             Some(_) => ChangeOrder::TimesBetweenDeletions,
-            None => ChangeOrder::Times,
+            None => ChangeOrder::RisingTimes,
         };
         (delay_ms + lead_ms > 0 && !source.is_present).then(|| {
             let kept = TimeWindows::tumbling(duration(1)).grace(duration(delay_ms));
@@ -100,6 +100,9 @@ impl TableHistory {
         let has_time = self.order != ChangeOrder::TimesBetweenDeletions || *change.value != SqlRow::Null;
         let earliest = if has_time { now.saturating_sub(self.delay_ms) } else { now };
         let time = change.timestamp.clamp(earliest, latest);
+        if self.order == ChangeOrder::TimesBetweenDeletions && has_time && change.timestamp < earliest {
+            self.doubts.note_change_beyond_grace();
+        }
         if time < now {
             self.doubts.note_late_change(self.at, change.key, time);
         }
