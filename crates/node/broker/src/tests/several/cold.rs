@@ -112,7 +112,10 @@ fn follower_that_catches_up_from_a_slow_disk_delays_no_other_partition() {
         cluster.stop_broker(2).await;
         fill(&cluster, 0).await;
         evict(&cluster, "t-0", EVERYTHING);
-        cluster.broker(1).disk().stall_lane(READERS, 40 * SECOND);
+        // The verifier also reads where a follower makes no progress.
+        for threads in [READERS, "verifier"] {
+            cluster.broker(1).disk().stall_lane(threads, 40 * SECOND);
+        }
         cluster.start_broker(2);
         for in_sync in [2, 3] {
             cluster.sim.sleep(25 * SECOND).await;
