@@ -90,9 +90,9 @@ impl Member {
     fn ready(&self) -> u8 {
         let is_long = self.weight.load(Ordering::SeqCst) >= OWN_TASK_WEIGHT;
         match &self.client {
-            Some(client) if (client.is_heavy() || (is_long && self.crews.are_workers_full())) && client.may_move() => {
-                READY_HEAVY
-            }
+            Some(client) if client.is_heavy() && client.may_move() => READY_HEAVY,
+            // Its turns may be long only because the kernel preempts them, so it must not wait behind heavy work.
+            Some(client) if is_long && self.crews.are_workers_full() && client.may_move() => READY,
             Some(_) | None if is_long => READY_ALONE,
             Some(_) | None => READY,
         }
