@@ -9,6 +9,7 @@ pub mod layout;
 #[expect(clippy::field_reassign_with_default, reason = "decoders fill a default field by field")]
 #[rustfmt::skip]
 mod generated;
+mod fetched;
 mod parts;
 mod table;
 

@@ -137,18 +137,10 @@ fn request<'a>(tasks: &'a [&mut Task], version: ApiVersion) -> FetchRequest<'a> 
 }
 
 fn take_in(response: &FetchResponse<'_>, frame: &Bytes, tasks: &mut [&mut Task]) -> Vec<Chunk> {
-    let all = || response.responses.iter().flat_map(|topic| topic.partitions.iter().map(move |data| (topic, data)));
+    let all = response.responses.iter().flat_map(|topic| topic.partitions.iter().map(move |data| (topic, data)));
     let by_place: BTreeMap<_, _> =
-        all().map(|(topic, data)| ((&*topic.topic, topic.topic_id, data.partition_index), data)).collect_tree();
-    // A broker responds at once if one partition has records, an error or a redirect to a nearer replica. It may have yet to
-    // read the remote records of another partition.
-    let is_final = all().all(|(_, data)| {
-        let batches = data.records.map(|records| records.bytes()).unwrap_or_default();
-        data.error_code == 0
-            && data.diverging_epoch.epoch < 0
-            && data.preferred_read_replica < 0
-            && ottla_wire::batch::StoredBatches::new(batches).next().is_none()
-    });
+        all.map(|(topic, data)| ((&*topic.topic, topic.topic_id, data.partition_index), data)).collect_tree();
+    let is_final = response.has_no_result();
     let mut chunks = Vec::new();
     for task in tasks {
         let found = by_place.get(&("", topic_id(task), task.partition));

@@ -297,11 +297,7 @@ impl Link {
 
     /// Begins the work that a response asks for. Returns the bytes of its batches.
     fn answer(&mut self, response: &FetchResponse<'_>, frame: &Bytes, version: ApiVersion) -> usize {
-        // A source responds as soon as one partition has a result, and may have yet to load the records of the others.
-        let is_final = response.responses.iter().flat_map(|topic| &topic.partitions).all(|data| {
-            let is_served = data.error_code == 0 && data.diverging_epoch.epoch < 0 && data.preferred_read_replica < 0;
-            is_served && data.records.is_none_or(|records| records.bytes().is_empty())
-        });
+        let is_final = response.has_no_result();
         let mut bytes = 0;
         for topic in &response.responses {
             let ours = if version.can(fetch::TOPIC_IDS) {
