@@ -97,6 +97,8 @@ pub enum MemoryUse {
     ClusterRequests,
     /// The state of one kind of ids: producers, transactional ids or groups.
     Ids,
+    /// The metadata of the cluster, and idle replicas.
+    Metadata,
     /// The fetch sessions of consumers.
     FetchSessions,
     /// The keys of a compaction.
@@ -158,6 +160,7 @@ impl Reserves {
     pub fn memory_for(&self, consumer: MemoryUse) -> usize {
         let part = match consumer {
             MemoryUse::Requests if planted::active(Bug::FixedRequestMemory) => return 512 << 20,
+            MemoryUse::Metadata => 2,
             MemoryUse::Requests => 4,
             MemoryUse::Ids | MemoryUse::Compaction | MemoryUse::Tier | MemoryUse::Lake | MemoryUse::Search => 8,
             MemoryUse::FetchSessions | MemoryUse::ClusterRequests | MemoryUse::ConnectTask => 16,

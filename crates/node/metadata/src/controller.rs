@@ -7,6 +7,7 @@ mod command;
 mod configs;
 mod epochs;
 mod features;
+mod memory;
 mod mirrors;
 mod names;
 mod partitions;

@@ -3,6 +3,7 @@
 mod apply;
 mod delta;
 mod kept;
+mod memory;
 pub mod node;
 pub mod partition;
 mod snapshot;
@@ -112,6 +113,8 @@ pub struct Image {
     /// Records of a metadata transaction that has begun and not ended (KIP-868).
     pending: Option<Arc<Vec<MetadataRecord<'static>>>>,
     partitions: usize,
+    /// The replicas of all partitions.
+    replicas: usize,
 }
 
 impl PartialEq for Image {

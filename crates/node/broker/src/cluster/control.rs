@@ -11,8 +11,10 @@ use super::meters::Meters;
 use crate::peers::outgoing::Outgoing;
 use inquiry::Inquiry;
 use ottla_host::Watched;
+use ottla_host::reserves::MemoryUse;
 use ottla_host::{Host, Monotonic};
 use ottla_messages::records::metadata::{AbortTransactionRecord, MetadataRecord};
+use ottla_metadata::condition::IdMemory;
 use ottla_metadata::controller::{
     Answer, Budget, Command, Controller, Moment, Patience, RECORDS_PER_BATCH_MAX, Refusal, Sessions,
 };
@@ -194,6 +196,11 @@ impl Control {
         &self.rules
     }
 
+    /// Returns the memory that the metadata takes on this node.
+    pub(crate) fn memory_of(&self, image: &Image) -> IdMemory {
+        self.rules.memory_of(image, self.host.reserves.memory_for(MemoryUse::Metadata))
+    }
+
     /// Returns how this node secures its connections to other nodes.
     pub(crate) fn outgoing(&self) -> &Outgoing {
         &self.outgoing
@@ -297,6 +304,7 @@ impl Control {
             tracing::error!(%fault, "the controller decided records that do not fit the cluster");
             Refusal::new(ErrorCode::UNKNOWN_SERVER_ERROR, fault.to_string())
         })?;
+        self.rules.check_memory(command, image, &after, self.host.reserves.memory_for(MemoryUse::Metadata))?;
         let version = after.metadata_version();
         sessions.follow(&decision.records, next_offset.0);
         *next_offset = next_offset.plus(decision.records.len() as i64);

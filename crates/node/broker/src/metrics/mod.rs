@@ -178,7 +178,8 @@ pub(crate) fn collect(cx: &RequestContext, state: State, scrape: &mut Scrape<'_>
     cluster::collect(cx, scrape);
     requests::collect(cx, scrape);
     topics::collect(cx, scrape);
-    reserves::collect_ids(&cx.coordinators.ids, scrape);
+    reserves::collect_ids(&cx.coordinators.ids.report(), scrape);
+    reserves::collect_ids(&[cx.cluster.control.memory_of(&cx.cluster.image())], scrape);
     cx.partitions.clients.read(|roster| listing::collect(roster, scrape));
     cx.partitions.clients.read_zones(|zones| zones.collect(scrape));
     cx.partitions.clients.telemetry.collect(scrape);

@@ -1,9 +1,9 @@
 //! The budgets for connections and memory, and their use.
 
-use crate::coordinators::ids::IdBudget;
 use crate::net::limits::Limits;
 use ottla_host::metric::{Metric, Scrape, Unit};
 use ottla_host::reserves::Reserves;
+use ottla_metadata::condition::IdMemory;
 
 const fn of_budget(name: &'static str, unit: Unit, doc: &'static str) -> Metric {
     Metric::gauge(name, unit, doc).with_labels(&["budget"])
@@ -41,7 +41,7 @@ const WAITING: Metric =
 const IDS_USED: Metric = of_budget(
     "ottla_ids_memory_used_bytes",
     Unit::Bytes,
-    "Estimated memory of `producers`, `transactional-ids` or `groups`",
+    "Estimated memory of `producers`, `transactional-ids`, `groups` or `metadata`",
 );
 const IDS_LIMIT: Metric = of_budget(
     "ottla_ids_memory_limit_bytes",
@@ -50,8 +50,8 @@ const IDS_LIMIT: Metric = of_budget(
 );
 
 /// Exports the budgets for ids.
-pub(super) fn collect_ids(ids: &IdBudget, scrape: &mut Scrape<'_>) {
-    for memory in ids.report() {
+pub(super) fn collect_ids(shares: &[IdMemory], scrape: &mut Scrape<'_>) {
+    for memory in shares {
         scrape.put(&IDS_USED, &[memory.kind.name()], memory.used_bytes as f64);
         scrape.put(&IDS_LIMIT, &[memory.kind.name()], memory.share_bytes as f64);
     }

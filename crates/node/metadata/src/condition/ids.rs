@@ -12,6 +12,8 @@ pub enum IdKind {
     TransactionalIds,
     /// Groups with their members and offsets.
     Groups,
+    /// Topics with their replicas, ACLs, users and settings. The controller bounds them.
+    Metadata,
 }
 
 /// The use of one share.
@@ -31,7 +33,7 @@ pub struct IdMemory {
 
 impl IdKind {
     /// All kinds, in the order of their declaration.
-    pub const ALL: [IdKind; 3] = [IdKind::Producers, IdKind::TransactionalIds, IdKind::Groups];
+    pub const ALL: [IdKind; 4] = [IdKind::Producers, IdKind::TransactionalIds, IdKind::Groups, IdKind::Metadata];
 
     /// Returns its word in conditions and metrics.
     #[must_use]
@@ -40,6 +42,7 @@ impl IdKind {
             IdKind::Producers => "producers",
             IdKind::TransactionalIds => "transactional-ids",
             IdKind::Groups => "groups",
+            IdKind::Metadata => "metadata",
         }
     }
 }

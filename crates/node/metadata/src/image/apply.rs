@@ -188,6 +188,8 @@ impl Image {
         let topic = self.topic_mut("PartitionRecord", record.topic_id)?;
         let former = topic.partitions.insert(index, Partition::of_record(record));
         self.partitions += usize::from(former.is_none());
+        self.replicas =
+            self.replicas + record.replicas.len() - former.map_or(0, |former| former.replicas.as_slice().len());
         self.note_leader(record.topic_id, index, BrokerId(record.leader));
         delta.partitions.insert((record.topic_id, index));
         Ok(())
@@ -205,8 +207,11 @@ impl Image {
         let (id, index) = (record.topic_id, PartitionIndex(record.partition_id));
         let topic = self.topic_mut("PartitionChangeRecord", id)?;
         let partition = topic.partitions.get_mut(&index).ok_or(ImageFault::NoPartition { id, index })?;
+        let former_replicas = partition.replicas.as_slice().len();
         partition.change(record);
         let leader = partition.leader;
+        let replicas = partition.replicas.as_slice().len();
+        self.replicas = self.replicas + replicas - former_replicas;
         self.note_leader(id, index, leader);
         delta.partitions.insert((id, index));
         Ok(())
@@ -233,7 +238,8 @@ impl Image {
         if self.configs.remove(&resource).is_some() {
             delta.configs.insert(resource);
         }
-        for index in topic.partitions.keys() {
+        for (index, partition) in &topic.partitions {
+            self.replicas -= partition.replicas.as_slice().len();
             self.leaderless.remove(&(id, *index));
         }
         delta.forget_partitions(id);

@@ -22,6 +22,10 @@ pub(super) struct Kept {
 }
 
 impl Kept {
+    pub(super) fn len(&self) -> usize {
+        self.scram.len() + self.tokens.len() + self.quotas.len()
+    }
+
     pub(super) fn quota_count(&self) -> usize {
         self.quotas.len()
     }

@@ -120,7 +120,7 @@ impl Layers<'_> {
     }
 
     /// The number that holds for a broker setting, None for a setting that is none.
-    pub(super) fn broker_number(&self, name: &str) -> Option<i64> {
+    pub(crate) fn broker_number(&self, name: &str) -> Option<i64> {
         self.broker_value(name)?.trim().parse().ok()
     }
 

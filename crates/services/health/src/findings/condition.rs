@@ -62,7 +62,9 @@ pub(super) fn removals(facts: &Facts, findings: &mut Vec<Finding>) {
 
 pub(super) fn ids(facts: &Facts, findings: &mut Vec<Finding>) {
     for broker in &facts.brokers {
-        let filling = broker.condition.ids.iter().filter(|it| it.used_bytes > it.share_bytes / 2);
+        // A large cluster may need most of the share for metadata for years.
+        let percent_max = |memory: &IdMemory| if memory.kind == IdKind::Metadata { 80 } else { 50 };
+        let filling = broker.condition.ids.iter().filter(|it| used_percent(it) >= percent_max(it));
         findings
             .extend(filling.map(|memory| id_finding(&broker.id.to_string(), memory).about(Subject::Broker(broker.id))));
     }
@@ -76,6 +78,7 @@ fn id_finding(broker: &str, memory: &IdMemory) -> Finding {
         ),
         IdKind::TransactionalIds => ("Lower transactional.id.expiration.ms", "ottla transactions list"),
         IdKind::Groups => ("Delete unused groups", "ottla groups --list"),
+        IdKind::Metadata => return metadata_finding(broker, memory),
     };
     let noun = memory.kind.name().replace('-', " ");
     let origin = memory.creator.as_ref().map_or_else(
@@ -85,7 +88,7 @@ fn id_finding(broker: &str, memory: &IdMemory) -> Finding {
     let advice = format!(
         "{origin} Make the application reuse its {noun}. {remedy}. With spare memory, raise ottla.ids.memory.bytes."
     );
-    let percent = memory.used_bytes.saturating_mul(100) / memory.share_bytes.max(1);
+    let percent = used_percent(memory);
     if memory.is_refusing {
         let sentence = format!("Broker {broker} refuses new {noun}, which use {percent} % of their memory");
         let evidence = format!("The refused clients wait and retry. {advice}");
@@ -94,6 +97,20 @@ fn id_finding(broker: &str, memory: &IdMemory) -> Finding {
     let sentence = format!("Broker {broker} uses {percent} % of its memory for {noun}");
     let evidence = format!("From 100 % on, it begins to refuse new ones. {advice}");
     Finding::new(Kind::IdsFilling, Severity::Warning, &sentence, &evidence, command)
+}
+
+fn metadata_finding(broker: &str, memory: &IdMemory) -> Finding {
+    let percent = used_percent(memory);
+    let sentence = format!("Broker {broker} uses {percent} % of its memory for topics and other metadata");
+    let evidence = "Topics that exceed it are refused; a separate controller needs ottla.metadata.memory.bytes for that. \
+                    Delete unused topics, ACLs and users. With spare memory, raise that setting.";
+    let (kind, severity) =
+        if memory.is_refusing { (Kind::IdsFull, Severity::Critical) } else { (Kind::IdsFilling, Severity::Warning) };
+    Finding::new(kind, severity, &sentence, evidence, "ottla topics --list")
+}
+
+fn used_percent(memory: &IdMemory) -> usize {
+    memory.used_bytes.saturating_mul(100) / memory.share_bytes.max(1)
 }
 
 pub(super) fn compactions(facts: &Facts, findings: &mut Vec<Finding>) {

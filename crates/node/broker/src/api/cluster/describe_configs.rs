@@ -207,7 +207,7 @@ fn condition(cx: &RequestContext) -> BrokerCondition {
             .clock_doubt(now)
             .map(|doubt| ClockSkew { ahead_ms: now.0.saturating_sub(doubt.expected.0), has_jumped: doubt.has_jumped }),
         time_ms: Some(now.0),
-        ids: cx.coordinators.ids.report().into(),
+        ids: cx.coordinators.ids.report().into_iter().chain([cx.cluster.control.memory_of(&image)]).collect(),
         hung_dirs: storage.hung_dirs(),
         journal_bytes: others.as_ref().map(|others| others.journal_bytes.cast_signed()),
         strays: others

@@ -19,6 +19,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 
+/// The kinds that a broker bounds.
+const KINDS: [IdKind; 3] = [IdKind::Producers, IdKind::TransactionalIds, IdKind::Groups];
 /// From this percentage of a share on, requests are examined and their senders are counted.
 const WATCHED_PERCENT: usize = 25;
 /// The percentages from which on additions are refused: first for the senders that are to blame, then for all.
@@ -36,7 +38,7 @@ const HALF_LIFE: Duration = Duration::from_hours(48);
 pub(crate) struct IdBudget {
     host: Host,
     share_bytes: AtomicUsize,
-    /// In the order of [`IdKind::ALL`].
+    /// In the order of [`KINDS`].
     accounts: [IdAccount; 3],
     /// Requests a measurement of the coordinators.
     pub(super) grown: Notify,
@@ -80,10 +82,10 @@ impl IdBudget {
     }
 
     fn used_bytes(&self, kind: IdKind) -> usize {
-        match kind {
-            IdKind::Producers => self.host.reserves.producers.bytes(),
-            IdKind::TransactionalIds | IdKind::Groups => self.accounts[kind as usize].measured.load(Ordering::Relaxed),
+        if kind == IdKind::Producers {
+            return self.host.reserves.producers.bytes();
         }
+        self.accounts[kind as usize].measured.load(Ordering::Relaxed)
     }
 
     fn used_percent(&self, kind: IdKind) -> usize {
@@ -166,7 +168,7 @@ impl IdBudget {
 
     /// Returns the use of each share.
     pub(crate) fn report(&self) -> [IdMemory; 3] {
-        IdKind::ALL.map(|kind| {
+        KINDS.map(|kind| {
             let history = self.accounts[kind as usize].history.lock();
             let percent = self.used_percent(kind);
             let has_refused = self.host.clock.monotonic() < history.reported_until;

@@ -4,6 +4,8 @@ mod connections;
 mod disks;
 mod fetchers;
 mod ids;
+mod metadata;
+mod workers;
 
 use super::replicated::{BY_NAME, create, partitions, until_whole};
 use super::{NAMES, SECOND, ask, format_disk, start_with};
