@@ -179,3 +179,19 @@ fn a_static_member_comes_back_after_a_restart_and_keeps_what_it_had() {
     assert_ne!(joined.member_id, first.id);
     assert_eq!(back.sync(b""), (0, b"yours".to_vec()));
 }
+
+#[test]
+fn group_beyond_the_limit_of_a_batch_is_stored_if_it_fits_compressed() {
+    let fixture = Fixture::start(&SETTINGS);
+    let topics = |bytes: usize| &*b"orders.changes, ".repeat(bytes / 16).leak();
+    let mut large = member(&fixture, 9, "large");
+    large.joined(None);
+    assert_eq!(large.sync(topics(2 << 20)).0, 0);
+    let mut huge = member(&fixture, 9, "huge");
+    huge.joined(None);
+    assert_eq!(ErrorCode::from_code(huge.sync(topics(16 << 20)).0), ErrorCode::UNKNOWN_SERVER_ERROR);
+    let fixture = Fixture::start_in(fixture.stop(), &SETTINGS);
+    large.client = Client::connect(fixture.address);
+    assert!((0..TRIES).any(|_| large.heartbeat() == 0));
+    assert!(*large.describe().members[0].member_assignment == *topics(2 << 20));
+}

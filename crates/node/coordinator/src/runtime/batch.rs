@@ -4,13 +4,17 @@ use super::replica::{Append, Content};
 use crate::machine::{Refused, Stored};
 use ottla_host::WallClock;
 use ottla_wire::batch::{BatchBuilder, ControlKind, EndTxn, HEADER_SIZE, NewRecord, Producer};
-use ottla_wire::codec::Compression;
+use ottla_wire::codec::{Codec, Compression};
 use ottla_wire::ids::{Offset, ProducerEpoch, ProducerId};
 
 /// Most bytes that a record takes beside its key and value.
 const RECORD_OVERHEAD: usize = 32;
 /// Most bytes of a record's key in the log. The key contains the id of its group or its transaction.
 const LOGGED_KEY_BYTES: usize = 200;
+
+/// A record that is too large for a batch is compressed, if it is at most this large. Compaction has to decompress it.
+const LARGE_RECORD_BYTES_MAX: usize = 16 << 20;
+const LARGE_RECORD_COMPRESSION: Compression = Compression::of(Codec::Zstd);
 
 /// Returns an upper bound of the bytes that `records` need in a batch.
 fn size_of(records: &[Stored]) -> usize {
@@ -65,6 +69,8 @@ pub(super) enum Fit {
     Next,
     /// Into several batches. All records are tombstones, which need not be written atomically.
     Several,
+    /// Into a compressed batch of its own. The one record of a large classic group repeats the same topics for each member.
+    Compressed,
 }
 
 impl Making {
@@ -92,9 +98,18 @@ impl Making {
             Ok(Fit::Next)
         } else if records.iter().all(|(_, value)| value.is_none()) {
             Ok(Fit::Several)
+        } else if matches!(records, [record] if size <= LARGE_RECORD_BYTES_MAX && compressed_size(record) <= self.bytes_max)
+        {
+            Ok(Fit::Compressed)
         } else {
             Err(self.refuse(records))
         }
+    }
+
+    /// Compresses the open batch, which is empty.
+    pub(super) fn compress(&mut self) {
+        debug_assert!(self.is_empty(), "the former batch is sealed");
+        self.builder = BatchBuilder::new(Offset(0)).compression(LARGE_RECORD_COMPRESSION);
     }
 
     /// Logs the limit, because the error codes of Kafka's protocol do not name it.
@@ -141,6 +156,12 @@ impl Making {
         records.iter().for_each(|record| put(&mut builder, record, now));
         Ok(Append { bytes: builder.finish(), content: Content::Records })
     }
+}
+
+fn compressed_size(record: &Stored) -> usize {
+    let mut builder = BatchBuilder::new(Offset(0)).compression(LARGE_RECORD_COMPRESSION);
+    put(&mut builder, record, WallClock(0));
+    builder.finish().len()
 }
 
 fn put(builder: &mut BatchBuilder, (key, value): &Stored, now: WallClock) {

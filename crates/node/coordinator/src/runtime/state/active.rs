@@ -146,6 +146,11 @@ impl<M: Machine> Active<M> {
         });
         let records = match fit {
             Ok((Fit::Now, records)) => records,
+            Ok((Fit::Compressed, records)) => {
+                self.seal(out);
+                self.making.compress();
+                records
+            }
             Ok((Fit::Next | Fit::Several, records)) => {
                 self.seal(out);
                 records
