@@ -6,6 +6,7 @@ mod reader;
 use crate::connection::Bootstrap;
 use crate::failure::{Failure, While};
 use crate::output;
+use crate::when::now_ms;
 use ottla_client::admin::{Configs, PartitionDescription, Topics};
 use ottla_client::{Admin, TopicPartition, Wait};
 use ottla_java::pattern::Pattern;
@@ -24,6 +25,26 @@ pub struct Arguments {
     /// Only topics that this regular expression matches. All their records are read from every replica.
     #[arg(long, visible_alias = "topic", default_value = ".*")]
     topics_include: String,
+}
+
+/// What the brokers may remove from a topic, each at its own time.
+struct CleanupPolicy {
+    is_compacted: bool,
+    /// Retention may have deleted records with timestamps up to this one.
+    expired_until_ms: i64,
+}
+
+impl CleanupPolicy {
+    fn of<'a>(setting: impl Fn(&str) -> Option<&'a str>) -> CleanupPolicy {
+        let policy = setting("cleanup.policy").unwrap_or("delete");
+        let limit = |name| setting(name)?.parse::<i64>().ok().filter(|limit| *limit >= 0 && policy.contains("delete"));
+        let expired_until_ms = match (limit("retention.bytes"), limit("retention.ms")) {
+            (Some(_), _) => i64::MAX,
+            (None, Some(ms)) => now_ms().saturating_sub(ms),
+            (None, None) => i64::MIN,
+        };
+        CleanupPolicy { is_compacted: policy.contains("compact"), expired_until_ms }
+    }
 }
 
 /// Prints the first problem of each partition. Fails with 1 if replicas differ, and otherwise with 2 if some were not compared.
@@ -51,13 +72,10 @@ fn verify_topics(arguments: &Arguments) -> Result<Vec<Result<(), ReplicaProblem>
             continue;
         }
         let settings = admin.describe(Configs::topic(&topic.name)).wait()?;
-        let policy =
-            settings.iter().find(|setting| setting.name == "cleanup.policy").and_then(|it| it.value.as_deref());
-        let compare =
-            if policy.is_some_and(|policy| policy.contains("compact")) { compare::tables } else { compare::records };
+        let policy = CleanupPolicy::of(|name| settings.iter().find(|it| it.name == name)?.value.as_deref());
         for partition in &topic.partitions {
             let name = TopicPartition::new(topic.name.as_str(), partition.partition);
-            let outcome = verify(&admin, &name, partition, compare);
+            let outcome = verify(&admin, &name, partition, &policy);
             outcomes.push(outcome.inspect_err(|problem| output::line(format_args!("{name}: {problem}"))));
         }
     }
@@ -68,7 +86,7 @@ fn verify(
     admin: &Admin,
     name: &TopicPartition,
     partition: &PartitionDescription,
-    compare: fn(&mut [ReplicaReader<'_>]) -> Result<(), ReplicaProblem>,
+    policy: &CleanupPolicy,
 ) -> Result<(), ReplicaProblem> {
     let (mut in_sync, absent): (Vec<_>, Vec<_>) = partition
         .replicas
@@ -76,6 +94,34 @@ fn verify(
         .copied()
         .partition(|id| partition.isr.contains(id) && !partition.offline.contains(id));
     in_sync.sort_unstable();
-    compare(&mut ReplicaReader::at_common_start(admin, name, &in_sync)?)?;
-    absent.first().map_or(Ok(()), |broker| Err(ReplicaProblem::OutOfSync(*broker)))
+    let mut readers: Vec<_> =
+        in_sync.iter().map(|id| ReplicaReader::open(admin, name, *id)).collect::<Result<_, _>>()?;
+    if let Some(leader) = partition.leader {
+        skip_deleted(&mut readers, ReplicaReader::open(admin, name, leader)?, policy)?;
+    }
+    if policy.is_compacted { compare::tables(&mut readers) } else { compare::records(&mut readers) }?;
+    match absent.first() {
+        None => Ok(()),
+        Some(broker) if partition.offline.contains(broker) => Err(ReplicaProblem::Offline(*broker)),
+        Some(broker) => Err(ReplicaProblem::OutOfSync(*broker)),
+    }
+}
+
+/// Skips the records that the leader has deleted, and the expired ones that a follower has deleted. A follower that starts even
+/// later has lost segments, which the comparison then finds.
+fn skip_deleted(
+    readers: &mut [ReplicaReader<'_>],
+    mut leader: ReplicaReader<'_>,
+    policy: &CleanupPolicy,
+) -> Result<(), ReplicaProblem> {
+    let mut start = readers.iter().map(|reader| reader.next).fold(leader.next, i64::max);
+    while let Some(record) = leader.next_before(start)? {
+        if record.timestamp > policy.expired_until_ms {
+            start = record.offset;
+        }
+    }
+    for reader in readers {
+        reader.next = reader.next.max(start);
+    }
+    Ok(())
 }

@@ -28,6 +28,8 @@ pub(super) enum ReplicaProblem {
     Blocked(BrokerId, i64),
     #[error("broker {0} is not compared, because it is out of sync")]
     OutOfSync(BrokerId),
+    #[error("broker {0} is not compared, because it is down or its disk has failed")]
+    Offline(BrokerId),
     #[error("broker {0} cannot be read at offset {1}: {2}")]
     Unreadable(BrokerId, i64, String),
     #[error("compaction has changed the replicas during each comparison; try again")]
@@ -36,7 +38,13 @@ pub(super) enum ReplicaProblem {
 
 impl ReplicaProblem {
     pub(super) fn is_inconclusive(&self) -> bool {
-        matches!(self, ReplicaProblem::OutOfSync(_) | ReplicaProblem::Unreadable(..) | ReplicaProblem::Changing)
+        matches!(
+            self,
+            ReplicaProblem::OutOfSync(_)
+                | ReplicaProblem::Offline(_)
+                | ReplicaProblem::Unreadable(..)
+                | ReplicaProblem::Changing
+        )
     }
 }
 
@@ -48,6 +56,7 @@ pub(super) struct RecordDigest {
     /// Of the value, the headers and the timestamp.
     pub(super) content: u64,
     pub(super) is_tombstone: bool,
+    pub(super) timestamp: i64,
 }
 
 impl RecordDigest {
@@ -59,6 +68,7 @@ impl RecordDigest {
             key: record.key.map(|key| hasher.hash_one(key)),
             content: hasher.hash_one((record.value, headers, record.timestamp)),
             is_tombstone: record.value.is_none(),
+            timestamp: record.timestamp,
         }
     }
 }
@@ -69,7 +79,7 @@ pub(super) struct ReplicaReader<'a> {
     partition: &'a TopicPartition,
     pub(super) broker: BrokerId,
     /// The offset after the fetched batches.
-    next: i64,
+    pub(super) next: i64,
     fetched: VecDeque<RecordDigest>,
     /// As of the last fetch.
     stable: i64,
@@ -77,27 +87,15 @@ pub(super) struct ReplicaReader<'a> {
 }
 
 impl<'a> ReplicaReader<'a> {
-    /// Returns a reader for each broker, at the first offset that retention has left in all replicas.
-    pub(super) fn at_common_start(
+    /// Returns a reader at the replica's log start.
+    pub(super) fn open(
         admin: &'a Admin,
         partition: &'a TopicPartition,
-        brokers: &[BrokerId],
-    ) -> Result<Vec<ReplicaReader<'a>>, ReplicaProblem> {
-        let mut next = 0;
-        for &broker in brokers {
-            let log = admin.describe(ReplicaLog::of(partition.clone(), broker)).wait();
-            next = log.map_err(|error| ReplicaProblem::Unreadable(broker, next, error.to_string()))?.start.max(next);
-        }
-        let reader = |&broker: &BrokerId| ReplicaReader {
-            admin,
-            partition,
-            broker,
-            next,
-            fetched: VecDeque::new(),
-            stable: 0,
-            watermark: 0,
-        };
-        Ok(brokers.iter().map(reader).collect())
+        broker: BrokerId,
+    ) -> Result<Self, ReplicaProblem> {
+        let log = admin.describe(ReplicaLog::of(partition.clone(), broker)).wait();
+        let next = log.map_err(|error| ReplicaProblem::Unreadable(broker, 0, error.to_string()))?.start;
+        Ok(ReplicaReader { admin, partition, broker, next, fetched: VecDeque::new(), stable: 0, watermark: 0 })
     }
 
     /// Returns the replica's present last stable offset.
