@@ -89,12 +89,12 @@ def long_absence(cluster: Cluster) -> None:
     for number in range(3):
         topic.put("key-01", f"round-{number}")
         until("the others have compacted", functools.partial(is_compacted, f"round-{number}".encode()), pause_s=0.3)
-    contains(topic.verify(2), "broker 3 is not compared")
+    contains(topic.verify(2), "broker 3 is not compared, because it is down")
     cluster.start_again([topic.node])
     topic.lead_again()
     equal(topic.read(), {key: value for key, value in ROWS.items() if key != "key-00"})
     topic.verify(0)
-    until("no former log is left", lambda: not list(topic.node.data.glob("*-stray")))
+    equal("copied anew" in topic.node.log.read_text(), cluster.nodes[0].server == "kafka")
 
 
 def silent_difference(cluster: Cluster, policy: str, words: str) -> None:
@@ -108,11 +108,23 @@ def silent_difference(cluster: Cluster, policy: str, words: str) -> None:
     contains(topic.verify(1), words)
 
 
+def lost_first_segment(cluster: Cluster) -> None:
+    topic = ReplicatedTopic(cluster, "beheaded")
+    topic.node.stop()
+    for path in (topic.node.data / "beheaded-0").glob(f"{0:020}.*"):
+        path.unlink()
+    cluster.start_again([topic.node])
+    cluster.wait_until_whole()
+    contains(topic.verify(1), "broker 3 has offset 3")
+    cluster.tool("configs", "--alter", "--topic", topic.name, "--add-config", "retention.ms=60000")
+    until("retention explains the later start", lambda: cluster.attempt("replica-verification", "--topic", topic.name).returncode == 0)
+
+
 @processes.scope()
 def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """`--nodes kafka,kafka,ottla` has Apache Kafka as the source of the repairs."""
     kinds = options.nodes.split(",") if options.nodes else ["ottla"] * 3
-    cluster = Cluster(folder, kinds, {"log.cleaner.backoff.ms": "300", "ottla.http.listener": ""})
+    cluster = Cluster(folder, kinds, {"log.cleaner.backoff.ms": "300", "auto.leader.rebalance.enable": "false", "ottla.http.listener": ""})
     cluster.start()
     checks = {
         "a flipped byte on the leader is repaired": lambda: flipped_byte(cluster, "delete"),
@@ -120,5 +132,6 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
         "a key that was deleted during an absence stays deleted": lambda: long_absence(cluster),
         "replica-verification finds missing records": lambda: silent_difference(cluster, "delete", "broker 3 has offset 6"),
         "replica-verification finds missing keys": lambda: silent_difference(cluster, "compact", "keys that differ: 3."),
+        "replica-verification finds a lost first segment": lambda: lost_first_segment(cluster),
     }
     return all(tally.check(f"repairs: {name}", check) for name, check in checks.items())

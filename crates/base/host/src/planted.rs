@@ -116,6 +116,18 @@ pub enum Bug {
     UncheckedRepair,
     /// A repaired segment lacks its transaction index.
     ForgottenRepairedAbort,
+    /// A restarted log reports that it has purged no tombstone.
+    ForgottenPurge,
+    /// A log believes its file of gaps, although another program has compacted it since.
+    OutdatedGapFile,
+    /// A new copy replaces the log before it has every committed record.
+    EarlyNewCopy,
+    /// A first copy continues under a leader that has purged what the copy needs.
+    MixedFirstCopy,
+    /// A repair drops intact batches that its source has lost.
+    CopiedHole,
+    /// The repair of a compacted segment takes batches that the segment never had.
+    ForeignBatch,
     /// A broker serves before it has followed the metadata to its own registration.
     EarlyUnfence,
     /// A follower of the metadata quorum fetches on before it has flushed what it has.
@@ -231,7 +243,7 @@ pub enum Bug {
 }
 
 /// All of them.
-pub const ALL: [Bug; 106] = [
+pub const ALL: [Bug; 112] = [
     Bug::AckBeforeFlush,
     Bug::SkippedTruncate,
     Bug::LostSnapshot,
@@ -282,6 +294,12 @@ pub const ALL: [Bug; 106] = [
     Bug::UnnoticedStall,
     Bug::UncheckedRepair,
     Bug::ForgottenRepairedAbort,
+    Bug::ForgottenPurge,
+    Bug::OutdatedGapFile,
+    Bug::EarlyNewCopy,
+    Bug::MixedFirstCopy,
+    Bug::CopiedHole,
+    Bug::ForeignBatch,
     Bug::EarlyUnfence,
     Bug::EarlyFetch,
     Bug::UncountedMember,

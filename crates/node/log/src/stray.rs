@@ -11,6 +11,7 @@ use crate::view::View;
 use ottla_host::disk::Open;
 use ottla_host::{Disk, Host, WallClock};
 use ottla_wire::Uuid;
+use ottla_wire::ids::Offset;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -55,14 +56,11 @@ pub fn create_for(view: &View) -> io::Result<PathBuf> {
     Ok(path)
 }
 
-/// Moves all segments of a log into the stray log at `path`. The caller holds the writer, and empties the log next.
-///
-/// # Errors
-/// Returns the error of the disk.
-pub fn move_segments(view: &View, path: &Path) -> io::Result<()> {
+/// Moves the segments that begin at or after `from` into the stray log at `path`. The caller empties the log next.
+pub(crate) fn move_segments(view: &View, from: Offset, path: &Path) -> io::Result<()> {
     let home = view.home();
     // The last segment goes first, so that a crash leaves a log without a gap.
-    for segment in view.segments().iter().rev() {
+    for segment in view.segments().iter().rev().take_while(|segment| segment.base() >= from.0) {
         for kind in [FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex, FileKind::TransactionIndex] {
             match home.disk().rename(&home.file_path(segment.base(), kind), &path.join(kind.name(segment.base()))) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}

@@ -84,6 +84,11 @@ pub(crate) fn has_plausible_epoch(view: &View, offset: Offset, epoch: LeaderEpoc
     view.epoch_of(offset).and(view.latest_epoch()).is_none_or(|latest| (LeaderEpoch::UNKNOWN..=latest).contains(&epoch))
 }
 
+/// Returns whether the error of a read means that the bytes are lost.
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::UnexpectedEof || error.raw_os_error() == Some(EIO)
+}
+
 impl Verification {
     pub(crate) fn new(view: Arc<View>, segment: Arc<Segment>, file: Arc<dyn File>, from: Offset) -> Verification {
         Verification { next: Offset(segment.base()), view, segment, file, bytes: None, from }
@@ -100,7 +105,7 @@ impl Verification {
         }
         let intact = match self.read(&bytes) {
             Ok(batches) => self.pass(&batches),
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof || error.raw_os_error() == Some(EIO) => 0,
+            Err(error) if is_unreadable(&error) => 0,
             Err(error) => return Err(error),
         };
         if intact == 0 {

@@ -12,6 +12,7 @@ mod deletions;
 mod durability;
 mod follow;
 mod markers;
+mod new_copy;
 mod pause;
 mod queue;
 mod removed;
@@ -31,6 +32,7 @@ pub use answers::{
 };
 pub use checkpoints::CheckpointKind;
 pub use context::{BrokerContext, Proposals};
+pub use deletions::CatchUpStep;
 pub use follow::FetchedRecords;
 pub use markers::TransactionEnd;
 pub use watch::{Change, ChangeSignal, Watcher, Watching};

@@ -12,6 +12,8 @@ use ottla_wire::ids::{BrokerId, Offset};
 /// The timestamp with which a follower requests [`ottla_log::Log::purged_end`] in ListOffsets. The response repeats it. Apache
 /// Kafka refuses it, or returns a record's timestamp.
 pub(crate) const PURGED_END: i64 = -1_000_002;
+/// The same for [`ottla_log::Log::cleaned`].
+pub(crate) const CLEANED_END: i64 = -1_000_003;
 
 /// A part of a replica's log.
 #[derive(Clone, Copy)]

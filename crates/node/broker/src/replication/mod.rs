@@ -21,6 +21,7 @@ use crate::cluster::{ActiveController, Cluster, Control};
 use crate::partitions::Registry;
 use crate::peers::brokers::{self, Brokers};
 use crate::peers::outgoing::Toward;
+use crate::storage::cleaner::Cleaner;
 use crate::storage::throttles::Throttles;
 use crate::storage::{Replication, Storage};
 use crate::tier::fetch::RemoteReader;
@@ -99,6 +100,7 @@ struct Around {
     /// A weak reference avoids a cycle, because the partitions hold the replication.
     registry: Weak<Registry>,
     throttles: Arc<Throttles>,
+    cleaner: Arc<Cleaner>,
     timings: Arc<Timings>,
     /// None without remote storage.
     remote: Option<Arc<RemoteReader>>,
@@ -255,6 +257,7 @@ impl Replicator {
             control: control.clone(),
             registry: Arc::downgrade(storage.registry()),
             throttles: storage.throttles().clone(),
+            cleaner: storage.cleaner().clone(),
             remote,
             timings: timings.clone(),
             copied_bytes: SharedCounter::new(),

@@ -2,13 +2,13 @@
 
 use super::Around;
 use super::request::{self, EARLIEST, LATEST};
-use crate::peers::replica_reads::PURGED_END;
+use crate::peers::replica_reads::{CLEANED_END, PURGED_END};
 use bytes::Bytes;
 use ottla_client::Connection;
 use ottla_log::Refusal;
 use ottla_log::log::FollowError;
 use ottla_replica::fetch::{Effect, Event, PartitionId, Position};
-use ottla_replica::{CopyError, FetchedRecords, Partition, Unavailable};
+use ottla_replica::{CatchUpStep, CopyError, FetchedRecords, Partition, Unavailable};
 use ottla_wire::ErrorCode;
 use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::sync::Arc;
@@ -86,9 +86,11 @@ pub(super) async fn carry_out(
         (Effect::Append { .. }, Some(LeaderResponse { fetched, connection })) => {
             let bytes = fetched.batches.len();
             let before = (bytes > 0).then(now);
-            let appended = match partition.unproven_gap(&fetched).await {
-                None => partition.append_fetched(fetched).await,
-                Some(gap) => Box::pin(pass_gap(&around, &connection, &partition, fetched, gap)).await,
+            let appended = match partition.catch_up_step(&fetched).await {
+                CatchUpStep::Append => partition.append_fetched(fetched).await,
+                CatchUpStep::ProveGap(gap) => Box::pin(pass_gap(&around, &connection, &partition, fetched, gap)).await,
+                CatchUpStep::MeetLeader => Box::pin(meet_leader(&around, &connection, &partition, epoch)).await,
+                CatchUpStep::ExtendCopy => Box::pin(partition.extend_copy(fetched)).await,
             };
             if let Some(before) = before {
                 around.copied_bytes.add(bytes as u64);
@@ -103,6 +105,10 @@ pub(super) async fn carry_out(
         (Effect::Append { .. } | Effect::AskBounds { .. } | Effect::StartBehindTier { .. } | Effect::Stop, _) => {
             Err(CopyError::Changed)
         }
+    };
+    let done = match done {
+        Err(CopyError::Compacted(parting)) => Box::pin(copy_anew(&around, &partition, epoch, Some(parting))).await,
+        other => other,
     };
     let finished = finish(&partition, epoch, done.is_err().then_some(ErrorCode::UNKNOWN_SERVER_ERROR)).await;
     if let (Err(error), Event::Failed { .. }) = (done, finished.event)
@@ -126,11 +132,47 @@ async fn pass_gap(
     fetched: FetchedRecords,
     gap: Offset,
 ) -> Result<(), CopyError> {
-    match ask_offset(around, connection, partition, (fetched.epoch, PURGED_END)).await {
-        Ok(purged) if purged.timestamp == PURGED_END && purged.offset <= gap => partition.append_fetched(fetched).await,
-        Err(code) if code.retriable() => Err(CopyError::Changed),
-        Ok(_) | Err(_) => partition.copy_anew(&fetched).await,
+    match ask_compaction(around, connection, partition, fetched.epoch, PURGED_END).await? {
+        Some(purged) if purged <= gap => partition.append_fetched(fetched).await,
+        Some(_) | None => copy_anew(around, partition, fetched.epoch, None).await,
     }
+}
+
+/// Requests what a first copy has to know of its leader. The cleaned offset holds only for batches that are fetched afterwards.
+async fn meet_leader(
+    around: &Around,
+    connection: &Connection,
+    partition: &Partition,
+    epoch: LeaderEpoch,
+) -> Result<(), CopyError> {
+    let purged = ask_compaction(around, connection, partition, epoch, PURGED_END).await?;
+    let cleaned = ask_compaction(around, connection, partition, epoch, CLEANED_END).await?;
+    partition.meet_leader(epoch, purged, cleaned.unwrap_or(Offset(0))).await;
+    Ok(())
+}
+
+/// Queries [`PURGED_END`] or [`CLEANED_END`]. Returns None if the leader is Apache Kafka or an earlier build.
+async fn ask_compaction(
+    around: &Around,
+    connection: &Connection,
+    partition: &Partition,
+    epoch: LeaderEpoch,
+    timestamp: i64,
+) -> Result<Option<Offset>, CopyError> {
+    match ask_offset(around, connection, partition, (epoch, timestamp)).await {
+        Err(code) if code.retriable() => Err(CopyError::Changed),
+        listed => Ok(listed.ok().filter(|listed| listed.timestamp == timestamp).map(|listed| listed.offset)),
+    }
+}
+
+async fn copy_anew(
+    around: &Around,
+    partition: &Arc<Partition>,
+    epoch: LeaderEpoch,
+    parting: Option<Offset>,
+) -> Result<(), CopyError> {
+    let taken = around.cleaner.take(partition).ok_or(CopyError::Busy)?;
+    partition.copy_anew(epoch, parting, Arc::new(taken)).await
 }
 
 /// Returns the result of an operation that has failed with `code`, or has succeeded, once the log is as durable as the

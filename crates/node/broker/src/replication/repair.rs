@@ -35,6 +35,8 @@ const FETCH_BYTES: i32 = 1 << 20;
 enum RepairError {
     #[error("no other replica that is running and in sync has an intact batch at offset {0}")]
     NoSource(Offset),
+    #[error("the replica on broker {0} lacks the record at offset {1}, of which this replica may have the last copy")]
+    Hole(BrokerId, Offset),
     #[error("the records are not committed and synced yet, or this replica is out of sync")]
     Unsettled,
     #[error("a replica was compacted, truncated or moved meanwhile")]
@@ -64,15 +66,14 @@ pub(super) async fn run(around: Arc<Around>, storage: Arc<Storage>, brokers: Bro
             brokers.follow(&around.image.load_full());
             let KnownDamage { partition, damage, .. } = known.clone();
             let file = damage.path(partition.view());
-            let scope = partition.when_free(|log| log.repair_scope()).await;
             let thread = format!("{} verifier", partition.view().log_dir().lane());
-            let attempt = RepairAttempt {
+            let mut attempt = RepairAttempt {
                 around: &around,
                 storage: &storage,
                 brokers: &brokers,
                 partition,
                 damage,
-                scope,
+                scope: RepairScope::Segment,
                 thread,
             };
             match attempt.run(&mut known.has_yielded).await {
@@ -89,18 +90,23 @@ fn is_not_copied(partition: &Partition) -> bool {
 }
 
 impl RepairAttempt<'_> {
-    async fn run(&self, has_yielded: &mut bool) -> Result<(), RepairError> {
+    async fn run(&mut self, has_yielded: &mut bool) -> Result<(), RepairError> {
         let intact = self.intact_sources().await?;
         if !*has_yielded && self.partition.leads().is_ok() && intact.iter().any(|id| self.is_in_sync(*id)) {
             self.hand_over().await;
             *has_yielded = self.partition.leads().is_err();
         }
         let _taken = self.storage.cleaner().take(&self.partition).ok_or(RepairError::Changed)?;
-        let end = self.settle().await?;
-        match self.scope {
-            // This replica may have the only intact copy of another batch.
-            RepairScope::Segment => self.replace(end, &[self.others(), vec![self.around.node]].concat()).await?,
-            RepairScope::Prefix => self.replace_from_any(end, &intact).await?,
+        // This replica may have the only intact copy of another batch.
+        let sources = [self.others(), vec![self.around.node]].concat();
+        let is_compactable = self.partition.when_free(|log| log.is_compactable(&self.damage)).await;
+        match self.replace(self.settle().await?, &sources).await {
+            // The others may have compacted the damaged batch, or too little is left to recognize it.
+            Err(RepairError::NoSource(_)) if is_compactable => {
+                self.scope = RepairScope::Prefix;
+                self.replace_from_any(self.settle().await?, &intact).await?;
+            }
+            replaced => replaced?,
         }
         self.storage.cleaner().forget(&self.partition);
         Ok(self.on_log(|log, damage| log.unmark(damage)).await?)
@@ -126,8 +132,7 @@ impl RepairAttempt<'_> {
         for broker in self.others() {
             let batches = self.fetch(broker, offset).await;
             let first = StoredBatches::new(&batches).next().and_then(Result::ok);
-            let is_usable = self.scope == RepairScope::Segment || self.is_in_sync(broker);
-            if is_usable && first.is_some_and(|(header, bytes)| header.verify(bytes).is_ok()) {
+            if first.is_some_and(|(header, bytes)| header.verify(bytes).is_ok()) {
                 intact.push(broker);
             }
         }
@@ -177,14 +182,15 @@ impl RepairAttempt<'_> {
             }
         }
         let now = self.around.host.clock.wall();
-        let end = self.on_log(move |log, damage| log.close_for_repair(damage, now)).await?;
+        let scope = self.scope;
+        let end = self.on_log(move |log, damage| log.close_for_repair(damage, scope, now)).await?;
         let is_settled =
             self.until(TIMEOUT, || self.partition.watermark().min(self.partition.recovery_point()) >= end).await;
         if is_settled { Ok(end) } else { Err(RepairError::Unsettled) }
     }
 
     async fn replace_from_any(&self, end: Offset, sources: &[BrokerId]) -> Result<(), RepairError> {
-        let mut outcome = Err(RepairError::Changed);
+        let mut outcome = Err(RepairError::NoSource(self.damage.offset));
         for source in sources {
             if outcome.is_err() && self.is_in_sync(*source) {
                 outcome = self.replace(end, &[*source]).await;
@@ -217,6 +223,7 @@ impl RepairAttempt<'_> {
                     host.sleep(PAUSE).await;
                 }
                 Ok(RepairStep::Outdated) => break Err(RepairError::Changed),
+                Ok(RepairStep::Hole(offset)) => break Err(RepairError::Hole(sources[0], offset)),
                 Ok(RepairStep::Ready(group)) => break self.swap(group).await,
                 Err(error) => break Err(error.into()),
             }
@@ -240,11 +247,7 @@ impl RepairAttempt<'_> {
     /// Prepares the log for segments that are compacted more, or less, than its own. The next compaction has to read all their keys,
     /// and a start after a power loss has to accept their gaps.
     async fn forget_compaction(&self, end: Offset) -> io::Result<()> {
-        let forget = |log: &mut Log| {
-            log.raise_purged_end(end);
-            log.set_cleaned(log.view().start());
-        };
-        self.partition.when_free(forget).await;
+        self.on_log(move |log, _| log.expect_gaps(end).map(|()| log.set_cleaned(log.view().start()))).await?;
         for kind in [CheckpointKind::Cleaner, CheckpointKind::RecoveryPoint] {
             self.partition.note_checkpoint(kind);
             let dir = self.partition.view().log_dir().clone();

@@ -9,6 +9,8 @@
 //! First and last offset of a batch never change, so that offsets and sequence numbers stay what they are.
 
 mod filter;
+mod holes;
+mod intact;
 mod keys;
 mod output;
 pub(crate) mod plan;
@@ -18,7 +20,7 @@ mod transactions;
 mod work;
 
 pub(crate) use filter::LastOfProducer;
-pub(crate) use output::{CleanedSegment, aside};
+pub(crate) use output::{CleanedSegment, OutputChain, aside, remove_leftovers};
 pub use plan::{LogSpan, Plan, SegmentSpan, plan};
 pub use repair::{Repair, RepairScope, RepairStep};
 pub(crate) use work::Subject;

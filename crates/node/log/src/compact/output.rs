@@ -7,6 +7,7 @@ use crate::dir::{Claim, LogDir};
 use crate::home::Home;
 use crate::segment::aborted::AbortedTransaction;
 use crate::segment::entry::{OffsetEntry, TimeEntry, to_bytes};
+use crate::view::View;
 use ottla_host::File;
 use ottla_host::disk::{Open, write_all_at};
 use ottla_wire::batch::{BatchHeader, NO_TIMESTAMP};
@@ -17,6 +18,8 @@ use std::sync::Arc;
 
 /// Bytes whose writeback is started together, so that the sync at the end does not find a whole segment.
 const WRITEBACK: u64 = 8 << 20;
+/// Bytes that an [`OutputChain`] collects for one write.
+const CHAIN_WRITE_BYTES: usize = 64 << 10;
 /// Largest segment: positions are 31 bits wide.
 const SIZE_MAX: u64 = i32::MAX as u64;
 
@@ -154,7 +157,7 @@ impl Output {
     }
 
     /// Completes the files and puts them on the device.
-    pub(crate) fn finish(mut self, home: &Home) -> io::Result<CleanedSegment> {
+    pub(crate) fn finish(&mut self, home: &Home) -> io::Result<CleanedSegment> {
         self.write(0)?;
         self.push_time();
         let mut files = vec![Arc::clone(&self.file)];
@@ -180,5 +183,55 @@ impl Output {
             largest_timestamp: self.largest.timestamp,
             has_aborted: !self.aborted.is_empty(),
         })
+    }
+}
+
+/// Adjacent segments that are written from the batches of another replica.
+#[derive(Debug)]
+pub(crate) struct OutputChain {
+    view: Arc<View>,
+    config: Arc<LogConfig>,
+    /// A segment of this size takes no further batch.
+    segment_bytes: u32,
+    finished: Vec<CleanedSegment>,
+    last: Output,
+    end: Offset,
+}
+
+impl OutputChain {
+    pub(crate) fn create(view: Arc<View>, config: Arc<LogConfig>, base: i64, segment_bytes: u32) -> io::Result<Self> {
+        remove_leftovers(view.home())?;
+        let last = Output::create(view.home(), base)?;
+        Ok(OutputChain { view, config, segment_bytes, finished: Vec::new(), last, end: Offset(base) })
+    }
+
+    /// Returns the offset after the last batch, or the base offset if there is none.
+    pub(crate) fn end(&self) -> Offset {
+        self.end
+    }
+
+    pub(crate) fn push(&mut self, batch: &[u8], header: &BatchHeader<'_>) -> io::Result<()> {
+        let lowest_base = header.last_offset().0 - i64::from(i32::MAX);
+        if self.last.base < lowest_base
+            || self.last.is_full_for(batch.len(), header.last_offset())
+            || self.last.size() >= u64::from(self.segment_bytes)
+        {
+            self.finished.push(self.last.finish(self.view.home())?);
+            // A start after a power loss would take a gap between two segments for lost records.
+            self.last = Output::create(self.view.home(), self.end.0.max(lowest_base))?;
+        }
+        self.last.push(batch, header, &self.config);
+        self.end = header.next_offset();
+        self.last.write(CHAIN_WRITE_BYTES).map(drop)
+    }
+
+    pub(crate) fn push_aborted(&mut self, aborted: AbortedTransaction) {
+        self.last.push_aborted(aborted);
+    }
+
+    /// Syncs the last segment, and returns all of them. No batch may follow.
+    pub(crate) fn finish(&mut self) -> io::Result<Vec<CleanedSegment>> {
+        self.finished.push(self.last.finish(self.view.home())?);
+        Ok(std::mem::take(&mut self.finished))
     }
 }

@@ -1,34 +1,37 @@
 //! Builds replacements for damaged segments from the batches of other replicas. They are swapped in like compacted ones.
 //!
 //! The originals stay until their replacements are complete, verified and synced. The log's end, its
-//! leader epochs and its producers do not change, so the replica stays in sync. A gap in the source of a compacted log counts as
-//! the work of compaction, because nothing in the files can prove otherwise.
+//! leader epochs and its producers do not change, so the replica stays in sync.
 
-use super::output::{CleanedSegment, Output, remove_leftovers};
+use super::holes::HoleSearch;
+use super::intact::read_stored;
+use super::output::{OutputChain, remove_leftovers};
 use super::work::Group;
 use crate::config::LogConfig;
-use crate::producers::Facts;
+use crate::producers::{Facts, Producers};
 use crate::segment::Segment;
-use crate::segment::aborted::AbortedTransaction;
+use crate::segment::lookup::Found;
 use crate::verify::has_plausible_epoch;
 use crate::view::View;
 use ottla_host::planted::{self, Bug};
 use ottla_wire::batch::{BatchHeader, StoredBatches, ValidBatch};
-use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
-use std::collections::BTreeMap;
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::hash::{DefaultHasher, Hasher};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+/// The bytes of a batch that hold its base offset, and those that hold the checksum of all later ones.
+const OFFSET_FIELD: Range<usize> = 0..8;
+const CRC_FIELD: Range<usize> = 17..21;
+
 /// What a repair replaces.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RepairScope {
-    /// One segment of a log that is not compacted. Every offset must arrive with the leader epoch that this log has for it, so each
-    /// batch may come from another replica.
+    /// One segment, with exactly the batches that it had. Each batch may come from another replica.
     Segment,
     /// All closed segments of a compacted log, from one in-sync replica. Replicas compact at different times, so a part of one log
-    /// may have a value whose tombstone the other has purged.
+    /// may have a value whose tombstone the other has purged. A source that has lost an intact batch of this log is refused.
     ///
     /// The source is read twice. A value goes before its tombstone, so equal reads prove that the first one has missed none.
     Prefix,
@@ -43,6 +46,8 @@ pub enum RepairStep {
     Refused,
     /// The source was compacted during the repair.
     Outdated,
+    /// The source lacks the record at this offset, and compaction does not explain that.
+    Hole(Offset),
     /// The replacements are complete.
     Ready(Group),
 }
@@ -51,46 +56,63 @@ pub enum RepairStep {
 #[derive(Debug)]
 pub struct Repair {
     view: Arc<View>,
-    config: Arc<LogConfig>,
-    scope: RepairScope,
     originals: Vec<Arc<Segment>>,
     offsets: Range<Offset>,
     next: Offset,
-    /// None during the second read.
-    output: Option<Output>,
-    finished: Vec<CleanedSegment>,
-    /// The first offsets of the open transactions, by producer.
-    open: BTreeMap<ProducerId, Offset>,
+    output: OutputChain,
+    state: ScopeState,
+}
+
+#[derive(Debug)]
+enum ScopeState {
+    Segment {
+        /// Where the original has the next batch.
+        position: u64,
+        /// Whether the original may lack offsets.
+        has_gaps: bool,
+    },
+    Prefix(Box<PrefixReads>),
+}
+
+/// The two reads of [`RepairScope::Prefix`].
+#[derive(Debug)]
+struct PrefixReads {
+    holes: HoleSearch,
+    producers: Producers,
     /// The hash of the batch headers of this read, and that of the first read.
     hasher: DefaultHasher,
     first_hash: Option<u64>,
 }
 
 impl Repair {
-    /// `originals` are adjacent, and the next segment begins at `end`.
+    /// `originals` are adjacent. Compaction may have removed records before `compactable_end`.
     pub(crate) fn new(
         view: Arc<View>,
         config: Arc<LogConfig>,
         scope: RepairScope,
         originals: Vec<Arc<Segment>>,
-        end: Offset,
+        compactable_end: Offset,
     ) -> io::Result<Repair> {
-        let base = originals.first().expect("a repair has a damaged segment").base();
-        let start = view.start().max(Offset(base));
-        remove_leftovers(view.home())?;
-        Ok(Repair {
-            output: Some(Output::create(view.home(), base)?),
-            view,
-            config,
-            scope,
-            originals,
-            offsets: start..end,
-            next: start,
-            finished: Vec::new(),
-            open: BTreeMap::new(),
-            hasher: DefaultHasher::new(),
-            first_hash: None,
-        })
+        let (first, last) = originals.first().zip(originals.last()).expect("a repair has a damaged segment");
+        let offsets = view.start().max(Offset(first.base()))..Offset(last.end());
+        let state = match scope {
+            RepairScope::Segment => ScopeState::Segment {
+                position: match first.position_of(view.home(), offsets.start.0) {
+                    Ok(Found::At(at) | Found::Damaged(at)) if offsets.start.0 > first.base() => at,
+                    Ok(_) | Err(_) => 0,
+                },
+                has_gaps: first.base() < compactable_end.0,
+            },
+            RepairScope::Prefix => ScopeState::Prefix(Box::new(PrefixReads {
+                holes: HoleSearch::new(view.clone(), &originals, &config)?,
+                producers: Producers::default(),
+                hasher: DefaultHasher::new(),
+                first_hash: None,
+            })),
+        };
+        let segment_bytes = if scope == RepairScope::Prefix { config.segment_bytes } else { u32::MAX };
+        let output = OutputChain::create(view.clone(), config, first.base(), segment_bytes)?;
+        Ok(Repair { view, originals, next: offsets.start, offsets, output, state })
     }
 
     /// Returns the offset from which the repair needs batches.
@@ -102,103 +124,118 @@ impl Repair {
     /// Takes the committed batches of a replica from [`Repair::needed`] on, as far as they are intact.
     pub fn take(&mut self, batches: &[u8]) -> io::Result<RepairStep> {
         let mut step = RepairStep::Refused;
-        for (stored, bytes) in StoredBatches::new(batches).map_while(Result::ok) {
-            let Ok(bytes) = stored.to_current(bytes) else { break };
+        for (stored, raw) in StoredBatches::new(batches).map_while(Result::ok) {
+            let Ok(bytes) = stored.to_current(raw) else { break };
             let Ok(header) = BatchHeader::read(&bytes) else { break };
-            let facts = ValidBatch::trusted(&bytes).and_then(|batch| Facts::of_batch(&batch, header.max_timestamp()));
-            if !self.fits(&header) || (facts.is_err() && !planted::active(Bug::UncheckedRepair)) {
+            if !self.fits(&header) || (stored.verify(raw).is_err() && !planted::active(Bug::UncheckedRepair)) {
                 break;
             }
-            self.write(&bytes, &header, facts.is_ok_and(|facts| facts.marker.is_some_and(|marker| marker.aborted)))?;
-            self.hasher.write(header.bytes());
+            if !self.is_wanted(&header, raw)? {
+                continue;
+            }
             self.next = header.next_offset();
-            if self.next == self.offsets.end {
+            match &mut self.state {
+                ScopeState::Segment { position, .. } => {
+                    *position += raw.len() as u64;
+                    self.output.push(&bytes, &header)?;
+                }
+                ScopeState::Prefix(reads) => reads.take(&bytes, &header, &mut self.output)?,
+            }
+            if self.is_read() {
                 return self.finish_read();
             }
             step = RepairStep::Advanced;
         }
-        self.output.as_mut().map(|output| output.write(0)).transpose()?;
         Ok(step)
     }
 
-    /// Returns whether a batch may come next. A read ends only with the last offset, so a damaged offset cannot cut it short.
+    /// Checks the offsets and the leader epoch of a batch, which no checksum covers.
     fn fits(&self, header: &BatchHeader<'_>) -> bool {
         // The log start may lie within the first batch.
         let lowest = if self.next == self.offsets.start { Offset(self.originals[0].base()) } else { self.next };
-        let is_inside = (lowest..=header.last_offset()).contains(&header.base_offset())
-            && (self.next..self.offsets.end).contains(&header.last_offset());
-        is_inside
-            && match self.scope {
-                RepairScope::Prefix => has_plausible_epoch(&self.view, header.base_offset(), header.leader_epoch()),
-                RepairScope::Segment => {
-                    header.base_offset() <= self.next
-                        && header.base_offset().plus(header.record_count().into()) == header.next_offset()
-                        && self.view.epoch_of(header.last_offset()).unwrap_or(LeaderEpoch::UNKNOWN)
-                            == header.leader_epoch()
-                }
-            }
+        (lowest..=header.last_offset()).contains(&header.base_offset())
+            && (self.next..self.offsets.end).contains(&header.last_offset())
+            && has_plausible_epoch(&self.view, header.base_offset(), header.leader_epoch())
     }
 
-    fn write(&mut self, bytes: &[u8], header: &BatchHeader<'_>, is_abort: bool) -> io::Result<()> {
-        let Some(output) = &mut self.output else { return Ok(()) };
-        let is_prefix = self.scope == RepairScope::Prefix;
-        let is_too_far = output.size() == 0 && header.last_offset().0 - self.originals[0].base() > i64::from(i32::MAX);
-        if is_too_far
-            || output.is_full_for(bytes.len(), header.last_offset())
-            || (is_prefix && output.size() >= u64::from(self.config.segment_bytes))
-        {
-            let next = Output::create(self.view.home(), header.base_offset().0)?;
-            self.finished.push(std::mem::replace(output, next).finish(self.view.home())?);
+    /// Returns whether an intact batch comes next in the replacement.
+    fn is_wanted(&self, header: &BatchHeader<'_>, raw: &[u8]) -> io::Result<bool> {
+        let ScopeState::Segment { position, has_gaps } = self.state else { return Ok(true) };
+        if self.view.epoch_of(header.last_offset()).unwrap_or(LeaderEpoch::UNKNOWN) != header.leader_epoch() {
+            return Ok(false);
         }
-        output.push(bytes, header, &self.config);
-        if !is_prefix || !header.is_transactional() || planted::active(Bug::ForgottenRepairedAbort) {
-            return Ok(());
+        if !has_gaps || planted::active(Bug::ForeignBatch) {
+            let has_all_records = header.base_offset().plus(header.record_count().into()) == header.next_offset();
+            return Ok(header.base_offset() <= self.next && has_all_records);
         }
-        let producer_id = header.producer_id();
-        if !header.is_control() {
-            self.open.entry(producer_id).or_insert(header.base_offset());
-        } else if let Some(first_offset) = self.open.remove(&producer_id).filter(|_| is_abort) {
-            let last_stable_offset = self.open.values().copied().min().unwrap_or(header.next_offset());
-            output.push_aborted(AbortedTransaction {
-                producer_id,
-                first_offset,
-                last_offset: header.last_offset(),
-                last_stable_offset,
-            });
+        // Two of these three parts identify a batch.
+        let own = read_stored(self.view.home(), &self.originals[0], position, raw.len())?;
+        let parts = [OFFSET_FIELD, CRC_FIELD, CRC_FIELD.end..raw.len()];
+        Ok(parts.into_iter().filter(|part| own.get(part.clone()) == raw.get(part.clone())).count() >= 2)
+    }
+
+    /// Returns whether the last batch has arrived. A compacted segment can end with a gap.
+    fn is_read(&self) -> bool {
+        match self.state {
+            ScopeState::Segment { position, has_gaps: true } => position >= self.originals[0].size(),
+            ScopeState::Segment { .. } | ScopeState::Prefix(_) => self.next == self.offsets.end,
         }
-        Ok(())
     }
 
     fn finish_read(&mut self) -> io::Result<RepairStep> {
-        if let Some(mut output) = self.output.take() {
-            if self.scope == RepairScope::Segment && !planted::active(Bug::ForgottenRepairedAbort) {
-                // These transactions may have begun in earlier segments.
-                self.originals[0]
-                    .all_aborted(self.view.home())?
-                    .into_iter()
-                    .for_each(|entry| output.push_aborted(entry));
-            }
-            self.finished.push(output.finish(self.view.home())?);
-        }
-        let hash = std::mem::take(&mut self.hasher).finish();
-        Ok(match self.first_hash.replace(hash) {
-            None if self.scope == RepairScope::Prefix => {
+        if let ScopeState::Prefix(reads) = &mut self.state {
+            if let Some(step) = reads.finish_read() {
                 self.next = self.offsets.start;
-                RepairStep::Advanced
+                return Ok(step);
             }
-            Some(first) if first != hash => RepairStep::Outdated,
-            Some(_) | None => RepairStep::Ready(Group {
-                originals: self.originals.clone(),
-                end: self.offsets.end.0,
-                segments: std::mem::take(&mut self.finished),
-                purged_end: None,
-                announced: None,
-            }),
-        })
+        } else if !planted::active(Bug::ForgottenRepairedAbort) {
+            // These transactions may have begun in earlier segments.
+            for entry in self.originals[0].all_aborted(self.view.home())? {
+                self.output.push_aborted(entry);
+            }
+        }
+        Ok(RepairStep::Ready(Group {
+            originals: self.originals.clone(),
+            end: self.offsets.end.0,
+            segments: self.output.finish()?,
+            purged_end: None,
+            announced: None,
+        }))
     }
 
     /// Removes the files that were not swapped in.
     pub fn clean_up(self) -> io::Result<()> {
         remove_leftovers(self.view.home())
+    }
+}
+
+impl PrefixReads {
+    fn take(&mut self, bytes: &[u8], header: &BatchHeader<'_>, output: &mut OutputChain) -> io::Result<()> {
+        let batch = ValidBatch::trusted(bytes).map_err(io::Error::other)?;
+        self.hasher.write(header.bytes());
+        if self.first_hash.is_some() {
+            return self.holes.look_for_deleted(&batch);
+        }
+        self.holes.compare(&batch, &self.producers)?;
+        output.push(bytes, header)?;
+        if header.is_transactional() && !planted::active(Bug::ForgottenRepairedAbort) {
+            let facts = Facts::of_batch(&batch, header.max_timestamp()).map_err(io::Error::other)?;
+            if let Some(aborted) = self.producers.apply(&facts, header.base_offset().0).filter(|it| it.aborted) {
+                output.push_aborted(self.producers.index_entry(&aborted));
+            }
+            self.producers.replicated(header.next_offset().0);
+        }
+        Ok(())
+    }
+
+    /// Returns None if the replacements are right.
+    fn finish_read(&mut self) -> Option<RepairStep> {
+        let hash = std::mem::take(&mut self.hasher).finish();
+        let hole = self.holes.hole().filter(|_| !planted::active(Bug::CopiedHole)).map(RepairStep::Hole);
+        match self.first_hash.replace(hash) {
+            None => hole.or(Some(RepairStep::Advanced)),
+            Some(first) if first != hash => Some(RepairStep::Outdated),
+            Some(_) => hole,
+        }
     }
 }

@@ -383,7 +383,7 @@ impl Compaction {
         let Some(output) = &mut self.output else { return Ok(()) };
         if output.is_full_for(bytes.len(), original.last_offset()) {
             let next = Output::create(self.view.home(), original.base_offset().0)?;
-            let full = std::mem::replace(output, next);
+            let mut full = std::mem::replace(output, next);
             self.outputs.push(full.finish(self.view.home())?);
         }
         let header =

@@ -7,12 +7,11 @@ use crate::dir::Claim;
 use crate::dir::names::FileKind;
 use crate::producers::{Completed, Facts, Origin, Refusal, Verdict};
 use crate::segment::Tip;
-use crate::segment::aborted::AbortedTransaction;
 use ottla_host::planted::{self, Bug};
 use ottla_host::reserves::Shortage;
 use ottla_host::{File, WallClock};
 use ottla_wire::batch::{Stamp, ValidBatch};
-use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use smallvec::SmallVec;
 use std::io::{self, IoSlice};
 use std::iter::repeat_n;
@@ -370,12 +369,7 @@ impl Log {
     }
 
     fn note_aborted(&mut self, completed: &Completed) {
-        let entry = AbortedTransaction {
-            producer_id: ProducerId(completed.producer_id),
-            first_offset: Offset(completed.first_offset),
-            last_offset: Offset(completed.last_offset),
-            last_stable_offset: Offset(self.producers.stable_after(completed)),
-        };
+        let entry = self.producers.index_entry(completed);
         let Some(active) = &self.active else { return };
         // The first entry creates the transaction index file.
         self.entries.change();

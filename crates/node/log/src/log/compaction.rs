@@ -1,6 +1,7 @@
 //! The log's part in its compaction: plans what to compact, and replaces the original segments by compacted ones.
 
 use super::Log;
+use super::gaps::GapEnds;
 use super::recover::load::timestamp_at;
 use crate::compact::{
     CleanedSegment, Compaction, Group, LastOfProducer, Limits, LogSpan, Plan, SegmentSpan, Subject, aside, plan,
@@ -44,17 +45,6 @@ impl Log {
     /// Sets whether compaction keeps all tombstones and markers, because another replica may lack them.
     pub fn set_holds_deletions(&mut self, holds: bool) {
         self.holds_deletions = holds && !planted::active(Bug::UnheldDeletion);
-    }
-
-    /// Returns the offset from which this log is known to have lost no tombstone and no marker to its delete horizon.
-    #[must_use]
-    pub fn purged_end(&self) -> Offset {
-        self.purged_end
-    }
-
-    /// Records that the log may lack tombstones and markers before `end`.
-    pub fn raise_purged_end(&mut self, end: Offset) {
-        self.purged_end = self.purged_end.max(end);
     }
 
     /// Returns the part of the log below the last stable offset that can be compacted, or None if there is none. This
@@ -139,10 +129,10 @@ impl Log {
     pub fn swap_in(&mut self, group: &Group, now: WallClock) -> io::Result<Option<Swapped>> {
         let is_known = group.is_announced() && group.announced.is_some() == self.journal().is_some();
         let Some(at) = self.place_of(group).filter(|_| is_known) else { return Ok(None) };
-        if let Some(active) = self.active.as_ref().filter(|active| active.segment.size() == 0) {
-            // Create the file of the empty active segment. The log end is derived from this file if compaction has
-            // removed the last batch.
-            active.segment.create_log_file(self.home())?;
+        // Compaction may have removed the last batch.
+        self.create_empty_active()?;
+        if self.config.compact || group.purged_end.is_some() {
+            self.raise_gaps(GapEnds { purged: group.purged_end.unwrap_or(Offset(0)), compacted: group.end() })?;
         }
         for original in &group.originals {
             original.retire(self.home())?;
@@ -151,8 +141,7 @@ impl Log {
             self.home().log_dir().fail(&format!("replace compacted segments of {}", self.view.name()), error);
         })?;
         let mut segments = Vec::clone(&self.view.segments());
-        segments.splice(at..at + group.originals.len(), replacements(group));
-        self.raise_purged_end(group.purged_end.unwrap_or(Offset(0)));
+        segments.splice(at..at + group.originals.len(), replacements(&group.segments, group.end));
         self.view.set_segments(segments);
         self.entries.change();
         self.check();
@@ -190,7 +179,7 @@ impl Log {
         Ok(paths)
     }
 
-    fn rename(&self, segment: &CleanedSegment, from: &str, to: &str) -> io::Result<()> {
+    pub(super) fn rename(&self, segment: &CleanedSegment, from: &str, to: &str) -> io::Result<()> {
         for kind in segment.kinds() {
             let path = |suffix| aside(self.home(), segment.base, kind, suffix);
             self.home().disk().rename(&path(from), &path(to))?;
@@ -199,10 +188,10 @@ impl Log {
     }
 }
 
-/// The segments of a group as readers see them.
-fn replacements(group: &Group) -> Vec<Arc<Segment>> {
-    let ends = group.segments.iter().skip(1).map(|next| next.base).chain([group.end]);
-    let opened = group.segments.iter().zip(ends).map(|(cleaned, end)| {
+/// Returns adjacent segments as readers see them. The last one ends at `end`.
+pub(super) fn replacements(segments: &[CleanedSegment], end: i64) -> Vec<Arc<Segment>> {
+    let ends = segments.iter().skip(1).map(|next| next.base).chain([end]);
+    let opened = segments.iter().zip(ends).map(|(cleaned, end)| {
         let segment = Segment::closed(cleaned.base, cleaned.size, end);
         segment.raise_max_timestamp(cleaned.largest_timestamp);
         Arc::new(segment)

@@ -164,7 +164,7 @@ impl Log {
 
 /// Refuses a batch behind a gap if the batches in `rest` do not follow it. No checksum covers its offset, and a damaged one would
 /// make the follower skip records.
-fn check_gap(header: &StoredHeader<'_>, rest: &[u8], end: i64) -> Result<(), FollowError> {
+pub(super) fn check_gap(header: &StoredHeader<'_>, rest: &[u8], end: i64) -> Result<(), FollowError> {
     if header.offset().0 > end
         && let Ok(next) = StoredHeader::read(rest)
         && next.offset() <= header.last_offset()
@@ -175,7 +175,7 @@ fn check_gap(header: &StoredHeader<'_>, rest: &[u8], end: i64) -> Result<(), Fol
 }
 
 /// Checks that a batch is intact and may follow the offset `end`. Returns its producer data if it has a producer.
-fn check_follows(header: &StoredHeader<'_>, bytes: &[u8], end: i64) -> Result<Option<Facts>, FollowError> {
+pub(super) fn check_follows(header: &StoredHeader<'_>, bytes: &[u8], end: i64) -> Result<Option<Facts>, FollowError> {
     let facts = match header {
         StoredHeader::Current(_) => Some(Facts::of_batch(&ValidBatch::trusted(bytes)?, header.max_timestamp())?),
         StoredHeader::Legacy(_) => header.verify(bytes).map(|()| None)?,

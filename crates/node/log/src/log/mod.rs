@@ -6,7 +6,9 @@ mod blocks;
 mod compaction;
 mod flush;
 mod follow;
+mod gaps;
 mod journalled;
+mod new_copy;
 mod recall;
 mod recover;
 mod relocation;
@@ -23,6 +25,7 @@ mod tests;
 pub use append::{Append, Appended};
 pub use compaction::Swapped;
 pub use follow::{FollowError, Followed};
+pub use new_copy::{ExtendError, NewCopy};
 pub use recover::{OpenError, Opening};
 pub use relocation::{MoveError, Relocation, finish_moves};
 pub use repair::VerifySource;
@@ -42,6 +45,7 @@ use crate::home::Home;
 use crate::producers::{FirstBatch, Guard, Producers, Refusal, changes_cluster};
 use crate::view::View;
 use active::Active;
+use gaps::GapEnds;
 use ottla_host::WallClock;
 use ottla_host::reserves::ProducerCount;
 use ottla_wire::Uuid;
@@ -72,8 +76,9 @@ pub struct Log {
     recovery_point: i64,
     /// The log is compacted up to this offset: after that compaction, no key occurred twice below it.
     cleaned: Option<Offset>,
-    /// See [`Log::purged_end`]. It is not stored, so it begins as the end of an opened log.
-    purged_end: Offset,
+    gaps: GapEnds,
+    /// The offsets in the name of their file, if there is one.
+    stored_gaps: Option<GapEnds>,
     /// See [`Log::set_holds_deletions`].
     holds_deletions: bool,
     /// See [`Log::take_marked`].
@@ -146,7 +151,8 @@ impl Log {
             outdated: Vec::new(),
             recovery_point: 0,
             cleaned: None,
-            purged_end: Offset(0),
+            gaps: GapEnds::at(Offset(0)),
+            stored_gaps: None,
             holds_deletions: false,
             marked: Vec::new(),
             awaited_checkpoints: None,
@@ -163,6 +169,7 @@ impl Log {
         if let Some(topic_id) = topic_id {
             log.assign_topic_id(topic_id)?;
         }
+        log.refresh_gap_file()?;
         dir.note_opened(name);
         Ok(log)
     }

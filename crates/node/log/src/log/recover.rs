@@ -6,6 +6,7 @@ pub(super) mod load;
 
 use super::Log;
 use super::active::Active;
+use super::gaps::GapEnds;
 use super::replay::snapshots_among;
 use crate::config::LogConfig;
 use crate::dir::boot::LastEnd;
@@ -113,6 +114,7 @@ impl Log {
         let found = Found { stored, snapshots: snapshots_among(names.iter().map(String::as_str)) };
         let mut log = open_stored(home, found, opening, config, now).map_err(failed)?;
         log.marked.extend(marked);
+        log.load_gaps(&names, opening.last_end).map_err(failed)?;
         dir.note_opened(name);
         Ok(log)
     }
@@ -151,7 +153,8 @@ fn unloaded(home: Home, found: &Found, start: i64, config: Arc<LogConfig>, now: 
         outdated: Vec::new(),
         recovery_point: 0,
         cleaned: None,
-        purged_end: Offset(0),
+        gaps: GapEnds::at(Offset(0)),
+        stored_gaps: None,
         holds_deletions: false,
         marked: Vec::new(),
         awaited_checkpoints: None,
@@ -200,7 +203,6 @@ fn open_stored(home: Home, found: Found, opening: Opening, config: Arc<LogConfig
     }
     log.restore_memory(checked_from, has_producers.then_some(snapshots), now)?;
     let end = log.end();
-    log.purged_end = Offset(end);
     log.recovery_point = match opening.last_end {
         LastEnd::Clean => end,
         LastEnd::Killed | LastEnd::Lost | LastEnd::SyncFailed => opening.recovery_point.0.clamp(0, end),

@@ -324,6 +324,7 @@ impl Log {
         for name in [LEADER_EPOCHS, PARTITION_METADATA, &FileKind::Snapshot.name(self.snapshot)] {
             relocation.copy_whole(name)?;
         }
+        self.stored_gaps.map(|gaps| relocation.copy_whole(&gaps.file_name())).transpose()?;
         if let Some(first) = segments.first().filter(|_| self.view.has_remote_records()) {
             // It has the producers of the remote records, which a replay of the first segment needs.
             relocation.copy_whole(&FileKind::Snapshot.name(first.base()))?;

@@ -69,15 +69,25 @@ impl Log {
         self.home().path().join(mark_name(damage.segment.base(), damage.segment.size()))
     }
 
-    /// Returns what a repair of this log replaces.
+    /// Returns the offset before which compaction may remove records, or has done so under a former policy.
+    fn compactable_end(&self) -> Offset {
+        if self.config.compact { Offset(i64::MAX) } else { self.compacted_end() }
+    }
+
+    /// Returns whether [`RepairScope::Prefix`] applies to a damaged segment.
     #[must_use]
-    pub fn repair_scope(&self) -> RepairScope {
-        if self.config.compact { RepairScope::Prefix } else { RepairScope::Segment }
+    pub fn is_compactable(&self, damage: &SegmentDamage) -> bool {
+        damage.segment.base() < self.compactable_end().0 && !self.view.is_tiered()
     }
 
     /// Closes the segments that a repair replaces, and returns the offset after them.
-    pub fn close_for_repair(&mut self, damage: &SegmentDamage, now: WallClock) -> io::Result<Offset> {
-        let end = if self.config.compact { self.view.end() } else { damage.end() };
+    pub fn close_for_repair(
+        &mut self,
+        damage: &SegmentDamage,
+        scope: RepairScope,
+        now: WallClock,
+    ) -> io::Result<Offset> {
+        let end = if scope == RepairScope::Prefix { self.view.end() } else { damage.end() };
         if end == self.view.end() && !self.takes_nothing() {
             self.roll(now)?;
         }
@@ -88,9 +98,11 @@ impl Log {
     /// keeps compaction away from the log.
     pub fn begin_repair(&self, damage: &SegmentDamage, scope: RepairScope, end: Offset) -> io::Result<Option<Repair>> {
         let segments = self.view.segments();
-        let Some(count) = segments.iter().position(|segment| segment.base() == end.0) else { return Ok(None) };
+        let Some(count) = segments.iter().position(|segment| segment.base() >= end.0) else { return Ok(None) };
         // The segments that stay must have the tombstones and markers of all records that arrive.
-        if !damage.is_in(&self.view) || self.takes_nothing() || (scope == RepairScope::Prefix && self.purged_end > end)
+        if !damage.is_in(&self.view)
+            || self.takes_nothing()
+            || (scope == RepairScope::Prefix && self.purged_end() > end)
         {
             return Ok(None);
         }
@@ -98,6 +110,6 @@ impl Log {
             RepairScope::Segment => vec![damage.segment.clone()],
             RepairScope::Prefix => segments[..count].to_vec(),
         };
-        Repair::new(self.view.clone(), self.config.clone(), scope, originals, end).map(Some)
+        Repair::new(self.view.clone(), self.config.clone(), scope, originals, self.compactable_end()).map(Some)
     }
 }

@@ -12,7 +12,7 @@ use crate::segment::scan::{REPLAY, Scan};
 use crate::view::marker_at;
 use ottla_host::{File, WallClock};
 use ottla_wire::batch::{HEADER_SIZE, StoredHeader};
-use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
+use ottla_wire::ids::{LeaderEpoch, Offset};
 use std::io;
 
 /// Data of one batch header that a replay needs.
@@ -180,12 +180,7 @@ impl Log {
         let Some(completed) = self.producers.apply(&step.facts, step.base) else { return Ok(()) };
         let last_offset = Offset(completed.last_offset);
         if completed.aborted && known.last().is_none_or(|entry| entry.last_offset < last_offset) {
-            let entry = AbortedTransaction {
-                producer_id: ProducerId(completed.producer_id),
-                first_offset: Offset(completed.first_offset),
-                last_offset,
-                last_stable_offset: Offset(self.producers.stable_after(&completed)),
-            };
+            let entry = self.producers.index_entry(&completed);
             segment.add_aborted(self.home(), entry)?;
             known.push(entry);
         }

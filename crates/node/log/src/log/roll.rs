@@ -110,6 +110,12 @@ impl Log {
         Ok(())
     }
 
+    /// Creates the file of the active segment if that is empty, so that a start finds the log end.
+    pub(super) fn create_empty_active(&self) -> io::Result<()> {
+        let empty = self.active.as_ref().filter(|active| active.segment.size() == 0);
+        empty.map_or(Ok(()), |active| active.segment.create_log_file(self.home()).map(drop))
+    }
+
     /// Removes the files of an empty segment that another segment replaces.
     fn remove_empty(&self, segment: &Segment) -> io::Result<()> {
         segment.close_files();

@@ -40,7 +40,7 @@ impl Log {
         let kept = segments.partition_point(|segment| segment.base() <= end.0);
         // Otherwise keys that are written again above `end` would count as compacted.
         self.cleaned = self.cleaned.map(|cleaned| cleaned.min(end));
-        self.purged_end = self.purged_end.min(end);
+        self.gaps = self.gaps.up_to(end);
         // The truncated segment must be synced again, including its new length.
         self.recovery_point = self.recovery_point.min(segments[kept - 1].base());
         self.limit_flushes(segments[kept - 1].base());
@@ -61,6 +61,9 @@ impl Log {
     /// there next are synced, committed or compacted. So the next append writes the checkpoints first, unless
     /// [`crate::LogDir::settle_checkpoints`] has done that for many logs at once.
     pub fn revise_checkpoints(&mut self) {
+        if let Err(error) = self.refresh_gap_file() {
+            self.home().log_dir().fail_unless_full("rename the file of a log's gaps", &error);
+        }
         let dir = self.home().log_dir();
         let name = self.view.name();
         dir.update_checkpoint(RECOVERY_POINT, name, |entry| entry.min(Some(Offset(self.recovery_point))));
@@ -87,7 +90,7 @@ impl Log {
     }
 
     /// Returns why the log refuses all appends. Waits for the device if the checkpoints lack a truncation.
-    pub(super) fn prepare_append(&mut self) -> Result<(), Refusal> {
+    pub fn prepare_append(&mut self) -> Result<(), Refusal> {
         if self.takes_nothing() {
             return Err(Refusal::Offline);
         }
@@ -188,9 +191,7 @@ impl Log {
         // Create an empty segment file at the new start. Without one, the log could start at 0 again after a restart.
         if start.0 > 0 {
             self.roll_to(start.0, now)?;
-            if let Some(active) = &self.active {
-                active.segment.create_log_file(self.home())?;
-            }
+            self.create_empty_active()?;
         }
         self.journal_change(Kind::Restart, start.0, 0);
         self.check();
@@ -216,7 +217,7 @@ impl Log {
         self.view.set_unstable(None);
         self.snapshot = start.0;
         self.cleaned = None;
-        self.purged_end = start;
+        self.gaps = self.gaps.up_to(start);
         self.recovery_point = start.0;
         self.limit_flushes(start.0);
         self.update_epochs(Epochs::clear);

@@ -9,8 +9,9 @@ pub(crate) use check::{Facts, Verdict};
 pub use check::{Origin, Refusal};
 pub use verify::{FirstBatch, Guard};
 
+use crate::segment::aborted::AbortedTransaction;
 use ottla_host::planted::{self, Bug};
-use ottla_wire::ids::LeaderEpoch;
+use ottla_wire::ids::{LeaderEpoch, Offset, ProducerId};
 use std::collections::{BTreeMap, VecDeque};
 use verify::Verification;
 
@@ -172,6 +173,16 @@ impl Producers {
     /// Returns the last stable offset after `completed` has ended and everything up to its marker is replicated.
     pub(crate) fn stable_after(&self, completed: &Completed) -> i64 {
         self.open.keys().next().copied().unwrap_or(completed.last_offset + 1)
+    }
+
+    /// Returns the entry of the transaction index for a transaction that was just aborted.
+    pub(crate) fn index_entry(&self, aborted: &Completed) -> AbortedTransaction {
+        AbortedTransaction {
+            producer_id: ProducerId(aborted.producer_id),
+            first_offset: Offset(aborted.first_offset),
+            last_offset: Offset(aborted.last_offset),
+            last_stable_offset: Offset(self.stable_after(aborted)),
+        }
     }
 
     /// Removes ended transactions whose marker is below `offset`. Returns whether the first unstable offset may have

@@ -67,6 +67,16 @@ pub enum CopyError {
     /// The log could not be truncated. Either it is unchanged after a shortage, or its directory is offline.
     #[error("truncate the log: {0}")]
     Truncate(#[from] std::io::Error),
+    /// The log is not truncated to this offset, and has to be copied anew. Compaction has removed values for the sake of records
+    /// that the partition has lost.
+    #[error("the log is compacted beyond offset {0}, where it parts from the leader's")]
+    Compacted(Offset),
+    /// The replica has to be copied anew, and other work has its files.
+    #[error("the new copy of the replica waits for a compaction, a repair or a move between disks")]
+    Busy,
+    /// A copy could not be written. The records of the log are unchanged.
+    #[error("copy compacted records: {0}")]
+    NewCopy(std::io::Error),
     /// The replica has to be copied anew, and the disk has no room for both copies. The log is unchanged.
     #[error(
         "the replica stays out of sync until its disk has room for a second copy of {bytes} bytes; free some space"

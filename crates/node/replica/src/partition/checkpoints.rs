@@ -93,6 +93,8 @@ impl Partition {
     /// may wait. Returns the log directory too, because the log can move until then.
     pub fn delete_log(&self, unique: &str, now: WallClock) -> (Arc<LogDir>, io::Result<PendingDeletion>) {
         self.is_log_deleted.store(true, Ordering::SeqCst);
+        // The files of a new copy go with the directory.
+        self.queue.on_thread(self, |writer| writer.new_copy = None);
         self.on_thread(|log| (log.view().log_dir().clone(), log.delete(unique, now)))
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::partition::Partition;
 use crate::partition::activity::ActivePartitions;
+use crate::partition::new_copy::PromisedRoom;
 use crate::state::{Eligible, Proposal};
 use arc_swap::ArcSwap;
 use ottla_host::striped::Striped;
@@ -40,8 +41,8 @@ pub struct BrokerContext {
     pub(super) active: ActivePartitions,
     /// The partitions with reads since their last [`Partition::take_stalls`]. Lock order: a leaf.
     pub(super) read: Mutex<Vec<Weak<Partition>>>,
-    /// The replicas that are copied anew, with their former sizes. Lock order: after a writer, before the absences.
-    pub(super) new_copies: Mutex<Vec<(Weak<Partition>, u64)>>,
+    /// The space for the replicas that are copied anew. Lock order: a leaf.
+    pub(super) promised_rooms: Mutex<Vec<Weak<PromisedRoom>>>,
 }
 
 impl BrokerContext {
@@ -58,7 +59,7 @@ impl BrokerContext {
             refused: Mutex::default(),
             active: ActivePartitions::default(),
             read: Mutex::default(),
-            new_copies: Mutex::default(),
+            promised_rooms: Mutex::default(),
         })
     }
 

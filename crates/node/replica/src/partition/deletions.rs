@@ -4,53 +4,73 @@
 //! record, or never end a transaction. Two rules prevent that, and neither depends on a clock.
 //!
 //! 1. No replica purges while an assigned replica is outside the ISR. Members of the ISR have all that can be compacted.
-//! 2. A follower appends past a gap that compaction has left only in two cases. Either the leader reports that it has purged
-//!    nothing from there on. Or the follower has copied its whole log in this leader epoch, during which rule 1 holds.
-//!    Otherwise the follower sets its log aside, and copies the partition anew.
+//! 2. A follower appends past a gap that compaction has left only if the leader has purged nothing that the follower needs.
+//!    Otherwise it copies the partition anew. It needs everything from the gap on, unless it is a [`FirstCopy`].
 //!
-//! Rule 2 covers leaders that lack rule 1, disks from old snapshots, and a change of leader during a copy. It loses no
-//! acknowledged record: the gap is below the high watermark, so this follower is neither in sync nor eligible to lead.
+//! Rule 2 covers leaders that lack rule 1, and disks from old snapshots. It loses no acknowledged record: the gap is below the
+//! high watermark, so this follower is neither in sync nor eligible to lead.
 
 use super::queue::Writer;
-use super::{CopyError, FetchedRecords, Partition};
+use super::{FetchedRecords, Partition};
 use crate::state::Assignment;
 use ottla_host::Monotonic;
 use ottla_host::planted::{self, Bug};
-use ottla_log::{Claim, stray};
 use ottla_wire::batch::{StoredBatches, StoredHeader};
 use ottla_wire::ids::{BrokerId, LeaderEpoch, Offset};
 use parking_lot::Mutex;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::io;
+use std::ops::Range;
 
 /// The replicas outside the ISR, each with the time since which this broker knows that. Lock order: a leaf.
 pub(super) type Absences = Mutex<Vec<(BrokerId, Monotonic)>>;
 
 /// A copy that began with an empty log, and has not reached the high watermark yet.
-pub(super) struct FreshCopy {
+#[derive(Clone, Copy)]
+pub(super) struct FirstCopy {
+    /// The leader of this epoch has all that the copy needs, and keeps it by rule 1.
     epoch: LeaderEpoch,
-    /// The stray log that the copy replaces.
-    former: Option<PathBuf>,
+    /// Every leader so far had compacted up to here. So no tombstone before this offset deletes a value of the copy.
+    cleaned: Offset,
+}
+
+/// What a follower does with its leader's batches.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CatchUpStep {
+    /// Call [`Partition::append_fetched`].
+    Append,
+    /// Append if the leader has purged nothing from this offset on. Otherwise call [`Partition::copy_anew`].
+    ProveGap(Offset),
+    /// Call [`Partition::meet_leader`], and fetch again.
+    MeetLeader,
+    /// Call [`Partition::extend_copy`].
+    ExtendCopy,
 }
 
 impl FetchedRecords {
-    /// Returns the first committed offset at which the batches may lack a record.
-    fn first_gap(&self) -> Option<Offset> {
+    /// Returns the ranges of committed offsets in which the batches may lack a record.
+    fn gaps(&self) -> impl Iterator<Item = Range<Offset>> {
         let mut next = self.from;
-        let mut batches = StoredBatches::new(&self.batches);
-        while next < self.watermark {
-            let (header, bytes) = batches.next()?.ok()?;
-            let count = match header {
-                StoredHeader::Current(header) => header.record_count(),
-                StoredHeader::Legacy(_) => 1,
-            };
-            if header.next_offset() != next.plus(count.into()) {
-                // The append stops at a damaged batch.
-                return header.verify(bytes).is_ok().then_some(next);
-            }
-            next = header.next_offset();
+        let batches = StoredBatches::new(&self.batches).map_while(Result::ok);
+        let spans =
+            batches.map(move |(header, bytes)| (std::mem::replace(&mut next, header.next_offset()), header, bytes));
+        spans
+            .take_while(|(from, ..)| *from < self.watermark)
+            .filter(|(from, header, _)| match header {
+                StoredHeader::Current(header) => header.next_offset() > from.plus(header.record_count().into()),
+                StoredHeader::Legacy(_) => header.offset() > *from,
+            })
+            // The append stops at a damaged batch.
+            .take_while(|(_, header, bytes)| header.verify(bytes).is_ok())
+            .map(|(from, header, _)| from..header.next_offset().min(self.watermark))
+    }
+
+    /// Records the gaps in the log before the batches are appended, because this replica may lead later.
+    pub(super) fn announce_gaps(&self, writer: &mut Writer) -> io::Result<()> {
+        // Every follower of a mirror's leader gets the same gaps as that leader.
+        if self.from >= self.watermark || writer.replica.leader().is_some() {
+            return Ok(());
         }
-        None
+        self.gaps().last().map_or(Ok(()), |gap| writer.log.expect_gaps(gap.end))
     }
 }
 
@@ -67,110 +87,45 @@ impl Partition {
         let since = |id| known.iter().copied().find(|(other, _)| *other == id).unwrap_or((id, self.clock.monotonic()));
         *known = assignment.replicas.iter().copied().filter(|id| !assignment.isr.contains(id)).map(since).collect();
         writer.log.set_holds_deletions(!known.is_empty());
+        if writer.replica.leader().is_some() {
+            writer.first_copy = None;
+        }
     }
 
-    /// Returns the offset from which the leader must have purged nothing, if these batches need that proof by rule 2.
-    pub async fn unproven_gap(&self, fetched: &FetchedRecords) -> Option<Offset> {
-        let gap = fetched.first_gap().filter(|_| !planted::active(Bug::UnprovenGap))?;
-        let needs_proof = |writer: &mut Writer| {
-            let is_fresh = writer.fresh_copy.as_ref().is_some_and(|copy| copy.epoch == fetched.epoch);
-            writer.log.config().compact && self.view.start() < self.view.end() && !is_fresh
-        };
-        self.queue.when_free(self, needs_proof).await.then_some(gap)
-    }
-
-    /// Sets the log aside instead of appending `fetched`. The empty log continues at the leader's log start.
-    ///
-    /// # Errors
-    /// As [`Partition::truncate_for`].
-    pub async fn copy_anew(self: &Arc<Self>, fetched: &FetchedRecords) -> Result<(), CopyError> {
-        let this = self.clone();
-        let FetchedRecords { epoch, from, log_start, .. } = *fetched;
-        let work = move |writer: &mut Writer| {
-            this.check_follows(writer, epoch)?;
-            if this.view.end() != from {
-                return Err(CopyError::Changed);
+    /// Applies rule 2.
+    pub async fn catch_up_step(&self, fetched: &FetchedRecords) -> CatchUpStep {
+        if fetched.from >= fetched.watermark && fetched.from == self.view.end() {
+            return CatchUpStep::Append;
+        }
+        let decide = |writer: &mut Writer| match writer.first_copy {
+            _ if writer.new_copy.is_some() => CatchUpStep::ExtendCopy,
+            _ if !writer.log.config().compact || planted::active(Bug::UnprovenGap) => CatchUpStep::Append,
+            Some(copy) if copy.epoch == fetched.epoch => CatchUpStep::Append,
+            None if self.view.start() < self.view.end() => {
+                fetched.gaps().next().map_or(CatchUpStep::Append, |gap| CatchUpStep::ProveGap(gap.start))
             }
-            this.claim_room()?;
-            let former = this.set_log_aside(writer, log_start.min(from).max(Offset(0)))?;
-            writer.fresh_copy = Some(Box::new(FreshCopy { epoch, former: Some(former) }));
-            Ok(())
+            Some(_) | None => CatchUpStep::MeetLeader,
         };
-        self.write_on_directory_thread(work).await
+        self.queue.when_free(self, decide).await
     }
 
-    /// Checks that a second copy fits beside the copies under way. A full disk would stop them all, and every producer.
-    fn claim_room(&self) -> Result<(), CopyError> {
-        let dir = self.view.log_dir();
-        let space = dir.measure_space()?;
-        let mut copies = self.context.new_copies.lock();
-        let mut promised = 0;
-        copies.retain(|(other, size)| {
-            let is_absent = |other: &Arc<Partition>| other.absences().iter().any(|(id, _)| *id == self.context.broker);
-            let Some(other) = other.upgrade().filter(|other| other.id() != self.id() && is_absent(other)) else {
-                return false;
+    /// Begins or continues a first copy under the leader of `epoch`, which has purged and cleaned up to these offsets.
+    pub async fn meet_leader(&self, epoch: LeaderEpoch, purged: Option<Offset>, cleaned: Offset) {
+        let meet = |writer: &mut Writer| {
+            let end = self.view.end();
+            if self.view.start() == end {
+                writer.first_copy = Some(FirstCopy { epoch, cleaned });
+                return;
+            }
+            // A committed record stays until it is superseded, so its marker can be anywhere.
+            let awaits_marker = writer.log.producers().any(|producer| producer.open_transaction.is_some());
+            let is_served = |copy: &FirstCopy| {
+                let needed_from = if awaits_marker { end } else { end.max(copy.cleaned) };
+                purged.is_some_and(|purged| purged <= needed_from) || planted::active(Bug::MixedFirstCopy)
             };
-            if Arc::ptr_eq(other.view.log_dir(), dir) {
-                promised += size.saturating_sub(other.view.size());
-            }
-            true
-        });
-        let bytes = self.view.size();
-        if space.file_system.total > 0 && promised + bytes > space.usable {
-            return Err(CopyError::NoRoom { bytes });
-        }
-        copies.push((self.this.clone(), bytes));
-        Ok(())
-    }
-
-    /// Moves the segments to a stray log, whose path it returns. The empty log continues at `at`.
-    pub(super) fn set_log_aside(&self, writer: &mut Writer, at: Offset) -> Result<PathBuf, CopyError> {
-        self.view.log_dir().check_headroom(Claim::Upkeep)?;
-        let former = stray::create_for(&self.view)?;
-        self.truncate_writer(writer, |log, now| {
-            stray::move_segments(log.view(), &former)?;
-            log.truncate_fully(at, now)
-        })?;
-        self.resume_at(writer, at);
-        tracing::warn!(
-            partition = %self.view.name(), former = %former.display(),
-            "the replica is copied anew, because compaction may have made it differ from its leader. The former log stays \
-             until the cluster is known to have its records"
-        );
-        Ok(former)
-    }
-
-    /// Notes what rule 2 has to know of batches that are about to be appended.
-    pub(super) fn note_copying(&self, writer: &mut Writer, fetched: &FetchedRecords) {
-        // Every follower of a mirror's leader gets the same gaps as that leader.
-        if fetched.from >= fetched.watermark || writer.replica.leader().is_some() {
-            return;
-        }
-        if self.view.start() == self.view.end() {
-            let former =
-                writer.fresh_copy.take().filter(|copy| copy.epoch == fetched.epoch).and_then(|copy| copy.former);
-            writer.fresh_copy = Some(Box::new(FreshCopy { epoch: fetched.epoch, former }));
-        }
-        if fetched.first_gap().is_some() {
-            writer.log.raise_purged_end(fetched.watermark);
-        }
-    }
-
-    /// Deletes the former log once its replacement has all committed records. The leader of another epoch may have been
-    /// elected uncleanly, so the former log then stays like any other stray log.
-    pub(super) fn finish_fresh_copy(&self, writer: &mut Writer, fetched: &FetchedRecords) {
-        let finished = writer.fresh_copy.take_if(|_| self.view.end() >= fetched.watermark);
-        let Some(former) = finished.filter(|copy| copy.epoch == fetched.epoch).and_then(|copy| copy.former) else {
-            return;
+            writer.first_copy =
+                writer.first_copy.filter(is_served).map(|copy| FirstCopy { epoch, cleaned: cleaned.min(copy.cleaned) });
         };
-        let view = self.view.clone();
-        self.offload(move || match stray::delete(view.log_dir().host(), view.name(), &former) {
-            Ok(()) => {
-                tracing::info!(partition = %view.name(), "the new copy is complete, and the former log is deleted")
-            }
-            Err(error) => {
-                tracing::warn!(path = %former.display(), %error, "a former replica could not be deleted; remove it")
-            }
-        });
+        self.queue.when_free(self, meet).await;
     }
 }

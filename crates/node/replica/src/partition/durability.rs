@@ -103,11 +103,11 @@ impl Partition {
     /// # Errors
     /// Why nothing can be promised.
     pub async fn promised(self: &Arc<Self>) -> Result<Position, Unavailable> {
-        let position = self.queue.when_free(self, |_| self.position()).await;
+        let position = self.queue.when_free(self, |writer| self.fetch_position(writer)).await;
         if self.context.durable {
             until_journalled(self, position.end).await?;
         }
-        self.flush_as_configured(position.end).await?;
+        self.flush_as_configured(position.end.min(self.view.end())).await?;
         self.checkpoint_start(position.start).await;
         self.is_readable()?;
         Ok(position)

@@ -81,13 +81,13 @@ impl Partition {
 
     fn append_writer(&self, writer: &mut Writer, fetched: &FetchedRecords) -> Result<(), CopyError> {
         self.check_follows(writer, fetched.epoch)?;
-        if self.view.end() != fetched.from {
+        if self.abandon_copy(writer) || self.view.end() != fetched.from {
             return Err(CopyError::Changed);
         }
         let mut outcome = Ok(());
         if !fetched.batches.is_empty() {
             self.activate();
-            self.note_copying(writer, fetched);
+            fetched.announce_gaps(writer).map_err(CopyError::NewCopy)?;
             let appended = self.view.log_dir().appends().note(
                 || self.clock.monotonic(),
                 || writer.log.append_as_follower(fetched.epoch, self.clock.wall(), &fetched.batches),
@@ -106,7 +106,7 @@ impl Partition {
         }
         let (watermark, log_start) = (fetched.watermark, fetched.log_start);
         self.step(writer, Event::Copied { end: self.view.end(), watermark, log_start });
-        self.finish_fresh_copy(writer, fetched);
+        writer.first_copy.take_if(|_| self.view.end() >= watermark);
         outcome
     }
 
@@ -162,13 +162,19 @@ impl Partition {
         let this = self.clone();
         let work = move |writer: &mut Writer| {
             this.check_follows(writer, epoch)?;
-            let to = to(&this);
-            this.keep_removed(to);
-            if !writer.is_copy && writer.log.config().compact && Some(to) < writer.log.cleaned() {
-                // Compaction has removed values for the sake of records that the partition has lost. The stray log may be
-                // their only copy, so the end of the new copy does not delete it.
-                return this.set_log_aside(writer, this.view.start().min(to)).map(drop);
+            // The leader has judged the copy, and not the log.
+            if this.abandon_copy(writer) {
+                return Ok(());
             }
+            let to = to(&this);
+            if !writer.is_copy
+                && writer.log.config().compact
+                && this.view.start() < to
+                && to < writer.log.compacted_end()
+            {
+                return Err(CopyError::Compacted(to));
+            }
+            this.keep_removed(to);
             let to = if writer.is_copy { this.sound_end(writer, to) } else { to };
             this.truncate_writer(writer, |log, now| log.truncate_to(to, now).map(drop))
         };
@@ -199,6 +205,11 @@ impl Partition {
         let this = self.clone();
         let work = move |writer: &mut Writer| {
             this.check_follows(writer, epoch)?;
+            if this.abandon_copy(writer) {
+                // The log may reach beyond `at`. The next copy begins there.
+                this.step(writer, Event::Copied { end: this.view.end(), watermark: at, log_start: at });
+                return Ok(());
+            }
             this.restart_writer(writer, at)
         };
         self.write_on_directory_thread(work).await

@@ -2,7 +2,8 @@
 
 use super::Partition;
 use super::answers::{AppendError, RequiredAcks, Written};
-use super::deletions::FreshCopy;
+use super::deletions::FirstCopy;
+use super::new_copy::PendingCopy;
 use super::write::DeferredBatches;
 use crate::state::{Effect, Replica};
 use crate::submit::{Submit, Weigh};
@@ -45,7 +46,8 @@ pub(super) struct Writer {
     pub(super) deferred: DeferredBatches,
     /// It is a replica of a mirror topic, as a leader or as a follower.
     pub(super) is_copy: bool,
-    pub(super) fresh_copy: Option<Box<FreshCopy>>,
+    pub(super) first_copy: Option<FirstCopy>,
+    pub(super) new_copy: Option<Box<PendingCopy>>,
 }
 
 /// The only way to a partition's writer. Methods that may write take the partition that owns the queue.
@@ -72,7 +74,8 @@ impl WriteQueue {
             effects: Vec::new(),
             deferred: DeferredBatches::default(),
             is_copy: false,
-            fresh_copy: None,
+            first_copy: None,
+            new_copy: None,
         };
         WriteQueue { submit: Submit::new(writer), handed_over: AtomicBool::new(false) }
     }

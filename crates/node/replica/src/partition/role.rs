@@ -138,6 +138,9 @@ impl Partition {
         writer.replica.step(&moment, event, &mut writer.effects);
         writer.is_copy = assignment.intake.is_copy();
         self.hold_deletions(writer, assignment);
+        if writer.new_copy.as_ref().is_some_and(|copy| self.check_follows(writer, copy.epoch).is_err()) {
+            self.abandon_copy(writer);
+        }
         self.await_tier_if_short(writer);
         if assignment.leader.is_some() && self.lost_watermark.swap(-1, Ordering::SeqCst) >= 0 {
             // The checkpointed watermark must not cover the records that take the place of the lost ones.

@@ -311,7 +311,13 @@ fn world_of(bug: Bug) -> Option<World> {
         | Bug::TrustedEpochs
         | Bug::UnnoticedStall
         | Bug::UncheckedRepair
-        | Bug::ForgottenRepairedAbort => return None,
+        | Bug::ForgottenRepairedAbort
+        | Bug::ForgottenPurge
+        | Bug::OutdatedGapFile
+        | Bug::EarlyNewCopy
+        | Bug::MixedFirstCopy
+        | Bug::CopiedHole
+        | Bug::ForeignBatch => return None,
         Bug::UncountedMember
         | Bug::EarlyTakeBack
         | Bug::EarlyJoin

@@ -8,7 +8,7 @@ use crate::api::records::{fetch, led, outcome, replica};
 use crate::partitions::TopicReplicas;
 use crate::partitions::hand_over::{self, ANNOUNCEMENT};
 use crate::partitions::reads;
-use crate::peers::replica_reads::PURGED_END;
+use crate::peers::replica_reads::{CLEANED_END, PURGED_END};
 use crate::tier::fetch::{RemoteFault, RemoteReader};
 use futures_util::future::join_all;
 use ottla_log::View;
@@ -44,6 +44,8 @@ enum Mark {
     EarliestPendingUpload,
     /// The offset from which compaction has purged no tombstone and no marker.
     PurgedEnd,
+    /// The offset before which no key occurs twice.
+    CleanedEnd,
     At(i64),
 }
 
@@ -59,6 +61,7 @@ impl Mark {
             -5 => since(list_offsets::LATEST_TIERED, Mark::LatestTiered),
             -6 => since(list_offsets::EARLIEST_PENDING_UPLOAD, Mark::EarliestPendingUpload),
             PURGED_END => Some(Mark::PurgedEnd),
+            CLEANED_END => Some(Mark::CleanedEnd),
             timestamp => (timestamp >= 0).then_some(Mark::At(timestamp)),
         }
     }
@@ -176,6 +179,10 @@ async fn look(
             let offset = partition.when_free(|log| log.purged_end()).await;
             Some(TimestampOffset { timestamp: PURGED_END, offset, leader_epoch: LeaderEpoch::UNKNOWN })
         }
+        Mark::CleanedEnd => {
+            let offset = partition.cleaned().unwrap_or(Offset(0));
+            Some(TimestampOffset { timestamp: CLEANED_END, offset, leader_epoch: LeaderEpoch::UNKNOWN })
+        }
         Mark::Earliest => at(view.start(), view.epoch_of(view.start())),
         Mark::EarliestLocal => at(view.local_start(), view.epoch_of(view.local_start())),
         Mark::LatestTiered | Mark::EarliestPendingUpload => {
@@ -248,6 +255,7 @@ async fn search(cx: &RequestContext, partition: &Partition, mark: Mark) -> Outco
         Mark::At(timestamp) => view.offset_for_timestamp(timestamp),
         Mark::MaxTimestamp => view.offset_of_max_timestamp(),
         Mark::PurgedEnd
+        | Mark::CleanedEnd
         | Mark::Latest
         | Mark::Earliest
         | Mark::EarliestLocal

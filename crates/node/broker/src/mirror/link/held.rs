@@ -165,6 +165,9 @@ impl Held {
             CopyError::Append(FollowError::Storage(_))
             | CopyError::Truncate(_)
             | CopyError::NoRoom { .. }
+            | CopyError::Compacted(_)
+            | CopyError::Busy
+            | CopyError::NewCopy(_)
             | CopyError::Behind(_) => follower.release(Some(Trouble::new(
                 format!("The copy cannot be stored: {error}."),
                 "Check the log directory of the partition's leader here.",

@@ -96,6 +96,15 @@ impl ReplicaWorld {
         self.sleep(8).await;
     }
 
+    /// Restarts a broker as if Apache Kafka had written its log, so that it cannot prove what it has kept.
+    async fn forget_gaps(&self, id: usize) {
+        self.cluster.stop_broker(id).await;
+        for (path, _) in self.files(id, "").iter().filter(|(path, _)| path.to_string_lossy().contains(".ottla-gaps")) {
+            self.cluster.broker(id).host().disk.remove_file(path).unwrap();
+        }
+        self.restart(id).await;
+    }
+
     /// Returns the leader, and the size of the ISR.
     async fn state(&self) -> (usize, usize) {
         partitions(&self.cluster.sim, &self.cluster.connect(2).await).await.unwrap()[0]
@@ -204,10 +213,8 @@ async fn random_faults(sim: Sim) -> Vec<i32> {
         let crash = if random.coin() { Crash::Power } else { Crash::Process };
         world.interrupt(async { world.cluster.broker(absent).crash(crash) }).await;
         world.work(12).await;
-        // A leader that has restarted cannot prove what it has kept.
         for other in (1..=3).filter(|id| *id != absent && random.coin()) {
-            world.cluster.stop_broker(other).await;
-            world.restart(other).await;
+            world.forget_gaps(other).await;
         }
         world.cluster.broker(absent).restart();
         world.restart(absent).await;

@@ -131,6 +131,9 @@ fn refusal(error: &CopyError) -> Refusal {
         CopyError::Append(FollowError::Storage(_))
         | CopyError::Truncate(_)
         | CopyError::NoRoom { .. }
+        | CopyError::Compacted(_)
+        | CopyError::Busy
+        | CopyError::NewCopy(_)
         | CopyError::Behind(_) => ErrorCode::KAFKA_STORAGE_ERROR,
     };
     Refusal::new(code, error.to_string())

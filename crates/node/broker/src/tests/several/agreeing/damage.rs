@@ -5,6 +5,7 @@ use crate::tests::several::machines::reported;
 use crate::tests::several::planned::reassign;
 use ottla_host::disk::{Open, write_all_at};
 use ottla_host::planted::Bug;
+use ottla_metadata::ConfigResource;
 use ottla_sim::Sim;
 
 /// Brokers 1 and 2 have a closed segment with two values and an aborted transaction. Nothing is compacted.
@@ -21,6 +22,12 @@ async fn written(sim: Sim, settings: &[(&'static str, &'static str)]) -> Replica
 fn damage(world: &ReplicaWorld, id: usize, value: &str) {
     let (path, position) = world.find(id, value).unwrap();
     world.flip(id, &path, position);
+}
+
+/// Leaves too little of the first batch to recognize it.
+fn erase_first_header(world: &ReplicaWorld, id: usize) {
+    let (path, _) = world.find(id, "first").unwrap();
+    (0..30).for_each(|position| world.flip(id, &path, position));
 }
 
 #[test]
@@ -41,8 +48,8 @@ fn unread_damage_is_repaired_with_its_aborted_transactions() {
     for policy in [DELETE, COMPACT] {
         catches(Bug::ForgottenRepairedAbort, async |sim: Sim| {
             let world = written(sim, &[policy, VERIFY_OFTEN]).await;
-            damage(&world, 2, "never shown");
-            world.sleep(12).await;
+            erase_first_header(&world, 2);
+            world.sleep(16).await;
             world.dissenters(&[2, 1]).await
         });
     }
@@ -50,25 +57,27 @@ fn unread_damage_is_repaired_with_its_aborted_transactions() {
 
 #[test]
 fn repair_takes_each_batch_from_a_replica_that_has_it_intact() {
-    catches(Bug::UncheckedRepair, async |sim: Sim| {
-        let world = written(sim, &[DELETE]).await;
-        damage(&world, 1, "first");
-        damage(&world, 2, "second");
-        for _ in 0..8 {
-            world.read().await;
-            world.sleep(3).await;
-        }
-        world.dissenters(&[1, 2]).await
-    });
+    for policy in [DELETE, COMPACT] {
+        catches(Bug::UncheckedRepair, async |sim: Sim| {
+            let world = written(sim, &[policy]).await;
+            damage(&world, 1, "first");
+            damage(&world, 2, "second");
+            for _ in 0..8 {
+                world.read().await;
+                world.sleep(3).await;
+            }
+            world.dissenters(&[1, 2]).await
+        });
+    }
 }
 
 #[test]
 fn damage_without_an_intact_source_stays_and_is_reported_after_a_restart() {
-    for (policy, other) in [(DELETE, "first"), (COMPACT, "second")] {
+    for policy in [DELETE, COMPACT] {
         Sim::run(1, async |sim: Sim| {
             let world = written(sim, &[policy]).await;
             damage(&world, 1, "first");
-            damage(&world, 2, other);
+            damage(&world, 2, "first");
             let stored = || [1, 2].map(|id| world.files(id, "00000.log"));
             let before = stored();
             for _ in 0..5 {
@@ -98,5 +107,38 @@ fn new_replica_takes_no_damaged_offset_for_a_gap() {
         reassign(&world.cluster, 0, &[1, 2, 3]).await;
         world.sleep(15).await;
         assert_eq!(world.dissenters(&[3, 1, 2]).await, [0; 0]);
+    });
+}
+
+#[test]
+fn repair_keeps_the_last_copy_of_a_record_that_its_source_has_lost() {
+    catches(Bug::CopiedHole, async |sim: Sim| {
+        let world = written(sim, &[COMPACT, VERIFY_OFTEN]).await;
+        world.cluster.stop_broker(1).await;
+        let (path, bytes) = world.files(1, "00000.log").remove(0);
+        let first_batch = ottla_wire::batch::StoredHeader::read(&bytes).unwrap().size();
+        world.cluster.broker(1).host().disk.replace(&path, &bytes[..first_batch], true).unwrap();
+        world.restart(1).await;
+        erase_first_header(&world, 2);
+        world.sleep(20).await;
+        let report = reported(&world.cluster, 2, "damaged t-0").await.unwrap_or_default();
+        let is_kept = world.find(2, "second").is_some() && report.contains("broker 1 lacks the record at offset 1");
+        if is_kept { vec![] } else { vec![2] }
+    });
+}
+
+#[test]
+fn segment_that_was_compacted_under_a_former_policy_is_repaired() {
+    Sim::run(1, async |sim: Sim| {
+        let world = ReplicaWorld::start(sim, &[1, 2], &[COMPACT, VERIFY_OFTEN]).await;
+        world.put("a", Some("first")).await;
+        world.work(8).await;
+        world.cluster.set(&ConfigResource::topic("t"), "cleanup.policy", "delete").await;
+        world.work(3).await;
+        damage(&world, 2, "first");
+        world.sleep(12).await;
+        erase_first_header(&world, 2);
+        world.sleep(16).await;
+        assert_eq!(world.dissenters(&[2, 1]).await, [0; 0]);
     });
 }

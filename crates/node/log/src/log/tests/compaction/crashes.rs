@@ -17,7 +17,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// A batch with a record for each of `keys`; the value tells key and `round`. No value where `round` is negative.
-fn keyed(keys: std::ops::Range<u8>, round: i32, producer: Option<Producer>) -> Vec<u8> {
+pub(super) fn keyed(keys: std::ops::Range<u8>, round: i32, producer: Option<Producer>) -> Vec<u8> {
     let mut builder = BatchBuilder::new(Offset(0));
     if let Some(producer) = producer {
         builder = builder.producer(producer);
@@ -31,14 +31,14 @@ fn keyed(keys: std::ops::Range<u8>, round: i32, producer: Option<Producer>) -> V
     builder.finish()
 }
 
-fn append(log: &mut Log, bytes: Vec<u8>) -> io::Result<()> {
+pub(super) fn append(log: &mut Log, bytes: Vec<u8>) -> io::Result<()> {
     match append_all(log, &[bytes])[0] {
         Appended::Written { .. } => Ok(()),
         Appended::Duplicate { .. } | Appended::Refused(_) => Err(io::ErrorKind::Other.into()),
     }
 }
 
-fn newest(log: &Log) -> BTreeMap<u8, Option<String>> {
+pub(super) fn newest(log: &Log) -> BTreeMap<u8, Option<String>> {
     committed(log, 900).into_values().map(|record| (record.key, record.value)).collect()
 }
 

@@ -1,6 +1,7 @@
 //! Compaction against a model: whatever was written, each key keeps its newest committed value and nothing older.
 
 mod crashes;
+mod replicas;
 
 use super::world::{NOW, World, append_all, name, small};
 use crate::compact::{Limits, Progress, Stats};

@@ -1,0 +1,177 @@
+//! A compacted log beside another replica: what it remembers of its gaps, its new copy, and its repair.
+
+use super::crashes::{append, keyed, newest};
+use super::{RETENTION_MS, committed, compact, compacted, flush, limits};
+use crate::LogConfig;
+use crate::compact::{RepairScope, RepairStep};
+use crate::log::tests::world::{NOW, World, mark, of};
+use crate::log::{Log, VerifySource};
+use crate::verify::VerifyStep;
+use ottla_host::disk::write_all_at;
+use ottla_host::planted::{self, Bug};
+use ottla_host::{Disk as _, WallClock};
+use ottla_sim::Crash;
+use ottla_wire::batch::{ControlKind, StoredBatches};
+use ottla_wire::ids::{LeaderEpoch, Offset};
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+
+/// Returns a synced log with one record at each offset:
+///
+/// ```text
+/// 0  1  2  3  4  5       6  7      8     9
+/// a  b  c  d  e  commit  b  abort  no c  d
+/// ```
+fn written(world: &World) -> Log {
+    let mut log = world.create();
+    (0..4).for_each(|key| append(&mut log, keyed(key..key + 1, 0, None)).unwrap());
+    append(&mut log, keyed(4..5, 0, Some(of(3, 0)))).unwrap();
+    mark(&mut log, of(3, -1), ControlKind::Commit);
+    append(&mut log, keyed(1..2, 1, Some(of(4, 0)))).unwrap();
+    mark(&mut log, of(4, -1), ControlKind::Abort);
+    append(&mut log, keyed(2..3, -1, None)).unwrap();
+    close_with_key(&mut log, 3);
+    log
+}
+
+fn close_with_key(log: &mut Log, key: u8) {
+    append(log, keyed(key..key + 1, 2, None)).unwrap();
+    log.roll(NOW).unwrap();
+    log.watermark_moved(log.view().end());
+    flush(log).unwrap();
+}
+
+/// Returns [`written`] with one more record, after the tombstone at offset 8 is purged.
+fn purged(world: &World) -> Log {
+    let mut log = written(world);
+    compact(&mut log, limits(100), NOW).unwrap();
+    close_with_key(&mut log, 9);
+    compact(&mut log, limits(100), WallClock(NOW.0 + RETENTION_MS)).unwrap();
+    log
+}
+
+fn batches_without(log: &Log, offsets: &[i64]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for segment in log.view().segments().iter().filter(|segment| segment.size() > 0) {
+        bytes.extend(segment.log_file(log.home()).unwrap().read_new(segment.size() as usize, 0).unwrap());
+    }
+    let kept = StoredBatches::new(&bytes).map(Result::unwrap).filter(|(it, _)| !offsets.contains(&it.offset().0));
+    kept.flat_map(|(_, batch)| batch.to_vec()).collect()
+}
+
+#[test]
+fn purged_end_outlasts_a_stop_and_a_kill_and_is_unknown_after_a_power_loss() {
+    for (crash, expected) in [(None, 9), (Some(Crash::Process), 9), (Some(Crash::Power), 11)] {
+        let world = World::new(compacted());
+        let log = purged(&world);
+        if let Some(crash) = crash {
+            drop(log);
+            world.disk.crash(crash);
+            world.disk.restart();
+        } else {
+            world.close(log);
+        }
+        assert_eq!(world.open().purged_end(), Offset(expected), "{crash:?}");
+    }
+}
+
+#[test]
+fn purged_end_is_unknown_after_another_program_has_compacted() {
+    let reopened = |name: &str| {
+        let world = World::new(compacted());
+        world.close(purged(&world));
+        world.disk.rename(Path::new("/d/t-0/.ottla-gaps-9-11"), &Path::new("/d/t-0").join(name)).unwrap();
+        world.open().purged_end().0
+    };
+    assert_eq!([".ottla-gaps-0-10", ".ottla-gaps-x"].map(reopened), [11, 11]);
+    let _planted = planted::plant(Bug::OutdatedGapFile);
+    assert_eq!(reopened(".ottla-gaps-0-10"), 0);
+}
+
+fn copy_anew(log: &mut Log, leader: &Log) -> io::Result<()> {
+    let mut copy = log.begin_copy(NOW)?;
+    log.revise_checkpoints();
+    log.prepare_append().map_err(io::Error::other)?;
+    let extended = copy.extend(&batches_without(leader, &[]), LeaderEpoch(1), leader.view().end());
+    if extended.map_err(io::Error::other)? { log.adopt(copy, None, NOW) } else { Err(io::ErrorKind::Other.into()) }
+}
+
+#[test]
+fn crash_during_a_new_copy_leaves_the_former_log_or_the_whole_copy() {
+    let mut leader = purged(&World::new(compacted()));
+    append(&mut leader, keyed(0..1, 3, Some(of(5, 0)))).unwrap();
+    mark(&mut leader, of(5, -1), ControlKind::Abort);
+    close_with_key(&mut leader, 10);
+    for (how, journal) in [(Crash::Process, false), (Crash::Power, false), (Crash::Power, true)] {
+        for at in 0.. {
+            let world = World::new(LogConfig { journal, segment_bytes: 400, ..compacted() });
+            let mut log = written(&world);
+            let former = committed(&log, 900);
+            world.disk.crash_at(world.disk.operations() + at, how);
+            let is_done = matches!(catch_unwind(AssertUnwindSafe(|| copy_anew(&mut log, &leader))), Ok(Ok(())));
+            drop(log);
+            world.disk.crash(how);
+            world.disk.restart();
+            let mut log = world.open();
+            log.watermark_moved(log.view().end());
+            let found = committed(&log, 900);
+            assert!(found == committed(&leader, 900) || (found == former && !is_done), "{how:?} at {at}: {found:?}");
+            assert_eq!(log.knows_producer(of(5, 0).id), found != former, "{how:?} at {at}");
+            assert_eq!(log.view().latest_epoch(), Some(LeaderEpoch(1)));
+            if is_done {
+                break;
+            }
+        }
+    }
+}
+
+/// Overwrites `damaged` in the first batch. Offers `source`, and then the log's own batches for a segment, or `source` again for a
+/// prefix. Returns the last step unless the log is repaired.
+fn repair(log: &mut Log, damaged: std::ops::Range<usize>, scope: RepairScope, source: &[u8]) -> Result<(), String> {
+    let own: Vec<_> = (0..=log.view().end().0).map(|from| batches_without(log, &Vec::from_iter(0..from))).collect();
+    let file = log.view().segments()[0].log_file(log.home()).unwrap();
+    write_all_at(&*file, &vec![0xa5; damaged.len()], damaged.start as u64).unwrap();
+    let step = log.begin_verifying(Offset(0), VerifySource::PageCache).unwrap().unwrap().step().unwrap();
+    let VerifyStep::Damaged(damage) = step else { panic!("{step:?}") };
+    let end = log.close_for_repair(&damage, scope, NOW).unwrap();
+    let mut repair = log.begin_repair(&damage, scope, end).unwrap().unwrap();
+    let mut step = repair.take(source).unwrap();
+    if matches!(step, RepairStep::Advanced) {
+        step =
+            repair.take(if scope == RepairScope::Segment { &own[repair.needed().0 as usize] } else { source }).unwrap();
+    }
+    let RepairStep::Ready(group) = step else { return Err(format!("{step:?}")) };
+    assert!(log.swap_in(&group, NOW).unwrap().is_some());
+    Ok(())
+}
+
+#[test]
+fn repair_accepts_only_the_gaps_that_compaction_can_leave() {
+    let outcome = |missing: &[i64]| {
+        let mut log = written(&World::new(compacted()));
+        let source = batches_without(&log, missing);
+        repair(&mut log, 0..70, RepairScope::Prefix, &source)
+    };
+    for compacted in [&[][..], &[3], &[6], &[6, 7], &[2], &[2, 8]] {
+        assert_eq!(outcome(compacted), Ok(()), "{compacted:?}");
+    }
+    for lost in [1, 4, 5, 7, 8] {
+        assert_eq!(outcome(&[lost]), Err(format!("{:?}", RepairStep::Hole(Offset(lost)))));
+    }
+}
+
+#[test]
+fn repaired_segment_gets_no_value_back_whose_tombstone_is_purged() {
+    let mut uncompacted = written(&World::new(compacted()));
+    close_with_key(&mut uncompacted, 9);
+    let is_as_before = |byte: usize| {
+        let mut log = purged(&World::new(compacted()));
+        let before = newest(&log);
+        repair(&mut log, byte..byte + 1, RepairScope::Segment, &batches_without(&uncompacted, &[])).is_ok()
+            && newest(&log) == before
+    };
+    assert!((0..80).all(is_as_before));
+    let _planted = planted::plant(Bug::ForeignBatch);
+    assert!(!is_as_before(79));
+}
