@@ -74,7 +74,7 @@ impl Scene {
                 let ask = Ask::Put(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
                 self.ask(ask, &mut out);
             }
-            "put-long" => self.ask(Ask::Put(vec![(words[0].to_owned(), "x".repeat(1000))]), &mut out),
+            "put-long" => self.ask(Ask::Put(vec![(words[0].to_owned(), super::toy::too_large())]), &mut out),
             "pend" => {
                 let (key, value) = words[1].split_once('=').expect("key and value");
                 self.ask(Ask::Pend(producer(words[0]), key.to_owned(), value.to_owned()), &mut out);

@@ -117,7 +117,7 @@ impl Machine for Toy {
             }
             Ask::Ring(Alarm::Stuck) => Decision::default(),
             Ask::Ring(alarm) => {
-                let text = if alarm == Alarm::Large { "x".repeat(1000) } else { "yes".to_owned() };
+                let text = if alarm == Alarm::Large { too_large() } else { "yes".to_owned() };
                 let mut decision = self.put(vec![("rung".to_owned(), text)]);
                 decision.changes.push(Change::Rung);
                 decision
@@ -190,4 +190,9 @@ impl Machine for Toy {
     fn deadline(&self) -> Option<Monotonic> {
         self.alarms.first().map(|(at, _)| *at)
     }
+}
+
+/// Returns a value that fits into no batch of the scripts, even if it is compressed.
+pub(super) fn too_large() -> String {
+    (0..1000_u32).map(|number| number.pow(3).to_string()).collect()
 }
