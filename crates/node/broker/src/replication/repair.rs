@@ -35,7 +35,10 @@ const FETCH_BYTES: i32 = 1 << 20;
 enum RepairError {
     #[error("no other replica that is running and in sync has an intact batch at offset {0}")]
     NoSource(Offset),
-    #[error("the replica on broker {0} lacks the record at offset {1}, of which this replica may have the last copy")]
+    #[error(
+        "the replica on broker {0} lacks the record at offset {1}, of which this replica may have the last copy. \
+         If its key was deleted, remove this replica with `ottla reassign-partitions`, and add it again"
+    )]
     Hole(BrokerId, Offset),
     #[error("the records are not committed and synced yet, or this replica is out of sync")]
     Unsettled,
@@ -62,7 +65,7 @@ struct RepairAttempt<'a> {
 pub(super) async fn run(around: Arc<Around>, storage: Arc<Storage>, brokers: Brokers) {
     loop {
         around.host.sleep(PAUSE).await;
-        while let Some(mut known) = storage.damages.next_due(around.host.clock.monotonic()) {
+        while let Some(known) = storage.damages.next_due(around.host.clock.monotonic()) {
             brokers.follow(&around.image.load_full());
             let KnownDamage { partition, damage, .. } = known.clone();
             let file = damage.path(partition.view());
@@ -76,7 +79,7 @@ pub(super) async fn run(around: Arc<Around>, storage: Arc<Storage>, brokers: Bro
                 scope: RepairScope::Segment,
                 thread,
             };
-            match attempt.run(&mut known.has_yielded).await {
+            match attempt.run().await {
                 Ok(()) => tracing::info!(file = %file.display(), "damaged segment repaired from other replicas"),
                 Err(error) => storage.damages.postpone(known, error.to_string(), around.host.clock.monotonic()),
             }
@@ -90,11 +93,10 @@ fn is_not_copied(partition: &Partition) -> bool {
 }
 
 impl RepairAttempt<'_> {
-    async fn run(&mut self, has_yielded: &mut bool) -> Result<(), RepairError> {
+    async fn run(&mut self) -> Result<(), RepairError> {
         let intact = self.intact_sources().await?;
-        if !*has_yielded && self.partition.leads().is_ok() && intact.iter().any(|id| self.is_in_sync(*id)) {
+        if self.partition.leads().is_ok() && intact.iter().any(|id| self.is_in_sync(*id)) {
             self.hand_over().await;
-            *has_yielded = self.partition.leads().is_err();
         }
         let _taken = self.storage.cleaner().take(&self.partition).ok_or(RepairError::Changed)?;
         // This replica may have the only intact copy of another batch.

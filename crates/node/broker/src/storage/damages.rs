@@ -15,18 +15,27 @@ use std::time::Duration;
 const REPORTED_MAX: usize = 8;
 /// Pauses between the attempts of a repair.
 const RETRIES: Backoff = Backoff::up_to(Duration::from_secs(2), Duration::from_secs(300));
+/// Least pause before a replica that leads again hands over again. Its successor may be damaged too.
+const YIELD_PAUSE: Duration = Duration::from_secs(15);
 
 /// A damaged segment, and the state of its repair.
 #[derive(Clone)]
 pub(crate) struct KnownDamage {
     pub(crate) partition: Arc<Partition>,
     pub(crate) damage: SegmentDamage,
-    /// Whether the leadership was handed over. That happens once, because the successor may be damaged too.
-    pub(crate) has_yielded: bool,
+    /// When the last attempt failed, unless the replica led then.
+    followed_at: Option<Monotonic>,
     path: PathBuf,
     failures: u32,
     last_failure: Option<String>,
     due: Monotonic,
+}
+
+impl KnownDamage {
+    fn is_due(&self, now: Monotonic) -> bool {
+        self.due <= now
+            || (self.partition.leads().is_ok() && self.followed_at.is_some_and(|at| at + YIELD_PAUSE <= now))
+    }
 }
 
 /// Lock order: both locks are leaves.
@@ -56,7 +65,7 @@ impl Damages {
                 "damaged segment found; it is repaired if other replicas have its records. Check the disk"
             );
             let partition = partition.clone();
-            KnownDamage { partition, damage, has_yielded: false, path, failures: 0, last_failure: None, due: Monotonic::default() }
+            KnownDamage { partition, damage, followed_at: None, path, failures: 0, last_failure: None, due: Monotonic::default() }
         });
     }
 
@@ -66,7 +75,7 @@ impl Damages {
         let gone: Vec<_> = self.known.lock().extract_if(.., |_, known| is_gone(known)).collect();
         // A truncation or a move between disks keeps the bytes in a new segment.
         gone.iter().for_each(|(_, known)| self.suspect(&known.partition, known.damage.offset));
-        self.known.lock().values().filter(|known| known.due <= now).min_by_key(|known| known.due).cloned()
+        self.known.lock().values().filter(|known| known.is_due(now)).min_by_key(|known| known.due).cloned()
     }
 
     /// Schedules the next attempt after a failed repair.
@@ -75,6 +84,7 @@ impl Damages {
             tracing::warn!(file = %known.path.display(), reason, "a damaged segment is not repaired yet; see `ottla health`");
         }
         known.failures += 1;
+        known.followed_at = known.partition.leads().is_err().then_some(now);
         known.due = now + RETRIES.after(known.failures);
         known.last_failure = Some(reason);
         self.known.lock().insert(known.path.clone(), known);

@@ -123,6 +123,10 @@ fn repair_keeps_the_last_copy_of_a_record_that_its_source_has_lost() {
         world.sleep(20).await;
         let report = reported(&world.cluster, 2, "damaged t-0").await.unwrap_or_default();
         let is_kept = world.find(2, "second").is_some() && report.contains("broker 1 lacks the record at offset 1");
+        world.sleep(60).await;
+        world.elect(&[2, 1]).await;
+        world.sleep(17).await;
+        assert_eq!(world.state().await.0 == 1, is_kept, "a damaged replica hands over whenever it is elected");
         if is_kept { vec![] } else { vec![2] }
     });
 }
