@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from .. import processes
 from ..tally import Tally
-from . import chains, distinct, errors, failover, judge, kills, order, partners, query_files, state, stored, topics
+from . import chains, distinct, errors, failover, judge, kills, order, ordinary, partners, query_files, state, stored, topics
 
 Checks = dict[str, Callable[[], None]]
 
@@ -14,6 +14,7 @@ PARTS: dict[str, Callable[[pathlib.Path, argparse.Namespace], Checks]] = {
     "distinct": lambda folder, _options: distinct.checks(folder),
     "topics": lambda folder, _options: topics.checks(folder),
     "order": lambda folder, _options: order.checks(folder),
+    "ordinary": lambda folder, _options: ordinary.checks(folder),
     "partners": lambda folder, _options: partners.checks(folder),
     "chains": lambda folder, options: chains.checks(folder, range(options.seed, options.seed + options.rounds)),
     "state": lambda folder, _options: state.checks(folder),
@@ -35,7 +36,7 @@ def run(options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool
 
 def run_short(_options: argparse.Namespace, folder: pathlib.Path, tally: Tally) -> bool:
     """The lane `sql-short`, which always has the same seeds."""
-    rounds = {"errors": 0, "topics": 0, "distinct": 0, "order": 0, "partners": 0, "state": 0, "chains": 1, "files": 0, "duckdb": 2}
+    rounds = {"errors": 0, "topics": 0, "distinct": 0, "order": 0, "ordinary": 0, "partners": 0, "state": 0, "chains": 1, "files": 0, "duckdb": 2}
     return all(_tell(part, argparse.Namespace(seed=1, rounds=count), folder, tally) for part, count in rounds.items())
 
 

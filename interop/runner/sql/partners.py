@@ -190,6 +190,10 @@ class PartnerStory:
         self.site.sql("TERMINATE newest")
         self._stops("STOPPED_WITHOUT_OFFSETS", "NEWEST")
 
+    def late_row_in_a_gap(self) -> None:
+        self._load("trades", [("tea", 5)])
+        self._until_note("FROM_NOW", "MERGED has not written every change")
+
     def _pause(self, result: str) -> str:
         """Returns the name of the query."""
         self.site.sql(f"PAUSE {result}")
@@ -198,8 +202,8 @@ class PartnerStory:
         return name
 
     def _stops(self, name: str, table: str) -> None:
-        created = self.site.try_sql(f"CREATE STREAM {name} AS {RATED.format(table)}")
-        until(f"{name} has stopped", lambda: f"{table} has not written every change" in f"{created.stderr}{self.site.queries().get(name)}", self.site.queries)
+        contains(self.site.refused(f"CREATE STREAM {name} AS {RATED.format(table)}"), f"{table} has not written every change")
+        assert name not in self.site.queries()
 
     def _ms(self, minute: int) -> int:
         return self.start_ms + minute * MINUTE_MS
@@ -230,6 +234,7 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "CREATE warns of an outer join without a grace": story.warnings,
             "a join that is created after its table gives the right rows, or stops where a change is missing": story.missing_history,
             "a bare join counts the rows in a gap of its table, or stops if it is asked to": story.bare_join_in_a_gap,
+            "a later row in a gap stops a running join": story.late_row_in_a_gap,
             "a gap before a table with TIMESTAMP stops old rows, and no new ones": story.gap_before_a_new_timestamp,
             "a table that was joined writes every change also after a restart": story.history_outlasts_its_join,
             "rows beyond the grace of a join and changes beyond its wait are counted": story.counted_disorder,

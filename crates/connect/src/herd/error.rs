@@ -33,6 +33,9 @@ pub(crate) enum Refusal {
     /// The same records would be refused again.
     #[error("{0}")]
     TooLarge(String),
+    /// The coordinator has forgotten the producer, so nothing was written.
+    #[error("Cannot complete request momentarily because the transactional id of the leader has expired")]
+    ExpiredProducer,
     #[error("{0}")]
     Failed(String),
 }

@@ -189,7 +189,9 @@ fn refused(call: &Call, refusal: &Refusal) -> Response {
         Refusal::NotFound(_) => StatusCode::NOT_FOUND,
         Refusal::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
         Refusal::NoJson => StatusCode::UNSUPPORTED_MEDIA_TYPE,
-        Refusal::Exists(_) | Refusal::NoLeader | Refusal::Stale | Refusal::Elsewhere(_) => StatusCode::CONFLICT,
+        Refusal::Exists(_) | Refusal::ExpiredProducer | Refusal::NoLeader | Refusal::Stale | Refusal::Elsewhere(_) => {
+            StatusCode::CONFLICT
+        }
         Refusal::Malformed(_) => StatusCode::INTERNAL_SERVER_ERROR,
         Refusal::Failed(text) => {
             let text = call.parameters.get("name").map_or_else(|| text.clone(), |name| call.herd.conceal(name, text));

@@ -53,6 +53,9 @@ pub(crate) const NULLS: Setting = Setting::new("null.semantics", Kind::String, "
 pub(crate) const DISTINCT_STATE: Setting = Setting::new("count.distinct.state", Kind::String, "all_rows")
     .valid(Valid::OneOf(&["all_rows", "rows", "array"]))
     .doc("`COUNT_DISTINCT` in a stored query keeps a row for each value. With `array` it keeps an array for each group, which is faster for a few values and slow for many. With `rows` it keeps arrays only in hopping windows and sessions.");
+pub(crate) const SUM_TYPE: Setting = Setting::new("sum.type", Kind::String, "wide")
+    .valid(Valid::OneOf(&["wide", "argument"]))
+    .doc("With `wide`, a stored `SUM` of `INT` is a `BIGINT`, and one of `DECIMAL` has 38 digits. With `argument`, it has the type of its argument, as in ksqlDB. That is the default if the result has a schema already, or the format `KAFKA`. Set `wide` before `OR REPLACE` to widen a query.");
 pub(crate) const KEY_FORMAT: Setting = Setting::new("ksql.persistence.default.format.key", Kind::String, "KAFKA")
     .valid(FORMATS)
     .doc("Key format of a declaration that names none.");
@@ -65,7 +68,7 @@ pub(crate) const TOPIC_PREFIX: Setting = Setting::new("ksql.output.topic.name.pr
     .doc("Text before the name of a result's topic, unless `KAFKA_TOPIC` names it.");
 
 /// The settings of a session.
-pub const SETTINGS: [Setting; 20] = [
+pub const SETTINGS: [Setting; 21] = [
     OFFSET_RESET,
     TOLERANCE,
     DEAD_LETTERS,
@@ -82,6 +85,7 @@ pub const SETTINGS: [Setting; 20] = [
     MEMORY,
     NULLS,
     DISTINCT_STATE,
+    SUM_TYPE,
     KEY_FORMAT,
     VALUE_FORMAT,
     WRAP_SINGLE,
@@ -92,7 +96,8 @@ pub const SETTINGS: [Setting; 20] = [
 const ALWAYS_ON: [&str; 2] = ["ksql.query.pull.table.scan.enabled", "ksql.suppress.enabled"];
 
 /// The values for a stored query that names none. They differ from the defaults of a session, so a new query names those.
-const OF_STORED_QUERY: [(&Setting, &str); 3] = [(&NULLS, "ksqldb"), (&DISTINCT_STATE, "array"), (&JOIN_GRACE, "0")];
+const OF_STORED_QUERY: [(&Setting, &str); 4] =
+    [(&NULLS, "ksqldb"), (&DISTINCT_STATE, "array"), (&JOIN_GRACE, "0"), (&SUM_TYPE, "argument")];
 
 /// The checked values that were set.
 #[derive(Clone, Default, PartialEq, Debug)]

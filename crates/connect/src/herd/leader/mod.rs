@@ -88,7 +88,10 @@ impl Herd {
         self.view.borrow().plan()?;
         let (herd, (sender, outcome)) = (self.clone(), oneshot::channel());
         let write = async move {
-            let outcome = herd.write_and_read_back(producer.as_mut(), &entries).await;
+            let mut outcome = herd.write_and_read_back(producer.as_mut(), &entries).await;
+            if outcome == Err(Refusal::ExpiredProducer) {
+                outcome = herd.write_with_new_producer(&mut producer, &entries).await;
+            }
             if !matches!(outcome, Ok(()) | Err(Refusal::TooLarge(_))) {
                 // Another leader may have fenced this one. The group decides who writes next.
                 herd.resign();
@@ -98,6 +101,20 @@ impl Herd {
         };
         self.host.tasks.spawn("config write", Box::pin(write));
         outcome.await.failed_to("write to the config topic")?
+    }
+
+    /// A transactional id expires after a week without a write. As at the start of a leader, the new producer fences all others.
+    /// It writes only if this worker still leads, and no other has changed the configs meanwhile.
+    async fn write_with_new_producer(&self, producer: &mut Option<Transactional>, entries: &[Entry]) -> Outcome {
+        let changes = self.configs.changes();
+        self.view.borrow().plan()?;
+        *producer = self.start_config_producer().await?;
+        self.configs.catch_up().await?;
+        self.view.borrow().plan()?;
+        if changes.has_changed().unwrap_or(true) {
+            return Err(Refusal::Stale);
+        }
+        self.write_and_read_back(producer.as_mut(), entries).await
     }
 
     async fn write_and_read_back(&self, producer: Option<&mut Transactional>, entries: &[Entry]) -> Outcome {

@@ -10,7 +10,8 @@ use super::{Failing, Outcome, Refusal};
 use crate::store::offsets::SourceOffsets;
 use crate::store::{Entry, Image, Stamp, offsets_file};
 use ottla_client::{
-    Batch, Client, DataLoss, Following, NewRecord, Producer, Replay, SendError, TableError, Transactional,
+    Batch, Client, DataLoss, Following, NewRecord, Producer, Replay, SendError, TableError, TransactionError,
+    Transactional,
 };
 use ottla_connector::waits;
 use ottla_host::Host;
@@ -217,22 +218,30 @@ async fn send(producer: &Producer, topic: &str, entries: &[Entry]) -> Outcome {
 }
 
 async fn send_in_transaction(producer: &mut Transactional, topic: &str, entries: &[Entry]) -> Outcome {
-    let verb = format!("write to topic {topic}");
-    let transaction = producer.begin().await.failed_to(&verb)?;
+    let failed = |error| match error {
+        TransactionError::Refused(why) if why.code() == Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING) => {
+            Refusal::ExpiredProducer
+        }
+        other => Refusal::Failed(format!("Failed to write to topic {topic}: {other}")),
+    };
+    let transaction = producer.begin().await.map_err(failed)?;
     for entry in entries {
         if let Err(error) = transaction.enqueue(record(topic, entry)).await {
             // An open transaction would block all readers of the topic.
-            transaction.abort().await.failed_to(&verb)?;
+            transaction.abort().await.map_err(failed)?;
             return Err(refusal(topic, &error));
         }
     }
-    match transaction.commit().await.failed_to(&verb)? {
+    match transaction.commit().await.map_err(failed)? {
         ottla_client::Outcome::Committed => Ok(()),
         ottla_client::Outcome::Aborted(reason) => Err(refusal(topic, &reason)),
     }
 }
 
 fn refusal(topic: &str, error: &SendError) -> Refusal {
+    if error.code() == Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING) {
+        return Refusal::ExpiredProducer;
+    }
     let text = format!("Failed to write to topic {topic}: {error}");
     if matches!(error, SendError::TooLarge { .. }) || error.code() == Some(ErrorCode::MESSAGE_TOO_LARGE) {
         let remedy = "raise max.request.size in the properties of all workers and max.message.bytes of the topic";

@@ -1,12 +1,12 @@
 //! Checks a statement that defines something against the catalog, and decides what has to be created for it.
 
-use super::derived::{check_replacement, derived};
+use super::derived::{check_replacement, derived, widen_sums};
 use super::entries::{CatalogEntry, SqlCatalog};
 use crate::catalog::{Partitioner, Relation, RelationOptions, check_relation, declared};
 use crate::error::{Checked, SqlError};
 use crate::formats::{RecordFormat, SchemaStore};
 use crate::plan::{GapRule, Purpose, QueryPlan, check_running, plan};
-use crate::settings::{HISTORY, JOIN_WAIT, QuerySettings};
+use crate::settings::{HISTORY, JOIN_WAIT, QuerySettings, SUM_TYPE};
 use crate::stored::{NEWEST_VERSION, QueryChains, StoredQuery, TableHistories};
 use crate::syntax::Statement;
 use crate::syntax::tree::{CreateRelation, DropRelation, Identifier, IfExists, RelationKind, Select, TypeSyntax};
@@ -36,9 +36,6 @@ pub(crate) trait TopicCatalog {
 
     /// Returns a stream for a topic that no statement has declared, or None if no topic has this name.
     fn undeclared(&self, name: &Identifier, purpose: Purpose) -> Checked<Option<Relation>>;
-
-    /// Returns the partitioner that fits the records which the topic has, or None if none of them has a key.
-    fn partitioner(&self, topic: &str) -> Checked<Option<Partitioner>>;
 }
 
 /// A topic that has to be created.
@@ -90,12 +87,15 @@ impl Definer<'_> {
         let mut sources = Vec::new();
         for name in select.sources().map(|source| &source.name) {
             let mut relation = self.source(name, purpose).map_err(|error| error.or_at(name.span))?;
-            let is_joined = !select.joins.is_empty();
-            let needs_placement = purpose == Purpose::Stored && (is_joined || !select.group_by.is_empty());
-            if needs_placement && relation.partitioner.is_none() && relation.partitions > 1 {
-                // A repartition topic costs a group only time. It would let the records of a join overtake the rows of its table.
-                relation.partitioner =
-                    self.topics.partitioner(&relation.topic)?.or(is_joined.then_some(Partitioner::Murmur2));
+            // A window closes by the time of all partitions only behind a repartition topic.
+            let has_windows = select.window.is_some() || select.joins.iter().any(|join| join.within.is_some());
+            // A topic that the statement has named may also have the records of other producers.
+            let is_result = |StoredQuery { target, .. }: &StoredQuery| {
+                target.name == relation.name && target.topic == target.name && target.partitions == relation.partitions
+            };
+            let mut created = self.catalog.entries().filter(|it| it.relation.is_some()).flat_map(|it| &it.query);
+            if purpose == Purpose::Stored && !has_windows && created.any(is_result) {
+                relation.partitioner = Some(Partitioner::Murmur2);
             }
             sources.push(relation);
         }
@@ -134,7 +134,10 @@ impl Definer<'_> {
         let mut entry = CatalogEntry { statement: statement.text().to_owned(), ..CatalogEntry::default() };
         let topic = match &create.select {
             None => self.declare(create, &mut entry)?,
-            Some(select) => self.derive(statement, create, select, &mut entry)?,
+            Some(select) => {
+                let settings = self.with_sum_type(create, select, old)?;
+                Definer { settings: &settings, ..*self }.derive(statement, create, select, &mut entry)?
+            }
         };
         if let Some(old) = old {
             check_replacement(old, &mut entry).map_err(|error| error.or_at(name.span))?;
@@ -151,7 +154,42 @@ impl Definer<'_> {
         if lead_ms(&same.entry) != lead_ms(old) {
             return Err(SqlError::new(format!("a query keeps its {}; DROP it, and create it anew", JOIN_WAIT.name)));
         }
+        if let Some(query) =
+            same.entry.query.as_mut().filter(|_| self.settings.is_set(&SUM_TYPE) && old.relation.is_some())
+        {
+            widen_sums(query)?;
+        }
         Ok(same)
+    }
+
+    /// Returns the settings for a result. Unless the session decides, its sums keep the types that its readers know. They also keep
+    /// their types where a function needs an `INT`.
+    fn with_sum_type(
+        &self,
+        create: &CreateRelation,
+        select: &Select,
+        old: Option<&CatalogEntry>,
+    ) -> Checked<QuerySettings> {
+        let mut settings = self.settings.clone();
+        if settings.is_set(&SUM_TYPE) || select.group_by.is_empty() {
+            return Ok(settings);
+        }
+        let sources = self.sources(select, Purpose::Stored)?;
+        let wide = plan(select, sources, &self.catalog.types(), Purpose::Stored, &settings);
+        let is_narrow = match (old.and_then(|old| old.query.as_ref()), wide) {
+            (Some(old), _) => !old.settings.is(&SUM_TYPE, "wide"),
+            (None, Err(_)) => true,
+            (None, Ok(plan)) => {
+                let Relation { topic, value, .. } =
+                    derived(create, &plan, RelationOptions::new(&create.properties)?, &settings)?;
+                let format = value.encoding.format;
+                value.encoding.schema_id.is_some()
+                    || format == RecordFormat::Kafka
+                    || format.has_registry() && self.schemas.latest(&topic, Part::Value)?.is_some()
+            }
+        };
+        settings.set(SUM_TYPE.name, is_narrow.then_some("argument"))?;
+        Ok(settings)
     }
 
     fn declare(&self, create: &CreateRelation, entry: &mut CatalogEntry) -> Checked<Option<MissingTopic>> {

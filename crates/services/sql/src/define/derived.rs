@@ -3,13 +3,17 @@
 use super::entries::CatalogEntry;
 use crate::catalog::{Relation, RelationOptions, check_relation};
 use crate::error::{Checked, SqlError};
+use crate::expression::Operator;
 use crate::formats::{PartEncoding, PartLayout, RecordFormat};
-use crate::plan::QueryPlan;
-use crate::settings::{QuerySettings, TOPIC_PREFIX};
+use crate::plan::{OutputColumn, QueryPlan};
+use crate::settings::{QuerySettings, SUM_TYPE, TOPIC_PREFIX};
 use crate::stored::StoredQuery;
 use crate::syntax::tree::{CreateRelation, RelationKind, Select};
 use crate::types::SqlType;
 use ottla_client::data::Part;
+
+/// The digits of a wide sum. Iceberg and most databases take no more.
+const SUM_PRECISION: u32 = 38;
 
 pub(super) fn derived(
     create: &CreateRelation,
@@ -29,7 +33,7 @@ pub(super) fn derived(
     }
     let source = &plan.sources[0].relation;
     let name = create.name.name();
-    let values: Vec<_> = plan.outputs.iter().map(|output| (output.name.clone(), output.value.of.clone())).collect();
+    let values = value_columns(plan, settings);
     let mut relation = Relation {
         topic: options
             .text("KAFKA_TOPIC")
@@ -57,6 +61,52 @@ pub(super) fn derived(
     }
     relation.time = options.time_column(&Vec::from_iter(relation.columns()))?;
     check_relation(&relation, span).map(|()| relation)
+}
+
+/// A sum of decimals is computed with any number of digits, so only its column limits it. A `CAST` chooses that column's type.
+fn value_columns(plan: &QueryPlan, settings: &QuerySettings) -> Vec<(String, SqlType)> {
+    let column = |output: &OutputColumn| {
+        let mut of = output.value.of.clone();
+        let is_wide = settings.is(&SUM_TYPE, "wide") && plan.has_sum(output) && output.value.operator != Operator::Cast;
+        if let (SqlType::Decimal { precision, .. }, true) = (&mut of, is_wide) {
+            *precision = SUM_PRECISION.max(*precision);
+        }
+        (output.name.clone(), of)
+    };
+    plan.outputs.iter().map(column).collect()
+}
+
+/// Widens the result of a query to the types that its settings give. The state of a sum holds any total, so it stays.
+pub(super) fn widen_sums(query: &mut StoredQuery) -> Checked<()> {
+    let wide = value_columns(&query.unfitted_plan()?, &query.settings);
+    let before = query.target.value.clone();
+    let PartLayout { columns, encoding } = &mut query.target.value;
+    for (own, wide) in columns.iter_mut().zip(wide).filter(|(own, wide)| **own != *wide && is_kept(own, wide)) {
+        *own = wide;
+        encoding.schema_id = None;
+    }
+    if !keeps_columns(&before, &query.target.value) {
+        return Err(SqlError::new("OR REPLACE cannot widen a column of the format KAFKA; DROP it, and create it anew"));
+    }
+    query.plan().map(drop)
+}
+
+/// Returns whether a new column holds the values of an old one.
+fn is_kept((name, of): &(String, SqlType), new: &(String, SqlType)) -> bool {
+    let is_wider = match (of, &new.1) {
+        (SqlType::Decimal { scale, .. }, SqlType::Decimal { scale: new_scale, .. }) => {
+            scale == new_scale && of.widens_to(&new.1)
+        }
+        pair => pair == (&SqlType::Integer, &SqlType::BigInt),
+    };
+    *name == new.0 && (*of == new.1 || is_wider)
+}
+
+/// Returns whether the records of `before` can be read as those of `after`. The format `KAFKA` has other bytes for each type.
+fn keeps_columns(before: &PartLayout, after: &PartLayout) -> bool {
+    let may_widen = before.encoding.format != RecordFormat::Kafka;
+    before.columns.len() <= after.columns.len()
+        && before.columns.iter().zip(&after.columns).all(|(old, new)| old == new || may_widen && is_kept(old, new))
 }
 
 /// A part has the format of the first source, unless an option names another. JSON stands in for a key format that cannot hold the key.
@@ -111,8 +161,8 @@ pub(super) fn check_replacement(old: &CatalogEntry, new: &mut CatalogEntry) -> C
         (None, Some(_)) | (Some(_), None) => refusal("add or remove a query"),
         _ if before.key.columns != after.key.columns || before.window != after.window => refusal("change the key"),
         _ if formats(before) != formats(after) => refusal("change a format"),
-        _ if !after.value.columns.starts_with(&before.value.columns) => {
-            refusal("change a column, but only add some at the end")
+        _ if !keeps_columns(&before.value, &after.value) => {
+            refusal("change a column, but only widen a number, or add columns at the end")
         }
         (Some(old), Some(new)) => {
             new.name.clone_from(&old.name);

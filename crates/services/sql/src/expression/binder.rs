@@ -12,6 +12,8 @@ use ottla_connector::Value;
 pub(crate) struct BindingRules<'a> {
     /// Whether nothing stores the result, so that its types need not be those of ksqlDB.
     pub(crate) is_transient: bool,
+    /// Whether a sum of `INT` is a `BIGINT`.
+    pub(crate) has_wide_sums: bool,
     /// `null.semantics=ksqldb`.
     pub(crate) has_ksqldb_nulls: bool,
     /// Whether texts that may be JSON or strings pass, so that a query of an earlier version goes on.

@@ -72,7 +72,7 @@ impl Binder<'_> {
         span: Span,
     ) -> Checked<Expression> {
         let mut types: Vec<SqlType> = arguments.iter().map(|argument| argument.of.clone()).collect();
-        if self.rules.is_transient && function.name == "SUM" && types == [SqlType::Integer] {
+        if self.rules.has_wide_sums && function.name == "SUM" && types == [SqlType::Integer] {
             types = vec![SqlType::BigInt];
         }
         let Resolution { parameters, result } = function.resolve(&types).ok_or_else(|| {

@@ -113,9 +113,19 @@ impl Grouping {
         Some(grace_ms.unwrap_or(usual.max(0)))
     }
 
+    fn first_aggregate(&self) -> usize {
+        self.keys.len() + if self.window.is_some() { 2 } else { 0 }
+    }
+
+    /// Returns whether a column of the group's row is a sum.
+    pub(super) fn is_sum(&self, column: usize) -> bool {
+        let call = column.checked_sub(self.first_aggregate()).and_then(|at| self.aggregates.get(at));
+        call.and_then(Expression::site).is_some_and(|site| site.function.name == "SUM")
+    }
+
     /// Changes an expression of input rows into one of the group's row, and takes its aggregates in.
     pub(crate) fn rewrite(&mut self, expression: &mut Expression) -> Checked<()> {
-        let first_aggregate = self.keys.len() + if self.window.is_some() { 2 } else { 0 };
+        let first_aggregate = self.first_aggregate();
         let mut ungrouped = None;
         expression.replace(&mut |part| {
             let at = if let Some(key) = self.keys.iter().position(|key| key == part) {

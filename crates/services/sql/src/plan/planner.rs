@@ -8,7 +8,7 @@ use super::sources::{PlannedSource, Purpose};
 use crate::catalog::{KeyWindow, Relation};
 use crate::error::{Checked, Span, SqlError};
 use crate::expression::{Binder, BindingRules, ColumnScope, Expression, Operator, ScopeColumn, TextKind};
-use crate::settings::{NULLS, QuerySettings};
+use crate::settings::{NULLS, QuerySettings, SUM_TYPE};
 use crate::syntax::tree::{Emit, RelationKind, Select, TermForm, WindowShape};
 use crate::types::{NamedTypes, SqlType};
 use ottla_connector::Value;
@@ -64,7 +64,8 @@ pub(crate) fn plan_by(
     settings: &QuerySettings,
 ) -> Checked<QueryPlan> {
     let purpose = if rules.is_transient { Purpose::Bare } else { Purpose::Stored };
-    let rules = BindingRules { has_ksqldb_nulls: settings.is(&NULLS, "ksqldb"), ..rules };
+    let has_wide_sums = rules.is_transient || settings.is(&SUM_TYPE, "wide");
+    let rules = BindingRules { has_wide_sums, has_ksqldb_nulls: settings.is(&NULLS, "ksqldb"), ..rules };
     let mut scope = ColumnScope::default();
     let (mut plan, records) = QueryPlan::of_sources(select, relations, types, rules, &mut scope)?;
     add_window_bounds(&mut scope, select);
@@ -135,6 +136,23 @@ impl QueryPlan {
     /// Returns how long after their time rows can leave the first joins.
     pub(crate) fn delay_ms(&self, joins: usize) -> i64 {
         self.joins.iter().take(joins).map(PlannedJoin::delay_ms).fold(0, i64::saturating_add)
+    }
+
+    /// Returns whether an output is computed from a sum.
+    pub(crate) fn has_sum(&self, output: &OutputColumn) -> bool {
+        self.grouping.as_ref().is_some_and(|grouping| output.value.columns().into_iter().any(|at| grouping.is_sum(at)))
+    }
+
+    /// Returns whether any clause reads the clock.
+    pub(crate) fn reads_clock(mut self) -> bool {
+        let is_clock = |part: &Expression| {
+            let name = part.site().map(|site| site.function.name);
+            part.operands.is_empty() && matches!(name, Some("NOW" | "UNIX_TIMESTAMP" | "UNIX_DATE"))
+        };
+        let is_in_input = self.of_input_rows().any(|expression| expression.find(&is_clock).is_some());
+        let aggregates = self.grouping.iter().flat_map(|grouping| &grouping.aggregates);
+        let mut others = self.outputs.iter().map(|output| &output.value).chain(&self.having).chain(aggregates);
+        is_in_input || others.any(|expression| expression.find(&is_clock).is_some())
     }
 
     /// Whether the result of an aggregate depends on the order of its rows.

@@ -55,6 +55,9 @@ impl SqlSession {
             out.done(&format!("The {title} exists already."));
             return Ok(());
         }
+        if let (Some(query), None) = (&definition.entry.query, &definition.replaced) {
+            self.check_backlog(query, &snapshot.catalog.chains())?;
+        }
         let has_records = |topic: &str| self.topics.has_records(topic).unwrap_or(true);
         let warnings =
             definition.entry.query.as_ref().map(|it| snapshot.catalog.chains().join_warnings(it, &has_records));
@@ -67,8 +70,7 @@ impl SqlSession {
                 )),
             });
         }
-        warn_of_retention(&definition, out);
-        warn_of_having(&definition, out);
+        self.warn_of(&definition, out);
         warnings.iter().flatten().for_each(|warning| out.warn(warning));
         let verb = if definition.replaced.is_some() && !is_missing { "Replaced" } else { "Created" };
         let topic =
@@ -306,29 +308,6 @@ impl SqlSession {
             out.done(&format!("{} the query {}.", verb.ok_or_else(missing)?, query.name));
         }
         Ok(())
-    }
-}
-
-fn warn_of_having(Definition { entry, replaced, .. }: &Definition, out: &mut dyn ResultSink) {
-    let old = replaced.as_ref().and_then(|old| old.query.as_ref());
-    if old.zip(entry.query.as_ref()).is_some_and(|(old, new)| old.select.having != new.select.having) {
-        out.warn("The new HAVING applies to each group at its next change. Until then, the table keeps the group's present row.");
-    }
-}
-
-/// Retention counts from the time of a record, which a column may put far into the past.
-fn warn_of_retention(Definition { entry, topic, .. }: &Definition, out: &mut dyn ResultSink) {
-    let mut relations = entry.query.iter().flat_map(|query| [&query.target].into_iter().chain(&query.sources));
-    let expires = |topic: &&MissingTopic| {
-        topic.settings.iter().all(|(name, value)| *name != "retention.ms" && value != "compact")
-    };
-    if let (Some(time), Some(topic)) =
-        (relations.find_map(|relation| relation.time.as_ref()), topic.as_ref().filter(expires))
-    {
-        out.warn(&format!(
-            "The records of {} get the time of the column {}, so retention soon deletes those with old times. WITH (RETENTION_MS=-1) keeps them.",
-            topic.name, time.name
-        ));
     }
 }
 

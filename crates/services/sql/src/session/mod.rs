@@ -1,5 +1,6 @@
 //! Carries statements out on a cluster, with the login of the person who has typed them. All calls block their thread.
 
+mod backlog;
 mod by_key;
 mod catalog_topic;
 mod changes;
@@ -11,6 +12,7 @@ mod samples;
 mod select;
 mod terminate;
 mod topics;
+mod warnings;
 mod workers;
 
 pub use catalog_topic::CATALOG_TOPIC;

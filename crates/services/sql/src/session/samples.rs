@@ -1,8 +1,8 @@
-//! What samples tell about a topic that no statement has declared: its formats, its columns and its partitioner.
+//! What samples tell about a topic that no statement has declared: its formats and its columns.
 
 use super::topics::ClusterTopics;
 use crate::budget::QueryBudget;
-use crate::catalog::{Partitioner, Relation, check_relation};
+use crate::catalog::{Relation, check_relation};
 use crate::define::{TopicCatalog, TopicShape};
 use crate::error::{Checked, SqlError, suggestion};
 use crate::formats::{
@@ -29,7 +29,6 @@ const SAMPLE_BYTES_MAX: usize = 8 << 20;
 
 /// A record whose key and value begin with their schema ids, also if headers had those.
 struct SampledRecord {
-    partition: i32,
     key: Option<Vec<u8>>,
     value: Option<Vec<u8>>,
 }
@@ -51,7 +50,7 @@ impl ClusterTopics {
                 };
                 bytes += record.value.map_or(0, <[u8]>::len);
                 let (key, value) = (framed(Part::Key, record.key), framed(Part::Value, record.value));
-                samples.push(SampledRecord { partition: record.partition, key, value });
+                samples.push(SampledRecord { key, value });
                 if bytes < SAMPLE_BYTES_MAX / 2 && samples.len() < limit {
                     ControlFlow::Continue(())
                 } else {
@@ -60,6 +59,20 @@ impl ClusterTopics {
             })?;
         }
         Ok(samples)
+    }
+
+    /// Returns the names of the fields that the schema or the samples of a topic's values have.
+    pub(super) fn field_names(&self, topic: &str) -> Checked<BTreeSet<String>> {
+        let samples = self.samples(&self.existing(topic)?)?;
+        let values: Vec<&[u8]> = samples.iter().filter_map(|sample| sample.value.as_deref()).collect();
+        if values.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let registered = self.registered(topic, Part::Value, &values)?.map(|layout| layout.columns);
+        let columns = registered.or_else(|| columns_of_envelopes(&values)).into_iter().flatten();
+        let objects: Vec<Json> = values.into_iter().filter_map(json_object).collect();
+        let keys = objects.iter().filter_map(Json::as_object).flat_map(|object| object.keys().cloned());
+        Ok(columns.map(|(name, _)| name).chain(keys).collect())
     }
 
     /// Returns the layout of a part that has a schema: the latest of its subject, or else the one that a sample names.
@@ -289,18 +302,5 @@ impl TopicCatalog for ClusterTopics {
             has_delayed_rows: false,
         };
         check_relation(&relation, name.span).map(|()| Some(relation))
-    }
-
-    fn partitioner(&self, topic: &str) -> Checked<Option<Partitioner>> {
-        let topic = self.existing(topic)?;
-        let samples = self.samples(&topic)?;
-        let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        let fits = |partitioner: &Partitioner| {
-            samples
-                .iter()
-                .all(|it| it.key.as_ref().is_none_or(|key| partitioner.partition(key, count) == Some(it.partition)))
-        };
-        let fitting = [Partitioner::Murmur2, Partitioner::Crc32].into_iter().find(fits).unwrap_or(Partitioner::Other);
-        Ok(samples.iter().any(|sample| sample.key.is_some()).then_some(fitting))
     }
 }

@@ -24,7 +24,7 @@ struct SelectedTopic {
 }
 
 impl SqlSession {
-    fn surroundings(&self) -> Surroundings {
+    pub(super) fn surroundings(&self) -> Surroundings {
         let is_lenient = self.settings.is(&ERRORS_AS_NULL, "true");
         Surroundings { schemas: self.topics.schemas.clone(), masks: self.topics.masks.clone(), is_lenient }
     }

@@ -92,16 +92,15 @@ impl<'a> QueryChains<'a> {
     }
 
     /// Whether a query has to write every change of its table, in the order of time. A stream that joins the table, or a table that
-    /// is made of it, would otherwise meet only the rows of some commits.
+    /// is made of it, would otherwise meet only the rows of some commits. These are exactly the queries that a join waits for.
     pub(super) fn needs_history(&self, query: &'a StoredQuery) -> bool {
-        let is_table = |query: &StoredQuery| query.target.kind == RelationKind::Table;
-        let is_joined = |table: &StoredQuery| {
-            self.queries
-                .iter()
-                .any(|reader| reader.reads(table) && reader.joined_tables().contains(&table.target.topic))
+        let asked = |later: &StoredQuery| {
+            let is_set = later.target.kind == RelationKind::Table && later.settings.is(&HISTORY, "true");
+            later.joined_tables().into_iter().chain(is_set.then(|| later.target.topic.clone()))
         };
-        let tables = self.reached(query, |writer, reader| reader.reads(writer) && is_table(reader));
-        is_table(query) && tables.into_iter().any(|table| table.settings.is(&HISTORY, "true") || is_joined(table))
+        let mut topics = self.reached(query, |writer, reader| reader.reads(writer)).into_iter().flat_map(asked);
+        let is_own = query.target.kind == RelationKind::Table && query.settings.is(&HISTORY, "true");
+        is_own || topics.any(|topic| self.tables_before(&topic).iter().any(|writer| writer.name == query.name))
     }
 
     /// Returns the queries of the tables that the stream of a new query joins, and of the tables before those.

@@ -35,7 +35,7 @@ pub(crate) struct TableOrigins {
 
 impl StoredQuery {
     /// The table of a busy join has a gap at nearly every upgrade, and an upgrade must not stop a query of an earlier release.
-    pub(super) fn gap_rule(&self) -> GapRule {
+    pub(crate) fn gap_rule(&self) -> GapRule {
         if self.version > VERSION_WITH_STAMPS { GapRule::Fail } else { GapRule::Count }.unless_set(&self.settings)
     }
 

@@ -146,8 +146,8 @@ impl StoredQuery {
         Err(SqlError::new("it must have the definitions of the sources and of the target, and then a SELECT"))
     }
 
-    /// Plans the query, with its outputs in the order and with the types of the target's columns.
-    pub(crate) fn plan(&self) -> Checked<QueryPlan> {
+    /// Plans the query as its version does.
+    pub(crate) fn unfitted_plan(&self) -> Checked<QueryPlan> {
         let rules =
             BindingRules { admits_mixed_json: self.version < VERSION_WITH_TIMELY_JOINS, ..BindingRules::default() };
         let mut plan = plan_by(&self.select, self.sources.clone(), &self.types, rules, &self.settings)?;
@@ -156,6 +156,12 @@ impl StoredQuery {
             grouping.has_ksqldb_grace = self.version < VERSION_WITH_PROGRESS;
             grouping.is_having_replaced = self.is_having_replaced;
         }
+        Ok(plan)
+    }
+
+    /// Plans the query, with its outputs in the order and with the types of the target's columns.
+    pub(crate) fn plan(&self) -> Checked<QueryPlan> {
+        let mut plan = self.unfitted_plan()?;
         let Relation { name, key, value, .. } = &self.target;
         let misfit = |why: String| self.select.span.error(format!("the result does not fit {name}: {why}"));
         let types =

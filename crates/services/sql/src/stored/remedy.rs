@@ -1,9 +1,22 @@
-//! What an operator can do about a query whose topics do not fit its committed offsets.
+//! What an operator can do about a query that has stopped.
 
-use crate::settings::TOLERANCE;
+use super::query::StoredQuery;
+use crate::settings::{SUM_TYPE, TOLERANCE};
 use ottla_streams::{IntegrityError, progress_topic};
 
 const ANEW: &str = "DROP the query, and create it anew";
+
+impl StoredQuery {
+    /// Returns the remedies for a record that fails.
+    pub(super) fn failure_remedy(&self) -> String {
+        let has_sum = self.plan().is_ok_and(|plan| plan.outputs.iter().any(|output| plan.has_sum(output)));
+        let may_widen = has_sum && !self.settings.is(&SUM_TYPE, "wide");
+        format!(
+            "To go on, SET {}'errors.tolerance'='all' or 'errors.deadletterqueue.topic.name', and repeat the statement of the query with OR REPLACE",
+            if may_widen { "'sum.type'='wide' if a sum has outgrown its column, or else " } else { "" }
+        )
+    }
+}
 
 /// Returns the cause with its remedies.
 pub(super) fn of_lost_data(error: &IntegrityError, group: &str) -> String {

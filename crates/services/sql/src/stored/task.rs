@@ -35,8 +35,6 @@ const BACKLOG_COMMIT_MS: u32 = 1000;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-const REMEDY: &str = "To go on, SET 'errors.tolerance'='all' or 'errors.deadletterqueue.topic.name', and repeat the statement of the query with OR REPLACE";
-
 pub(super) struct QueryApplication {
     pub(super) query: StoredQuery,
     pub(super) registry_url: Option<String>,
@@ -119,7 +117,9 @@ impl QueryApplication {
         let streams = streams.on_state(move |_, _| _ = wake.send(Wake::Changed));
         let span = tracing::Span::current();
         let group = task.group.clone();
-        let work = move || drop(end.send(span.in_scope(|| run_instance(streams, &group, &skipped, &wakes, &progress))));
+        let remedy = self.query.failure_remedy();
+        let fault = move |error| fault(error, &group, &remedy);
+        let work = move || drop(end.send(span.in_scope(|| run_instance(streams, &fault, &skipped, &wakes, &progress))));
         std::thread::Builder::new().name("sql-query".to_owned()).spawn(work)?;
         tokio::select! {
             biased;
@@ -261,12 +261,12 @@ impl QueryApplication {
 
 fn run_instance(
     streams: Streams,
-    group: &str,
+    fault: &dyn Fn(StreamsError) -> Fault,
     skipped: &AtomicU64,
     wakes: &mpsc::Receiver<Wake>,
     progress: &watch::Sender<InstanceProgress>,
 ) -> Done {
-    let running = streams.start().map_err(|error| fault(error, group))?;
+    let running = streams.start().map_err(fault)?;
     while !matches!(running.state(), State::PendingError | State::Error) {
         let skipped = skipped.load(Ordering::Relaxed);
         let counts =
@@ -283,13 +283,13 @@ fn run_instance(
             break;
         }
     }
-    running.close_with(Closing::Leave).map_err(|error| fault(error, group))
+    running.close_with(Closing::Leave).map_err(fault)
 }
 
-fn fault(error: StreamsError, group: &str) -> Fault {
+fn fault(error: StreamsError, group: &str, remedy: &str) -> Fault {
     match error {
         StreamsError::Integrity(error) => Fault::Stuck(super::remedy::of_lost_data(&error, group)),
-        StreamsError::Process(error) => Fault::Stuck(format!("{}. {REMEDY}", record_failure(&error))),
+        StreamsError::Process(error) => Fault::Stuck(format!("{}. {remedy}", record_failure(&error))),
         StreamsError::Partitions { topic, .. } => Fault::stuck(format!(
             "a source has got more partitions, which the state in {topic} does not fit; DROP the query, and create it anew"
         )),

@@ -55,10 +55,6 @@ impl TopicCatalog for TestTopics {
     fn undeclared(&self, _: &Identifier, _: Purpose) -> Checked<Option<Relation>> {
         Ok(None)
     }
-
-    fn partitioner(&self, _: &str) -> Checked<Option<Partitioner>> {
-        Ok(Some(Partitioner::Murmur2))
-    }
 }
 
 impl TestBench {

@@ -129,6 +129,7 @@ fn run(case: RawJson<'_>, is_tolerant: bool) -> Result<(), CaseOutcome> {
         .settings
         .set("null.semantics", Some(&std::env::var("KSQLDB_NULLS").unwrap_or("ksqldb".into())))
         .map_err(refused)?;
+    bench.settings.set("sum.type", Some("argument")).map_err(refused)?;
     case.get("topics").items().into_iter().for_each(|topic| add_topic(&mut bench, topic));
     if case.get("statements").0.to_lowercase().contains("partitions=") {
         bench.topics.partitions.retain(|name, _| {

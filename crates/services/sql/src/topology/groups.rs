@@ -5,13 +5,13 @@
 use super::builder::{Execution, QueryBuilder};
 use super::joins::duration;
 use super::row::SqlRow;
-use super::steps::{Evaluator, RowFlow, RowStream, RowTable, changes, recomputed, step, without_failed};
+use super::steps::{Evaluator, RowFlow, RowSink, RowStream, RowTable, changes, recomputed, step, without_failed};
 use crate::functions::{Aggregator, CallSite, count_in_window};
 use crate::plan::Grouping;
 use crate::syntax::tree::{RelationKind, WindowClause, WindowShape};
 use crate::types::{Computed, bad};
 use ottla_connector::Value;
-use ottla_streams::{Closes, Data, KTable, SessionWindows, TimeWindows};
+use ottla_streams::{Closes, Data, KTable, Record, SessionWindows, TimeWindows};
 
 const STORE: &str = "groups";
 
@@ -53,7 +53,11 @@ impl QueryBuilder<'_> {
                 if let SqlRow::Values(row) = record.value
                     && let Some((key, arguments)) = evaluator.grouped(row)?
                 {
-                    out.forward(key, SqlRow::Values(arguments));
+                    if key == SqlRow::Null {
+                        out.count_as_dropped()
+                    } else {
+                        out.forward(key, SqlRow::Values(arguments))
+                    }
                 }
                 Ok(())
             }),
@@ -97,6 +101,13 @@ impl QueryBuilder<'_> {
             Ok(preparing.grouped(row)?.map(with_key))
         };
         let prepared = without_failed(&recomputed(rows, prepare, true), "group-key");
+        let count = |record: Record<'_, SqlRow, SqlRow>, out: &mut RowSink| {
+            if matches!(record.value.values().last(), Some(Value::Struct(key)) if key.is_empty()) {
+                out.count_as_dropped();
+            }
+            Ok(())
+        };
+        step(&prepared.updates(), "group-keyless", Box::new(count));
         let groups = prepared.group_by(|_, row| match row.values().split_last() {
             Some((Value::Struct(key), arguments)) => (SqlRow::key(key.clone()), SqlRow::Values(arguments.to_vec())),
             _ => (SqlRow::Null, SqlRow::Null),
@@ -147,8 +158,8 @@ fn with_bounds(key: &SqlRow, bounds: [i64; 2]) -> SqlRow {
 }
 
 impl Evaluator {
-    /// Returns the key and the arguments of a row that passes `WHERE`. If a part of the key is null, the row gets no key, and the
-    /// library drops and counts it. Only a `SELECT` that ends has such groups.
+    /// Returns the key and the arguments of a row that passes `WHERE`. If a part of the key is null, the row gets no key, and is
+    /// left out and counted. Only a `SELECT` that ends has such groups.
     fn grouped(&self, row: &[Value]) -> Computed<Option<(SqlRow, Vec<Value>)>> {
         if !self.holds(self.plan.filter.as_ref(), row)? {
             return Ok(None);

@@ -15,6 +15,7 @@ use super::{Ending, Ends, Positions, new_record};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::Outbox;
 use ottla_client::{Client, Consumer, NewRecord, Outcome, Renewing, SendError, TransactionError};
+use ottla_wire::ErrorCode;
 
 /// The transactions of a worker, one after the other.
 pub(in crate::runtime) struct Transactions {
@@ -73,6 +74,10 @@ impl Transactions {
         }
         match self.producer.commit().await {
             Ok(Outcome::Committed) => Ok(Ending::Done),
+            // The id has expired while the inputs were quiet.
+            Ok(Outcome::Aborted(reason)) if reason.code() == Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING) => {
+                self.renew().await.map(|()| Ending::Void)
+            }
             Ok(Outcome::Aborted(reason)) => void(reason),
             Err(error) => self.restart(&error).await.map(|()| Ending::Void),
         }

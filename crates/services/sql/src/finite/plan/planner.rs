@@ -78,6 +78,7 @@ impl<'a> FinitePlanner<'a> {
         let has_ksqldb_nulls = self.definer.settings.is(&NULLS, "ksqldb");
         BindingRules {
             is_transient: true,
+            has_wide_sums: true,
             has_ksqldb_nulls,
             admits_mixed_json: false,
             now_ms: Some(self.now_ms),
