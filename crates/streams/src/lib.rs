@@ -37,5 +37,5 @@ pub use {
     driver::InProcess,
     dsl::Opened,
     operators::{Finder, Finding, Use},
-    runtime::{KeyIndex, KeyOffsets, progress_topic},
+    runtime::{KeyIndex, KeyOffsets, MemoryApplication, MemoryCluster, progress_topic},
 };

@@ -33,3 +33,15 @@ fn each_kind_of_wrong_assertion_fails() {
         assert!(failures("file", &format!("{setup}{wrong}")).concat().contains(why), "{wrong}");
     }
 }
+
+#[test]
+fn order_meets_a_newer_customer_only_with_the_time_of_ksqldb() {
+    let script = "CREATE STREAM orders (k STRING KEY, placed TIMESTAMP) WITH (VALUE_FORMAT='JSON', TIMESTAMP='placed');
+        CREATE TABLE customers (k STRING PRIMARY KEY, country STRING) WITH (VALUE_FORMAT='JSON');
+        CREATE STREAM r AS SELECT o.k, country FROM orders o LEFT JOIN customers c ON o.k = c.k;
+        INSERT INTO customers VALUES ('Ada', 'GB'); INSERT INTO orders VALUES ('Ada', '2020-01-01');
+        ASSERT VALUES r (country) VALUES ('GB')";
+
+    assert!(failures("file", script).concat().contains("COUNTRY is null"));
+    assert_eq!(TestRunner::with_ksqldb_time().run("file", script)[0].failure, None);
+}

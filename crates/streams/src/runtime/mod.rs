@@ -11,6 +11,7 @@ mod chains;
 mod engine;
 mod error;
 mod group;
+mod in_memory;
 mod outage;
 mod port;
 mod query;
@@ -23,6 +24,7 @@ mod worker;
 mod writer;
 
 pub use error::StreamsError;
+pub use in_memory::{MemoryApplication, MemoryCluster};
 pub use query::{LocalRows, LocalStore, QueryError};
 pub use running::{KeyHost, Running, State, StoreLag, Uncaught};
 pub use state::{KeyIndex, KeyOffsets, Restore, RestoreStage};

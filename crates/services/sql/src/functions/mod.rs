@@ -39,6 +39,7 @@ pub(crate) use json::compact;
 pub(crate) use ranks::RankFunction;
 pub(crate) use signature::{Parameter, Resolution};
 pub(crate) use time_pattern::TimePattern;
+pub(crate) use times::now_ms;
 
 use crate::error::{Checked, suggestion};
 use crate::syntax::tree::Identifier;

@@ -55,7 +55,7 @@ functions! {
         Strict(parsed);
 }
 
-pub(super) fn now_ms() -> i64 {
+pub(crate) fn now_ms() -> i64 {
     Timestamp::now().as_millisecond()
 }
 

@@ -5,20 +5,20 @@ use super::records::ClusterRecords;
 use crate::error::Checked;
 use crate::finite::{EarlyEnd, ReadEvent, RecordBounds, TopicRecords};
 use crate::plan::{GapRule, JoinMethod, PlannedSource};
-use crate::settings::{DEAD_LETTERS, OFFSET_RESET, TOLERANCE};
+use crate::settings::OFFSET_RESET;
 use crate::stored::{QueryChains, StoredQuery};
 use crate::syntax::tree::JoinKind;
 use crate::topology::SqlRow;
 use crate::types::time::timestamp_text;
 use ottla_client::Wait;
+use ottla_streams::Decision;
 use std::ops::Range;
 
 impl SqlSession {
     /// Checks the joins that each row of the first source reaches. The task checks all rows and joins, also if this check cannot.
     pub(super) fn check_backlog(&self, query: &StoredQuery, chains: &QueryChains<'_>) -> Checked<()> {
-        let settings = &query.settings;
-        let skips = settings.is(&TOLERANCE, "all") || !settings.text(&DEAD_LETTERS).is_empty();
-        if query.gap_rule() != GapRule::Fail || skips || settings.is(&OFFSET_RESET, "latest") {
+        let skips = query.on_error() != Decision::Fail;
+        if query.gap_rule() != GapRule::Fail || skips || query.settings.is(&OFFSET_RESET, "latest") {
             return Ok(());
         }
         let plan = query.plan()?;

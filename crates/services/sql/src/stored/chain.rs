@@ -4,10 +4,11 @@ use super::ended::EndedQueries;
 use super::query::StoredQuery;
 use crate::error::Checked;
 use crate::formats::SchemaStore;
-use crate::settings::{HISTORY, JOIN_GRACE};
+use crate::plan::HistoryGaps;
+use crate::settings::{DEAD_LETTERS, HISTORY, JOIN_GRACE};
 use crate::syntax::tree::RelationKind;
 use crate::topology::{TaskAdditions, history_store};
-use ottla_streams::{Lineage, TopicWriter};
+use ottla_streams::{Lineage, MemoryApplication, TopicWriter};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -130,6 +131,22 @@ impl<'a> QueryChains<'a> {
                     .map(|it| it.target.topic.clone()),
             ),
             ..TaskAdditions::default()
+        })
+    }
+
+    /// Returns a query as a test runs it. Its tables write every change, so they have no gaps.
+    pub(crate) fn in_memory(
+        &self,
+        query: &'a StoredQuery,
+        schemas: &Arc<dyn SchemaStore>,
+    ) -> Checked<MemoryApplication> {
+        Ok(MemoryApplication {
+            name: super::query::group_of(&query.name),
+            topology: query.task_topology(schemas.clone(), self.additions(query)?, HistoryGaps::default())?,
+            lineage: self.lineage(query, schemas)?,
+            table_lead_ms: query.table_lead_ms(),
+            on_error: query.on_error(),
+            dead_letters: Some(query.settings.text(&DEAD_LETTERS).to_owned()).filter(|topic| !topic.is_empty()),
         })
     }
 

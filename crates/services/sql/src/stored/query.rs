@@ -11,7 +11,7 @@ use crate::syntax::{parse, quoted_name};
 use crate::topology::{Surroundings, TaskAdditions, stored_topology};
 use crate::types::{NamedTypes, SqlType};
 use ottla_connector::Properties;
-use ottla_streams::Topology;
+use ottla_streams::{Decision, Topology};
 use std::sync::Arc;
 
 /// The `connector.class` of a stored query.
@@ -191,6 +191,15 @@ impl StoredQuery {
             plan.outputs.push(output);
         }
         outputs.first().map_or(Ok(plan), |extra| Err(misfit(format!("{name} has no column {}", extra.name))))
+    }
+
+    /// Returns what happens to a record that fails.
+    pub(crate) fn on_error(&self) -> Decision {
+        match self.settings.text(&settings::DEAD_LETTERS) {
+            "" if self.settings.is(&settings::TOLERANCE, "all") => Decision::Skip,
+            "" => Decision::Fail,
+            _ => Decision::DeadLetter,
+        }
     }
 
     /// Returns how far the tables run ahead of the stream that joins them by time.

@@ -197,11 +197,7 @@ impl QueryApplication {
 
     fn streams(&self, task: &ApplicationTask, topology: Topology, skipped: Arc<AtomicU64>) -> Done<Streams> {
         let settings = &self.query.settings;
-        let decision = match settings.text(&DEAD_LETTERS) {
-            "" if settings.is(&TOLERANCE, "all") => Decision::Skip,
-            "" => Decision::Fail,
-            _ => Decision::DeadLetter,
-        };
+        let decision = self.query.on_error();
         let mut streams = Streams::new(&task.group, topology)
             .dead_letters(settings.text(&DEAD_LETTERS))
             .set("client.id", format!("connector-{}-{}", self.query.name, task.id))

@@ -1,4 +1,4 @@
-//! Topics, schemas and stored queries in memory. Each record is processed at once, and each change of a table is written.
+//! Topics, schemas and stored queries in memory. Each change of a table is written.
 
 use crate::catalog::{Partitioner, Relation};
 use crate::define::{Definer, Definition, GivenRow, SqlCatalog, TopicCatalog, TopicShape, given_row};
@@ -6,19 +6,20 @@ use crate::error::{Checked, SqlError};
 use crate::formats::{MemorySchemas, SchemaStore};
 use crate::plan::Purpose;
 use crate::settings::{DEAD_LETTERS, OFFSET_RESET, QuerySettings, TOLERANCE};
-use crate::stored::{QueryChains, StoredQuery, TableHistories};
+use crate::stored::{QueryChains, StoredQuery, TableHistories, group_of};
 use crate::syntax::Statement;
 use crate::syntax::tree::{Identifier, RelationKind, RowSyntax, StatementTree};
 use crate::topology::{RecordReader, RecordWriter, SourceRow, SqlRow, record_failure};
 use crate::types::{SqlType, is_same};
 use bytes::Bytes;
 use ottla_connector::Value;
-use ottla_streams::{Decision, Headers, InProcess, RawRecord, Record, TestSettings};
+use ottla_streams::{Decision, Headers, InProcess, MemoryCluster, RawRecord, Record, StreamsError, TestSettings};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 /// The most records that one input may cause. Queries that feed each other in a circle reach it.
 const RECORDS_MAX: usize = 1_000_000;
+const ENDLESS: &str = "the queries feed each other without end";
 
 /// Every topic exists. It has one partition, unless it was created with more.
 #[derive(Default)]
@@ -34,6 +35,10 @@ pub(crate) struct TestBench {
     pub(super) settings: QuerySettings,
     pub(super) schemas: Arc<MemorySchemas>,
     pub(super) topics: TestTopics,
+    /// Runs the queries by the rules of time. Without it, `running` processes each record at once, as ksqlDB's test runner does.
+    cluster: Option<MemoryCluster>,
+    /// The time of the next row that names none. Without a clock, that time is 0.
+    pub(super) clock_ms: Option<i64>,
     running: BTreeMap<String, InProcess>,
     /// For each topic, the position in the log at which the next assertion looks for a record.
     asserted: BTreeMap<String, usize>,
@@ -58,6 +63,26 @@ impl TopicCatalog for TestTopics {
 }
 
 impl TestBench {
+    pub(super) fn as_cluster() -> TestBench {
+        TestBench { cluster: Some(MemoryCluster::default()), ..TestBench::default() }
+    }
+
+    /// Lets the queries process the rows so far, until their inputs are idle.
+    pub(super) fn settle(&mut self) -> Checked<()> {
+        let Some(cluster) = &mut self.cluster else { return Ok(()) };
+        self.topics.log.extend(cluster.settle().map_err(stop_reason)?.ok_or_else(|| SqlError::new(ENDLESS))?);
+        Ok(())
+    }
+
+    /// Starts all queries anew, because each depends on the writers of its sources.
+    fn follow_catalog(&mut self) -> Checked<()> {
+        let Some(cluster) = &mut self.cluster else { return Ok(()) };
+        let schemas: Arc<dyn SchemaStore> = self.schemas.clone();
+        let chains = self.catalog.chains();
+        let applications = chains.queries.iter().map(|query| chains.in_memory(query, &schemas));
+        cluster.restart(applications.collect::<Checked<_>>()?, &self.topics.partitions).map_err(stop_reason)
+    }
+
     pub(super) fn definer(&self) -> Definer<'_> {
         Definer { catalog: &self.catalog, settings: &self.settings, topics: &self.topics, schemas: &*self.schemas }
     }
@@ -67,6 +92,9 @@ impl TestBench {
     }
 
     fn carry_out(&mut self, statement: &Statement<'_>) -> Checked<()> {
+        if !matches!(statement.tree, StatementTree::InsertValues(_)) {
+            self.settle()?;
+        }
         match &statement.tree {
             StatementTree::Create(create) => {
                 let option =
@@ -87,7 +115,7 @@ impl TestBench {
                     self.catalog.apply(&entry.key(), None);
                     entry.query.and_then(|query| self.running.remove(&query.name));
                 }
-                Ok(())
+                self.follow_catalog()
             }
             StatementTree::Set { name, value } => self.settings.set(name, value.as_deref()),
             StatementTree::InsertValues(rows) => rows.iter().try_for_each(|row| self.insert(row)),
@@ -113,12 +141,17 @@ impl TestBench {
         self.catalog.unreadable().next().map_or(Ok(()), |error| Err(error.clone()))?;
         let Some(query) = definition.entry.query else { return Ok(()) };
         let query = StoredQuery::of_config(&query.config())?;
+        let begins_at_end =
+            |source: &&Relation| source.kind == RelationKind::Stream && query.settings.is(&OFFSET_RESET, "latest");
+        if let Some(cluster) = &mut self.cluster {
+            let skipped = query.sources.iter().filter(begins_at_end).filter(|_| definition.replaced.is_none());
+            skipped.for_each(|source| cluster.skip(&group_of(&query.name), &source.topic));
+            return self.follow_catalog().and_then(|()| self.settle());
+        }
         let is_replaced = self.running.insert(query.name.clone(), self.start(&query)?).is_some();
         if is_replaced && query.plan()?.grouping.is_some() {
             return Err(SqlError::new("a test cannot replace a query that has state"));
         }
-        let begins_at_end =
-            |source: &&Relation| source.kind == RelationKind::Stream && query.settings.is(&OFFSET_RESET, "latest");
         let is_read = |record: &&RawRecord| {
             query.sources.iter().filter(|it| !begins_at_end(it)).any(|it| it.topic == *record.topic)
         };
@@ -149,18 +182,25 @@ impl TestBench {
         let time = given.time;
         let (key, value) = given.record(&relation).map_err(SqlError::new)?;
         let written = RecordWriter::new(&relation, &*self.schemas)?.write(&key, &value)?;
+        let time = time.or(written.timestamp);
+        let timestamp = time.or(self.clock_ms).unwrap_or(0);
+        // A row of the present comes after all that has happened so far.
+        if time.is_none() {
+            self.settle()?;
+            self.clock_ms = self.clock_ms.map(|ms| ms + 1);
+        }
         self.produce(RawRecord {
             topic: relation.topic.into(),
             partition: 0,
             offset: 0,
-            timestamp: time.or(written.timestamp).unwrap_or(0),
+            timestamp,
             key: written.key.bytes.map(Bytes::from),
             value: written.value.map(Bytes::from),
             headers: Headers::default(),
         })
     }
 
-    /// Appends a record to its topic, and has every query process it and all that follows from it.
+    /// Appends a record to its topic. Without a cluster, every query processes it and all that follows from it.
     pub(super) fn produce(&mut self, record: RawRecord) -> Checked<()> {
         let mut waiting = VecDeque::from([record]);
         for _ in 0..RECORDS_MAX {
@@ -178,11 +218,12 @@ impl TestBench {
                 .rfind(|other| other.topic == record.topic && other.partition == record.partition);
             record.offset = last.map_or(0, |last| last.offset + 1);
             self.topics.log.push(record.clone());
+            self.cluster.iter_mut().for_each(|cluster| cluster.produce(record.clone()));
             for running in self.running.values_mut() {
                 waiting.extend(process(running, record.clone())?);
             }
         }
-        Err(SqlError::new("the queries feed each other without end"))
+        Err(SqlError::new(ENDLESS))
     }
 
     /// Returns the first record of a relation that no assertion has looked at.
@@ -242,6 +283,10 @@ impl TestBench {
         }
         Ok(())
     }
+}
+
+fn stop_reason(error: StreamsError) -> SqlError {
+    if let StreamsError::Process(error) = &error { SqlError::new(record_failure(error)) } else { SqlError::new(error) }
 }
 
 fn process(running: &mut InProcess, record: RawRecord) -> Checked<Vec<RawRecord>> {

@@ -123,7 +123,7 @@ fn outcome_of_all_formats(case: RawJson<'_>) -> CaseOutcome {
 }
 
 fn run(case: RawJson<'_>, is_tolerant: bool) -> Result<(), CaseOutcome> {
-    let mut bench = TestBench::default();
+    let mut bench = TestBench::as_cluster();
     let refused = |why: crate::SqlError| CaseOutcome::Refused(why.to_string());
     bench
         .settings
@@ -221,7 +221,7 @@ fn compare_records(bench: &mut TestBench, case: RawJson<'_>) -> Result<(), Strin
     for input in case.get("inputs").items() {
         let Some(relation) = relation_of(bench, input) else { continue };
         let record = encoded(bench, &relation, input).map_err(|why| format!("an input cannot be written: {why}"))?;
-        bench.produce(record).map_err(|why| why.to_string())?;
+        bench.produce(record).and_then(|()| bench.settle()).map_err(|why| why.to_string())?;
     }
     let mut topics = Vec::new();
     // Records of ksqlDB's internal topics have its own layout.

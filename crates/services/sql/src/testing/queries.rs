@@ -31,7 +31,7 @@ fn execute(bench: &mut TestBench, script: &str) -> Checked<()> {
 
 /// Returns the rows of a query that is stored behind the statements so far, or None if it cannot be stored.
 fn stored_rows(setup: &str, select: &str, bare: &CollectedRows) -> Option<Vec<String>> {
-    let mut bench = TestBench::default();
+    let mut bench = TestBench::as_cluster();
     bench.run_all(setup);
     let mut store = |kind| execute(&mut bench, &format!("CREATE {kind} stored WITH (FORMAT='JSON') AS {select}")).ok();
     store("STREAM").or_else(|| store("TABLE"))?;

@@ -2,8 +2,10 @@
 //! says that one of its statements has to fail with that text. Statements before the first test of a file run before each later test.
 
 use super::bench::TestBench;
+use crate::functions::now_ms;
 use crate::syntax::parse;
 
+const HOUR_MS: i64 = 3_600_000;
 const TEST: &str = "--@test:";
 const EXPECTED_MESSAGE: &str = "--@expected.message:";
 
@@ -12,6 +14,7 @@ const EXPECTED_MESSAGE: &str = "--@expected.message:";
 pub struct TestRunner {
     /// The names of the files so far, each with its statements before its first test.
     setups: Vec<(String, String)>,
+    has_ksqldb_time: bool,
 }
 
 /// The result of one test.
@@ -23,6 +26,21 @@ pub struct TestOutcome {
 }
 
 impl TestRunner {
+    /// Returns a runner that processes each row at once by Kafka Streams' rules of time. A row without a time has the time 0.
+    pub fn with_ksqldb_time() -> TestRunner {
+        TestRunner { has_ksqldb_time: true, ..TestRunner::default() }
+    }
+
+    /// The clock begins at the full hour, so that the rows of a test fall into the same windows in each run.
+    fn bench(&self) -> TestBench {
+        if self.has_ksqldb_time {
+            return TestBench::default();
+        }
+        let mut bench = TestBench::as_cluster();
+        bench.clock_ms = Some(now_ms() / HOUR_MS * HOUR_MS);
+        bench
+    }
+
     /// Runs the tests of a file. One that has assertions but no `--@test:` is a single test.
     pub fn run(&mut self, file: &str, script: &str) -> Vec<TestOutcome> {
         let mut parts = vec![String::new()];
@@ -45,10 +63,12 @@ impl TestRunner {
     }
 
     fn failure(&self, file: &str, test: &str) -> Option<String> {
-        let mut bench = TestBench::default();
+        let mut bench = self.bench();
         let mut run = |file: &str, script: &str| {
             let ran = parse(script).and_then(|all| all.iter().try_for_each(|statement| bench.execute(statement)));
-            ran.err().map(|error| (error.to_string(), format!("{file}, {}", error.in_script(script))))
+            ran.and_then(|()| bench.settle())
+                .err()
+                .map(|error| (error.to_string(), format!("{file}, {}", error.in_script(script))))
         };
         if let Some((_, shown)) = self.setups.iter().find_map(|(file, setup)| run(file, setup)) {
             return Some(shown);

@@ -35,9 +35,7 @@ pub(super) use probe::TimeProbe;
 pub(super) use saved::SavedTime;
 pub use stages::{Lineage, TopicWriter};
 pub(super) use stages::{StageGraph, writer_id};
-pub(super) use survey::TimeSurvey;
-#[cfg(test)]
-pub(super) use survey::{ProbeSample, SampleHistory};
+pub(super) use survey::{ProbeSample, SampleHistory, TimeSurvey};
 pub(super) use timeline::{InputStep, TaskTimeline};
 pub(super) use waiting::StampedRow;
 

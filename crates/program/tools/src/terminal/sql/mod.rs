@@ -48,6 +48,9 @@ enum Command {
         /// Files with statements. Those before the first test of a file also run before the tests of later files.
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
+        /// Process each row at once and with the default time 0, as ksqlDB's test runner does, instead of as a cluster does.
+        #[arg(long)]
+        ksqldb_time: bool,
     },
 }
 
@@ -64,8 +67,8 @@ fn not_an_option(text: &str) -> Result<String, &'static str> {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    if let Some(Command::Test { files }) = &arguments.command {
-        return test(files);
+    if let Some(Command::Test { files, ksqldb_time }) = &arguments.command {
+        return test(files, if *ksqldb_time { TestRunner::with_ksqldb_time() } else { TestRunner::default() });
     }
     let scripts = scripts(arguments)?;
     // A mistake in the syntax of the last statement is found before the first one changes anything.
@@ -124,8 +127,7 @@ impl Script {
     }
 }
 
-fn test(files: &[PathBuf]) -> Result<(), Failure> {
-    let mut runner = TestRunner::default();
+fn test(files: &[PathBuf], mut runner: TestRunner) -> Result<(), Failure> {
     let (mut passed, mut failed) = (0, 0);
     for file in files {
         for outcome in runner.run(&file.display().to_string(), &crate::text::read(file)?) {
