@@ -44,6 +44,8 @@ pub use partition::{TopicPartition, by_topic};
 pub use produce::{
     Delivery, NewRecord, Producer, ProducerConfig, ProducerStatistics, Receipt, SendError, partition_of_key,
 };
+#[doc(hidden)]
+pub use produce::{PartitionChoice, RecordAppender};
 pub use share::{
     AcknowledgeError, Acknowledgement, OwnedShareRecord, ShareConsumer, ShareConsumerBuilder, ShareRecord,
 };

@@ -54,6 +54,7 @@ pub struct ConsumerBuilder {
     assignors: Vec<Arc<dyn Assignor>>,
     streams: Option<Arc<dyn StreamsMember>>,
     idle_wait: Option<Duration>,
+    fetch_pause: Option<Duration>,
     ahead_bytes: Option<usize>,
     until: Option<BoxFuture<'static, ()>>,
 }
@@ -72,6 +73,7 @@ impl ConsumerBuilder {
             assignors,
             streams: None,
             idle_wait: None,
+            fetch_pause: None,
             ahead_bytes: None,
             until: None,
         }
@@ -144,6 +146,14 @@ impl ConsumerBuilder {
         self
     }
 
+    /// Pauses after a fetch that has brought the last records of its partitions, so that a steady flow arrives in portions.
+    /// Neither a backlog nor the first record after a quiet time is delayed.
+    #[doc(hidden)]
+    pub fn fetch_pause(mut self, pause: Duration) -> ConsumerBuilder {
+        self.fetch_pause = Some(pause);
+        self
+    }
+
     /// Fetches nothing while so many bytes wait for the application. Those of paused partitions count too, so they can
     /// hold up the others. With None, the limit is 64 MiB for the partitions that are not paused.
     #[doc(hidden)]
@@ -167,6 +177,7 @@ impl ConsumerBuilder {
         let mut options = Options::read(&settings)?;
         options.reset = self.start.or(options.reset);
         options.resets = self.starts;
+        options.fetch_pause = self.fetch_pause;
         options.ahead_bytes = self.ahead_bytes;
         options.idle_wait = self.idle_wait.filter(|_| options.fetch_min_bytes == 1);
         let cluster = self.client.cluster().clone();

@@ -28,6 +28,8 @@ pub(super) struct Options {
     pub(super) fetch_wait: Duration,
     /// Replaces `fetch_wait` while no records come.
     pub(super) idle_wait: Option<Duration>,
+    /// The pause after a fetch that has reached the ends of its partitions.
+    pub(super) fetch_pause: Option<Duration>,
     /// The most fetched bytes that wait, in paused partitions too.
     pub(super) ahead_bytes: Option<usize>,
     pub(super) rack: String,
@@ -53,6 +55,7 @@ impl Options {
             partition_bytes: bytes(&consumer::MAX_PARTITION_FETCH_BYTES),
             fetch_wait: settings.ms(&consumer::FETCH_MAX_WAIT_MS),
             idle_wait: None,
+            fetch_pause: None,
             ahead_bytes: None,
             rack: settings.text(&client::CLIENT_RACK),
             metadata_age_max: settings.ms(&client::METADATA_MAX_AGE_MS),

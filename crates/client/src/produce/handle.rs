@@ -77,9 +77,13 @@ impl Handle {
         let prepared = Prepared::new(record.topic, &record.key, &record.value)?;
         let timestamp = record.timestamp.unwrap_or_else(|| self.now_ms());
         let item = prepared.item(record.topic, record.partition, &record.headers, timestamp);
-        self.check_size(&item)?;
-        let added = if self.try_take_room(item.size) { self.put(&item, self.cluster().now())? } else { None };
-        added.ok_or(SendError::Full { memory: self.buffer.options.memory })
+        self.try_add(&item, self.cluster().now())?.ok_or(SendError::Full { memory: self.buffer.options.memory })
+    }
+
+    /// Returns None if the record has to wait for room or for its topic.
+    pub(super) fn try_add(&self, item: &Item<'_>, now: Monotonic) -> Result<Option<Delivery>, SendError> {
+        self.check_size(item)?;
+        if self.try_take_room(item.size) { self.put(item, now) } else { Ok(None) }
     }
 
     /// The time of records that have none.

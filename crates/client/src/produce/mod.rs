@@ -6,6 +6,7 @@
 //!       └───────────────── ticket ◄───────────────────┘
 //! ```
 
+mod appender;
 mod buffer;
 mod error;
 mod handle;
@@ -25,6 +26,7 @@ mod ticket;
 #[cfg(test)]
 mod tests;
 
+pub use appender::{PartitionChoice, RecordAppender};
 pub use error::SendError;
 pub(crate) use handle::Handle;
 pub(crate) use options::Options;
@@ -127,6 +129,13 @@ pub struct Producer {
 }
 
 impl Producer {
+    /// Begins a run of records that are encoded already.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn appender(&self) -> RecordAppender {
+        RecordAppender::new(self.handle.clone())
+    }
+
     /// Writes a record and waits for its acknowledgement.
     ///
     /// # Errors

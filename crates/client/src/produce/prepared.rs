@@ -60,11 +60,16 @@ impl Prepared {
         timestamp: i64,
     ) -> Item<'r> {
         let part = |range: &Option<Range<usize>>| range.clone().map(|range| &self.bytes[range]);
-        let header = |header: &Header<'_>| HEADER_OVERHEAD + header.key.len() + header.value.map_or(0, <[u8]>::len);
-        let size = RECORD_OVERHEAD + self.bytes.len() + headers.iter().map(header).sum::<usize>();
         let record = NewRecord { timestamp, key: part(&self.key), value: part(&self.value), headers };
-        Item { topic, partition, spread_by: part(&self.spread_by), record, size }
+        Item { topic, partition, spread_by: part(&self.spread_by), size: room_of(&record), record }
     }
+}
+
+/// Returns the bytes of `buffer.memory` that a record takes.
+pub(super) fn room_of(record: &NewRecord<'_>) -> usize {
+    let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+    let headers = record.headers.iter().map(|header| HEADER_OVERHEAD + header.key.len() + length(header.value));
+    RECORD_OVERHEAD + length(record.key) + length(record.value) + headers.sum::<usize>()
 }
 
 fn encode<T: Encode>(data: &T, at: &Place<'_>, bytes: &mut Vec<u8>) -> Result<Option<Range<usize>>, SendError> {

@@ -107,6 +107,12 @@ pub struct Delivery {
 }
 
 impl Delivery {
+    /// Returns the partition that the record goes to.
+    #[must_use]
+    pub fn partition(&self) -> i32 {
+        self.ticket.partition
+    }
+
     /// Returns how the record has ended, None while it is on its way.
     #[must_use]
     pub fn peek(&self) -> Option<Result<Receipt, SendError>> {

@@ -5,9 +5,10 @@ use super::error::{Outcome, TransactionError};
 use crate::data::Encode;
 use crate::group::{Committed, GroupMember};
 use crate::partition::TopicPartition;
-use crate::produce::{Delivery, Handle, NewRecord, Receipt, Scope, SendError};
+use crate::produce::{Delivery, Handle, NewRecord, Receipt, RecordAppender, Scope, SendError};
 use ottla_host::BoxFuture;
 use ottla_host::planted::{Bug, active};
+use ottla_wire::ErrorCode;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -136,6 +137,15 @@ impl TransactionEngine {
         self.core.give_up().await
     }
 
+    pub(super) fn appender(&self) -> Result<RecordAppender, SendError> {
+        self.core.is_writable().then(|| RecordAppender::new(self.core.handle.clone())).ok_or(SendError::Aborted)
+    }
+
+    /// Returns whether the open transaction has failed because the coordinator has forgotten the transactional id.
+    pub(super) fn has_expired(&self) -> bool {
+        self.core.has_expired()
+    }
+
     /// Sends the records that wait, and returns when each is written or has failed.
     pub(super) async fn written(&self) {
         self.core.handle.written().await;
@@ -162,6 +172,10 @@ impl Core {
         matches!(*self.state.lock(), State::Open) && self.scope.failure().is_none()
     }
 
+    fn has_expired(&self) -> bool {
+        self.scope.failure().is_some_and(|reason| reason.code() == Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING))
+    }
+
     fn check_open(&self) -> Result<(), TransactionError> {
         match &*self.state.lock() {
             State::Open => Ok(()),
@@ -185,7 +199,8 @@ impl Core {
             let mut ending = ending;
             let mut outcome = Outcome::Committed;
             loop {
-                let ended = if self.scope.has_begun() {
+                // The coordinator's refusal of an expired id ends the producer, whose later transactions would all be aborted.
+                let ended = if self.scope.has_begun() || self.has_expired() {
                     coordinator::end(self.handle.cluster(), &self.scope, ending, self.timeout_ms).await
                 } else {
                     Ended::Next(self.scope.identity())

@@ -2,6 +2,7 @@
 
 use crate::cluster::RequestError;
 use crate::produce::SendError;
+use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
 /// Why a transactional producer cannot go on. An aborted transaction is no error but an [`Outcome`].
@@ -22,6 +23,14 @@ pub enum TransactionError {
     /// A call does not fit to the state of the transaction.
     #[error("{0}")]
     State(&'static str),
+}
+
+impl TransactionError {
+    /// Whether the transactional id was unused for `transactional.id.expiration.ms`. A new producer with that id can go on.
+    #[must_use]
+    pub fn is_expired(&self) -> bool {
+        matches!(self, TransactionError::Refused(why) if why.code() == Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING))
+    }
 }
 
 /// How a transaction has ended.

@@ -1,5 +1,6 @@
 //! Reading, working and writing as one: the offsets of what was read are committed with the records that came of it.
 
+use super::TransactionalConfig;
 use super::engine::TransactionEngine;
 use super::error::{Outcome, TransactionError};
 use crate::client::{Client, ConnectError};
@@ -11,7 +12,7 @@ use crate::group::{Committed, Partitions};
 use crate::partition::TopicPartition;
 use crate::produce::{Delivery, NewRecord, Receipt, SendError};
 use ottla_host::planted::{Bug, active};
-use ottla_host::{BoxFuture, CollectTree};
+use ottla_host::{BoxFuture, CollectTree, Monotonic};
 use ottla_messages::api::ApiKey;
 use ottla_messages::txn_offset_commit;
 use ottla_wire::ids::Uuid;
@@ -19,6 +20,9 @@ use ottla_wire::{ApiVersion, ErrorCode};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
+
+/// After so long without a commit, a step gets a new producer, because the transactional id may have expired.
+const QUIET_MAX: Duration = Duration::from_secs(60);
 
 impl Client {
     /// Returns the settings of work that reads topics as a member of `group` and writes to others, each record exactly once.
@@ -76,10 +80,12 @@ impl ExactlyOnceConfig {
         if let Some(until) = self.until {
             consumer = consumer.until(until);
         }
-        let engine = producer.start().await?.into_engine();
+        let engine = producer.clone().start().await?.into_engine();
         let consumer = consumer.set("isolation.level", "read_committed").manual_commit().start().await?;
         Ok(ExactlyOnce {
+            used_at: self.client.cluster().now(),
             client: self.client,
+            producer,
             consumer,
             engine,
             is_begun: false,
@@ -130,7 +136,10 @@ pub enum ExactlyOnceError {
 pub struct ExactlyOnce {
     client: Client,
     consumer: Consumer,
+    producer: TransactionalConfig,
     engine: TransactionEngine,
+    /// When the producer has started or committed last.
+    used_at: Monotonic,
     is_begun: bool,
     /// Records after which a step takes no more (`max.poll.records`).
     records_max: usize,
@@ -151,7 +160,10 @@ impl ExactlyOnce {
     /// Records cannot be read, or the producer cannot go on.
     pub async fn next(&mut self) -> Result<Option<Step<'_>>, ExactlyOnceError> {
         if !self.is_begun {
-            self.engine.begin().await?;
+            match self.engine.begin().await {
+                Err(error) if error.is_expired() => self.renew().await?,
+                begun => begun?,
+            }
             self.is_begun = true;
             for place in std::mem::take(&mut self.unsettled) {
                 self.consumer.seek(&place, Start::Committed);
@@ -174,8 +186,18 @@ impl ExactlyOnce {
                 }
             }
         }
+        if self.client.cluster().now().since(self.used_at) > QUIET_MAX {
+            self.renew().await?;
+        }
         let batches = std::mem::take(&mut self.gathered.0);
         Ok(Some(Step { work: self, batches }))
+    }
+
+    /// Begins the next transaction with a new producer. That fences no other work, because each start has an id of its own.
+    async fn renew(&mut self) -> Result<(), ExactlyOnceError> {
+        self.engine = Box::pin(self.producer.clone().start()).await?.into_engine();
+        self.used_at = self.client.cluster().now();
+        Ok(self.engine.begin().await?)
     }
 
     fn take(&mut self, event: Event) {
@@ -303,6 +325,9 @@ impl Step<'_> {
         let work = &mut *self.work;
         // A refusal fails the transaction, which the commit reports.
         let _ = work.engine.offsets(&member, &offsets).await;
+        if work.engine.has_expired() {
+            return Ok(false);
+        }
         // From here on, only the coordinator knows how the step ends, also if nobody waits for it any more.
         work.is_begun = false;
         work.unsettled = offsets.into_keys().collect_tree();
@@ -313,6 +338,7 @@ impl Step<'_> {
             Outcome::Committed => {
                 batches.into_iter().for_each(Held::done);
                 self.work.aborts = 0;
+                self.work.used_at = self.work.client.cluster().now();
                 Ok(true)
             }
             Outcome::Aborted(reason) => {

@@ -5,7 +5,7 @@ use crate::client::ConnectError;
 use crate::data::Encode;
 use crate::group::{Committed, GroupMember};
 use crate::partition::TopicPartition;
-use crate::produce::{Delivery, NewRecord, SendError};
+use crate::produce::{Delivery, NewRecord, RecordAppender, SendError};
 use std::collections::BTreeMap;
 
 /// A transactional producer that begins a transaction with the first write, and can start anew under its id.
@@ -53,7 +53,7 @@ impl Renewing {
 
     /// Makes the next commit abort. The first reason is kept.
     pub fn fail(&mut self, reason: SendError) {
-        self.failure.get_or_insert(reason);
+        self.failure.get_or_insert_with(|| self.engine.failure().unwrap_or(reason));
     }
 
     async fn begin(&mut self) -> Result<(), TransactionError> {
@@ -78,7 +78,21 @@ impl Renewing {
         }
         self.begin().await?;
         let delivery = self.engine.enqueue(record).await;
-        Ok(delivery.map_err(|error| self.fail(self.engine.failure().unwrap_or(error))).ok())
+        Ok(delivery.map_err(|error| self.fail(error)).ok())
+    }
+
+    /// Begins a run of records that are encoded already. Returns None if the transaction has failed. Pass the error of a record
+    /// to [`Renewing::fail`].
+    ///
+    /// # Errors
+    /// No transaction can begin.
+    #[doc(hidden)]
+    pub async fn appender(&mut self) -> Result<Option<RecordAppender>, TransactionError> {
+        if self.has_failed() {
+            return Ok(None);
+        }
+        self.begin().await?;
+        Ok(self.engine.appender().map_err(|error| self.fail(error)).ok())
     }
 
     /// Sends the records that wait for `linger.ms`, and returns when each is written or has failed. The commit reports a failure.

@@ -539,3 +539,14 @@ async fn idle_fetch_is_held_but_delays_neither_records_nor_a_new_partition() {
     }
     assert!((2..20).contains(&fetches.met()), "{} fetches", fetches.met());
 }
+
+#[tokio::test]
+async fn pause_between_fetches_delays_no_backlog() {
+    let (_broker, client) = broker(1).await;
+    for value in 0..3 {
+        write(&client, "numbers", 0, [value]).await;
+    }
+    let reader = client.reader().topics(["numbers"]).start_at(Start::Earliest).set("max.partition.fetch.bytes", 100);
+    let mut reader = reader.fetch_pause(10 * PATIENCE).start().await.unwrap();
+    assert_eq!(read(&mut reader, 3).await, [0, 1, 2]);
+}

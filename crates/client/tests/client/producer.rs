@@ -213,6 +213,25 @@ async fn work_is_done_exactly_once_although_steps_fail() {
     assert_eq!(committed(&client, "invoices", 100).await, expected);
 }
 
+#[tokio::test]
+async fn exactly_once_goes_on_after_its_transactional_id_has_expired() {
+    let broker = Broker::start().await;
+    let client = client(&broker).await;
+    client.producer().start().await.unwrap().send(NewRecord::to("orders").value("one")).await.unwrap();
+    let work = client.exactly_once("g").topics(["orders"]).set("auto.offset.reset", "earliest");
+    let mut work = work.start().await.unwrap();
+    for api in [ApiKey::TxnOffsetCommit, ApiKey::EndTxn] {
+        broker.answer(api, ErrorCode::INVALID_PRODUCER_ID_MAPPING);
+    }
+    for (result, is_committed) in [("aborted", false), ("committed", true)] {
+        let step = work.next().await.unwrap().unwrap();
+        assert_eq!(step.records().count(), 1);
+        step.send(NewRecord::to("invoices").partition(0).value(result)).await.unwrap();
+        assert_eq!(step.commit().await.unwrap(), is_committed);
+    }
+    assert_eq!(committed(&client, "invoices", 1).await, ["committed"]);
+}
+
 /// The example of `docs/develop/testing.md`.
 #[tokio::test]
 async fn greeting_is_written_although_the_leader_moves() {

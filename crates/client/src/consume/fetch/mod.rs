@@ -80,7 +80,12 @@ pub(in crate::consume) async fn fetch(shared: Arc<Shared>, broker: BrokerId, bel
         match answer {
             Ok(reply) => {
                 failures = 0;
-                take_in(&shared, &mut session, &plan, &reply);
+                let has_records = take_in(&shared, &mut session, &plan, &reply);
+                drop(reply);
+                if has_records {
+                    shared.news.notify_one();
+                    pause_at_ends(&shared, broker).await;
+                }
                 last = Some(plan);
             }
             Err(error) => {
@@ -93,6 +98,19 @@ pub(in crate::consume) async fn fetch(shared: Arc<Shared>, broker: BrokerId, bel
                 shared.cluster.sleep(shared.cluster.pause_after(failures)).await;
             }
         }
+    }
+}
+
+/// Waits for `fetch_pause`, unless the broker has further records.
+async fn pause_at_ends(shared: &Shared, broker: BrokerId) {
+    let Some(pause) = shared.options.fetch_pause else { return };
+    let next = plan(shared, broker);
+    let is_at_end = |(place, wanted): (&TopicPartition, &Wanted)| {
+        let end = |ends: Ends| if shared.options.is_committed { ends.last_stable } else { ends.high_watermark };
+        shared.state.lock().positions.ends(place).is_some_and(|ends| wanted.offset >= end(ends))
+    };
+    if !next.is_crowded && !next.partitions.is_empty() && next.partitions.iter().all(is_at_end) {
+        shared.cluster.sleep(pause).await;
     }
 }
 
@@ -218,17 +236,18 @@ fn partition((partition, wanted): (i32, Wanted)) -> FetchPartition {
     }
 }
 
-/// Takes an answer in: records go to the buffers, errors change the positions.
-fn take_in(shared: &Shared, session: &mut Session, plan: &Plan, reply: &Reply<FetchApi>) {
+/// Takes an answer in: records go to the buffers, errors change the positions. Returns whether it had any batch.
+fn take_in(shared: &Shared, session: &mut Session, plan: &Plan, reply: &Reply<FetchApi>) -> bool {
     let response = match reply.body() {
         Ok(response) => response,
         Err(error) => {
             tracing::warn!(%error, "the answer to a fetch cannot be read");
-            return session.lost();
+            session.lost();
+            return false;
         }
     };
     if !session.answered(ErrorCode::from_code(response.error_code), response.session_id) {
-        return;
+        return false;
     }
     let by_id: BTreeMap<Uuid, &str> =
         plan.partitions.iter().map(|(place, wanted)| (wanted.topic_id, place.topic.as_str())).collect_tree();
@@ -242,6 +261,8 @@ fn take_in(shared: &Shared, session: &mut Session, plan: &Plan, reply: &Reply<Fe
             }
         }
     }
+    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    partitions.any(|data| data.records.is_some_and(|records| !records.bytes().is_empty()))
 }
 
 fn take_partition(
@@ -323,10 +344,7 @@ fn take_records(
         state.buffers.push_damage(place, version, error);
         drop(state);
         shared.back_off(place, version);
-    } else {
-        drop(state);
     }
-    shared.news.notify_one();
 }
 
 /// Records for the application, and the position behind all that came.
