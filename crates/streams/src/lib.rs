@@ -36,6 +36,9 @@ pub use stores::StateError;
 pub use {
     driver::InProcess,
     dsl::Opened,
-    operators::{Finder, Finding, Use},
-    runtime::{KeyIndex, KeyOffsets, MemoryApplication, MemoryCluster, progress_topic},
+    operators::{Finder, Finding, RawSink, Use},
+    runtime::{
+        ApplicationProgress, Hosting, KeyIndex, KeyOffsets, MemoryApplication, MemoryCluster, ProgressEditor,
+        ProgressReader, progress_topic,
+    },
 };

@@ -5,6 +5,7 @@ mod attempt;
 mod java;
 mod job;
 mod metrics;
+mod offset_copy;
 mod partitions;
 mod pipeline;
 mod reports;

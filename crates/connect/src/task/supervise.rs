@@ -266,7 +266,10 @@ impl Supervisor {
         let Instance::Source(source) = instance else {
             drop(instance);
             report(partitions::sink_tasks(base, job.common.tasks_max)?);
-            return pending().await;
+            return match target {
+                Target::Started => pending().await,
+                Target::Paused => Box::pin(job.follow_resets()).await,
+            };
         };
         loop {
             let listed = job.call("partitions", source.partitions()).await?;

@@ -56,6 +56,9 @@ pub(crate) const DISTINCT_STATE: Setting = Setting::new("count.distinct.state", 
 pub(crate) const SUM_TYPE: Setting = Setting::new("sum.type", Kind::String, "wide")
     .valid(Valid::OneOf(&["wide", "argument"]))
     .doc("With `wide`, a stored `SUM` of `INT` is a `BIGINT`, and one of `DECIMAL` has 38 digits. With `argument`, it has the type of its argument, as in ksqlDB. That is the default if the result has a schema already, or the format `KAFKA`. Set `wide` before `OR REPLACE` to widen a query.");
+pub(crate) const TIME_HEADER: Setting = Setting::new("time.header", Kind::String, "auto")
+    .valid(Valid::OneOf(&["auto", "text"]))
+    .doc("With `auto`, the header `__ottla.time` stays binary between two queries of a development build, so that its workers can read it. With `text`, it is always ASCII.");
 pub(crate) const KEY_FORMAT: Setting = Setting::new("ksql.persistence.default.format.key", Kind::String, "KAFKA")
     .valid(FORMATS)
     .doc("Key format of a declaration that names none.");
@@ -68,7 +71,7 @@ pub(crate) const TOPIC_PREFIX: Setting = Setting::new("ksql.output.topic.name.pr
     .doc("Text before the name of a result's topic, unless `KAFKA_TOPIC` names it.");
 
 /// The settings of a session.
-pub const SETTINGS: [Setting; 21] = [
+pub const SETTINGS: [Setting; 22] = [
     OFFSET_RESET,
     TOLERANCE,
     DEAD_LETTERS,
@@ -86,6 +89,7 @@ pub const SETTINGS: [Setting; 21] = [
     NULLS,
     DISTINCT_STATE,
     SUM_TYPE,
+    TIME_HEADER,
     KEY_FORMAT,
     VALUE_FORMAT,
     WRAP_SINGLE,

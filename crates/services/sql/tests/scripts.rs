@@ -42,6 +42,7 @@ fn order_meets_a_newer_customer_only_with_the_time_of_ksqldb() {
         INSERT INTO customers VALUES ('Ada', 'GB'); INSERT INTO orders VALUES ('Ada', '2020-01-01');
         ASSERT VALUES r (country) VALUES ('GB')";
 
-    assert!(failures("file", script).concat().contains("COUNTRY is null"));
+    let failure = failures("file", script).concat();
+    assert!(failure.contains("COUNTRY is null") && failure.contains("passes with --ksqldb-time"), "{failure}");
     assert_eq!(TestRunner::with_ksqldb_time().run("file", script)[0].failure, None);
 }

@@ -69,6 +69,22 @@ pub struct RawRecord {
     pub headers: Headers,
 }
 
+impl RawRecord {
+    pub(crate) fn at(&self) -> At<'_> {
+        At { timestamp: self.timestamp, headers: &self.headers }
+    }
+
+    /// Returns a record that was made from this one.
+    pub(crate) fn with<'a, K, V>(
+        &'a self,
+        key: &'a K,
+        value: &'a V,
+        At { timestamp, headers }: At<'a>,
+    ) -> Record<'a, K, V> {
+        Record { key, value, timestamp, headers, topic: &self.topic, partition: self.partition, offset: self.offset }
+    }
+}
+
 /// A record as a processor sees it.
 #[derive(Debug)]
 pub struct Record<'a, K, V> {

@@ -150,6 +150,11 @@ impl StampHeader {
         Some(StampHeader { check: check.try_into().ok()?, writer: writer.try_into().ok()?, watermark, order })
     }
 
+    /// Returns a header of this build in the form that earlier builds read.
+    pub(crate) fn binary(text: &[u8]) -> Vec<u8> {
+        STANDARD_NO_PAD.decode(text).expect("this build writes its headers in Base64")
+    }
+
     /// Whether the header was written for a row of this topic with this time.
     pub(crate) fn is_for(&self, topic_hash: u32, time: i64) -> bool {
         self.check == check_of(topic_hash, time)

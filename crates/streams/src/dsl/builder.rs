@@ -3,7 +3,7 @@
 use super::handle::Handle;
 use super::{GlobalKTable, KStream, KTable, StateStore, Store};
 use crate::chain::{Data, Failure, Record, Session, SessionWindows, TimeWindows, Windowed};
-use crate::operators::{KeyValueStore, maintain, source, stored, table_source};
+use crate::operators::{Clock, FetchedPart, KeyValueStore, maintain, raw_source, source, stored, table_source};
 use crate::plan::{Operation, Optimize, Plan, Topology, TopologyError};
 use crate::stores::{Kept, StoreKind};
 use std::sync::Arc;
@@ -62,6 +62,16 @@ impl StreamsBuilder {
     ) -> KStream<K, V> {
         let (topics, entry) = (vec![topic.to_owned()], source::<K, V>(Some(Arc::new(time))));
         KStream::new(self.root.add(|_| Operation::Stream { topics, entry }))
+    }
+
+    /// Reads a topic as a stream of the fetched bytes. `time` is as in [`StreamsBuilder::try_stream_with_time`].
+    #[doc(hidden)]
+    pub fn raw_stream(
+        &self,
+        topic: &str,
+        time: Option<Clock<FetchedPart, FetchedPart>>,
+    ) -> KStream<FetchedPart, FetchedPart> {
+        KStream::new(self.root.add(|_| Operation::Stream { topics: vec![topic.to_owned()], entry: raw_source(time) }))
     }
 
     /// Reads a topic as a table: each record replaces the row of its key, and null deletes it.

@@ -4,8 +4,8 @@ use super::handle::{Handle, Written};
 use super::{GlobalKTable, KGroupedStream, KTable};
 use crate::chain::{Act, At, Cx, Data, Failure, Outputs, Record, Values};
 use crate::operators::{
-    Forward, ForwardValues, Opening, Processor, join_global, join_table, operator, process, process_values,
-    process_with, shuffle, sink, sink_by, sink_each, stored, to_table,
+    Forward, ForwardValues, Opening, Processor, RawSink, join_global, join_table, operator, process, process_values,
+    process_with, raw_sink, shuffle, sink, sink_by, sink_each, stored, to_table,
 };
 use crate::plan::{AutoOffsetReset, Effect, Maker, Operation, Target, Topic};
 use ottla_client::Encode;
@@ -56,6 +56,18 @@ impl<K: 'static, V: 'static> KStream<K, V> {
     fn transform<K2, V2>(&self, prefix: &'static str, changes: Effect, make: Maker) -> KStream<K2, V2> {
         let of = self.handle.id;
         KStream::new(self.handle.add(|_| Operation::Transform { of, prefix, changes, make }))
+    }
+
+    /// Writes the bytes that a closure makes of each record to a topic.
+    #[doc(hidden)]
+    pub fn to_raw(
+        &self,
+        topic: &str,
+        write: impl Fn(Record<'_, K, V>, &mut RawSink<'_>) -> Result<(), Failure> + Send + Sync + 'static,
+    ) -> Written<(), ()> {
+        let to = Target::Topic(Topic { name: topic.to_owned(), internal: false });
+        let of = self.handle.id;
+        Written::new(self.handle.add(|_| Operation::Sink { of, to, make: raw_sink(write) }))
     }
 
     /// Keeps the records for which the closure returns true.

@@ -6,6 +6,7 @@ mod exposure;
 mod format;
 mod joins;
 mod process;
+mod raw;
 mod regroup;
 mod repartition;
 mod sink;
@@ -26,10 +27,12 @@ pub use process::{
     Context, Finder, Finding, Forward, ForwardValues, KeyValueStore, Opening, Processor, ReadOnlyStore, Schedule, Use,
 };
 pub(crate) use process::{maintain, process, process_values, process_with, transform_rows, transformed};
+pub use raw::RawSink;
+pub(crate) use raw::{FetchedPart, raw_sink, raw_source};
 pub(crate) use regroup::{aggregate_table, change_sink, change_source, select};
 pub(crate) use repartition::shuffle;
 pub(crate) use sink::{sink, sink_by, sink_each};
-pub(crate) use source::source;
+pub(crate) use source::{Clock, source};
 pub use suppress::Suppressed;
 pub(crate) use suppress::{released, suppress};
 pub(crate) use table::{filter_rows, map_rows, table_source, to_stream, to_table, updates_only};

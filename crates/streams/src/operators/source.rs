@@ -1,7 +1,7 @@
 //! Reads the records of topics.
 
 use super::next;
-use crate::chain::{At, Cx, Data, Failure, Fault, Outputs, RawRecord, Record, Values};
+use crate::chain::{Cx, Data, Failure, Fault, Outputs, RawRecord, Record, Values};
 use crate::plan::{Entry, Made, Maker};
 use ottla_client::Place;
 use std::rc::Rc;
@@ -37,13 +37,11 @@ impl<K: Data, V: Data> Entry for Source<K, V> {
     fn timestamp(&self, record: &RawRecord) -> Result<Option<i64>, Fault> {
         let Some(clock) = &self.clock else { return Ok(None) };
         let (key, value) = Self::decode(record)?;
-        let &RawRecord { ref topic, ref headers, partition, offset, timestamp, .. } = record;
-        Ok(Some(clock(Record { key: &key, value: &value, timestamp, headers, topic, partition, offset })?))
+        Ok(Some(clock(record.with(&key, &value, record.at()))?))
     }
 
     fn process(&self, cx: &Cx, record: &RawRecord) -> Result<(), Fault> {
         let (key, value) = Self::decode(record)?;
-        let at = At { timestamp: record.timestamp, headers: &record.headers };
-        self.next.forward(cx, &key, &value, at)
+        self.next.forward(cx, &key, &value, record.at())
     }
 }

@@ -2,6 +2,7 @@
 
 use super::StreamsError;
 use super::engine::{Chosen, Common, Engine, Extractor, Idling, Produced, Turn, saved_time};
+use super::hosting::Hosting;
 use super::time::{ArrivedRecord, Lineage, ProbeSample, SampleHistory, StageGraph, TimeRules};
 use super::topics::Shape;
 use super::worker::stopped;
@@ -121,7 +122,14 @@ impl MemoryCluster {
         let shape = Shape::new(&topology.0, &name, &|topic| Some(self.partitions_of(topic)))?;
         self.partitions.extend(shape.internal.iter().map(|topic| (topic.name.clone(), topic.partitions)));
         let stages = StageGraph::new(&topology.0, &name, &lineage);
-        let time = TimeRules { orders_all: true, idle_ms: ROUND_MS, table_lead_ms, stages, spill_dir: "".into() };
+        let time = TimeRules {
+            orders_all: true,
+            idle_ms: ROUND_MS,
+            table_lead_ms,
+            stages,
+            spill_dir: "".into(),
+            hosting: Hosting::default(),
+        };
         self.open(Arc::new(Common {
             topology,
             application: name,

@@ -11,9 +11,11 @@ mod chains;
 mod engine;
 mod error;
 mod group;
+mod hosting;
 mod in_memory;
 mod outage;
 mod port;
+mod progress;
 mod query;
 mod running;
 mod settings;
@@ -24,20 +26,23 @@ mod worker;
 mod writer;
 
 pub use error::StreamsError;
+pub use hosting::Hosting;
 pub use in_memory::{MemoryApplication, MemoryCluster};
+pub use progress::{ApplicationProgress, ProgressEditor, ProgressReader, progress_topic};
 pub use query::{LocalRows, LocalStore, QueryError};
 pub use running::{KeyHost, Running, State, StoreLag, Uncaught};
 pub use state::{KeyIndex, KeyOffsets, Restore, RestoreStage};
 pub use time::{Lineage, TimeReport, TopicWriter};
 pub use topics::ShapeError;
-pub use topics::integrity::{IntegrityError, progress_topic};
+pub use topics::integrity::IntegrityError;
 
 use crate::chain::Handler;
 use crate::stores::{MemoryBudget, StateDir};
 use crate::{Decision, ProcessError, Topology};
 use engine::Common;
 use group::Hosts;
-use ottla_host::{Host, Runtime};
+use hosting::RuntimeLease;
+use ottla_host::Host;
 use outage::Outage;
 use query::Queries;
 use running::{Control, Hooks};
@@ -70,6 +75,7 @@ pub struct Streams {
     handler: Option<Handler>,
     hooks: Hooks,
     lineage: Lineage,
+    hosting: Hosting,
     /// Whether the state directory is emptied first.
     is_clean: bool,
 }
@@ -87,6 +93,7 @@ impl Streams {
             handler: None,
             hooks: Hooks::default(),
             lineage: Lineage::default(),
+            hosting: Hosting::default(),
             is_clean: false,
         }
     }
@@ -137,6 +144,13 @@ impl Streams {
         self
     }
 
+    /// Says what only the program around the application knows.
+    #[doc(hidden)]
+    pub fn hosted(mut self, hosting: Hosting) -> Streams {
+        self.hosting = hosting;
+        self
+    }
+
     /// Deletes the state directory of the application before the start. All state is restored from the changelog topics then.
     pub fn clean_up(mut self) -> Streams {
         self.is_clean = true;
@@ -165,8 +179,9 @@ impl Streams {
             Some(handler) => handler,
             None => self.given.handler(&self.topology.0, options.dead_letters.is_some())?,
         };
-        let runtime = Runtime::start(1).map_err(StreamsError::Thread)?;
-        let host = runtime.host();
+        let lease = RuntimeLease::start(&self.hosting).map_err(StreamsError::Thread)?;
+        let runtime = lease.runtime();
+        let host = Host { tasks: lease.tasks.clone(), ..runtime.host() };
         let mut name = [0; 16];
         host.chance.fill("streams process", &mut name);
         let mut process = format!("{:032x}", u128::from_be_bytes(name));
@@ -222,7 +237,7 @@ impl Streams {
             closing: OnceLock::new(),
         });
         let http = socket.map(|socket| socket.serve(&shared));
-        Running::start(shared, http, runtime)
+        Running::start(shared, http, lease)
     }
 }
 
@@ -261,6 +276,7 @@ impl Streams {
             table_lead_ms: options.table_lead_ms,
             stages: StageGraph::new(plan, &self.application, &self.lineage),
             spill_dir: options.state_dir.clone(),
+            hosting: self.hosting.clone(),
         }))
     }
 

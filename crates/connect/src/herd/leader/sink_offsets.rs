@@ -4,7 +4,7 @@ use super::OffsetChange;
 use crate::Properties;
 use crate::herd::{Failing, Outcome, Refusal};
 use crate::task::Runner;
-use ottla_client::admin::{Group, Records, Topic};
+use ottla_client::admin::Group;
 use ottla_client::{Admin, At, Committed, Offsets, RequestError, TopicPartition};
 use ottla_wire::ErrorCode;
 use serde_json::{Value as Json, json};
@@ -14,9 +14,6 @@ use std::str::FromStr;
 const TOPIC: &str = "kafka_topic";
 const PARTITION: &str = "kafka_partition";
 const OFFSET: &str = "kafka_offset";
-/// The class of stored queries, and what follows their group in the name of their progress topic.
-const QUERY_CLASS: &str = "SqlQuery";
-const PROGRESS_SUFFIX: &str = "-ottla-progress-changelog";
 
 pub(super) struct SinkOffsets<'a> {
     name: &'a str,
@@ -41,13 +38,12 @@ impl<'a> SinkOffsets<'a> {
         Ok(offsets.into_iter().map(shown).collect())
     }
 
-    /// The target forgets its offsets first, because they win over the group's.
+    /// The target forgets its offsets first, because they win over the group's. A copy follows last, because the group's win over it.
     pub(super) async fn change(&self, change: OffsetChange) -> Outcome {
-        let (verb, changed) = match change {
+        let (verb, deleted, changed) = match change {
             OffsetChange::Reset => {
                 self.runner.forget_offsets(self.config, None).await?;
-                self.forget_progress().await?;
-                ("reset", self.admin.delete(Group::named(&self.group)).await)
+                ("reset", None, self.admin.delete(Group::named(&self.group)).await)
             }
             OffsetChange::Alter(offsets) => {
                 let parsed: Outcome<BTreeMap<_, _>> =
@@ -55,31 +51,15 @@ impl<'a> SinkOffsets<'a> {
                 let parsed = parsed?;
                 let places: Vec<_> = parsed.keys().cloned().collect();
                 self.runner.forget_offsets(self.config, Some(&places)).await?;
-                if parsed.values().any(Option::is_none) {
-                    self.forget_progress().await?;
-                }
-                ("alter", self.alter(parsed).await)
+                let deleted = Vec::from_iter(places.into_iter().filter(|place| parsed[place].is_none()));
+                ("alter", Some(deleted), self.alter(parsed).await)
             }
         };
         match changed {
-            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(()),
-            changed => changed.failed_to(format!("{verb} consumer group offsets for connector {}", self.name)),
+            Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => {}
+            changed => changed.failed_to(format!("{verb} consumer group offsets for connector {}", self.name))?,
         }
-    }
-
-    /// Empties the progress topic of a stored query, which would otherwise take deleted offsets for expired ones.
-    async fn forget_progress(&self) -> Outcome {
-        if self.config.get("connector.class").is_none_or(|class| class != QUERY_CLASS) {
-            return Ok(());
-        }
-        let topic = format!("{}{PROGRESS_SUFFIX}", self.group);
-        let verb = format!("delete the records of topic {topic}");
-        match self.admin.describe(Topic::named(&topic)).await {
-            Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => return Ok(()),
-            described => described.failed_to(&verb)?,
-        };
-        let deleted = self.admin.delete(Records::all_of(TopicPartition::new(topic, 0))).await;
-        deleted.and_then(|all| all.into_values().try_for_each(|start| start.map(drop))).failed_to(&verb)
+        Ok(self.runner.copy_offsets(self.config, deleted.as_deref()).await?)
     }
 
     async fn alter(&self, offsets: BTreeMap<TopicPartition, Option<i64>>) -> Result<(), RequestError> {

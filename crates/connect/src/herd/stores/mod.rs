@@ -218,11 +218,12 @@ async fn send(producer: &Producer, topic: &str, entries: &[Entry]) -> Outcome {
 }
 
 async fn send_in_transaction(producer: &mut Transactional, topic: &str, entries: &[Entry]) -> Outcome {
-    let failed = |error| match error {
-        TransactionError::Refused(why) if why.code() == Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING) => {
+    let failed = |error: TransactionError| {
+        if error.is_expired() {
             Refusal::ExpiredProducer
+        } else {
+            Refusal::Failed(format!("Failed to write to topic {topic}: {error}"))
         }
-        other => Refusal::Failed(format!("Failed to write to topic {topic}: {other}")),
     };
     let transaction = producer.begin().await.map_err(failed)?;
     for entry in entries {
@@ -239,9 +240,6 @@ async fn send_in_transaction(producer: &mut Transactional, topic: &str, entries:
 }
 
 fn refusal(topic: &str, error: &SendError) -> Refusal {
-    if error.code() == Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING) {
-        return Refusal::ExpiredProducer;
-    }
     let text = format!("Failed to write to topic {topic}: {error}");
     if matches!(error, SendError::TooLarge { .. }) || error.code() == Some(ErrorCode::MESSAGE_TOO_LARGE) {
         let remedy = "raise max.request.size in the properties of all workers and max.message.bytes of the topic";

@@ -1,6 +1,7 @@
 //! A sink that consumes its topics itself, as a Streams application does. The worker only spreads and supervises its tasks.
 
-use crate::{Done, Properties};
+use crate::{Done, Properties, TopicPartition};
+use ottla_client::Client;
 use ottla_host::BoxFuture;
 use serde_json::Value as Json;
 use std::sync::Weak;
@@ -22,6 +23,22 @@ pub struct ApplicationTask {
     pub registry: Properties,
     /// A directory that only this task uses. It outlasts the task, until the connector is deleted or the task has long been elsewhere.
     pub state_dir: String,
+}
+
+/// The copy that an application keeps of its group's offsets, because those expire. It has to follow an operator's changes.
+pub trait OffsetCopy: Send + Sync {
+    /// Copies the offsets that an operator has set.
+    fn keep_resets<'a>(&'a self, group: &'a SinkGroup) -> BoxFuture<'a, Done>;
+
+    /// Deletes the offsets of these partitions, or of all.
+    fn forget<'a>(&'a self, group: &'a SinkGroup, partitions: Option<&'a [TopicPartition]>) -> BoxFuture<'a, Done>;
+}
+
+/// The group of a sink, and clients with the logins of its tasks.
+pub struct SinkGroup {
+    pub name: String,
+    pub consuming: Client,
+    pub producing: Client,
 }
 
 /// Knows where the records of a key are in the topic that an application writes.

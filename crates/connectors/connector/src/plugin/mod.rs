@@ -3,7 +3,7 @@
 mod application;
 mod native;
 
-pub use application::{Application, ApplicationTask, KeyLocator, RecordCounts, TaskObserver};
+pub use application::{Application, ApplicationTask, KeyLocator, OffsetCopy, RecordCounts, SinkGroup, TaskObserver};
 
 use crate::{About, Batch, Departure, Done, OldName, Properties, Room, Setting, TopicPartition};
 use ottla_host::BoxFuture;
@@ -64,6 +64,11 @@ pub trait Code: Send + Sync {
     /// Calls [`crate::Source::leave`].
     fn leave<'a>(&'a self, _config: &'a Properties, _cursor: &'a Json, _why: Departure) -> BoxFuture<'a, Done> {
         Box::pin(async { Ok(()) })
+    }
+
+    /// Returns None unless the sink keeps a copy of its group's offsets.
+    fn offset_copy(&self) -> Option<&dyn OffsetCopy> {
+        None
     }
 
     /// Deletes the offsets that a sink's target stores for these partitions, or for all.

@@ -58,6 +58,8 @@ pub(crate) struct Definer<'a> {
     pub(crate) settings: &'a QuerySettings,
     pub(crate) topics: &'a dyn TopicCatalog,
     pub(crate) schemas: &'a dyn SchemaStore,
+    /// Whether sources show their wide sums in the types of the arguments.
+    pub(crate) has_narrow_sums: bool,
 }
 
 impl Definition {
@@ -73,9 +75,12 @@ impl Definition {
 impl Definer<'_> {
     /// Returns the stream or table of a name. A declaration hides a topic of the same name.
     pub(crate) fn source(&self, name: &Identifier, purpose: Purpose) -> Checked<Relation> {
-        let Some(relation) = self.catalog.find(name)?.and_then(|entry| entry.relation.clone()) else {
+        let Some(mut relation) = self.catalog.find(name)?.and_then(|entry| entry.relation.clone()) else {
             return self.topics.undeclared(name, purpose)?.ok_or_else(|| self.catalog.unknown(name));
         };
+        if self.has_narrow_sums {
+            self.narrow(&mut relation, 0);
+        }
         let gone = || name.span.error(format!("the topic {} of {name} does not exist", relation.topic));
         let partitions = self.topics.shape(&relation.topic)?.ok_or_else(gone)?.partitions;
         let has_delayed_rows = purpose != Purpose::Stored && self.catalog.chains().delays(&relation.topic);
@@ -131,6 +136,15 @@ impl Definer<'_> {
             }
             (None, _) | (Some(_), IfExists::Replace) => {}
         }
+        self.or_narrow(|definer| definer.create_anew(statement, create, old))
+    }
+
+    fn create_anew(
+        &self,
+        statement: &Statement<'_>,
+        create: &CreateRelation,
+        old: Option<&CatalogEntry>,
+    ) -> Checked<Definition> {
         let mut entry = CatalogEntry { statement: statement.text().to_owned(), ..CatalogEntry::default() };
         let topic = match &create.select {
             None => self.declare(create, &mut entry)?,
@@ -140,7 +154,7 @@ impl Definer<'_> {
             }
         };
         if let Some(old) = old {
-            check_replacement(old, &mut entry).map_err(|error| error.or_at(name.span))?;
+            check_replacement(old, &mut entry).map_err(|error| error.or_at(create.name.span))?;
         }
         Ok(Definition { entry, replaced: old.cloned(), topic })
     }
@@ -348,7 +362,8 @@ impl Definer<'_> {
             return Err(name.span.error("INSERT INTO a table from a query is not supported; use CREATE TABLE … AS"));
         }
         let target = self.with_latest_schemas(target)?;
-        let query = self.query(statement, select, self.sources(select, Purpose::Stored)?, target)?;
+        let query =
+            self.or_narrow(|it| it.query(statement, select, it.sources(select, Purpose::Stored)?, target.clone()))?;
         let entry =
             CatalogEntry { statement: statement.text().to_owned(), query: Some(query), ..CatalogEntry::default() };
         Ok(Definition { entry, replaced: None, topic: None })

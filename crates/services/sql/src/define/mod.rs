@@ -3,6 +3,7 @@
 mod definer;
 mod derived;
 mod entries;
+mod narrow;
 mod rows;
 
 pub(crate) use definer::{Definer, Definition, MissingTopic, TopicCatalog, TopicShape};

@@ -22,13 +22,16 @@ pub(super) fn read(bytes: &[u8], to: &SqlType) -> Computed<Value> {
     })
 }
 
-pub(super) fn write(value: Value) -> Computed<Vec<u8>> {
-    Ok(match value {
-        Value::String(text) => text.into_bytes(),
-        Value::Bytes(bytes) => bytes,
-        Value::Float64(number) => number.to_be_bytes().into(),
-        Value::Int64(number) | Value::Timestamp(number) => number.to_be_bytes().into(),
-        Value::Int32(number) | Value::Date(number) | Value::Time(number) => number.to_be_bytes().into(),
+pub(super) fn write(value: &Value, out: &mut Vec<u8>) -> Computed<()> {
+    match value {
+        Value::String(text) => out.extend_from_slice(text.as_bytes()),
+        Value::Bytes(bytes) => out.extend_from_slice(bytes),
+        Value::Float64(number) => out.extend_from_slice(&number.to_be_bytes()),
+        Value::Int64(number) | Value::Timestamp(number) => out.extend_from_slice(&number.to_be_bytes()),
+        Value::Int32(number) | Value::Date(number) | Value::Time(number) => {
+            out.extend_from_slice(&number.to_be_bytes())
+        }
         other => return Err(bad(format!("the format KAFKA cannot hold a {}", other.type_name()))),
-    })
+    }
+    Ok(())
 }

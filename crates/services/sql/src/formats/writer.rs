@@ -14,9 +14,6 @@ use ottla_schema::client::{SchemaId, write_id};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Most values fit, so that their buffer need not grow.
-const USUAL_BYTES: usize = 256;
-
 pub(crate) struct PartWriter {
     layout: PartLayout,
     /// The type of the whole key or value.
@@ -61,6 +58,12 @@ impl PartWriter {
 
     /// Returns the bytes of a value for each column, or None if they stand for null.
     pub(crate) fn write(&self, values: &[Value]) -> Result<Option<Vec<u8>>, CodecError> {
+        self.write_in(values, Vec::new())
+    }
+
+    /// Like `write`, in the memory of `out`.
+    pub(crate) fn write_in(&self, values: &[Value], mut out: Vec<u8>) -> Result<Option<Vec<u8>>, CodecError> {
+        out.clear();
         let PartLayout { encoding, columns } = &self.layout;
         if columns.is_empty() || !encoding.is_wrapped && matches!(values, [] | [.., Value::Null]) {
             return Ok(None);
@@ -75,9 +78,8 @@ impl PartWriter {
         }
         let last = values.last().unwrap_or(&Value::Null);
         if encoding.format == RecordFormat::Kafka {
-            return Ok((*last != Value::Null).then(|| kafka::write(last.clone())).transpose()?);
+            return Ok((*last != Value::Null).then(|| kafka::write(last, &mut out).map(|()| out)).transpose()?);
         }
-        let mut out = Vec::with_capacity(USUAL_BYTES);
         match (&self.payload, &self.members) {
             (Some(payload), _) => {
                 let whole = match &self.fields {

@@ -138,6 +138,13 @@ impl QueryPlan {
         self.joins.iter().take(joins).map(PlannedJoin::delay_ms).fold(0, i64::saturating_add)
     }
 
+    /// Returns whether the query is a stream that joins only tables `AS OF NOW`.
+    pub(crate) fn only_looks_up(&self) -> bool {
+        self.kind() == RelationKind::Stream
+            && !self.joins.is_empty()
+            && self.sources[1..].iter().all(|it| it.is_present && it.relation.kind == RelationKind::Table)
+    }
+
     /// Returns whether an output is computed from a sum.
     pub(crate) fn has_sum(&self, output: &OutputColumn) -> bool {
         self.grouping.as_ref().is_some_and(|grouping| output.value.columns().into_iter().any(|at| grouping.is_sum(at)))

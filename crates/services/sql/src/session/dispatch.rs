@@ -145,7 +145,13 @@ impl SqlSession {
     }
 
     fn definer<'a>(&'a self, catalog: &'a SqlCatalog) -> Definer<'a> {
-        Definer { catalog, settings: &self.settings, topics: &self.topics, schemas: &*self.topics.schemas }
+        Definer {
+            catalog,
+            settings: &self.settings,
+            topics: &self.topics,
+            schemas: &*self.topics.schemas,
+            has_narrow_sums: false,
+        }
     }
 
     pub(super) fn budget(&self) -> Arc<QueryBudget> {

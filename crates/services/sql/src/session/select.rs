@@ -29,12 +29,18 @@ impl SqlSession {
         Surroundings { schemas: self.topics.schemas.clone(), masks: self.topics.masks.clone(), is_lenient }
     }
 
-    fn finite_planner<'a>(&self, definer: Definer<'a>) -> FinitePlanner<'a> {
-        FinitePlanner::new(definer, self.topics.client.host().clock.wall().0)
+    /// Returns a planner that can plan the statement. It keeps the samples of its topics.
+    fn finite_planner<'a>(&self, definer: Definer<'a>, select: &Select) -> Checked<FinitePlanner<'a>> {
+        definer.or_narrow(|definer| {
+            let planner = FinitePlanner::new(definer, self.topics.client.host().clock.wall().0);
+            planner.statement(select).map(drop).map(|()| planner)
+        })
     }
 
     fn following_plan(&self, definer: Definer<'_>, select: &Select) -> Checked<QueryPlan> {
-        plan(select, definer.sources(select, Purpose::Bare)?, &definer.catalog.types(), Purpose::Bare, &self.settings)
+        definer.or_narrow(|it| {
+            plan(select, it.sources(select, Purpose::Bare)?, &it.catalog.types(), Purpose::Bare, &self.settings)
+        })
     }
 
     pub(super) fn explain_select(
@@ -50,7 +56,7 @@ impl SqlSession {
                 bare_topology(plan.clone(), Execution::Following, &surroundings, budget, Arc::default(), |_, _| {})?;
             (plan.outputs.iter().map(|it| vec![text(&it.name), text(&it.value.of)]).collect(), topology.describe())
         } else {
-            let statement = self.finite_planner(definer).statement(select)?;
+            let statement = self.finite_planner(definer, select)?.statement(select)?;
             (
                 statement.query.columns.iter().map(|it| vec![text(&it.name), text(&it.of)]).collect(),
                 statement.describe(),
@@ -72,7 +78,7 @@ impl SqlSession {
                 budget: self.budget(),
                 skips,
             };
-            return run.select(&self.finite_planner(definer), select, out);
+            return run.select(&self.finite_planner(definer, select)?, select, out);
         }
         let plan = definer.with_gaps(self.following_plan(definer, select)?, select);
         plan.gaps.warnings().for_each(|warning| out.warn(&warning));

@@ -1,11 +1,11 @@
 //! The place of a stored query among the others: which queries write its sources, and whether a stream joins its result.
 
 use super::ended::EndedQueries;
-use super::query::StoredQuery;
+use super::query::{StoredQuery, VERSION_WITH_PROGRESS, VERSION_WITH_TIMELY_JOINS, group_of};
 use crate::error::Checked;
 use crate::formats::SchemaStore;
 use crate::plan::HistoryGaps;
-use crate::settings::{DEAD_LETTERS, HISTORY, JOIN_GRACE};
+use crate::settings::{DEAD_LETTERS, HISTORY, JOIN_GRACE, TIME_HEADER};
 use crate::syntax::tree::RelationKind;
 use crate::topology::{TaskAdditions, history_store};
 use ottla_streams::{Lineage, MemoryApplication, TopicWriter};
@@ -134,6 +134,19 @@ impl<'a> QueryChains<'a> {
         })
     }
 
+    /// Returns the topics from which a worker of an earlier build may read the rows of a query, during an upgrade or after a
+    /// rollback. A result that once had no header at all gets only text, because its other readers may need that.
+    pub(super) fn binary_stamps(&self, query: &StoredQuery, schemas: &Arc<dyn SchemaStore>) -> Checked<Vec<String>> {
+        let is_earlier = |query: &StoredQuery| query.version < VERSION_WITH_PROGRESS;
+        if !is_earlier(query) || query.settings.is(&TIME_HEADER, "text") {
+            return Ok(Vec::new());
+        }
+        let mut topics = query.topology(schemas.clone())?.inputs(&group_of(&query.name));
+        let is_read = self.queries.iter().any(|reader| is_earlier(reader) && reader.reads(query));
+        topics.extend((is_read && query.version == VERSION_WITH_TIMELY_JOINS).then(|| query.target.topic.clone()));
+        Ok(topics)
+    }
+
     /// Returns a query as a test runs it. Its tables write every change, so they have no gaps.
     pub(crate) fn in_memory(
         &self,
@@ -141,7 +154,7 @@ impl<'a> QueryChains<'a> {
         schemas: &Arc<dyn SchemaStore>,
     ) -> Checked<MemoryApplication> {
         Ok(MemoryApplication {
-            name: super::query::group_of(&query.name),
+            name: group_of(&query.name),
             topology: query.task_topology(schemas.clone(), self.additions(query)?, HistoryGaps::default())?,
             lineage: self.lineage(query, schemas)?,
             table_lead_ms: query.table_lead_ms(),
@@ -153,7 +166,7 @@ impl<'a> QueryChains<'a> {
     pub(super) fn lineage(&self, query: &'a StoredQuery, schemas: &Arc<dyn SchemaStore>) -> Checked<Lineage> {
         let writer = |writer: &StoredQuery| {
             Ok(TopicWriter {
-                application: super::query::group_of(&writer.name),
+                application: group_of(&writer.name),
                 title: format!("the query {}", writer.name),
                 topology: writer.topology_as_writer(schemas)?,
             })

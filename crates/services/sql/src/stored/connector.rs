@@ -1,10 +1,12 @@
 //! The class of connectors that runs stored queries.
 
+use super::follower::CatalogReaders;
 use super::query::{CONNECTOR_CLASS, HAVING_REPLACED, INPUT_DELAY, STATEMENTS, StoredQuery, VERSION};
 use super::task::QueryApplication;
-use ottla_connector::plugin::{Code, Instance, Opened, PluginType};
-use ottla_connector::{About, Connector, Done, Fault, Kind, Properties, Setting};
+use ottla_connector::plugin::{Code, Instance, OffsetCopy, Opened, PluginType, SinkGroup};
+use ottla_connector::{About, Connector, Done, Fault, Kind, Properties, Setting, TopicPartition};
 use ottla_host::BoxFuture;
+use ottla_streams::ProgressEditor;
 use std::sync::Arc;
 
 pub(crate) const REGISTRY_URL: Setting = Setting::new("sql.registry.url", Kind::String, "")
@@ -22,7 +24,10 @@ const ROWS: &[Setting] = &[
     REGISTRY_URL,
 ];
 
-struct QueryCode;
+#[derive(Default)]
+struct QueryCode {
+    catalogs: Arc<CatalogReaders>,
+}
 
 /// Returns the class for a Connect worker.
 pub fn connector() -> Connector {
@@ -32,11 +37,15 @@ pub fn connector() -> Connector {
         java_task: None,
         rows: ROWS,
         old_names: &[],
-        code: Arc::new(QueryCode),
+        code: Arc::new(QueryCode::default()),
     }
 }
 
 impl Code for QueryCode {
+    fn offset_copy(&self) -> Option<&dyn OffsetCopy> {
+        Some(self)
+    }
+
     fn open<'a>(&'a self, config: &'a Properties) -> BoxFuture<'a, Done<Opened>> {
         Box::pin(async move {
             if config.get("transforms").is_some_and(|aliases| !aliases.trim().is_empty()) {
@@ -45,8 +54,23 @@ impl Code for QueryCode {
             let query = StoredQuery::of_config(config).map_err(Fault::stuck)?;
             query.plan().map_err(|why| Fault::stuck(format!("{STATEMENTS} cannot be planned: {why}")))?;
             let is_exactly_once = query.settings.is(&crate::settings::GUARANTEE, "exactly_once_v2");
-            let application = QueryApplication { query, registry_url: config.get(REGISTRY_URL.name).cloned() };
+            let registry_url = config.get(REGISTRY_URL.name).cloned();
+            let application = QueryApplication { query, registry_url, catalogs: self.catalogs.clone() };
             Ok(Opened { instance: Instance::Application(Box::new(application)), is_exactly_once })
         })
     }
+}
+
+impl OffsetCopy for QueryCode {
+    fn keep_resets<'a>(&'a self, group: &'a SinkGroup) -> BoxFuture<'a, Done> {
+        Box::pin(async move { Ok(editor(group).keep_resets().await?) })
+    }
+
+    fn forget<'a>(&'a self, group: &'a SinkGroup, partitions: Option<&'a [TopicPartition]>) -> BoxFuture<'a, Done> {
+        Box::pin(async move { Ok(editor(group).forget(partitions).await?) })
+    }
+}
+
+fn editor(SinkGroup { name, consuming, producing }: &SinkGroup) -> ProgressEditor<'_> {
+    ProgressEditor { application: name, consuming, producing }
 }

@@ -4,16 +4,16 @@
 //! has committed in that way, so the join waits for those commits.
 
 use super::chain::QueryChains;
-use super::present::{TableWriter, ends_of, partitions_of};
-use super::query::{StoredQuery, VERSION_WITH_STAMPS, group_of};
+use super::present::{TableWriter, ends_of};
+use super::query::{StoredQuery, VERSION_WITH_STAMPS};
 use crate::error::Checked;
 use crate::formats::SchemaStore;
 use crate::plan::{GapRule, HistoryGaps};
 use crate::settings::HISTORY;
 use crate::syntax::tree::RelationKind;
-use ottla_client::{Client, Offsets, RequestError};
+use ottla_client::{Client, RequestError};
 use ottla_connector::{Done, Fault};
-use ottla_streams::ChangeHistory;
+use ottla_streams::{ApplicationProgress, ChangeHistory, ProgressReader};
 use ottla_wire::ErrorCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +46,8 @@ impl StoredQuery {
         if self.target.kind != RelationKind::Table || is_turned_off {
             return Ok(false);
         }
-        match committed(client, &TableWriter::of(self, schemas).map_err(Fault::stuck)?).await {
+        let own = TableWriter::of(self, schemas).map_err(Fault::stuck)?;
+        match committed(client, &own, &mut own.reader(client)).await {
             // The instance reports a missing topic with its remedy.
             Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => Ok(false),
             read => Ok(read.map(|(histories, is_final)| is_final && !histories.is_empty())?),
@@ -90,8 +91,12 @@ fn placed(mut history: ChangeHistory, is_retimed: bool) -> Option<ChangeHistory>
 }
 
 /// Returns the histories that the tasks of a query have committed.
-async fn committed(client: &Client, writer: &TableWriter) -> Result<TableHistories, RequestError> {
-    let offsets = client.admin().describe(Offsets::of(group_of(&writer.name))).await?;
+async fn committed(
+    client: &Client,
+    writer: &TableWriter,
+    reader: &mut ProgressReader,
+) -> Result<TableHistories, RequestError> {
+    let ApplicationProgress { offsets, is_complete, .. } = Box::pin(reader.read()).await?;
     if offsets.is_empty() {
         // Results without offsets mean that somebody has deleted the offsets, and the gaps with them.
         let has_results = ends_of(client, std::slice::from_ref(&writer.result)).await?.values().any(|end| *end > 0);
@@ -99,8 +104,7 @@ async fn committed(client: &Client, writer: &TableWriter) -> Result<TableHistori
     }
     let now = client.host().clock.wall().0;
     let histories: Vec<_> = offsets.values().filter_map(|offset| ChangeHistory::committed(offset, now)).collect();
-    let is_final = histories.iter().all(|history| !history.is_merging)
-        && partitions_of(client, &writer.inputs).await?.iter().all(|place| offsets.contains_key(place));
+    let is_final = histories.iter().all(|history| !history.is_merging) && is_complete;
     Ok((histories, is_final))
 }
 
@@ -109,7 +113,7 @@ impl TableOrigins {
     pub(crate) async fn gaps(&self, client: &Client) -> Result<TableHistories, RequestError> {
         let (mut all, mut are_final) = (self.ended.clone(), true);
         for (writer, is_retimed) in &self.writers {
-            let (histories, is_final) = committed(client, writer).await?;
+            let (histories, is_final) = committed(client, writer, &mut writer.reader(client)).await?;
             all.extend(histories.into_iter().filter_map(|history| placed(history, *is_retimed)));
             are_final &= is_final;
         }
@@ -125,8 +129,14 @@ impl TableOrigins {
     async fn final_gaps(&self, client: &Client) -> Vec<ChangeHistory> {
         let mut all = self.ended.clone();
         for (writer, is_retimed) in &self.writers {
-            let last = || async { committed(client, writer).await.map(|(all, is_final)| is_final.then_some(all)) };
-            let histories = writer.poll("Before its join", "which does not write every change yet", last).await;
+            let mut reader = writer.reader(client);
+            let mut wait = writer.wait("Before its join", "which does not write every change yet");
+            let histories = loop {
+                match committed(client, writer, &mut reader).await {
+                    Ok((histories, true)) => break histories,
+                    read => wait.pause(read.err()).await,
+                }
+            };
             all.extend(histories.into_iter().filter_map(|history| placed(history, *is_retimed)));
         }
         all

@@ -7,6 +7,7 @@ mod expired;
 mod follower;
 mod gaps;
 mod indexer;
+mod instance;
 mod keys;
 mod note;
 mod present;

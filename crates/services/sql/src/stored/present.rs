@@ -7,8 +7,9 @@ use super::query::{StoredQuery, group_of};
 use crate::error::Checked;
 use crate::formats::SchemaStore;
 use ottla_client::admin::LogOffsets;
-use ottla_client::{At, Client, Offsets, RequestError, Topic, TopicPartition};
-use ottla_connector::{begin_wait, host};
+use ottla_client::{At, Client, RequestError, Topic, TopicPartition};
+use ottla_connector::{Wait, begin_wait, host};
+use ottla_streams::ProgressReader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,8 +20,8 @@ type PartitionEnds = BTreeMap<TopicPartition, i64>;
 
 /// A query whose rows reach a table that a stream joins.
 pub(super) struct TableWriter {
-    pub(super) name: String,
-    pub(super) inputs: Vec<String>,
+    name: String,
+    inputs: Vec<String>,
     pub(super) result: String,
 }
 
@@ -30,53 +31,61 @@ impl TableWriter {
         Ok(TableWriter { name: query.name.clone(), inputs, result: query.target.topic.clone() })
     }
 
-    /// Repeats `attempt` until it has a result. The status of the task names the query meanwhile.
-    pub(super) async fn poll<T, F>(&self, purpose: &str, cause: &str, attempt: impl Fn() -> F) -> T
-    where
-        F: Future<Output = Result<Option<T>, RequestError>>,
-    {
-        let mut shown = None;
-        loop {
-            let cause = match attempt().await {
-                Ok(Some(result)) => return result,
-                Ok(None) => cause.to_owned(),
-                Err(error) => format!("whose progress cannot be read: {error}"),
-            };
-            if shown.as_ref().is_none_or(|(old, _)| *old != cause) {
-                let wait = begin_wait(&format!("{purpose}, it waits for the query {}, {cause}.", self.name));
-                shown = Some((cause, wait));
-            }
-            host().sleep(POLL_INTERVAL).await;
-        }
+    pub(super) fn reader(&self, client: &Client) -> ProgressReader {
+        ProgressReader::new(client.clone(), group_of(&self.name), self.inputs.clone())
+    }
+
+    pub(super) fn wait(&self, purpose: &str, cause: &'static str) -> WriterWait {
+        WriterWait { start: format!("{purpose}, it waits for the query {}", self.name), cause, shown: None }
     }
 
     /// Returns the present ends when the query has reached them.
     async fn catch_up(&self, client: &Client) -> PartitionEnds {
-        let (purpose, cause) = ("For AS OF NOW", "which has not processed its sources to their end");
-        let ends = self.poll(purpose, cause, || async { ends_of(client, &self.inputs).await.map(Some) }).await;
-        let reached = || async {
-            let offsets = client.admin().describe(Offsets::of(group_of(&self.name))).await?;
-            Ok(ends.iter().all(|(place, end)| offsets.get(place).map_or(0, |it| it.offset) >= *end).then_some(()))
+        let mut wait = self.wait("For AS OF NOW", "which has not processed its sources to their end");
+        let ends = loop {
+            match ends_of(client, &self.inputs).await {
+                Ok(ends) => break ends,
+                Err(error) => wait.pause(Some(error)).await,
+            }
         };
-        self.poll(purpose, cause, reached).await;
-        ends
+        let mut reader = self.reader(client);
+        loop {
+            match reader.read().await {
+                Ok(now) if ends.iter().all(|(place, end)| now.offsets.get(place).map_or(0, |it| it.offset) >= *end) => {
+                    return ends;
+                }
+                read => wait.pause(read.err()).await,
+            }
+        }
     }
 }
 
-pub(super) async fn partitions_of(
-    client: &Client,
-    topics: &[String],
-) -> Result<BTreeSet<TopicPartition>, RequestError> {
+/// Names a query in the status of the task that waits for it.
+pub(super) struct WriterWait {
+    start: String,
+    cause: &'static str,
+    shown: Option<(String, Wait)>,
+}
+
+impl WriterWait {
+    pub(super) async fn pause(&mut self, error: Option<RequestError>) {
+        let cause =
+            error.map_or_else(|| self.cause.to_owned(), |error| format!("whose progress cannot be read: {error}"));
+        if self.shown.as_ref().is_none_or(|(old, _)| *old != cause) {
+            let wait = begin_wait(&format!("{}, {cause}.", self.start));
+            self.shown = Some((cause, wait));
+        }
+        host().sleep(POLL_INTERVAL).await;
+    }
+}
+
+pub(super) async fn ends_of(client: &Client, topics: &[String]) -> Result<PartitionEnds, RequestError> {
     let mut places = BTreeSet::new();
     for topic in topics {
         let partitions = client.admin().describe(Topic::named(topic)).await?.partitions;
         places.extend(partitions.iter().map(|it| TopicPartition::new(topic, it.partition)));
     }
-    Ok(places)
-}
-
-pub(super) async fn ends_of(client: &Client, topics: &[String]) -> Result<PartitionEnds, RequestError> {
-    let ends = client.admin().describe(LogOffsets::of(partitions_of(client, topics).await?, At::Latest)).await?;
+    let ends = client.admin().describe(LogOffsets::of(places, At::Latest)).await?;
     ends.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect()
 }
 

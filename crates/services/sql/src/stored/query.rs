@@ -21,10 +21,11 @@ pub const CONNECTOR_CLASS: &str = "SqlQuery";
 pub(super) const VERSION: &str = "sql.version";
 /// The version of a new query.
 pub(crate) const NEWEST_VERSION: u8 = VERSION_WITH_PROGRESS;
-/// Before it, a query may have run without a progress topic, and a long window has ksqlDB's default grace.
+/// Before it, a query may run on a worker that knows neither a progress topic nor stamps in Base64,
+/// and a long window has ksqlDB's default grace.
 pub(super) const VERSION_WITH_PROGRESS: u8 = 4;
 /// Before it, a join by a foreign key has a cycle of sub-topologies, and no JSON is refused as mixed.
-const VERSION_WITH_TIMELY_JOINS: u8 = 3;
+pub(super) const VERSION_WITH_TIMELY_JOINS: u8 = 3;
 /// A query of version 1 has the plan of this one. It gets stamps at its next start.
 pub(super) const VERSION_WITH_STAMPS: u8 = 2;
 pub(crate) const STATEMENTS: &str = "sql.statements";

@@ -1,11 +1,11 @@
 //! Runs one task of a stored query as an instance of a Streams application.
 //!
 //! The instance commits its offsets, its state and its results in one transaction, so a record counts once whenever it is killed.
-//! Its start and its stop block, so a thread of its own does both.
 
-use super::follower::{CATALOG_TOPIC, CatalogFollower};
+use super::follower::{CATALOG_TOPIC, CatalogFollower, CatalogReaders};
 use super::gaps::await_gaps;
 use super::indexer::start_index;
+use super::instance::QueryInstance;
 use super::note::TaskNote;
 use super::present::{TableWriter, await_tables};
 use super::query::{StoredQuery, VERSION_WITH_PROGRESS};
@@ -18,12 +18,12 @@ use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskOb
 use ottla_connector::{Done, Fault, begin_wait, host};
 use ottla_host::BoxFuture;
 use ottla_schema::client::RegistryClient;
-use ottla_streams::{Closing, Decision, State, Streams, StreamsError, TimeReport, Topology};
+use ottla_streams::{Decision, Hosting, Running, State, Streams, StreamsError, Topology};
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
 use std::time::Duration;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::Notify;
 
 const REGISTRY_URL: &str = "schema.registry.url";
 
@@ -33,21 +33,22 @@ const START_TIMEOUT_MS: u32 = 15_000;
 /// The time between two commits of a query that is far behind.
 const BACKLOG_COMMIT_MS: u32 = 1000;
 
+/// The longest wait of a batch of results. The commit sends it earlier.
+const LINGER_MS: u32 = 100;
+
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct QueryApplication {
     pub(super) query: StoredQuery,
     pub(super) registry_url: Option<String>,
+    pub(super) catalogs: Arc<CatalogReaders>,
 }
 
-/// What the thread of an instance reports.
-#[derive(Clone, Default, PartialEq)]
-struct InstanceProgress {
-    has_run: bool,
-    /// Since the start of the instance.
-    counts: RecordCounts,
-    time: TimeReport,
-    deleted_unread: u64,
+/// What the closures of an instance note for its task.
+struct InstanceSignals {
+    skipped: AtomicU64,
+    early_rows: Arc<EarlyRows>,
+    new_state: Notify,
 }
 
 impl Application for QueryApplication {
@@ -73,9 +74,9 @@ impl Application for QueryApplication {
 
 impl QueryApplication {
     async fn follow_catalog(&self, task: &ApplicationTask) -> Done<CatalogFollower> {
-        let mut catalog = CatalogFollower::start(task).await?;
-        self.query.check_offsets_remain(&catalog.client, &task.group).await?;
-        catalog.has_history = self.query.has_promised_history(&catalog.client, &self.schemas(task)?).await?;
+        let mut catalog = self.catalogs.follow(task).await?;
+        self.query.check_offsets_remain(catalog.client(), &task.group).await?;
+        catalog.has_history = self.query.has_promised_history(catalog.client(), &self.schemas(task)?).await?;
         Ok(catalog)
     }
 
@@ -86,7 +87,6 @@ impl QueryApplication {
         catalog: &mut CatalogFollower,
         observer: &dyn TaskObserver,
     ) -> Done<ControlFlow<()>> {
-        let skipped = Arc::new(AtomicU64::new(0));
         let schemas = self.schemas(task)?;
         let tables = self.await_joined_tables(catalog, &schemas, observer).map_err(Fault::stuck)?;
         let gaps = tokio::select! {
@@ -97,41 +97,27 @@ impl QueryApplication {
         };
         let additions = catalog.chains().additions(&self.query).map_err(Fault::stuck)?;
         let early_rows = additions.early_rows.clone();
-        let result_style = self.query.target.style(&catalog.client).await;
+        let signals = Arc::new(InstanceSignals { skipped: 0.into(), early_rows, new_state: Notify::new() });
+        let result_style = self.query.target.style(catalog.client()).await;
         if let Some(doubt) = &result_style.doubt {
             tracing::warn!("{doubt}");
         }
         let additions = TaskAdditions { result_style, ..additions };
         let topology = self.query.task_topology(schemas.clone(), additions, gaps).map_err(Fault::stuck)?;
-        let _denial = catalog.is_denied.then(|| begin_wait(&format!(
+        let _denial = catalog.is_denied().then(|| begin_wait(&format!(
                 "The worker may not read {CATALOG_TOPIC}, so the query does not wait for queries that write its sources. Give the worker's login the right Read on that topic."
             )));
-        let streams =
-            self.streams(task, topology, skipped.clone())?.set("ottla.state.memory.bytes", observer.memory_bytes());
+        let streams = self.streams(task, topology, &signals).set("ottla.state.memory.bytes", observer.memory_bytes());
         let streams = self.with_time(streams, catalog, &schemas)?;
-        let (progress, reports) = watch::channel(InstanceProgress::default());
-        let (wake, wakes) = mpsc::channel();
-        let (end, mut ended) = oneshot::channel();
-        // The thread also stops if this future is dropped.
-        let stop = StopOnDrop(wake.clone());
-        let streams = streams.on_state(move |_, _| _ = wake.send(Wake::Changed));
-        let span = tracing::Span::current();
-        let group = task.group.clone();
-        let remedy = self.query.failure_remedy();
-        let fault = move |error| fault(error, &group, &remedy);
-        let work = move || drop(end.send(span.in_scope(|| run_instance(streams, &fault, &skipped, &wakes, &progress))));
-        std::thread::Builder::new().name("sql-query".to_owned()).spawn(work)?;
-        tokio::select! {
+        let fault = |error| fault(error, &task.group, &self.query.failure_remedy());
+        let instance = QueryInstance::start(streams).await?.map_err(fault)?;
+        let next = tokio::select! {
             biased;
-            result = &mut ended => return result?.map(ControlFlow::Break),
-            () = observer.stopping() => drop(stop),
-            () = self.report(reports, &early_rows, observer) => {}
-            () = Box::pin(catalog.until_changed(&self.query)) => {
-                drop(stop);
-                return ended.await?.map(ControlFlow::Continue);
-            }
-        }
-        ended.await?.map(ControlFlow::Break)
+            () = observer.stopping() => ControlFlow::Break(()),
+            () = self.report(instance.running(), &signals, observer) => ControlFlow::Break(()),
+            () = Box::pin(catalog.until_changed(&self.query)) => ControlFlow::Continue(()),
+        };
+        instance.stop().await?.map_err(fault).map(|()| next)
     }
 
     /// The future returns the gaps of the tables when the instance may start.
@@ -147,28 +133,13 @@ impl QueryApplication {
         if !writers.is_empty() || !tables.is_empty() {
             observer.running(&self.query.topics());
         }
-        let (client, rule) = (catalog.client.clone(), self.query.gap_rule());
+        let (client, rule) = (catalog.client().clone(), self.query.gap_rule());
         Ok(Box::pin(async move {
             await_tables(&client, &writers).await;
             await_gaps(&client, &tables, rule).await
         }))
     }
-}
 
-enum Wake {
-    Changed,
-    Stop,
-}
-
-struct StopOnDrop(mpsc::Sender<Wake>);
-
-impl Drop for StopOnDrop {
-    fn drop(&mut self) {
-        _ = self.0.send(Wake::Stop);
-    }
-}
-
-impl QueryApplication {
     fn schemas(&self, task: &ApplicationTask) -> Done<Arc<dyn SchemaStore>> {
         let mut registry = task.registry.clone();
         registry.retain(|name, _| name.starts_with("schema.registry.") || name.contains("auth."));
@@ -186,8 +157,15 @@ impl QueryApplication {
         schemas: &Arc<dyn SchemaStore>,
     ) -> Done<Streams> {
         let needs_history = catalog.keeps_history(&self.query);
-        let is_ordered = needs_history || self.query.plan().map_err(Fault::stuck)?.needs_order();
+        let plan = self.query.plan().map_err(Fault::stuck)?;
+        let is_ordered = needs_history || plan.needs_order();
+        let hosting = Hosting {
+            is_frugal: true,
+            joins_present_rows: !is_ordered && self.query.target.time.is_none() && plan.only_looks_up(),
+            binary_stamps: catalog.chains().binary_stamps(&self.query, schemas).map_err(Fault::stuck)?,
+        };
         let streams = streams
+            .hosted(hosting)
             .lineage(catalog.chains().lineage(&self.query, schemas).map_err(Fault::stuck)?)
             .set("ottla.time.model", if is_ordered { "ordered" } else { "watermarks" })
             .set("ottla.time.table.lead.ms", self.query.table_lead_ms())
@@ -195,7 +173,8 @@ impl QueryApplication {
         Ok(if needs_history { streams.set(CACHE.name, 0) } else { streams })
     }
 
-    fn streams(&self, task: &ApplicationTask, topology: Topology, skipped: Arc<AtomicU64>) -> Done<Streams> {
+    fn streams(&self, task: &ApplicationTask, topology: Topology, signals: &Arc<InstanceSignals>) -> Streams {
+        let [of_errors, of_states] = [signals.clone(), signals.clone()];
         let settings = &self.query.settings;
         let decision = self.query.on_error();
         let mut streams = Streams::new(&task.group, topology)
@@ -213,73 +192,46 @@ impl QueryApplication {
             .set("ottla.commit.backlog.ms", if settings.is_set(&COMMIT_INTERVAL) { 0 } else { BACKLOG_COMMIT_MS })
             .set("isolation.level", "read_committed")
             .set("ottla.start.timeout.ms", START_TIMEOUT_MS)
+            .set("linger.ms", LINGER_MS)
+            .on_state(move |_, _| of_states.new_state.notify_one())
             .on_error(move |_| {
-                skipped.fetch_add(u64::from(decision != Decision::Fail), Ordering::Relaxed);
+                of_errors.skipped.fetch_add(u64::from(decision != Decision::Fail), Ordering::Relaxed);
                 decision
             });
         let own = [GUARANTEE, COMMIT_INTERVAL, CACHE].map(|row| (row.name, settings.text(&row)));
         for (name, value) in own.into_iter().chain(task.clients.iter().map(|(name, value)| (&**name, &**value))) {
             streams = streams.set(name, value);
         }
-        Ok(streams)
+        streams
     }
 
-    /// Passes the progress on to the worker, until the thread has ended.
-    async fn report(
-        &self,
-        mut reports: watch::Receiver<InstanceProgress>,
-        early_rows: &EarlyRows,
-        observer: &dyn TaskObserver,
-    ) {
-        let clock = host().clock;
-        let mut last = InstanceProgress::default();
+    /// Passes the counts and the waits on to the worker, until the instance fails.
+    async fn report(&self, running: &Running, signals: &InstanceSignals, observer: &dyn TaskObserver) {
+        let host = host();
+        let mut has_run = false;
+        let mut last = RecordCounts::default();
         let mut note = TaskNote::default();
-        while reports.changed().await.is_ok() {
-            let now = reports.borrow_and_update().clone();
-            if now.has_run && !last.has_run {
+        while !matches!(running.state(), State::PendingError | State::Error) {
+            if running.state() == State::Running && !std::mem::replace(&mut has_run, true) {
                 observer.running(&self.query.topics());
             }
-            let RecordCounts { read, skipped, dropped } = now.counts;
+            let skipped = signals.skipped.load(Ordering::Relaxed);
+            let now =
+                RecordCounts { read: running.processed(), skipped, dropped: running.dropped().saturating_sub(skipped) };
             observer.count(RecordCounts {
-                read: read.saturating_sub(last.counts.read),
-                skipped: skipped.saturating_sub(last.counts.skipped),
-                dropped: dropped.saturating_sub(last.counts.dropped),
+                read: now.read.saturating_sub(last.read),
+                skipped: now.skipped.saturating_sub(last.skipped),
+                dropped: now.dropped.saturating_sub(last.dropped),
             });
-            let mut warnings = early_rows.warnings(false);
-            if now.deleted_unread > 0 {
-                warnings.push(format!("Offsets were deleted before they were processed: {}.", now.deleted_unread));
+            let mut warnings = signals.early_rows.warnings(false);
+            if let deleted @ 1.. = running.deleted_unread() {
+                warnings.push(format!("Offsets were deleted before they were processed: {deleted}."));
             }
-            note.update(now.counts, &now.time, warnings, clock.monotonic());
+            note.update(now, &running.time_report(), warnings, host.clock.monotonic());
             last = now;
+            host.within(POLL_INTERVAL, signals.new_state.notified()).await;
         }
     }
-}
-
-fn run_instance(
-    streams: Streams,
-    fault: &dyn Fn(StreamsError) -> Fault,
-    skipped: &AtomicU64,
-    wakes: &mpsc::Receiver<Wake>,
-    progress: &watch::Sender<InstanceProgress>,
-) -> Done {
-    let running = streams.start().map_err(fault)?;
-    while !matches!(running.state(), State::PendingError | State::Error) {
-        let skipped = skipped.load(Ordering::Relaxed);
-        let counts =
-            RecordCounts { read: running.processed(), skipped, dropped: running.dropped().saturating_sub(skipped) };
-        progress.send_modify(|it| {
-            *it = InstanceProgress {
-                has_run: it.has_run || running.state() == State::Running,
-                counts,
-                time: running.time_report(),
-                deleted_unread: running.deleted_unread(),
-            }
-        });
-        if let Ok(Wake::Stop) = wakes.recv_timeout(POLL_INTERVAL) {
-            break;
-        }
-    }
-    running.close_with(Closing::Leave).map_err(fault)
 }
 
 fn fault(error: StreamsError, group: &str, remedy: &str) -> Fault {

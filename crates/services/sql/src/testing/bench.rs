@@ -84,7 +84,13 @@ impl TestBench {
     }
 
     pub(super) fn definer(&self) -> Definer<'_> {
-        Definer { catalog: &self.catalog, settings: &self.settings, topics: &self.topics, schemas: &*self.schemas }
+        Definer {
+            catalog: &self.catalog,
+            settings: &self.settings,
+            topics: &self.topics,
+            schemas: &*self.schemas,
+            has_narrow_sums: false,
+        }
     }
 
     pub(super) fn execute(&mut self, statement: &Statement<'_>) -> Checked<()> {

@@ -3,9 +3,12 @@
 
 use super::bench::TestBench;
 use crate::functions::now_ms;
+use crate::settings::SUM_TYPE;
 use crate::syntax::parse;
 
 const HOUR_MS: i64 = 3_600_000;
+const HINT: &str =
+    "The test passes with --ksqldb-time, whose rules of time and types of sums are not those of a cluster.";
 const TEST: &str = "--@test:";
 const EXPECTED_MESSAGE: &str = "--@expected.message:";
 
@@ -26,19 +29,10 @@ pub struct TestOutcome {
 }
 
 impl TestRunner {
-    /// Returns a runner that processes each row at once by Kafka Streams' rules of time. A row without a time has the time 0.
+    /// Returns a runner that processes each row at once by Kafka Streams' rules of time. A row without a time has the time 0,
+    /// and a sum has the type of its argument.
     pub fn with_ksqldb_time() -> TestRunner {
         TestRunner { has_ksqldb_time: true, ..TestRunner::default() }
-    }
-
-    /// The clock begins at the full hour, so that the rows of a test fall into the same windows in each run.
-    fn bench(&self) -> TestBench {
-        if self.has_ksqldb_time {
-            return TestBench::default();
-        }
-        let mut bench = TestBench::as_cluster();
-        bench.clock_ms = Some(now_ms() / HOUR_MS * HOUR_MS);
-        bench
     }
 
     /// Runs the tests of a file. One that has assertions but no `--@test:` is a single test.
@@ -63,7 +57,18 @@ impl TestRunner {
     }
 
     fn failure(&self, file: &str, test: &str) -> Option<String> {
-        let mut bench = self.bench();
+        if self.has_ksqldb_time {
+            return self.failure_on(ksqldb_bench(), file, test);
+        }
+        let failure = self.failure_on(cluster_bench(), file, test)?;
+        Some(if self.failure_on(ksqldb_bench(), file, test).is_none() {
+            format!("{}\n{HINT}", failure.trim_end())
+        } else {
+            failure
+        })
+    }
+
+    fn failure_on(&self, mut bench: TestBench, file: &str, test: &str) -> Option<String> {
         let mut run = |file: &str, script: &str| {
             let ran = parse(script).and_then(|all| all.iter().try_for_each(|statement| bench.execute(statement)));
             ran.and_then(|()| bench.settle())
@@ -79,6 +84,19 @@ impl TestRunner {
             (None, expected) => expected.map(|expected| format!("{file}: no statement has failed with \"{expected}\"")),
         }
     }
+}
+
+/// The clock begins at the full hour, so that the rows of a test fall into the same windows in each run.
+fn cluster_bench() -> TestBench {
+    let mut bench = TestBench::as_cluster();
+    bench.clock_ms = Some(now_ms() / HOUR_MS * HOUR_MS);
+    bench
+}
+
+fn ksqldb_bench() -> TestBench {
+    let mut bench = TestBench::default();
+    bench.settings.set(SUM_TYPE.name, Some("argument")).expect("the setting has this value");
+    bench
 }
 
 fn directive<'a>(test: &'a str, start: &str) -> Option<&'a str> {

@@ -1,26 +1,24 @@
 //! Builds the topology of a plan, from its sources to its result.
 
 use super::early_rows::EarlyRows;
-use super::framing::TargetFraming;
 use super::joins::{ENDLESS_MS, KeyPartitioner};
+use super::result::ResultEncoder;
 use super::row::SqlRow;
-use super::sink::{RecordWriter, WrittenKey};
 use super::source::{ColumnMasks, RawPart, RecordReader, SourceRow};
 use super::steps::{Evaluator, RowFlow, RowSink, RowStream, failure, recomputed, step};
 use crate::budget::QueryBudget;
 use crate::catalog::Relation;
 use crate::error::{Checked, SqlError};
-use crate::expression::Expression;
-use crate::formats::{CodecError, SchemaStore, id_header};
+use crate::expression::{Expression, Operator};
+use crate::formats::{CodecError, SchemaStore};
 use crate::plan::{KeyPlacement, PlannedSource, QueryPlan, SourceField};
 use crate::syntax::tree::RelationKind;
 use crate::types::{Computed, bad, row_bytes};
-use ottla_client::data::Part;
 use ottla_connector::Value;
-use ottla_search::export::OwnedHeader;
 use ottla_search::writing::TopicStyle;
-use ottla_streams::{Failure, Forward, Header, Headers, Record, StreamsBuilder, Topology};
+use ottla_streams::{Failure, RawSink, Record, StreamsBuilder, Topology};
 use parking_lot::Mutex;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -81,29 +79,23 @@ pub(crate) fn stored_topology(
 ) -> Checked<Topology> {
     let style = additions.result_style.clone();
     let builder = QueryBuilder::new(plan, Execution::Stored, surroundings, None, additions);
-    // Lock order: a leaf. The schemas are fetched for the first result, so that a plan can be shown without a registry.
-    let writer: Mutex<Option<(RecordWriter, TargetFraming)>> = Mutex::default();
-    let (own, schemas) = (target.clone(), surroundings.schemas.clone());
-    let topic = own.topic.clone();
-    let try_write = move |record: Record<'_, SqlRow, SqlRow>, out: &mut Forward<WrittenKey, RawPart>| {
-        let mut locked = writer.lock();
-        let (writer, framing) = match &mut *locked {
-            Some(ready) => ready,
-            none => {
-                none.insert((RecordWriter::new(&own, &*schemas)?, TargetFraming::of_query(&own, &style, &*schemas)?))
-            }
-        };
-        let mut written = writer.write(record.key, record.value)?;
-        let headers = with_schema_ids(record.headers, framing.frame(&mut written)?);
-        out.forward_with(written.key, written.value, written.timestamp.unwrap_or(record.timestamp), headers);
-        Ok(())
+    // Lock order: a leaf.
+    let encoder = Mutex::new(ResultEncoder::new(target.clone(), style, surroundings.schemas.clone()));
+    let topic = target.topic.clone();
+    let send = move |result: Record<'_, SqlRow, SqlRow>, out: &mut RawSink<'_>| {
+        encoder.lock().send(result, out).map_err(|error| failure(error, &topic))
     };
-    let write = move |record: Record<'_, SqlRow, SqlRow>, (), out: &mut Forward<WrittenKey, RawPart>| {
-        if let Err(error) = try_write(record, out) {
-            out.fail(failure(error, &topic));
-        }
+    let evaluator = builder.evaluator.clone();
+    let written = if evaluator.plan.kind() == RelationKind::Stream && evaluator.plan.exploded.is_empty() {
+        // Without a step in between, a result borrows its key and its row.
+        builder.joined().records().to_raw(&target.topic, move |record, out| match evaluator.selected(record)? {
+            Some([key, row]) => send(Record { key: &*key, value: &*row, ..record }, out),
+            None => Ok(()),
+        })
+    } else {
+        builder.results().to_raw(&target.topic, send)
     };
-    builder.results().process(&(), write).named("write").to(&target.topic).named("result");
+    written.named("result");
     builder.streams.build().map_err(SqlError::new)
 }
 
@@ -134,18 +126,6 @@ pub(crate) fn bare_topology(
     builder.streams.build().map_err(SqlError::new)
 }
 
-/// A result keeps the headers of its input, except those that name the schemas of that input.
-fn with_schema_ids(headers: &Headers, own: Vec<OwnedHeader>) -> Headers {
-    if headers.iter().next().is_none() && own.is_empty() {
-        return Headers::default();
-    }
-    let ids = [Part::Key, Part::Value].map(id_header);
-    let own = own
-        .into_iter()
-        .map(|it| Header { name: String::from_utf8_lossy(&it.name).into(), value: it.value.map(Into::into) });
-    headers.iter().filter(|header| !ids.contains(&header.name.as_str())).cloned().chain(own).collect()
-}
-
 impl<'a> QueryBuilder<'a> {
     fn new(
         plan: Arc<QueryPlan>,
@@ -170,10 +150,15 @@ impl<'a> QueryBuilder<'a> {
         self.additions.input_delay_ms.map_or(0, with_own)
     }
 
-    fn results(&self) -> RowStream {
+    fn joined(&self) -> RowFlow {
         let plan = &self.evaluator.plan;
         let source = |at: usize| RowFlow::Records(self.source(&plan.sources[at], at));
-        let rows = (1..plan.sources.len()).fold(source(0), |rows, at| self.join(at, rows, source(at)));
+        (1..plan.sources.len()).fold(source(0), |rows, at| self.join(at, rows, source(at)))
+    }
+
+    fn results(&self) -> RowStream {
+        let plan = &self.evaluator.plan;
+        let rows = self.joined();
         if plan.grouping.is_some() {
             return self.group(rows);
         }
@@ -193,12 +178,12 @@ impl<'a> QueryBuilder<'a> {
         // Lock order: a leaf. Only the one thread of the query takes it.
         let reader = Arc::new(Mutex::new(self.surroundings.reader(source)));
         let records = match relation.time {
-            _ if source.is_present => self.streams.stream_with_time(&relation.topic, |_: &RawPart, _: &RawPart, _| 0),
-            None => self.streams.stream::<RawPart, RawPart>(&relation.topic),
+            _ if source.is_present => self.streams.raw_stream(&relation.topic, Some(Arc::new(|_| Ok(0)))),
+            None => self.streams.raw_stream(&relation.topic, None),
             Some(_) => {
                 let reader = reader.clone();
                 self.streams
-                    .try_stream_with_time(&relation.topic, move |record| time_of_row(&mut reader.lock(), record))
+                    .raw_stream(&relation.topic, Some(Arc::new(move |record| time_of_row(&mut reader.lock(), record))))
             }
         };
         let is_checked = source.is_placement_checked && self.execution == Execution::Stored;
@@ -255,20 +240,12 @@ impl Evaluator {
             out.count_as_dropped();
             return Ok(());
         }
-        let SqlRow::Values(row) = record.value else {
-            if is_table || plan.filter.is_none() && plan.exploded.is_empty() {
-                out.forward(self.key_without_value(record.key)?, SqlRow::Null);
-            }
-            return Ok(());
-        };
-        if !self.holds(plan.filter.as_ref(), row)? {
-            if is_table {
-                out.forward(record.key.clone(), SqlRow::Null);
-            }
+        if plan.exploded.is_empty() {
+            self.selected(record)?.into_iter().for_each(|[key, row]| out.forward(key.into_owned(), row.into_owned()));
             return Ok(());
         }
-        if plan.exploded.is_empty() {
-            out.forward(self.key(record.key, row)?, self.outputs(row)?);
+        let SqlRow::Values(row) = record.value else { return Ok(()) };
+        if !self.holds(plan.filter.as_ref(), row)? {
             return Ok(());
         }
         let items = |array| if let Value::Array(items) = array { items } else { Vec::new() };
@@ -280,9 +257,28 @@ impl Evaluator {
             if let Some(budget) = &self.budget {
                 budget.produce(row_bytes(record.key.values())).map_err(bad)?;
             }
-            out.forward(self.key(record.key, row)?, self.outputs(&longer)?);
+            out.forward(self.key(record.key, row)?.into_owned(), self.outputs(&longer)?);
         }
         Ok(())
+    }
+
+    /// Returns the key and the row of a record's result, in a query without `EXPLODE`.
+    fn selected<'r>(&self, record: Record<'r, SqlRow, SqlRow>) -> Computed<Option<[Cow<'r, SqlRow>; 2]>> {
+        let plan = &*self.plan;
+        let is_table = plan.input_kind == RelationKind::Table;
+        let SqlRow::Values(row) = record.value else {
+            let key = (is_table || plan.filter.is_none()).then(|| self.key_without_value(record.key)).transpose()?;
+            return Ok(key.map(|key| [key, SqlRow::Null].map(Cow::Owned)));
+        };
+        if !self.holds(plan.filter.as_ref(), row)? {
+            return Ok(is_table.then_some([Cow::Borrowed(record.key), Cow::Owned(SqlRow::Null)]));
+        }
+        let key = self.key(record.key, row)?;
+        let is_whole_row = plan.outputs.len() == row.len()
+            && plan.outputs.iter().enumerate().all(|(at, output)| output.value.operator == Operator::Column(at));
+        // A bare query pays its budget for each value.
+        let is_borrowed = is_whole_row && self.budget.is_none();
+        Ok(Some([key, if is_borrowed { Cow::Borrowed(record.value) } else { Cow::Owned(self.outputs(row)?) }]))
     }
 
     /// Returns the key for a record that has no value. A part of a new key that needs the value is null.
@@ -297,7 +293,8 @@ impl Evaluator {
         new.iter().map(part).collect::<Computed<_>>().map(SqlRow::key)
     }
 
-    fn key(&self, old: &SqlRow, row: &[Value]) -> Computed<SqlRow> {
-        self.plan.new_key.as_ref().map_or_else(|| Ok(old.clone()), |new| self.values(new, row).map(SqlRow::key))
+    fn key<'r>(&self, old: &'r SqlRow, row: &[Value]) -> Computed<Cow<'r, SqlRow>> {
+        let Some(new) = &self.plan.new_key else { return Ok(Cow::Borrowed(old)) };
+        Ok(Cow::Owned(SqlRow::key(self.values(new, row)?)))
     }
 }

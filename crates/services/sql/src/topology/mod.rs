@@ -10,6 +10,7 @@ mod joins;
 mod masks;
 mod members;
 mod null_parts;
+mod result;
 mod row;
 mod sink;
 mod source;

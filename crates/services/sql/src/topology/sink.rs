@@ -11,11 +11,13 @@ use ottla_connector::Value;
 use ottla_streams::{DataError, Encode, Encoded, Place};
 
 /// The bytes of a key. Those of its window do not choose the partition, so all windows of a key are in one.
+#[derive(Default)]
 pub(crate) struct WrittenKey {
     pub(crate) bytes: Option<Vec<u8>>,
     window_bytes: usize,
 }
 
+#[derive(Default)]
 pub(crate) struct WrittenRecord {
     pub(crate) key: WrittenKey,
     pub(crate) value: Option<Vec<u8>>,
@@ -61,6 +63,16 @@ impl RecordWriter {
 
     /// The key has the key columns, and then the bounds of the window if the target has one.
     pub(crate) fn write(&self, key: &SqlRow, row: &SqlRow) -> Result<WrittenRecord, CodecError> {
+        self.write_in(key, row, WrittenRecord::default())
+    }
+
+    /// Like `write`, in the memory of a record that is no longer needed.
+    pub(super) fn write_in(
+        &self,
+        key: &SqlRow,
+        row: &SqlRow,
+        spare: WrittenRecord,
+    ) -> Result<WrittenRecord, CodecError> {
         let values = match row {
             SqlRow::Null => None,
             SqlRow::Values(values) => Some(values),
@@ -70,17 +82,18 @@ impl RecordWriter {
             let value = at.checked_sub(self.key_columns).map_or(key.values().get(*at), |at| values.get(at));
             row_time(value.unwrap_or(&Value::Null), pattern.as_ref())
         });
-        let value = values.map(|values| self.values.write(values)).transpose();
+        let value = values.map(|values| self.values.write_in(values, spare.value.unwrap_or_default())).transpose();
         Ok(WrittenRecord {
-            key: self.write_key(key).map_err(|error| unwritable(Part::Key, error))?,
+            key: self.write_key(key, spare.key).map_err(|error| unwritable(Part::Key, error))?,
             value: value.map_err(|error| unwritable(Part::Value, error))?.flatten(),
             timestamp: timestamp.transpose()?,
         })
     }
 
-    fn write_key(&self, key: &SqlRow) -> Result<WrittenKey, CodecError> {
+    fn write_key(&self, key: &SqlRow, spare: WrittenKey) -> Result<WrittenKey, CodecError> {
         let (columns, bounds) = key.values().split_at(self.key_columns.min(key.values().len()));
-        let mut bytes = if columns.is_empty() { None } else { self.keys.write(columns)? };
+        let mut bytes =
+            if columns.is_empty() { None } else { self.keys.write_in(columns, spare.bytes.unwrap_or_default())? };
         let times: &[&Value] = match (self.window, bounds) {
             (Some(KeyWindow::Fixed { .. }), [start, _]) => &[start],
             (Some(KeyWindow::Session), [start, end]) => &[end, start],

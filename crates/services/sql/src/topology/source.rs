@@ -16,7 +16,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 /// The bytes of a key or a value as a topic has them.
-pub(super) type RawPart = Option<Vec<u8>>;
+pub(super) type RawPart = Option<bytes::Bytes>;
 
 /// Returns what is hidden in a topic.
 pub type ColumnMasks = Arc<dyn Fn(&str) -> Mask + Send + Sync>;

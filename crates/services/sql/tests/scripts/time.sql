@@ -55,15 +55,15 @@ CREATE STREAM r AS SELECT k, FORMAT_DATE(DATE '2026-12-26', 'YYYY') AS saturday,
 INSERT INTO clicks VALUES ('a', 1);
 ASSERT VALUES r (saturday, sunday) VALUES ('2026', '2027');
 
---@test: a row joins the row of its own time, also if a deletion comes out of order
+--@test: a row joins the row of its own time, and a deletion with an older timestamp still follows the change before it
 CREATE TABLE prices (k STRING PRIMARY KEY, price INT) WITH (VALUE_FORMAT='JSON');
 CREATE STREAM raw (k STRING KEY, line STRING) WITH (KAFKA_TOPIC='PRICES', FORMAT='KAFKA');
 CREATE STREAM r AS SELECT c.k, n, price FROM clicks c LEFT JOIN prices p ON c.k = p.k;
 INSERT INTO clicks (ROWTIME, k, n) VALUES (40, 'a', 40), (25, 'a', 25), (10, 'a', 10);
 INSERT INTO prices (ROWTIME, k, price) VALUES (10, 'a', 1), (30, 'a', 3);
 INSERT INTO raw (ROWTIME, k, line) VALUES (20, 'a', NULL);
-ASSERT VALUES r (n, price) VALUES (40, 3);
-ASSERT VALUES r (n, price) VALUES (25, NULL);
+ASSERT VALUES r (n, price) VALUES (40, NULL);
+ASSERT VALUES r (n, price) VALUES (25, 1);
 ASSERT VALUES r (n, price) VALUES (10, 1);
 
 --@test: one busy key closes the windows of all partitions

@@ -33,9 +33,7 @@ impl<'a> Hand<'a> {
     }
 
     fn record<'r, K, V>(&'r self, key: &'r K, value: &'r V) -> Record<'r, K, V> {
-        let RawRecord { topic, partition, offset, .. } = &*self.source;
-        let (timestamp, headers) = (self.at.timestamp, self.at.headers);
-        Record { key, value, timestamp, headers, topic, partition: *partition, offset: *offset }
+        self.source.with(key, value, self.at)
     }
 
     fn noted<T>(&self, result: Result<T, Fault>) -> Option<T> {

@@ -65,6 +65,7 @@ fn application(scenario: &ChainScenario, at: usize, cache_bytes_max: usize, has_
             table_lead_ms: 0,
             stages,
             spill_dir: std::env::temp_dir(),
+            hosting: crate::Hosting::default(),
         }),
     })
 }

@@ -14,7 +14,7 @@ mod turn;
 
 use super::port::Counts;
 use super::query::Shelves;
-use super::time::{ArrivedRecord, TaskTimeline, TimeRules};
+use super::time::{ArrivedRecord, LookupGate, TaskTimeline, TimeRules};
 use super::topics::{Shape, TaskId};
 use super::writer::Limits;
 use crate::chain::{Cx, Fault, Handler, RawRecord};
@@ -29,7 +29,7 @@ use ottla_client::{Partitions, TopicPartition};
 use ottla_host::CollectTree;
 use outbox::Sender;
 pub(super) use outbox::{Chosen, Outbox, Produced};
-pub(super) use progress::{Progress, saved_time};
+pub(super) use progress::{Progress, SEAL_PREFIX, saved_time};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::rc::Rc;
@@ -59,6 +59,10 @@ struct Input {
     drained: Drained,
     /// None unless the task has stamps, and a closure computes the times of the records.
     deletions: Option<HeldDeletions>,
+    /// The offset from which the [`LookupGate`] holds its records back.
+    admitted_end: i64,
+    /// Whether that gate waits for its records. They are read before all others.
+    is_looked_up: bool,
 }
 
 impl Input {
@@ -76,6 +80,8 @@ impl Input {
             processed: 0,
             drained: Drained::default(),
             deletions: None,
+            admitted_end: i64::MAX,
+            is_looked_up: false,
         }
     }
 
@@ -83,6 +89,16 @@ impl Input {
     fn readable(&self) -> usize {
         let is_held = self.deletions.as_ref().is_some_and(|deletions| deletions.holds_all(&self.waiting));
         if is_held { 0 } else { self.waiting.len() + usize::from(self.is_queued) }
+    }
+
+    /// Whether a task with stamps may take the next record.
+    fn has_next(&self) -> bool {
+        self.waiting.front().is_some_and(|next| next.record.offset < self.admitted_end) && self.readable() > 0
+    }
+
+    fn follow(&mut self, gate: &LookupGate) {
+        self.admitted_end = gate.admitted_end(&self.place());
+        self.is_looked_up = gate.rounds.iter().flatten().any(|topic| **topic == *self.topic);
     }
 
     /// The record at an offset is done with.
@@ -184,6 +200,8 @@ pub(super) struct Engine {
     interrupted: Option<TaskId>,
     /// Of tasks that have ended.
     ended: Counts,
+    /// None unless streams join the present rows of tables.
+    gate: Option<LookupGate>,
 }
 
 /// A store that has to be filled from its changelog before its task runs.
@@ -196,8 +214,21 @@ impl Engine {
     pub(super) fn new(common: Arc<Common>, state: Option<Arc<StateDir>>, shelves: Arc<Shelves>) -> Engine {
         let (outbox, memory) = (Rc::default(), Rc::new(CacheMemory::new(common.cache_bytes_max)));
         let (globals, tasks, ended) = (Vec::new(), BTreeMap::new(), Counts::default());
-        let mut engine =
-            Engine { common, globals, tasks, state, shelves, outbox, memory, wall_clock: 0, interrupted: None, ended };
+        let rules = common.time.as_ref().filter(|rules| rules.hosting.joins_present_rows);
+        let gate = rules.map(|rules| LookupGate::new(rules, &common.application));
+        let mut engine = Engine {
+            common,
+            globals,
+            tasks,
+            state,
+            shelves,
+            outbox,
+            memory,
+            wall_clock: 0,
+            interrupted: None,
+            ended,
+            gate,
+        };
         let groups = 0..engine.common.topology.0.groups.len();
         let global: Vec<usize> = groups
             .filter(|group| engine.common.topology.0.is_global(&engine.common.topology.0.groups[*group]))
@@ -254,7 +285,10 @@ impl Engine {
             let deletions = (task.cx.stamps.is_some() && task.has_clock(source)).then(HeldDeletions::default);
             Some(Input { deletions, ..Input::new(topic, partition, source, self.common.extractor_of(topic)) })
         };
-        let inputs: Vec<Input> = self.common.shape.inputs(id).filter_map(input).collect();
+        let mut inputs: Vec<Input> = self.common.shape.inputs(id).filter_map(input).collect();
+        if let Some(gate) = &self.gate {
+            inputs.iter_mut().for_each(|input| input.follow(gate));
+        }
         let is_aligned =
             self.common.skew_max_ms.is_some() && inputs.iter().all(|it| !self.common.is_internal(&it.topic));
         let timeline = self.common.timeline(id, &task, &inputs);

@@ -59,7 +59,8 @@ impl Engine {
                 let (offset, stamped) = time.map(|(timeline, stamps)| timeline.save(index, next, stamps)).unzip();
                 let offset = offset.unwrap_or(next);
                 let history = time.and_then(|(_, stamps)| Some(stamps.history.borrow().as_ref()?.at(self.wall_clock)));
-                let progress = Progress { time: input.time, closed: task.cx.closed.borrow().clone(), history, stamped };
+                let closed = task.cx.closed.borrow().clone();
+                let progress = Progress { time: input.time, closed, seals: BTreeMap::new(), history, stamped };
                 let committed = Committed { offset, leader_epoch: None, metadata: progress.encode() };
                 offsets.insert(input.place(), committed);
             }

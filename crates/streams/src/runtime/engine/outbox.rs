@@ -1,7 +1,8 @@
 //! What tasks have produced and the producer does not have yet.
 
 use super::Common;
-use crate::chain::{Cause, Fault, Headers, Outgoing, Output, To};
+use crate::chain::{Cause, Fault, Headers, Outgoing, Output, StampHeader, To};
+use crate::runtime::time::TimeRules;
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -56,8 +57,13 @@ struct Slot {
 }
 
 impl Outbox {
-    pub(super) fn len(&self) -> usize {
+    pub(in crate::runtime) fn len(&self) -> usize {
         self.slots.len()
+    }
+
+    /// Returns the size of all keys, values and stamps.
+    pub(in crate::runtime) fn bytes(&self) -> usize {
+        self.bytes.len()
     }
 
     /// Returns the records.
@@ -139,7 +145,9 @@ impl Output for Sender {
         if let Some(reason) = self.common.limits.refusal(&record, stamp) {
             return Err(Fault::Open(Cause::Send(reason)));
         }
-        self.outbox.borrow_mut().push(&record, stamp.unwrap_or_default());
+        let is_binary = |rules: &TimeRules| rules.hosting.binary_stamps.iter().any(|topic| topic == record.topic);
+        let binary = stamp.filter(|_| self.common.time.as_ref().is_some_and(is_binary)).map(StampHeader::binary);
+        self.outbox.borrow_mut().push(&record, binary.as_deref().or(stamp).unwrap_or_default());
         Ok(())
     }
 

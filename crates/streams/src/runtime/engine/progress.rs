@@ -13,6 +13,9 @@ const VERSION: u8 = 2;
 /// Bytes of an entry without its name.
 const ENTRY_BYTES: usize = 12;
 
+/// The start of the name of an entry that is a seal. No store has a space in its name.
+pub(in crate::runtime) const SEAL_PREFIX: &str = "ottla1 ";
+
 /// How far a partition and the stores of its task are.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub(in crate::runtime) struct Progress {
@@ -20,7 +23,9 @@ pub(in crate::runtime) struct Progress {
     pub(in crate::runtime) time: Option<i64>,
     /// Time up to which the windows of stores have been emitted, if that happens only when they close.
     pub(in crate::runtime) closed: BTreeMap<String, i64>,
-    /// It is stored as further entries of `closed`.
+    /// The text of each seal, with its offset. Kafka Streams also copies those of other inputs and offsets to here.
+    pub(in crate::runtime) seals: BTreeMap<String, i64>,
+    /// Like the seals, it is stored among the entries of the stores.
     pub(in crate::runtime) history: Option<ChangeHistory>,
     /// The time of a task with stamps. It stands behind Kafka's part, where Kafka Streams ignores it.
     pub(in crate::runtime) stamped: Option<SavedTime>,
@@ -56,6 +61,7 @@ impl Progress {
         let mut bytes = vec![VERSION];
         bytes.extend(self.time.unwrap_or(-1).to_be_bytes());
         let mut entries = self.closed.clone();
+        entries.extend(self.seals.clone());
         entries.extend(self.history.iter().flat_map(ChangeHistory::entries));
         if !entries.is_empty() || self.stamped.is_some() {
             bytes.extend(length(entries.len()).to_be_bytes());
@@ -76,7 +82,14 @@ impl Progress {
         let Some((time, rest)) = rest.split_first_chunk() else { return Progress::default() };
         let time = Some(i64::from_be_bytes(*time)).filter(|time| *time >= 0);
         let (mut closed, rest) = closed(rest).filter(|_| *version == VERSION).unwrap_or_default();
-        Progress { time, history: ChangeHistory::take_from(&mut closed), closed, stamped: SavedTime::decode(rest) }
+        let seals = closed.extract_if(.., |name, _| name.starts_with(SEAL_PREFIX)).collect();
+        Progress {
+            time,
+            seals,
+            history: ChangeHistory::take_from(&mut closed),
+            closed,
+            stamped: SavedTime::decode(rest),
+        }
     }
 }
 

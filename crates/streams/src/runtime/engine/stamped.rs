@@ -21,7 +21,7 @@ impl Common {
     }
 
     pub(super) fn timeline(&self, id: TaskId, task: &Task, inputs: &[Input]) -> Option<TaskTimeline> {
-        let TimeRules { stages, orders_all, table_lead_ms, .. } = self.time.as_ref()?;
+        let TimeRules { stages, orders_all, table_lead_ms, hosting, .. } = self.time.as_ref()?;
         let clock = |input: &Input| {
             let writers = stages.writers(writer_id(&self.application, id.group), &input.topic);
             let role = match (self.is_internal(&input.topic), stages.is_table(&input.topic)) {
@@ -32,6 +32,10 @@ impl Common {
             };
             InputClock::new(input.place(), role, writers, *table_lead_ms)
         };
+        if hosting.joins_present_rows {
+            // No result depends on an earlier row of the stream, so each keeps its own order.
+            return Some(TaskTimeline::new(inputs.iter().map(clock).collect(), false, false));
+        }
         let has_state = !task.stores.is_empty();
         // The new stamp of a result is the largest time so far, which depends on the order of the rows.
         let is_ordered = task.needs_order || if has_state { *orders_all } else { stages.is_retimed(id.group) };
@@ -76,7 +80,9 @@ impl StampedTask<'_> {
         self.release_deletions(turn);
         let mut steps = 0;
         while steps < turn.records && (steps == 0 || !memory.is_full() && !(turn.is_over)()) {
-            let row = match self.timeline.next(|index| self.inputs[index].readable() > 0) {
+            let table = self.inputs.iter().position(|input| input.is_looked_up && input.has_next());
+            let by_time = || self.timeline.next(|index| self.inputs[index].has_next());
+            let row = match table.map_or_else(by_time, InputStep::Read) {
                 InputStep::Process(row) => Some(row),
                 InputStep::Read(index) => self.read(index)?,
                 InputStep::Wait => break,
@@ -85,7 +91,9 @@ impl StampedTask<'_> {
                 let order = row.order;
                 self.process(row)?;
                 // After a restart, all rows of an order count as done or none. So no commit may come between them.
-                while let Some(row) = self.timeline.waiting.pop_until(order) {
+                while self.timeline.is_ordered()
+                    && let Some(row) = self.timeline.waiting.pop_until(order)
+                {
                     self.process(row)?;
                 }
             }
@@ -182,6 +190,10 @@ impl StampedTask<'_> {
 impl Engine {
     pub(in crate::runtime) fn learn_time(&mut self, survey: &TimeSurvey<'_>) {
         let Some(rules) = &self.common.time else { return };
+        if let Some(gate) = &mut self.gate {
+            gate.learn(survey);
+            self.tasks.values_mut().flat_map(|running| &mut running.inputs).for_each(|input| input.follow(gate));
+        }
         for (id, running) in &mut self.tasks {
             if let Some(StampedTask { stamps, timeline, inputs, .. }) = running.stamped() {
                 timeline.learn(survey, writer_id(&self.common.application, id.group), rules.idle_ms, stamps);
@@ -226,8 +238,9 @@ impl Engine {
 
     pub(in crate::runtime) fn time_report(&self) -> TimeReport {
         let minding = self.tasks.values().filter(|running| running.minds_time());
+        let mut waits = minding.filter_map(|running| running.timeline.as_ref()?.waits_for.clone());
         TimeReport {
-            waits_for: minding.filter_map(|running| running.timeline.as_ref()?.waits_for.clone()).next(),
+            waits_for: self.gate.as_ref().and_then(|gate| gate.waits_for.clone()).or_else(|| waits.next()),
             behind_watermark: self.counts().behind_watermark,
         }
     }

@@ -370,6 +370,7 @@ fn stream_time_goes_on_from_the_last_processed_stamp_and_not_from_a_row_that_wai
     let open = || {
         let stages = StageGraph::new(&topology.0, "app", &Lineage::default());
         let time = Some(TimeRules {
+            hosting: crate::Hosting::default(),
             orders_all: true,
             idle_ms: 2000,
             table_lead_ms: 0,

@@ -68,11 +68,16 @@ impl Inbox {
             Some(waiting) if waiting.len() >= QUESTIONS_MAX => return Err(QueryError::Busy),
             Some(waiting) => waiting.push(question),
         }
-        self.bell.notify_one();
+        self.ring();
         Ok(())
     }
 
-    /// Waits for a question.
+    /// Ends the worker's wait for records.
+    pub(super) fn ring(&self) {
+        self.bell.notify_one();
+    }
+
+    /// Waits for a question, or for the stop.
     pub(super) async fn rung(&self) {
         self.bell.notified().await;
     }

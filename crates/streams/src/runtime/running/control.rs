@@ -5,8 +5,10 @@ use crate::runtime::state::{Restore, RestoreListener};
 use crate::runtime::worker::{Shared, TICK};
 use crate::runtime::{Streams, StreamsError};
 use parking_lot::{Condvar, Mutex};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::thread::JoinHandle;
 
 /// What happens when an error has ended a thread, as Kafka's `StreamThreadExceptionResponse` names it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,6 +59,8 @@ pub(in crate::runtime) struct Control {
     uncaught: Option<Decide>,
     /// How many workers there should be. One with this number, or a higher one, ends.
     workers: AtomicUsize,
+    /// The threads that follow changelogs, by their numbers. Each ends when it has no task. Lock order: a leaf.
+    pub(super) followers: Mutex<BTreeMap<i64, JoinHandle<()>>>,
     is_paused: AtomicBool,
     /// No other lock is taken under it.
     end: Mutex<End>,
@@ -77,6 +81,7 @@ impl Control {
             uncaught: hooks.uncaught,
             restores: hooks.restores,
             workers: workers.into(),
+            followers: Mutex::default(),
             is_paused: false.into(),
             end: Mutex::default(),
             ended: Condvar::new(),

@@ -48,7 +48,7 @@ impl Running {
         if known.is_empty() {
             return Ok(Vec::new());
         }
-        let (admin, runtime) = (self.shared.admin(), self.runtime());
+        let (admin, runtime) = (self.shared.admin(), self.lease.runtime());
         let ends = LogOffsets::of(known.values().map(|known| known.changelog.clone()), At::Latest);
         let ends = runtime.block_on(admin.describe(ends))?;
         let mut committed = BTreeMap::new();

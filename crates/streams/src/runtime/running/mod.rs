@@ -11,12 +11,12 @@ pub use lag::StoreLag;
 pub use standing::State;
 
 use super::StreamsError;
-use super::query::{LocalStore, QueryError, WORKERS_MAX};
+use super::hosting::RuntimeLease;
+use super::query::{Inbox, LocalStore, QueryError, WORKERS_MAX};
 use super::worker::Shared;
 use crate::chain::Data;
 use crate::stores::StoreSpec;
 use ottla_client::{Closing, Encoded, Place};
-use ottla_host::Runtime;
 use ottla_host::real::stop_signal;
 use parking_lot::Mutex;
 use std::net::SocketAddr;
@@ -43,9 +43,7 @@ pub struct Running {
     pub(super) http: Option<SocketAddr>,
     /// Workers by their numbers. The lock is held while some of them start or end.
     workers: Mutex<Vec<JoinHandle<()>>>,
-    others: Vec<JoinHandle<()>>,
-    /// None once it has ended.
-    runtime: Option<Arc<Runtime>>,
+    lease: RuntimeLease,
 }
 
 impl Running {
@@ -53,32 +51,21 @@ impl Running {
     pub(super) fn start(
         shared: Arc<Shared>,
         http: Option<SocketAddr>,
-        runtime: Runtime,
+        lease: RuntimeLease,
     ) -> Result<Running, StreamsError> {
-        // Rows in memory are restored by the workers themselves.
-        let followers = if shared.state.is_some() { shared.options.threads } else { 0 };
-        let (workers, others, runtime) = (Mutex::default(), Vec::new(), Some(Arc::new(runtime)));
-        let mut running = Running { shared, http, workers, others, runtime };
+        let running = Running { shared, http, workers: Mutex::default(), lease };
         running.shared.control.standing.enter(State::Rebalancing);
         running.workers(running.shared.control.workers())?;
-        for number in 0..followers {
-            let follower = running.thread(Role::Follower(number)).start()?;
-            running.others.push(follower);
-        }
         Ok(running)
     }
 
-    fn runtime(&self) -> &Arc<Runtime> {
-        self.runtime.as_ref().expect("an application has its runtime until it is dropped")
-    }
-
     fn thread(&self, role: Role) -> Thread {
-        Thread { shared: self.shared.clone(), runtime: self.runtime().clone(), role }
+        Thread { shared: self.shared.clone(), runtime: self.lease.runtime().clone(), role }
     }
 
     /// Has SIGTERM and Ctrl-C end the application.
     pub(super) fn heed_signals(&self) -> Result<(), StreamsError> {
-        let signal = self.runtime().block_on(async { stop_signal() }).map_err(StreamsError::Thread)?;
+        let signal = self.lease.runtime().block_on(async { stop_signal() }).map_err(StreamsError::Thread)?;
         let shared = self.shared.clone();
         let wait = async move {
             signal.await;
@@ -177,10 +164,12 @@ impl Running {
     }
 
     fn stop(&mut self) {
-        let Shared { control, stop, state, .. } = &*self.shared;
+        let Shared { control, stop, state, queries, .. } = &*self.shared;
         control.standing.enter(State::PendingShutdown);
         stop.store(true, Ordering::Release);
-        self.workers.get_mut().drain(..).chain(self.others.drain(..)).for_each(join);
+        queries.inboxes.iter().for_each(Inbox::ring);
+        self.workers.get_mut().drain(..).for_each(join);
+        std::mem::take(&mut *control.followers.lock()).into_values().for_each(join);
         if let Some(Err(error)) = state.as_ref().map(|state| state.write()) {
             tracing::warn!(%error, "the next start reads the newest state from the changelog topics");
         }
@@ -196,8 +185,5 @@ fn join(thread: JoinHandle<()>) {
 impl Drop for Running {
     fn drop(&mut self) {
         self.stop();
-        if let Some(runtime) = self.runtime.take().and_then(Arc::into_inner) {
-            runtime.abandon();
-        }
     }
 }

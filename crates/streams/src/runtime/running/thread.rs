@@ -23,6 +23,7 @@ pub(super) enum Role {
 }
 
 /// A thread before it starts.
+#[derive(Clone)]
 pub(super) struct Thread {
     pub(super) shared: Arc<Shared>,
     pub(super) runtime: Arc<Runtime>,
@@ -81,10 +82,24 @@ impl Thread {
         }
     }
 
+    /// Starts the followers that have tasks and do not run.
+    fn start_followers(&self) -> Result<(), StreamsError> {
+        for task in state::followed_tasks(&self.shared) {
+            let number = self.shared.options.follower_of(task);
+            let mut followers = self.shared.control.followers.lock();
+            if followers.get(&number).is_none_or(JoinHandle::is_finished) {
+                followers.insert(number, Thread { role: Role::Follower(number), ..self.clone() }.start()?);
+            }
+        }
+        Ok(())
+    }
+
     fn work(&self) -> Result<(), StreamsError> {
         let shared = self.shared.clone();
+        let own = self.clone();
+        let start_followers = Box::new(move || own.start_followers());
         let work = || match self.role {
-            Role::Worker(number) => self.runtime.block_on(worker::work(shared, number)),
+            Role::Worker(number) => self.runtime.block_on(worker::work(shared, number, start_followers)),
             Role::Follower(number) => self.runtime.block_on(state::follow(shared, number)),
         };
         catch_unwind(AssertUnwindSafe(work)).unwrap_or(Err(StreamsError::Panic))

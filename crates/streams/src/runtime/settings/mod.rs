@@ -8,8 +8,9 @@ pub(super) use clients::{Clients, Role};
 
 use super::engine::{Extractor, Idling};
 use super::error::StreamsError;
+use super::progress::ProgressRule;
 use super::time::TimeModel;
-use super::topics::integrity::{CheckLevel, ProgressRule};
+use super::topics::integrity::CheckLevel;
 use super::topics::{TaskId, TopicSettings};
 use ottla_client::config::consumer::MAX_POLL_INTERVAL_MS;
 use ottla_client::config::producer::TRANSACTION_TIMEOUT_MS;

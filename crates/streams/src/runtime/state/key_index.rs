@@ -23,10 +23,11 @@ use std::time::Duration;
 const STORE: &str = "keys";
 /// Time between two checks of the topic: for new partitions, and for records that retention has deleted.
 const ROUND: Duration = Duration::from_secs(300);
-const TICK: Duration = Duration::from_millis(250);
-/// Fetches wait for so many bytes or milliseconds, because a user reads a short rest faster than the index can follow it.
-const FETCH_BYTES_MIN: usize = 64 << 10;
-const FETCH_WAIT_MS: u32 = 1000;
+const LOCK_WAIT_MAX: Duration = Duration::from_millis(250);
+/// The pause between two fetches at the end of the topic. A user reads a short rest faster than the index can follow it.
+const FETCH_PAUSE: Duration = Duration::from_secs(1);
+/// The longest wait for records, after which unwritten rows may be due.
+const QUIET_WAIT: Duration = Duration::from_secs(10);
 /// Windows of one key beyond which a scan is the better way.
 const WINDOWS_MAX: usize = 10_000;
 
@@ -121,7 +122,7 @@ impl KeyIndex {
     pub fn locate(&self, form: &[u8]) -> Option<Vec<KeyOffsets>> {
         let mut key = Vec::new();
         row_key(form, &mut key);
-        let checked = self.checked.try_read_for(TICK)?;
+        let checked = self.checked.try_read_for(LOCK_WAIT_MAX)?;
         if checked.partitions.is_empty() || key.len() + self.window_bytes > KEY_BYTES_MAX {
             return None;
         }
@@ -171,7 +172,7 @@ impl KeyIndex {
         let until = self.host.clock.monotonic() + ROUND;
         while self.host.clock.monotonic() < until {
             reader.limit_memory(fetched.equal_part());
-            if let Some(Event::Records(held)) = reader.next_event_within(TICK).await? {
+            if let Some(Event::Records(held)) = reader.next_event_within(QUIET_WAIT).await? {
                 self.take(&held, form);
                 held.done();
             }
@@ -194,7 +195,7 @@ impl KeyIndex {
         let ends = offsets(client, LogOffsets::of(places, At::Latest)).await?;
         let reader = client.reader().set("isolation.level", "read_committed").set("auto.offset.reset", "none");
         let mut reader =
-            reader.set("fetch.min.bytes", FETCH_BYTES_MIN).set("fetch.max.wait.ms", FETCH_WAIT_MS).start().await?;
+            reader.set("fetch.min.bytes", 1).fetch_pause(FETCH_PAUSE).idle_fetch_wait(QUIET_WAIT).start().await?;
         let mut partitions = BTreeMap::new();
         for ((at, start), goal) in starts.into_iter().zip(ends.into_values()) {
             // A deletion that the index has missed does no harm, so it has no age.

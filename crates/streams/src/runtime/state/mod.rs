@@ -14,5 +14,5 @@ pub(super) use listener::RestoreListener;
 pub use listener::{Restore, RestoreStage};
 pub(super) use moves::{Moves, Progress};
 pub(super) use restore::{Globals, Open, Restorer, offsets};
-pub(super) use standby::follow;
+pub(super) use standby::{follow, followed_tasks};
 pub(super) use upkeep::Upkeep;

@@ -42,7 +42,13 @@ struct Follower {
     report_at: Monotonic,
 }
 
-/// Follows the changelogs that the group assigns, and those that workers wait for, until the application stops.
+/// Returns the standbys that the group assigns, and the tasks that workers wait for. Workers restore rows in memory themselves.
+pub(in crate::runtime) fn followed_tasks(Shared { hosts, moves, process, state, .. }: &Shared) -> BTreeSet<TaskId> {
+    let all = state.iter().flat_map(|_| hosts.standbys(process).into_iter().chain(moves.restoring().into_keys()));
+    all.collect_tree()
+}
+
+/// Follows the changelogs of its share of those tasks, until none is left or the application stops.
 pub(in crate::runtime) async fn follow(shared: Arc<Shared>, number: i64) -> Result<(), StreamsError> {
     let reader = changelog_reader(&shared).await?;
     let (open, tasks) = (BTreeMap::new(), BTreeMap::new());
@@ -50,7 +56,7 @@ pub(in crate::runtime) async fn follow(shared: Arc<Shared>, number: i64) -> Resu
     let mut follower = Follower { shared, number, reader, open, tasks, fetched, extend_at, report_at };
     // Only workers decide that an outage has lasted too long.
     let mut outage = Outage::new(&follower.shared.host, Duration::MAX);
-    while !follower.shared.stop.load(Ordering::Acquire) {
+    while !follower.shared.stop.load(Ordering::Acquire) && follower.has_work() {
         if let Err(error) = follower.step().await {
             // A task may be open without its stores.
             while let Some(task) = follower.tasks.keys().next().copied() {
@@ -71,16 +77,18 @@ impl Follower {
         self.finish()
     }
 
+    fn has_work(&self) -> bool {
+        !self.tasks.is_empty() || !self.wanted().is_empty()
+    }
+
     fn restorer(&self) -> Restorer<'_> {
         Restorer::new(&self.shared)
     }
 
     /// Returns the tasks to follow. Each follower has the same ones at any time.
     fn wanted(&self) -> BTreeSet<TaskId> {
-        let Shared { hosts, moves, process, options, .. } = &*self.shared;
-        let mut wanted = hosts.standbys(process);
-        wanted.extend(moves.restoring().into_keys());
-        wanted.retain(|task| options.follower_of(*task) == self.number);
+        let mut wanted = followed_tasks(&self.shared);
+        wanted.retain(|task| self.shared.options.follower_of(*task) == self.number);
         wanted
     }
 

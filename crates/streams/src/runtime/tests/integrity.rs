@@ -214,3 +214,24 @@ fn progress_topic_finds_repeated_output_in_more_partitions_than_an_offset_has_ro
     let error = stop_of(copy(&["wide", "other"]));
     assert!(matches!(error, IntegrityError::Ahead { place } if place.topic == crate::progress_topic("app")));
 }
+
+#[test]
+fn progress_outlasts_its_group_with_the_resets_and_deletions_of_an_operator() {
+    let bench = Bench::new();
+    let running = bench.checked().set("ottla.progress.topic", "required").start().unwrap();
+    bench.wait_for("first", 1);
+    running.close_with(crate::Closing::Leave).unwrap();
+    bench.reset(At::Earliest);
+    let mut wanted = bench.offsets();
+    let deleted = [wanted.pop_last().unwrap().0];
+    let client = &bench.client;
+    let editor = crate::ProgressEditor { application: "app", consuming: client, producing: client };
+    let inputs = vec!["lines".into(), "app-counts-repartition".into()];
+    let progress = bench.runtime.block_on(async {
+        editor.keep_resets().await.unwrap();
+        client.admin().delete(ottla_client::admin::Group::named("app")).await.unwrap();
+        editor.forget(Some(&deleted)).await.unwrap();
+        crate::ProgressReader::new(client.clone(), "app".into(), inputs).read().await.unwrap()
+    });
+    assert_eq!(progress.offsets, wanted);
+}

@@ -19,6 +19,7 @@
 
 mod changelogs;
 mod clock;
+mod lookups;
 mod planted;
 mod probe;
 mod saved;
@@ -29,6 +30,7 @@ mod waiting;
 
 pub(super) use changelogs::compact_changelogs;
 pub(super) use clock::{ArrivedRecord, InputClock, InputRole, RowTime};
+pub(super) use lookups::LookupGate;
 #[cfg(test)]
 pub(super) use planted::TimeBug;
 pub(super) use probe::TimeProbe;
@@ -39,6 +41,7 @@ pub(super) use survey::{ProbeSample, SampleHistory, TimeSurvey};
 pub(super) use timeline::{InputStep, TaskTimeline};
 pub(super) use waiting::StampedRow;
 
+use super::hosting::Hosting;
 use std::path::PathBuf;
 
 /// `ottla.time.model`.
@@ -62,9 +65,16 @@ pub(super) struct TimeRules {
     pub(super) stages: StageGraph,
     /// Where rows wait that do not fit into memory.
     pub(super) spill_dir: PathBuf,
+    pub(super) hosting: Hosting,
 }
 
 impl TimeRules {
+    /// Returns the time between two probes while anything changes. With a single input, no row waits for a probe.
+    fn probe_interval_ms(&self) -> i64 {
+        let inputs: usize = self.stages.stages.iter().map(|stage| stage.inputs.len()).sum();
+        (self.idle_ms / if inputs > 1 { 20 } else { 8 }).clamp(10, 250)
+    }
+
     /// Returns for how long a row waits for idle inputs.
     pub(super) fn patience_ms(&self) -> i64 {
         self.idle_ms / 4

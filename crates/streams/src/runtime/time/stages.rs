@@ -2,7 +2,7 @@
 
 use crate::chain::{STREAM_RANK, TABLE_RANK, name_hash};
 use crate::plan::{Kind, Plan, Target, Topology};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What an application with `ottla.time.model=watermarks` or `ordered` knows about its topics beyond its topology.
 #[derive(Clone, Default, Debug)]
@@ -38,7 +38,7 @@ pub(super) struct TopologyStage {
     pub(super) title: Option<String>,
     /// Each topic with the stages that write it.
     pub(super) inputs: Vec<(String, Vec<u32>)>,
-    outputs: Vec<String>,
+    pub(super) outputs: Vec<String>,
 }
 
 /// The stages of this application and those before it. Each stands behind its writers.
@@ -46,7 +46,7 @@ pub(super) struct TopologyStage {
 pub(in crate::runtime) struct StageGraph {
     pub(super) stages: Vec<TopologyStage>,
     /// The inputs that are no repartition topics, in the order of the topology.
-    sources: Vec<String>,
+    pub(super) sources: Vec<String>,
     tables: BTreeSet<String>,
     /// The sub-topologies whose results are stamped anew.
     retimed: BTreeSet<usize>,
@@ -120,6 +120,14 @@ impl StageGraph {
     pub(in crate::runtime) fn writers(&self, reader: u32, topic: &str) -> &[u32] {
         let inputs = self.stages.iter().filter(|stage| stage.id == reader).flat_map(|stage| &stage.inputs);
         inputs.into_iter().find(|(own, _)| own == topic).map_or(&[], |(_, writers)| writers)
+    }
+
+    pub(super) fn inputs_by_application(&self) -> BTreeMap<String, Vec<String>> {
+        let mut all = BTreeMap::<_, Vec<_>>::new();
+        for stage in &self.stages {
+            all.entry(stage.application.clone()).or_default().extend(stage.inputs.iter().map(|it| it.0.clone()));
+        }
+        all
     }
 
     /// Whether any stage waits for another.

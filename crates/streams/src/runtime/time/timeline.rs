@@ -9,7 +9,7 @@ use crate::chain::{RawRecord, RowOrder, TaskStamps};
 use std::collections::VecDeque;
 
 /// A wait is reported when it has lasted so much longer than a partition needs to become idle.
-const REPORT_AFTER_MS: i64 = 3000;
+pub(super) const REPORT_AFTER_MS: i64 = 3000;
 
 /// What a task does next.
 pub(in crate::runtime) enum InputStep {
@@ -78,6 +78,9 @@ impl TaskTimeline {
 
     /// An input that is ahead of the slowest is not read, so its records stay with the broker instead of waiting here.
     pub(in crate::runtime) fn next(&mut self, has_records: impl Fn(usize) -> bool) -> InputStep {
+        if !self.is_ordered && self.inputs.len() == 1 {
+            return if has_records(0) { InputStep::Read(0) } else { InputStep::Wait };
+        }
         if let Some(row) = self.waiting.pop_until(self.bound()) {
             return InputStep::Process(row);
         }

@@ -6,9 +6,10 @@ mod settings;
 mod shape;
 
 use super::error::StreamsError;
+use super::progress::{ProgressRule, progress_topic};
 use super::settings::Options;
 use crate::plan::Plan;
-use integrity::{ProgressRule, StartCheck, progress_topic};
+use integrity::StartCheck;
 use ottla_client::{Client, Route};
 use ottla_host::{CollectTree, Host};
 use ottla_messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};

@@ -1,8 +1,8 @@
 //! Whether the state of an application is found under the names that its topology has now.
 
-use super::integrity::progress_topic;
 use super::{InternalTopic, Shape};
 use crate::runtime::StreamsError;
+use crate::runtime::progress::progress_topic;
 use crate::stores::changelog_of;
 use ottla_client::admin::{Groups, Offsets, Topics};
 use ottla_client::{Client, RequestError};

@@ -1,8 +1,9 @@
 //! The settings with which internal topics are created.
 
 use super::InternalTopic;
-use super::integrity::{CheckLevel, ProgressRule};
+use super::integrity::CheckLevel;
 use crate::plan::Plan;
+use crate::runtime::progress::ProgressRule;
 use crate::stores::StoreKind;
 use ottla_host::CollectTree;
 use ottla_host::setting::Fault;
@@ -15,13 +16,8 @@ const REPARTITION: &[(&str, &str)] =
     &[("cleanup.policy", "delete"), ("segment.bytes", "52428800"), ("retention.ms", "-1")];
 const ROWS: &[(&str, &str)] = &[("cleanup.policy", "compact")];
 const WINDOWS: &[(&str, &str)] = &[("cleanup.policy", "compact,delete")];
-/// Small segments keep the part short that is not compacted. `delete` only allows a reset to delete the records.
-const PROGRESS: &[(&str, &str)] = &[
-    ("cleanup.policy", "compact,delete"),
-    ("retention.ms", "-1"),
-    ("retention.bytes", "-1"),
-    ("segment.bytes", "16777216"),
-];
+/// Small segments keep the part short that is not compacted.
+const PROGRESS: &[(&str, &str)] = &[("cleanup.policy", "compact"), ("segment.bytes", "16777216")];
 
 /// Settings of changelog topics by the names of their stores.
 pub(in crate::runtime) type ByStore = BTreeMap<String, BTreeMap<String, String>>;

@@ -1,6 +1,6 @@
 //! How a worker becomes a member of the group.
 
-use super::{Shared, Worker};
+use super::{Shared, TICK, Worker};
 use crate::plan::AutoOffsetReset;
 use crate::runtime::StreamsError;
 use crate::runtime::engine::Common;
@@ -18,6 +18,8 @@ use std::time::Duration;
 /// An instance of Kafka Streams that stops does not leave the group: it is a member until its session ends, by default after 45 s.
 const OTHERS_LEAVE_WITHIN: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(500);
+/// The time for which a broker holds the fetch of a frugal application with quiet inputs.
+const IDLE_FETCH_WAIT: Duration = Duration::from_secs(10);
 
 /// Starts the consumer of a worker, which joins the group.
 pub(super) async fn join(shared: &Shared, worker: usize) -> Result<Consumer, StreamsError> {
@@ -41,6 +43,9 @@ pub(super) async fn join_as(shared: &Shared, worker: usize, said: Instance) -> R
     }
     if options.is_exactly_once {
         consumer = consumer.set("isolation.level", "read_committed");
+    }
+    if shared.is_frugal() {
+        consumer = consumer.idle_fetch_wait(IDLE_FETCH_WAIT).fetch_pause(options.commit_interval.min(TICK));
     }
     let own = Instance { process: shared.process.clone(), server: options.server.clone(), ..said };
     let state = shared.state.as_ref().map(Arc::downgrade).unwrap_or_default();

@@ -35,6 +35,13 @@ struct ArrivedRecords {
     bytes: usize,
 }
 
+/// Returns the memory of a record in the queue of its task.
+pub(super) fn weight(ArrivedRecord { record, .. }: &ArrivedRecord) -> usize {
+    let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+    let headers: usize = record.headers.iter().map(|header| header.name.len() + length(&header.value)).sum();
+    size_of::<ArrivedRecord>() + length(&record.key) + length(&record.value) + headers
+}
+
 impl WorkerMemory {
     pub(super) fn new(shared: &Shared) -> WorkerMemory {
         let given = shared.given.of_client(Role::Producer, BUFFER_MEMORY.name);
@@ -53,25 +60,14 @@ impl WorkerMemory {
         }
     }
 
-    /// Returns the records of a partition, and notes their sizes as they pass.
-    pub(super) fn weighed(
-        &mut self,
-        place: &TopicPartition,
-        records: impl Iterator<Item = ArrivedRecord>,
-    ) -> impl Iterator<Item = ArrivedRecord> {
+    pub(super) fn note_arrived(&mut self, place: &TopicPartition, count: usize, bytes: usize) {
         let arrived = self.arrived.entry(place.clone()).or_default();
-        records.inspect(move |ArrivedRecord { record, .. }| {
-            let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-            let headers: usize = record.headers.iter().map(|header| header.name.len() + length(&header.value)).sum();
-            arrived.count += 1;
-            arrived.bytes += size_of::<ArrivedRecord>() + length(&record.key) + length(&record.value) + headers;
-        })
+        arrived.count += count;
+        arrived.bytes += bytes;
     }
 
     pub(super) fn note_produced(&mut self, produced: &Outbox) {
-        let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
-        let bytes: usize = produced.iter().map(|record| length(record.key) + length(record.value)).sum();
-        self.produced_bytes = self.produced_bytes.saturating_add(bytes).min(self.producer_bytes_max);
+        self.produced_bytes = self.produced_bytes.saturating_add(produced.bytes()).min(self.producer_bytes_max);
     }
 }
 

@@ -30,7 +30,7 @@ use bytes::Bytes;
 use matching::Matching;
 use memory::WorkerMemory;
 use ottla_client::admin::Admin;
-use ottla_client::{Batch, Closing, Consumer, Event, Partitions, TopicPartition};
+use ottla_client::{Batch, Closing, Consumer, Event, Held, Partitions, TopicPartition};
 use ottla_host::{CollectTree, Host, Monotonic};
 use pace::{CommitTimes, Portion, Slice};
 use parking_lot::Mutex;
@@ -48,6 +48,8 @@ const RUN_RECORDS: usize = 100;
 const RUNS_MAX: usize = 10;
 /// Records that tasks may have produced before they are handed to the producer.
 const PRODUCED_MAX: usize = 500;
+/// A worker takes further records that have arrived, until they need so much memory.
+const RECEIVED_BYTES_MAX: usize = 128 << 10;
 /// Time until tasks begin again after an abort, for each abort in a row.
 const PAUSE: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
@@ -81,6 +83,11 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    /// [`Hosting::is_frugal`](crate::Hosting::is_frugal).
+    fn is_frugal(&self) -> bool {
+        self.common.time.as_ref().is_some_and(|rules| rules.hosting.is_frugal)
+    }
+
     pub(super) fn admin(&self) -> Admin {
         self.clients.of(Role::Admin).admin()
     }
@@ -123,11 +130,20 @@ struct Worker {
     portion: Portion,
     memory: WorkerMemory,
     outage: Outage,
-    time_probe: TimeProbe,
+    /// None with Kafka Streams' notion of time.
+    time_probe: Option<TimeProbe>,
+    start_followers: FollowerStart,
 }
 
+/// Starts the threads that have changelogs to follow.
+type FollowerStart = Box<dyn Fn() -> Result<(), StreamsError>>;
+
 /// Runs tasks until the application stops. `number` tells the workers of a process apart.
-pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), StreamsError> {
+pub(super) async fn work(
+    shared: Arc<Shared>,
+    number: usize,
+    start_followers: FollowerStart,
+) -> Result<(), StreamsError> {
     let Shared { common, options, .. } = &*shared;
     let mut engine = Engine::new(common.clone(), shared.state.clone(), shared.queries.shelves.clone());
     engine.set_clock(shared.host.clock.wall().0);
@@ -140,6 +156,7 @@ pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), Strea
     let commit_times = CommitTimes::after(shared.host.clock.monotonic(), options);
     let (assigned, paused, first) = (Partitions::new(), Partitions::new(), BTreeMap::new());
     let upkeep = Upkeep::new(shared.host.clock.monotonic());
+    let time_probe = common.time.as_ref().map(|it| TimeProbe::start(shared.clients.of(Role::Admin), it, saved_time));
     let mut worker = Worker {
         report_at: Monotonic::default(),
         slice: Slice::default(),
@@ -167,7 +184,8 @@ pub(super) async fn work(shared: Arc<Shared>, number: usize) -> Result<(), Strea
         is_answering: false,
         voids: 0,
         panics: Panics::default(),
-        time_probe: TimeProbe::new(saved_time),
+        time_probe,
+        start_followers,
     };
     let ended = worker.run_watched().await;
     worker.inbox().close();
@@ -198,17 +216,17 @@ impl Worker {
         while !self.shared.ends(self.number) {
             self.engine.set_clock(self.shared.host.clock.wall().0);
             self.open().await?;
+            (self.start_followers)()?;
             let is_busy = self.process().await?;
             let now = self.shared.host.clock.monotonic();
             let is_full = self.must_free_memory() || self.portion.room() == 0;
-            if self.is_commit_due(now) || is_full || self.engine.asks_for_commit() || self.writer.has_failed() {
-                self.commit().await?;
-                self.commit_times = CommitTimes::after(self.shared.host.clock.monotonic(), &self.shared.options);
+            if self.is_commit_due(now, is_busy) || is_full || self.engine.asks_for_commit() || self.writer.has_failed()
+            {
+                self.commit_in_time(now).await?;
             }
             self.report(now);
             self.probe(now);
             self.follow_topics().await?;
-            let patience = if is_busy { Duration::ZERO } else { TICK.min(self.commit_times.next.since(now)) };
             if self.number == 0 {
                 self.upkeep.clean(&self.shared)?;
             }
@@ -216,25 +234,64 @@ impl Worker {
             self.hold_input(is_busy);
             // A position also passes deleted records. The next event reports that loss, so no commit may come in between.
             self.engine.pass(&|place| Some(self.consumer.position(place)?.offset));
-            let shared = self.shared.clone();
-            let event = tokio::select! {
-                biased;
-                event = self.consumer.next_event_within(patience) => event,
-                () = shared.queries.inboxes[self.number].rung() => Ok(None),
-            };
-            self.check_unread()?;
-            match event {
-                Ok(Some(event)) => self.handle(event).await?,
-                Ok(None) => {}
-                Err(error) => self.wait_for_others(error).await?,
-            }
+            self.receive(if is_busy || is_full { Duration::ZERO } else { self.patience() }).await?;
             self.globals.follow(&self.engine).await?;
         }
         self.commit().await?;
         Ok(())
     }
 
-    /// Processes waiting records for one time slice. Returns whether there was anything.
+    /// Waits up to `patience` for an event, a question or a probe. It takes the partitions of a small response together.
+    async fn receive(&mut self, mut patience: Duration) -> Result<(), StreamsError> {
+        let shared = self.shared.clone();
+        let mut bytes = 0;
+        for _ in 0..=self.assigned.len() {
+            let event = tokio::select! {
+                biased;
+                event = self.consumer.next_event() => event,
+                () = std::future::ready(()), if patience.is_zero() => Ok(None),
+                () = shared.queries.inboxes[self.number].rung() => Ok(None),
+                Some(()) = async { self.time_probe.as_mut()?.ended().await.into() } => Ok(None),
+                () = async { shared.host.sleep(patience).await } => Ok(None),
+            };
+            self.check_unread()?;
+            match event {
+                Ok(Some(Event::Records(held))) => bytes += self.take_records(held)?,
+                Ok(Some(event)) => return self.handle(event).await,
+                Ok(None) => break,
+                Err(error) => return self.wait_for_others(error).await,
+            }
+            if bytes >= RECEIVED_BYTES_MAX {
+                break;
+            }
+            patience = Duration::ZERO;
+        }
+        Ok(())
+    }
+
+    /// Queues records for their task, and returns the memory that they take.
+    fn take_records(&mut self, held: Held) -> Result<usize, StreamsError> {
+        let place = held.place().clone();
+        if let Some(first) = held.records().next() {
+            self.check_received(&place, first.offset)?;
+            self.first.entry(place.clone()).or_insert(first.offset);
+        }
+        self.note_activity();
+        self.engine.set_clock(self.shared.host.clock.wall().0);
+        let mut bytes = 0;
+        let records = arrived(&held, self.shared.common.time.as_ref().map(|_| STAMP_HEADER));
+        let records = records.inspect(|arrived| bytes += memory::weight(arrived));
+        self.engine.push((&place.topic, place.partition), records).map_err(stopped)?;
+        self.memory.note_arrived(&place, held.len(), bytes);
+        held.done();
+        if self.engine.waiting(&place) >= self.shared.options.buffered {
+            self.consumer.pause(&[place.clone()].into());
+            self.paused.insert(place);
+        }
+        Ok(bytes)
+    }
+
+    /// Processes waiting records for one time slice. Returns whether tasks may have more to do at once.
     async fn process(&mut self) -> Result<bool, StreamsError> {
         self.portion.begin_run(self.shared.host.clock.monotonic());
         if self.shared.control.is_paused() {
@@ -244,6 +301,7 @@ impl Worker {
         self.engine.punctuate().map_err(stopped)?;
         self.close_idle()?;
         self.slice.begin(&self.shared.host);
+        let room = self.portion.room();
         let mut is_busy = false;
         for _ in 0..RUNS_MAX {
             let (consumer, engine) = (&self.consumer, &mut self.engine);
@@ -251,19 +309,19 @@ impl Worker {
             let has_more = |topic: &str, partition: i32| {
                 consumer.lag(&TopicPartition::new(topic, partition)).is_none_or(|lag| lag > 0)
             };
-            let (records, is_over) = (RUN_RECORDS.min(self.portion.room()), || self.slice.is_over());
+            let (records, is_over) = (RUN_RECORDS.min(self.portion.room()), || self.slice.is_over(&self.shared.host));
             let done = engine.run(Turn { records, has_more: &has_more, is_over: &is_over }).map_err(stopped)?;
             self.portion.add(done);
-            if done == 0 {
-                break;
-            }
-            is_busy = true;
-            if self.slice.is_over() || engine.produced() >= PRODUCED_MAX && !self.write().await? {
+            is_busy = done > 0;
+            if !is_busy
+                || self.slice.is_over(&self.shared.host)
+                || engine.produced() >= PRODUCED_MAX && !self.write().await?
+            {
                 break;
             }
         }
-        if is_busy {
-            self.time_probe.note_activity(&self.shared.host);
+        if self.portion.room() < room {
+            self.note_activity();
         }
         self.write().await?;
         let has_room = |place: &&TopicPartition| self.engine.waiting(place) < self.shared.options.buffered;
@@ -297,22 +355,7 @@ impl Worker {
 
     async fn handle(&mut self, event: Event) -> Result<(), StreamsError> {
         match event {
-            Event::Records(held) => {
-                let place = held.place().clone();
-                if let Some(first) = held.records().next() {
-                    self.check_received(&place, first.offset)?;
-                    self.first.entry(place.clone()).or_insert(first.offset);
-                }
-                self.engine.set_clock(self.shared.host.clock.wall().0);
-                let records = arrived(&held, self.shared.common.time.as_ref().map(|_| STAMP_HEADER));
-                let records = self.memory.weighed(&place, records);
-                self.engine.push((&place.topic, place.partition), records).map_err(stopped)?;
-                held.done();
-                if self.engine.waiting(&place) >= self.shared.options.buffered {
-                    self.consumer.pause(&[place.clone()].into());
-                    self.paused.insert(place);
-                }
-            }
+            Event::Records(held) => _ = self.take_records(held)?,
             Event::Assigned(partitions) => {
                 self.assigned.extend(partitions);
                 self.open_at.get_or_insert(self.shared.host.clock.monotonic());

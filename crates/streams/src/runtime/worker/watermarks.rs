@@ -2,19 +2,22 @@
 
 use super::Worker;
 use crate::runtime::Running;
-use crate::runtime::settings::Role;
 use crate::runtime::time::TimeReport;
 
 impl Worker {
-    /// Gives the tasks what the last probe has found, and starts the next one.
+    pub(super) fn note_activity(&mut self) {
+        self.time_probe.iter_mut().for_each(|probe| probe.note_activity(&self.shared.host));
+    }
+
+    /// Gives the tasks what the last probe has found, and says when the next one is due.
     pub(super) fn follow_watermarks(&mut self) {
-        let Some(rules) = &self.shared.common.time else { return };
-        if let Some(survey) = self.time_probe.take(rules) {
+        let Some((rules, probe)) = self.shared.common.time.as_ref().zip(self.time_probe.as_mut()) else { return };
+        if let Some(survey) = probe.take(rules) {
             self.engine.learn_time(&survey);
         }
-        self.time_probe.start(self.shared.clients.of(Role::Admin), rules, self.engine.is_idle());
+        probe.pace(&self.shared.host, rules, self.engine.is_idle());
         let mut report = self.engine.time_report();
-        if let Some(reason) = self.time_probe.failure.as_ref().filter(|_| !self.engine.is_idle()) {
+        if let Some(reason) = probe.failure.as_ref().filter(|_| !self.engine.is_idle()) {
             report.waits_for = Some(format!("the offsets that carry its watermarks, which cannot be read: {reason}"));
         }
         self.shared.time_reports.lock().insert(self.number, report);

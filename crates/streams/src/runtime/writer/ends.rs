@@ -1,70 +1,47 @@
 //! Where the partitions end that a worker has written since its last commit.
 
 use super::Offsets;
-use crate::runtime::engine::{Chosen, Produced};
 use crate::runtime::topics::integrity::TopicLedger;
-use ottla_client::{Delivery, Receipt, TopicPartition};
+use ottla_client::{Delivery, TopicPartition};
 use ottla_host::CollectTree;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The newest records of partitions. Changelogs are among those that tasks have chosen themselves.
 #[derive(Default)]
 pub(in crate::runtime) struct Ends {
-    known: BTreeMap<Place, Delivery>,
-    /// The newest record of all, which often has the place of the next one.
-    last: Option<(Place, Delivery)>,
-    /// The records on their way whose partitions the producer has chosen. Its buffer bounds them.
-    keyed: VecDeque<Delivery>,
+    /// The newest record of each partition, by topic.
+    newest: BTreeMap<Arc<str>, BTreeMap<i32, Delivery>>,
     /// None if the topics are not verified, or no task has opened since the last abort.
     pub(in crate::runtime) ledger: Option<TopicLedger>,
 }
 
-type Place = (Arc<str>, i32);
-
 impl Ends {
-    pub(super) fn note(&mut self, record: &Produced<'_>, delivery: Delivery) {
-        let Chosen::Partition(partition) = record.chosen else {
-            self.keyed.extend(self.ledger.is_some().then_some(delivery));
-            return;
+    pub(super) fn note(&mut self, topic: &Arc<str>, delivery: Delivery) {
+        let partitions = match self.newest.get_mut(topic) {
+            Some(known) => known,
+            None => self.newest.entry(topic.clone()).or_default(),
         };
-        match &mut self.last {
-            Some(((topic, known), last)) if *known == partition && topic == record.topic => *last = delivery,
-            last => self.known.extend(last.replace(((record.topic.clone(), partition), delivery))),
-        }
+        partitions.insert(delivery.partition(), delivery);
     }
 
-    /// Moves the keyed records that have ended into the ledger.
-    pub(super) fn drain_keyed(&mut self) {
-        let Some(ledger) = &mut self.ledger else { return };
-        while let Some(result) = self.keyed.front().and_then(Delivery::peek) {
-            result.iter().for_each(|receipt| enter(ledger, receipt));
-            self.keyed.pop_front();
-        }
+    fn written(&self) -> Offsets {
+        let receipts = self.newest.values().flat_map(BTreeMap::values).filter_map(|delivery| delivery.peek()?.ok());
+        receipts.filter_map(|it| Some((TopicPartition::new(&*it.topic, it.partition), it.offset? + 1))).collect_tree()
     }
 
     /// Returns the ledger with all records that are written.
     pub(super) fn account(&mut self) -> Option<&mut TopicLedger> {
-        self.drain_keyed();
+        let written = self.written();
         let ledger = self.ledger.as_mut()?;
-        let chosen = self.known.values().chain(self.last.as_ref().map(|(_, last)| last));
-        chosen.filter_map(|delivery| delivery.peek()?.ok()).for_each(|receipt| enter(ledger, &receipt));
+        written.iter().for_each(|(place, end)| ledger.wrote(&place.topic, place.partition, *end));
         Some(ledger)
     }
 
-    /// Returns the offsets behind the records with a chosen partition, after their commit.
+    /// Returns the offsets behind the records, after their commit.
     pub(in crate::runtime) fn take(&mut self) -> Offsets {
         self.ledger.iter_mut().for_each(TopicLedger::committed);
-        let mut known = std::mem::take(&mut self.known);
-        known.extend(self.last.take());
-        let offset = |((topic, partition), delivery): (Place, Delivery)| {
-            let offset = delivery.peek()?.ok()?.offset? + 1;
-            Some((TopicPartition::new(&*topic, partition), offset))
-        };
-        known.into_iter().filter_map(offset).collect_tree()
+        let written = self.written();
+        self.newest.clear();
+        written
     }
-}
-
-fn enter(ledger: &mut TopicLedger, receipt: &Receipt) {
-    receipt.offset.into_iter().for_each(|offset| ledger.wrote(&receipt.topic, receipt.partition, offset + 1));
 }

@@ -1,7 +1,7 @@
 //! Which sizes and timestamps topics take. A result that would be refused fails where its record is at hand, so that the error handler decides about it. The
 //! producer would learn of it later, and could only end the transaction or the application.
 
-use crate::chain::{Outgoing, STAMP_HEADER};
+use crate::chain::{Headers, Outgoing, STAMP_HEADER};
 use crate::runtime::settings::{Given, Role};
 use crate::runtime::topics::Shape;
 use ottla_client::Client;
@@ -106,8 +106,9 @@ impl Limits {
     /// Returns why a record cannot be written, if it is too large.
     pub(in crate::runtime) fn refusal(&self, record: &Outgoing<'_>, stamp: Option<&[u8]>) -> Option<String> {
         let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
-        let headers: usize =
-            headers(record, stamp).map(|header| HEADER_OVERHEAD + header.key.len() + length(header.value)).sum();
+        let headers: usize = headers(record.headers, stamp)
+            .map(|header| HEADER_OVERHEAD + header.key.len() + length(header.value))
+            .sum();
         let size = RECORD_OVERHEAD + length(record.key) + length(record.value) + headers;
         let text = |size, setting, max| {
             format!("a record of {size} bytes for topic {} is too large: {setting} allows {max}", record.topic)
@@ -125,15 +126,15 @@ impl Limits {
     }
 }
 
-fn headers<'a>(record: &Outgoing<'a>, stamp: Option<&'a [u8]>) -> impl Iterator<Item = Header<'a>> {
-    let own =
-        record.headers.iter().map(|header| Header { key: header.name.as_bytes(), value: header.value.as_deref() });
+/// Returns the headers with which a record is written.
+pub(super) fn headers<'a>(own: &'a Headers, stamp: Option<&'a [u8]>) -> impl Iterator<Item = Header<'a>> {
+    let own = own.iter().map(|header| Header { key: header.name.as_bytes(), value: header.value.as_deref() });
     own.chain(stamp.map(|_| Header { key: STAMP_HEADER.as_bytes(), value: stamp }))
 }
 
 /// Returns the size of a batch with only this record.
 fn batch_bytes(record: &Outgoing<'_>, stamp: Option<&[u8]>) -> usize {
-    let headers: Vec<Header<'_>> = headers(record, stamp).collect();
+    let headers: Vec<Header<'_>> = headers(record.headers, stamp).collect();
     let (timestamp, key, value) = (record.timestamp, record.key, record.value);
     let mut batch = BatchBuilder::new(Offset(0));
     match batch.append(&NewRecord { timestamp, key, value, headers: &headers }) {

@@ -7,13 +7,16 @@ mod transactions;
 
 use super::engine::{Chosen, Outbox, Produced};
 use super::error::StreamsError;
+use super::progress::ProgressRecord;
 use super::settings::Role;
-use super::topics::integrity::ProgressRecord;
 use super::worker::Shared;
 pub(super) use ends::Ends;
 pub(super) use limits::Limits;
-use ottla_client::{CommitError, Committed, Consumer, DataError, Encode, Encoded, NewRecord, Producer, TopicPartition};
+use ottla_client::{
+    CommitError, Committed, Consumer, NewRecord, PartitionChoice, Producer, RecordAppender, SendError, TopicPartition,
+};
 use ottla_host::CollectTree;
+use ottla_wire::batch;
 use std::collections::BTreeMap;
 pub(super) use support::check;
 use transactions::Transactions;
@@ -68,14 +71,9 @@ impl Writer {
 
     /// Hands records to the producer, in their order.
     pub(super) async fn write(&mut self, produced: &Outbox, ends: &mut Ends) -> Result<(), StreamsError> {
-        ends.drain_keyed();
         match self {
-            Writer::AtLeastOnce(producer) => {
-                for record in produced.iter() {
-                    ends.note(&record, producer.enqueue(new_record(&record)).await?);
-                }
-                Ok(())
-            }
+            _ if produced.len() == 0 => Ok(()),
+            Writer::AtLeastOnce(producer) => Ok(append_all(producer.appender(), produced, ends).await?),
             Writer::ExactlyOnce(transactions) => transactions.write(produced, ends).await,
         }
     }
@@ -168,42 +166,18 @@ fn starts(consumer: &Consumer, is_run: impl Fn(&TopicPartition) -> bool) -> Posi
     consumer.assignment().into_iter().filter(is_run).filter_map(start).collect_tree()
 }
 
-/// A key as bytes, of which a first part may choose the partition.
-pub(super) struct RawKey<'a> {
-    bytes: Option<&'a [u8]>,
-    part: Option<usize>,
-}
-
-impl Encode for RawKey<'_> {
-    fn encode(&self, at: &ottla_client::Place<'_>, out: &mut Vec<u8>) -> Result<Encoded, DataError> {
-        self.bytes.encode(at, out)
+async fn append_all(mut appender: RecordAppender, produced: &Outbox, ends: &mut Ends) -> Result<(), SendError> {
+    let mut all_headers = Vec::new();
+    for Produced { topic, chosen, key, value, timestamp, headers, stamp } in produced.iter() {
+        let choice = match chosen {
+            Chosen::Partition(partition) => PartitionChoice::Given(partition),
+            Chosen::ByKey => PartitionChoice::ByKey(key),
+            Chosen::ByPart(length) => PartitionChoice::ByKey(key.and_then(|key| key.get(..length))),
+        };
+        all_headers.clear();
+        all_headers.extend(limits::headers(headers, stamp));
+        let record = batch::NewRecord { timestamp, key, value, headers: &all_headers };
+        ends.note(topic, appender.append(topic, choice, record).await?);
     }
-
-    fn partitioned_by<'b>(&self, encoded: &'b [u8]) -> &'b [u8] {
-        self.part.and_then(|length| encoded.get(..length)).unwrap_or(encoded)
-    }
-}
-
-/// Returns a record as the producer takes it.
-pub(super) fn new_record<'a>(record: &Produced<'a>) -> NewRecord<'a, RawKey<'a>, Option<&'a [u8]>> {
-    let (part, partition) = match record.chosen {
-        Chosen::Partition(partition) => (None, Some(partition)),
-        Chosen::ByKey => (None, None),
-        Chosen::ByPart(length) => (Some(length), None),
-    };
-    let mut new = NewRecord::to(record.topic).key(RawKey { bytes: record.key, part }).value(record.value);
-    // A record without a time gets that of the producer.
-    if record.timestamp >= 0 {
-        new = new.timestamp(record.timestamp);
-    }
-    for header in record.headers {
-        new = new.raw_header(header.name.as_bytes(), header.value.as_deref());
-    }
-    if record.stamp.is_some() {
-        new = new.raw_header(crate::chain::STAMP_HEADER.as_bytes(), record.stamp);
-    }
-    match partition {
-        Some(partition) => new.partition(partition),
-        None => new,
-    }
+    Ok(())
 }

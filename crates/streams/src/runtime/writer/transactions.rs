@@ -11,11 +11,10 @@
 //! - If it is not known how a transaction has ended, the producer starts anew under its name. That ends the transaction, or waits
 //!   for its end. Only then the tasks begin again, from what the cluster says.
 
-use super::{Ending, Ends, Positions, new_record};
+use super::{Ending, Ends, Positions, append_all};
 use crate::runtime::StreamsError;
 use crate::runtime::engine::Outbox;
 use ottla_client::{Client, Consumer, NewRecord, Outcome, Renewing, SendError, TransactionError};
-use ottla_wire::ErrorCode;
 
 /// The transactions of a worker, one after the other.
 pub(in crate::runtime) struct Transactions {
@@ -40,9 +39,10 @@ impl Transactions {
 
     /// Writes records in the open transaction, or in a new one. A failure is reported by the commit.
     pub(in crate::runtime) async fn write(&mut self, produced: &Outbox, ends: &mut Ends) -> Result<(), StreamsError> {
-        for record in produced.iter() {
-            let Some(delivery) = self.producer.enqueue(new_record(&record)).await? else { break };
-            ends.note(&record, delivery);
+        if let Some(appender) = self.producer.appender().await?
+            && let Err(error) = append_all(appender, produced, ends).await
+        {
+            self.producer.fail(error);
         }
         Ok(())
     }
@@ -74,10 +74,6 @@ impl Transactions {
         }
         match self.producer.commit().await {
             Ok(Outcome::Committed) => Ok(Ending::Done),
-            // The id has expired while the inputs were quiet.
-            Ok(Outcome::Aborted(reason)) if reason.code() == Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING) => {
-                self.renew().await.map(|()| Ending::Void)
-            }
             Ok(Outcome::Aborted(reason)) => void(reason),
             Err(error) => self.restart(&error).await.map(|()| Ending::Void),
         }

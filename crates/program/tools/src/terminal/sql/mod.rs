@@ -48,7 +48,7 @@ enum Command {
         /// Files with statements. Those before the first test of a file also run before the tests of later files.
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
-        /// Process each row at once and with the default time 0, as ksqlDB's test runner does, instead of as a cluster does.
+        /// Follow ksqlDB's test runner instead of a cluster: process each row at once, with the default time 0 and `sum.type=argument`.
         #[arg(long)]
         ksqldb_time: bool,
     },

@@ -1,9 +1,9 @@
 //! Compares the topics with the seals of the group's offsets. No clock and no network.
 
 use super::IntegrityError;
-use super::progress::ProgressRecord;
 use super::seal::{LogReach, OffsetSeal, TopicMark};
 use super::tracked::{CheckLevel, TopicRole, TrackedTopic};
+use crate::runtime::progress::ProgressRecord;
 use crate::runtime::topics::Shape;
 use crate::runtime::writer::Positions;
 use ottla_client::TopicPartition;
@@ -34,9 +34,10 @@ impl GroupHistory {
     }
 
     /// Takes the whole seals from the progress topic. Returns false if that topic has another commit than the group.
-    pub(super) fn complete_seals(&mut self, records: Vec<ProgressRecord>) -> bool {
+    pub(super) fn complete_seals(&mut self, records: impl Iterator<Item = ProgressRecord>) -> bool {
         let mut agrees = true;
         for ProgressRecord { place, committed, whole_seal, .. } in records {
+            let whole_seal = whole_seal.and_then(|text| OffsetSeal::parse(&place, &text, committed.offset));
             // The metadata contains the offset that was sealed.
             if self.offsets.get(&place).is_some_and(|it| it.metadata != committed.metadata) {
                 agrees = false;

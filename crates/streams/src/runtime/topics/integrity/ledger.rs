@@ -2,10 +2,10 @@
 
 use super::IntegrityError;
 use super::history::GroupHistory;
-use super::progress::{ProgressRecord, ProgressRule, progress_topic};
 use super::seal::{LogReach, OffsetSeal, TopicMark};
 use super::tracked::{TopicRole, TrackedTopic, lineage};
 use crate::runtime::engine::Common;
+use crate::runtime::progress::{ProgressRecord, ProgressRule, progress_topic};
 use crate::runtime::topics::TaskId;
 use crate::runtime::writer::Positions;
 use ottla_client::TopicPartition;
@@ -160,7 +160,8 @@ impl TopicLedger {
                 place: place.clone(),
                 topic_id: self.topics.iter().find(|it| it.tracked.name == place.topic).map_or(0, |it| it.tracked.id),
                 committed: committed.clone(),
-                whole_seal: seal.is_cut().then(|| seal_within(usize::MAX)),
+                whole_seal: seal.is_cut().then(|| seal_within(usize::MAX).text(place)),
+                reset_at: None,
             }));
             if (seal.is_cut() && !has_topic || !fits) && !std::mem::replace(&mut self.has_lacked_room, true) {
                 tracing::warn!(

@@ -7,7 +7,6 @@
 mod error;
 mod history;
 mod ledger;
-mod progress;
 mod seal;
 mod tail;
 mod tracked;
@@ -15,24 +14,23 @@ mod watch;
 
 pub use error::IntegrityError;
 pub(in crate::runtime) use ledger::TopicLedger;
-pub use progress::progress_topic;
-pub(in crate::runtime) use progress::{ProgressRecord, ProgressRule};
 pub(in crate::runtime) use tracked::CheckLevel;
 pub(in crate::runtime) use watch::watch;
 
 use super::{InternalTopic, Shape, TaskId, TopicSettings};
 use crate::plan::Plan;
 use crate::runtime::StreamsError;
+use crate::runtime::progress::{ProgressLog, ProgressRule, group_offsets};
 use crate::runtime::settings::Role;
 use crate::runtime::worker::Shared;
 use crate::runtime::writer::Positions;
 use history::GroupHistory;
-use ottla_client::admin::{LogOffsets, Offsets, TopicDescription};
-use ottla_client::{At, Client, CommitError, Consumer, Partitions, RequestError, TopicPartition};
+use ottla_client::admin::{LogOffsets, TopicDescription};
+use ottla_client::{At, Client, CommitError, Consumer, Partitions, TopicPartition};
 use ottla_host::{CollectTree, Host};
 use ottla_wire::ErrorCode;
 use seal::LogReach;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use tail::LogTail;
 use tracked::{TopicRole, TrackedTopic, describe, lineage};
@@ -114,12 +112,25 @@ pub(in crate::runtime) async fn verify(
     // The logs are read after the offsets, so that no commit reaches beyond them.
     let mut offsets = group_offsets(shared.clients.of(Role::Consumer), &common.application).await?;
     offsets.extend(committed.clone());
-    let topics = TrackedTopic::all(&common.topology.0, &common.shape, &shared.options.topics);
-    let mut lost = lost_offsets(shared, topics.clone(), &offsets).await?;
+    let mut topics = TrackedTopic::all(&common.topology.0, &common.shape, &shared.options.topics);
+    let found = describe(shared.clients.of(Role::Admin), &shared.host, &topics).await??;
+    for topic in &mut topics {
+        found.get(&topic.name).into_iter().for_each(|description| topic.identify(description));
+    }
+    let found = Vec::from_iter(found.into_values());
+    let mut log = ProgressLog::of(&common.application);
+    let has_log = shared.options.topics.progress != ProgressRule::Off;
+    if has_log && inputs(&common.shape).iter().any(|place| !offsets.contains_key(place)) {
+        log.catch_up(shared.clients.of(Role::Restore)).await?;
+    }
+    let mut lost = log.lost(&offsets, &found)?;
     offsets.extend(lost.clone());
     lost.retain(|place, _| common.shape.task_of(&place.topic, place.partition).is_some_and(|it| opened.contains(&it)));
     if !lost.is_empty() {
-        tracing::info!(inputs = lost.len(), "the group has lost its offsets: tasks go on from the progress topic");
+        tracing::warn!(
+            inputs = lost.len(),
+            "offsets have expired or were deleted, so tasks go on from the progress topic: to read again, reset the offsets instead"
+        );
         // The group needs them also if a check fails, because the remedy is a reset of these offsets.
         match consumer.commit_offsets(&lost).await {
             Ok(()) | Err(CommitError::Moved) => committed.extend(lost),
@@ -127,9 +138,10 @@ pub(in crate::runtime) async fn verify(
         }
     }
     let history = GroupHistory::new(offsets, &common.shape);
-    let mut check = OpeningCheck { shared, opened, topics, history, is_new_lineage: false };
-    check.read_topics().await?;
-    let disagreement = check.complete_seals().await?;
+    let is_new_lineage = !history.knows(lineage(&topics));
+    let mut check = OpeningCheck { shared, opened, topics, history, is_new_lineage };
+    check.read_logs(&found).await?;
+    let disagreement = if has_log { check.complete_seals(log).await? } else { None };
     check.compare()?;
     if let Some(error) = check.find_unaccounted().await?.or(disagreement)
         && !check.has_moved_on(consumer).await?
@@ -139,55 +151,17 @@ pub(in crate::runtime) async fn verify(
     Ok(Some(TopicLedger::new(common, check.topics, &check.history, opened, shared.options.topics.progress)))
 }
 
-/// Returns the offsets that only the progress topic has.
-async fn lost_offsets(
-    shared: &Shared,
-    mut topics: Vec<TrackedTopic>,
-    offsets: &Positions,
-) -> Result<Positions, StreamsError> {
-    let mut lacking = inputs(&shared.common.shape);
-    lacking.retain(|place| !offsets.contains_key(place));
-    if lacking.is_empty() || shared.options.topics.progress == ProgressRule::Off {
-        return Ok(Positions::new());
-    }
-    let mut records = progress::read(shared.clients.of(Role::Restore), &shared.common.application).await?;
-    identify(shared, &mut topics).await?;
-    records.retain(|record| lacking.contains(&record.place) && topics.iter().any(|topic| record.is_of(topic)));
-    Ok(records.into_iter().map(|record| (record.place, record.committed)).collect_tree())
-}
-
 fn inputs(shape: &Shape) -> Partitions {
     let inputs = shape.tasks().flat_map(|task| shape.inputs(task));
     inputs.map(|(topic, partition)| TopicPartition::new(topic, partition)).collect_tree()
 }
 
-/// Gives the topics their present ids, and returns their descriptions.
-async fn identify(
-    shared: &Shared,
-    topics: &mut [TrackedTopic],
-) -> Result<BTreeMap<String, TopicDescription>, StreamsError> {
-    let found = describe(shared.clients.of(Role::Admin), &shared.host, topics).await??;
-    for topic in topics {
-        found.get(&topic.name).into_iter().for_each(|description| topic.identify(description));
-    }
-    Ok(found)
-}
-
-async fn group_offsets(client: &Client, group: &str) -> Result<Positions, RequestError> {
-    match client.admin().describe(Offsets::of(group)).await {
-        Err(error) if error.code() == Some(ErrorCode::GROUP_ID_NOT_FOUND) => Ok(Positions::new()),
-        offsets => offsets,
-    }
-}
-
 impl OpeningCheck<'_> {
     /// A partition without a leader holds the tasks back only if they have to verify all topics.
-    async fn read_topics(&mut self) -> Result<(), StreamsError> {
+    async fn read_logs(&mut self, found: &[TopicDescription]) -> Result<(), StreamsError> {
         let client = self.shared.clients.of(Role::Admin);
-        let found = identify(self.shared, &mut self.topics).await?;
-        self.is_new_lineage = !self.history.knows(lineage(&self.topics));
         let needs_all = self.is_new_lineage && self.history.is_sealed();
-        let partitions = found.values().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
+        let partitions = found.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
         let served = partitions.filter(|(_, partition)| needs_all || partition.leader.is_some());
         let places: Partitions =
             served.map(|(topic, it)| TopicPartition::new(&topic.name, it.partition)).collect_tree();
@@ -207,14 +181,13 @@ impl OpeningCheck<'_> {
     }
 
     /// Reads the seals that the offsets had no room for. Without those of the group's commit, repeated output would pass unnoticed.
-    async fn complete_seals(&mut self) -> Result<Option<IntegrityError>, StreamsError> {
-        let Shared { clients, common, options, .. } = self.shared;
-        if !self.is_new_lineage || !self.history.has_cut_seals() || options.topics.progress == ProgressRule::Off {
+    async fn complete_seals(&mut self, mut log: ProgressLog) -> Result<Option<IntegrityError>, StreamsError> {
+        if !self.is_new_lineage || !self.history.has_cut_seals() {
             return Ok(None);
         }
-        let agrees = self.history.complete_seals(progress::read(clients.of(Role::Restore), &common.application).await?);
-        let place = TopicPartition::new(progress_topic(&common.application), 0);
-        Ok((!agrees && options.is_exactly_once).then_some(IntegrityError::Ahead { place }))
+        log.catch_up(self.shared.clients.of(Role::Restore)).await?;
+        let agrees = self.history.complete_seals(log.newest()?.into_values());
+        Ok((!agrees && self.shared.options.is_exactly_once).then_some(IntegrityError::Ahead { place: log.place }))
     }
 
     fn is_opened(&self, topic: &TrackedTopic, partition: usize) -> bool {

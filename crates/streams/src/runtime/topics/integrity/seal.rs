@@ -4,11 +4,10 @@
 //! All numbers are hexadecimal. Kafka Streams carries unknown entries to later offsets and to other inputs of the task, so a
 //! seal counts only beside its own input and offset.
 
-use crate::runtime::engine::Progress;
+use crate::runtime::engine::{Progress, SEAL_PREFIX};
 use ottla_client::{Committed, TopicPartition};
 use std::fmt::Write;
 
-const PREFIX: &str = "ottla1 ";
 /// The default of the brokers' `offset.metadata.max.bytes`.
 const METADATA_MAX: usize = 4096;
 
@@ -82,13 +81,13 @@ impl TopicMark {
 impl OffsetSeal {
     /// Returns None if an operator, Kafka Streams or an earlier release has committed the offset.
     pub(super) fn read(place: &TopicPartition, committed: &Committed) -> Option<OffsetSeal> {
-        let entries = Progress::decode(&committed.metadata).closed;
+        let entries = Progress::decode(&committed.metadata).seals;
         let mut current = entries.iter().filter(|(_, offset)| **offset >= committed.offset);
         current.find_map(|(name, offset)| OffsetSeal::parse(place, name, *offset))
     }
 
     pub(super) fn parse(place: &TopicPartition, text: &str, offset: i64) -> Option<OffsetSeal> {
-        let mut words = text.strip_prefix(PREFIX)?.split(' ');
+        let mut words = text.strip_prefix(SEAL_PREFIX)?.split(' ');
         let mut number = || u32::from_str_radix(words.next()?, 16).ok();
         let lineage = number()?;
         number().filter(|input| *input == digest(place.topic.as_bytes()))?;
@@ -96,7 +95,7 @@ impl OffsetSeal {
     }
 
     pub(super) fn text(&self, place: &TopicPartition) -> String {
-        let mut text = format!("{PREFIX}{:x} {:x}", self.lineage, digest(place.topic.as_bytes()));
+        let mut text = format!("{SEAL_PREFIX}{:x} {:x}", self.lineage, digest(place.topic.as_bytes()));
         text.extend(self.marks.iter().map(TopicMark::text));
         text
     }
@@ -106,17 +105,13 @@ impl OffsetSeal {
         self.marks.iter().any(|mark| mark.reaches.is_empty() && mark.id != 0)
     }
 
-    /// Replaces the seal in the metadata of an offset. Returns false if the metadata has no room for it.
+    /// Adds the seal to the metadata of an offset. Returns false if the metadata has no room for it.
     pub(super) fn write(&self, place: &TopicPartition, committed: &mut Committed) -> bool {
-        let mut progress = Progress::decode(&committed.metadata);
-        progress.closed.retain(|name, _| !name.starts_with(PREFIX));
-        let name = self.text(place);
-        progress.closed.insert(name.clone(), self.offset);
-        committed.metadata = progress.encode();
-        let fits = committed.metadata.len() <= METADATA_MAX;
-        if !fits {
-            progress.closed.remove(&name);
-            committed.metadata = progress.encode();
+        let seals = [(self.text(place), self.offset)].into();
+        let sealed = Progress { seals, ..Progress::decode(&committed.metadata) }.encode();
+        let fits = sealed.len() <= METADATA_MAX;
+        if fits {
+            committed.metadata = sealed;
         }
         fits
     }

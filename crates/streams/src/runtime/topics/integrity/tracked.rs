@@ -3,6 +3,7 @@
 use super::IntegrityError;
 use super::seal::digest;
 use crate::plan::Plan;
+use crate::runtime::progress::TopicIdentity;
 use crate::runtime::topics::{InternalTopic, Shape, TopicSettings};
 use ottla_client::admin::TopicDescription;
 use ottla_client::{Client, RequestError, Topic, TopicPartition};
@@ -15,8 +16,6 @@ use std::time::Duration;
 /// A broker may lack a topic that has just been created.
 const LOOKS_MAX: usize = 3;
 const LOOK_PAUSE: Duration = Duration::from_secs(1);
-/// A mirror or a restore raises the leader epochs of a topic by at least so much.
-const COPY_EPOCHS: i32 = 50_000;
 
 /// `ottla.topics.check`. Each level includes those before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -45,9 +44,8 @@ pub(super) struct TrackedTopic {
     pub(super) role: TopicRole,
     /// Whether its loss stops the application.
     pub(super) is_guarded: bool,
-    /// The digest of its id, or 0 if that is unknown.
+    /// The two parts of its [`TopicIdentity`].
     pub(super) id: u32,
-    /// It is above 0 if a mirror or a restore has written the topic, and rises with each further one.
     pub(super) generation: i32,
     /// The offsets of each partition, if they are known.
     pub(super) logs: Vec<Option<Range<i64>>>,
@@ -112,8 +110,7 @@ impl TrackedTopic {
     }
 
     pub(super) fn identify(&mut self, found: &TopicDescription) {
-        self.id = if found.id.is_zero() { 0 } else { digest(&found.id.0).max(1) };
-        self.generation = found.partitions.first().map_or(0, |first| first.leader_epoch.0 / COPY_EPOCHS);
+        TopicIdentity { id: self.id, generation: self.generation } = TopicIdentity::of(found);
         self.logs = vec![None; found.partitions.len()];
     }
 }

@@ -1,8 +1,8 @@
 //! Describes the topics of a running application now and then.
 
 use super::IntegrityError;
-use super::progress::{ProgressRule, progress_topic};
 use super::tracked::{TopicRole, TrackedTopic, describe};
+use crate::runtime::progress::{ProgressRule, progress_topic};
 use crate::runtime::settings::Role;
 use crate::runtime::worker::Shared;
 use std::cell::Cell;
