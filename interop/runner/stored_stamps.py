@@ -82,6 +82,8 @@ def run(folder: pathlib.Path, tally: Tally) -> bool:
     checks = {"the queries of 0cc1a5c keep their results, and take new input": lambda: _open(node, site)}
     checks |= {f"the query {select.split()[-1]} goes on": functools.partial(site.until_rows, select, rows) for select, (_, rows) in ROWS.items()}
     checks["no closed window is written twice"] = lambda: equal(len(site.tool("consume", "CLOSED").splitlines()), 2)
+    checks["stamps stay binary only where a worker of 0cc1a5c may read them"] = lambda: equal(
+        [_has_text_stamp(site, result) for result in ("timed", "priced")], [False, True])
     checks["the state comes from the worker's directory"] = lambda: equal(
         re.findall(r"restored from the changelog topics.*records=[1-9].*", site.workers[0].log.read_text()), [])
     return all(tally.check(name, check) for name, check in checks.items())
@@ -97,6 +99,12 @@ def _open(node: Node, site: SqlSite) -> None:
     site.sql(_inserts(NEW))
     start_services(site)
     site.sql("RESUME behind")
+
+
+def _has_text_stamp(site: SqlSite, result: str) -> bool:
+    """Looks at the newest record. In Base64, the version of the header begins with an A."""
+    site.sql(f"CREATE STREAM {result}_raw (x INT, stamp BYTES HEADER('__ottla.time')) WITH (KAFKA_TOPIC='{result.upper()}', VALUE_FORMAT='JSON')")
+    return str(site.rows(f"SELECT ROWOFFSET, FROM_BYTES(stamp, 'hex') FROM {result}_raw")[-1][1]).startswith("41")
 
 
 def _inserts(records: Records) -> str:

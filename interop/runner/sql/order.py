@@ -102,6 +102,42 @@ class OrderStory:
         self.site.sql("RESUME rested_copy")
         self.site.until_rows("SELECT n FROM rested_copy", [(1,), (10,)] * 2)
 
+    def single_offsets_in_connect(self) -> None:
+        """Partition 0 loses its offset, and partition 1 gets a later one. Then the group's offsets expire."""
+        self.site.sql(f"{STREAM.format('edited')} CREATE STREAM edited_copy AS SELECT * FROM edited")
+        self.site.produce("edited", [{"key": "a", "value": json.dumps({"n": n}), "partition": n} for n in range(3)])
+        self.site.until_rows("SELECT n FROM edited_copy", [(0,), (1,), (2,)])
+        path = f"/connectors/{self.site.queries()['EDITED_COPY']['QUERY']}"
+        self.site.workers[0].call("PUT", f"{path}/stop")
+        offsets = [{"partition": {"kafka_topic": "edited", "kafka_partition": n}, "offset": new} for n, new in enumerate([None, {"kafka_offset": 2}])]
+        until("the offsets are changed", lambda: self.site.workers[0].call("PATCH", f"{path}/offsets", json.dumps({"offsets": offsets})).status == 200)
+        self._delete_group("EDITED_COPY")
+        self.site.produce("edited", [{"key": "a", "value": json.dumps({"n": n}), "partition": n % 10} for n in (11, 21, 12)])
+        self.site.sql("RESUME edited_copy")
+        self.site.until_rows("SELECT n FROM edited_copy", [(n,) for n in (0, 0, 1, 2, 12, 21)])
+
+    def expired_table(self) -> None:
+        self.site.sql(f"""{STREAM.format("rates")} {STREAM.format("deals")} INSERT INTO rates VALUES ('a', 'tea', 7);
+            CREATE TABLE rate AS SELECT id, MAX(n) AS top FROM rates GROUP BY id;
+            CREATE STREAM rated AS SELECT d.id, n, top FROM deals d JOIN rate r ON d.id = r.id; INSERT INTO deals VALUES ('a', 'tea', 0)""")
+        self.site.until_rows("SELECT n, top FROM rated", [(0, 7)])
+        self.site.sql("PAUSE rate")
+        self._delete_group("RATE")
+        self.site.sql("INSERT INTO deals VALUES ('a', 'tea', 1)")
+        self.site.until_rows("SELECT n, top FROM rated", [(0, 7), (1, 7)])
+        self.site.sql("PAUSE rated; INSERT INTO deals VALUES ('a', 'tea', 2); TERMINATE rate; RESUME rated")
+        self.site.until_rows("SELECT n, top FROM rated", [(0, 7), (1, 7), (2, 7)])
+
+    def present_rows(self) -> None:
+        """No partition becomes idle, so a join that waits for a watermark writes nothing."""
+        table = "CREATE TABLE {} (k STRING PRIMARY KEY, v INT) WITH (VALUE_FORMAT='JSON', PARTITIONS=2);"
+        self.site.sql(f"""{STREAM.format("asked")} {table.format("ids")} {table.format("items")} SET 'source.idle.ms'='120000';
+            CREATE STREAM met_now AS SELECT item, a.v AS x, b.v AS y FROM asked
+              LEFT JOIN ids a AS OF NOW ON id = a.k LEFT JOIN items b AS OF NOW ON item = b.k""")
+        self.site.sql("".join(f"INSERT INTO ids VALUES ('a{n}', {n}); INSERT INTO items VALUES ('b{n}', {n}); INSERT INTO asked VALUES ('a{n}', 'b{n}', 0);"
+                              for n in range(5)))
+        self.site.until_rows("SELECT x, y FROM met_now", [(n, n) for n in range(5)])
+
     def replaced_having(self) -> None:
         table = "TABLE frequent AS SELECT id, COUNT(*) AS n FROM rested GROUP BY id HAVING COUNT(*) >"
         self.site.sql(f"CREATE {table} 1")
@@ -169,6 +205,9 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "the closed windows of a backlog are whole, and need no further record": story.final_windows,
             "a sum and a copy go on exactly without the offsets of their groups": story.expired_offsets,
             "a reset in Connect lets a copy begin anew": story.reset_in_connect,
+            "changes of single offsets in Connect outlast the group": story.single_offsets_in_connect,
+            "a join goes on when its paused table loses its group, and when that table ends": story.expired_table,
+            "a join AS OF NOW meets all earlier rows of its tables, and waits for no watermark": story.present_rows,
             "a row that fails a replaced HAVING leaves its table": story.replaced_having,
             "a running query stops or counts when its next records are deleted": story.overtaken,
             "a query whose changelog was deleted stops": story.deleted_state,
