@@ -61,9 +61,11 @@ pub(super) fn refuse_encryption(subject: &str, rule_set: &Value) -> Result<(), S
     Ok(())
 }
 
+/// Confluent's serializers skip a rule set that is enabled only at a gateway or a server.
 fn enabled(rule_set: &Value) -> impl Iterator<Item = &Value> {
+    let is_for_clients = matches!(rule_set["enableAt"].as_str(), None | Some("ALL" | "CLIENT"));
     let rules = ["domainRules", "encodingRules"].into_iter().filter_map(|kind| rule_set[kind].as_array()).flatten();
-    rules.filter(|rule| rule["disabled"] != true)
+    rules.filter(move |rule| is_for_clients && rule["disabled"] != true)
 }
 
 #[cfg(test)]
@@ -79,5 +81,14 @@ mod tests {
         let version = Version { rule_set, ..Version::default() };
         assert_eq!(WriteContract::of(&version, false).rules, ["mask (CEL_FIELD)", "both (CEL)"]);
         assert!(WriteContract::of(&version, true).check_rules().is_ok());
+    }
+
+    #[test]
+    fn rule_set_counts_only_if_it_is_enabled_at_clients() {
+        let count = |at| {
+            let rule_set = json!({"enableAt": at, "domainRules": [{"name": "positive", "mode": "WRITE"}]});
+            WriteContract::of(&Version { rule_set, ..Version::default() }, false).rules.len()
+        };
+        assert_eq!(["ALL", "CLIENT", "GATEWAY", "SERVER", "NONE"].map(count), [1, 1, 0, 0, 0]);
     }
 }
