@@ -1,10 +1,12 @@
 //! The settings by which the client chooses a subject and a schema.
 
+use super::nodes::call;
 use ottla_client::data::Part;
 use ottla_host::real::host_of_caller;
 use ottla_registry::Registry;
-use ottla_registry::client::{ClientError, Definition, RegistryClient};
+use ottla_registry::client::{ClientError, Definition, RegistryClient, SchemaCache, SchemaId};
 use ottla_testing::Broker;
+use serde_json::json;
 
 /// Returns the id with which the values of a topic are written, if they have one field of the type `of`.
 async fn id(registry: &Registry, settings: &str, topic: &str, of: &str) -> Result<i32, ClientError> {
@@ -51,10 +53,36 @@ async fn schema_with_a_rule_for_writers_is_written_only_by_choice() {
     let broker = Broker::start().await;
     let registry = Registry::local(broker.address(), &[]).await.unwrap();
     let schema = r#"{"type":"record","name":"value","fields":[{"name":"a","type":"int"}]}"#;
-    let rule =
-        serde_json::json!({"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "0"});
-    let body = serde_json::json!({"schema": schema, "ruleSet": {"domainRules": [rule]}});
-    assert_eq!(super::nodes::call(&registry, "POST /subjects/t-value/versions", body).await["id"], 1);
+    let rule = json!({"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "0"});
+    let body = json!({"schema": schema, "ruleSet": {"domainRules": [rule]}});
+    assert_eq!(call(&registry, "POST /subjects/t-value/versions", body).await["id"], 1);
     assert!(is_refused(&id(&registry, "", "t", "int").await, "the rule mask (CEL_FIELD)"));
     assert_eq!(id(&registry, "rule.executors._default_.disabled=true", "t", "int").await, Ok(1));
+}
+
+#[tokio::test]
+async fn id_and_imports_are_looked_up_in_the_context_of_the_subject() {
+    let broker = Broker::start().await;
+    let registry = Registry::local(broker.address(), &[]).await.unwrap();
+    let mut guid = 0;
+    for (context, topic, symbol) in [("", "orders", "PAID"), (":.hr:", "staff", "HIRED")] {
+        let state = json!({"schema": json!({"type": "enum", "name": "State", "symbols": [symbol]}).to_string()});
+        call(&registry, &format!("POST /subjects/{context}state/versions"), state).await;
+        let record = json!({"type": "record", "name": "Row", "fields": [{"name": topic, "type": "State"}]});
+        let body =
+            json!({"schema": record.to_string(), "references": [{"name": "State", "subject": "state", "version": 1}]});
+        let registered = call(&registry, &format!("POST /subjects/{context}{topic}-value/versions"), body).await;
+        guid = u128::from_str_radix(&registered["guid"].as_str().unwrap().replace('-', ""), 16).unwrap();
+    }
+    let [whole, of_hr] = ["", "/contexts/hr"].map(|path| {
+        let settings = [("schema.registry.url".to_owned(), format!("{}{path}", registry.url()))];
+        SchemaCache::new(&host_of_caller().unwrap(), RegistryClient::new(&settings.into()).unwrap())
+    });
+    let read = async |cache: &SchemaCache, topic, id| {
+        cache.reader_in((topic, Part::Value), id).await.unwrap().read_text(&[0], 1 << 20).unwrap()
+    };
+    assert_eq!(read(&whole, "orders", SchemaId::Number(2)).await, r#"{"orders":"PAID"}"#);
+    assert_eq!(read(&whole, "staff", SchemaId::Number(2)).await, r#"{"staff":"HIRED"}"#);
+    assert_eq!(read(&whole, "staff", SchemaId::Guid(guid)).await, r#"{"staff":"HIRED"}"#);
+    assert_eq!(read(&of_hr, "dead-letters", SchemaId::Number(2)).await, r#"{"staff":"HIRED"}"#);
 }

@@ -322,7 +322,8 @@ impl Turn<'_> {
     ) -> Option<T> {
         let Searches { host, schemas, .. } = self.searches;
         let work = Arc::new(work);
-        let mut known = schemas.as_deref().map(SchemaCache::known);
+        let topic = matcher.topic();
+        let mut known = schemas.as_deref().map(|schemas| schemas.known_in(topic));
         let mut passes = 0;
         loop {
             let (matcher, work, (sender, receiver)) = (matcher.clone(), work.clone(), oneshot::channel());
@@ -336,7 +337,7 @@ impl Turn<'_> {
             let (result, missing) = receiver.await.ok()?;
             passes += 1;
             let Some(schemas) = schemas else { return Some(result) };
-            match schemas.learn(&missing).await {
+            match schemas.learn_in(topic, &missing).await {
                 Some(more) if passes < PASSES_MAX => known = Some(more),
                 Some(_) | None => return Some(result),
             }

@@ -6,6 +6,8 @@ use ottla_wire::batch::TimestampType;
 pub(crate) struct Record<'a> {
     /// Its timestamp with the type's name: `CreateTime` or `LogAppendTime`.
     pub(crate) timestamp: (&'static str, i64),
+    /// Its topic.
+    pub(crate) topic: &'a str,
     /// Partition it lies in.
     pub(crate) partition: i32,
     /// Its offset.
@@ -30,6 +32,7 @@ impl<'a> From<ottla_client::Record<'a>> for Record<'a> {
         };
         Record {
             timestamp: (kind, record.timestamp),
+            topic: record.topic,
             partition: record.partition,
             offset: record.offset,
             epoch: Some(record.leader_epoch),

@@ -6,6 +6,7 @@ use crate::columns::{Item, Tape};
 use crate::error::TableError;
 use crate::format::fields::Primitive;
 use crate::settings::Format;
+use ottla_client::data::Part;
 use ottla_connector::convert::{CONVERTERS, Converter, Origin};
 use ottla_connector::data::{Data, Schema, Type};
 use ottla_host::Host;
@@ -69,8 +70,8 @@ impl Decoder {
         let json = || (class.make)(&settings).map_err(|invalid| TableError::Refused(invalid.message));
         Ok(Decoder {
             topic: topic.to_owned(),
-            keys: frames("key")?,
-            values: frames("value")?,
+            keys: frames(Part::Key)?,
+            values: frames(Part::Value)?,
             json_keys: json()?,
             json_values: json()?,
         })

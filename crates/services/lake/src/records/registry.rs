@@ -1,11 +1,12 @@
 //! Decodes the frames of Confluent's serializers with Connect's converters.
 
 use super::{Input, LateSchemas, Refusal};
+use ottla_client::data::Part;
 use ottla_connector::convert::{ConvertError, Converter, EXACT_TYPES, LookupError, Origin, WITH_REGISTRY};
 use ottla_connector::data::Data;
 use ottla_host::Host;
 use ottla_schema::Format;
-use ottla_schema::client::{ClientError, RegistryClient, SchemaId, Wanted};
+use ottla_schema::client::{ClientError, RegistryClient, SchemaId, Wanted, id_header};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ const FORMATS: [Format; 3] = [Format::Avro, Format::Json, Format::Protobuf];
 pub(super) struct Frames {
     host: Host,
     client: RegistryClient,
-    header: String,
+    part: Part,
     converters: Vec<Box<dyn Converter>>,
     /// How each id is read, or why it cannot be.
     ids: BTreeMap<SchemaId, Result<Known, String>>,
@@ -37,16 +38,15 @@ struct Known {
 }
 
 impl Frames {
-    /// `part` is `key` or `value`.
     pub(super) fn new(
         host: &Host,
         registry: &BTreeMap<String, String>,
-        part: &str,
+        part: Part,
         late: Option<LateSchemas>,
     ) -> Result<Frames, String> {
         let mut settings = registry.clone();
+        settings.insert("converter.type".to_owned(), part.to_string());
         let own = [
-            ("converter.type", part),
             ("use.optional.for.nonrequired", "true"),
             ("optional.for.nullables", "true"),
             ("allow.optional.map.keys", "true"),
@@ -59,7 +59,7 @@ impl Frames {
         Ok(Frames {
             host: host.clone(),
             client: RegistryClient::new(registry).map_err(|fault| fault.0)?,
-            header: format!("__{part}_schema_id"),
+            part,
             converters: converters.collect::<Result<_, _>>()?,
             ids: BTreeMap::new(),
             late,
@@ -77,8 +77,10 @@ impl Frames {
     /// Returns the id that a record names, and its payload.
     fn split<'b>(&self, record: &Input<'_>, mut bytes: &'b [u8]) -> Result<(SchemaId, &'b [u8]), Refusal> {
         let headers = record.headers.iter().flat_map(|headers| headers.iter());
-        let named =
-            headers.filter(|header| header.key == self.header.as_bytes()).last().and_then(|header| header.value);
+        let named = headers
+            .filter(|header| header.key == id_header(self.part).as_bytes())
+            .last()
+            .and_then(|header| header.value);
         let id = match named {
             Some(mut named) => SchemaId::read(&mut named),
             None => SchemaId::read(&mut bytes),
@@ -101,7 +103,7 @@ impl Frames {
     pub(super) async fn decode(&mut self, topic: &str, record: &Input<'_>, bytes: &[u8]) -> Result<Data, Refusal> {
         let (id, _) = self.split(record, bytes)?;
         if !self.ids.contains_key(&id) {
-            Box::pin(self.await_schema(record, id)).await?;
+            Box::pin(self.await_schema(topic, record, id)).await?;
         }
         let converter = &mut self.converters[self.ids[&id].clone().map_err(Refusal::Bad)?.converter];
         loop {
@@ -119,8 +121,8 @@ impl Frames {
     }
 
     /// Looks an id up, and repeats that while a mirror may still bring its schema.
-    async fn await_schema(&mut self, record: &Input<'_>, id: SchemaId) -> Result<(), Refusal> {
-        self.learn(id).await?;
+    async fn await_schema(&mut self, topic: &str, record: &Input<'_>, id: SchemaId) -> Result<(), Refusal> {
+        self.learn(topic, id).await?;
         let Some(late) = self.late.as_mut().filter(|_| self.ids[&id].is_err()) else { return Ok(()) };
         let patience = late.patience(self.host.clock.wall(), record.timestamp);
         let notices = late.notices.clone();
@@ -135,7 +137,7 @@ impl Frames {
                 ));
             }
             self.host.sleep(LOOK_AGAIN).await;
-            self.learn(id).await?;
+            self.learn(topic, id).await?;
         }
         // The next schema gets a wait of its own, also if its records have old timestamps.
         if let Some(late) = self.late.as_mut().filter(|_| self.ids[&id].is_ok()) {
@@ -144,8 +146,8 @@ impl Frames {
         Ok(())
     }
 
-    async fn learn(&mut self, id: SchemaId) -> Result<(), Refusal> {
-        let found = match self.client.schema_to_read(&self.host, id).await {
+    async fn learn(&mut self, topic: &str, id: SchemaId) -> Result<(), Refusal> {
+        let found = match self.client.schema_of_record(&self.host, (topic, self.part), id).await {
             Ok(schema) => Ok(Known {
                 converter: FORMATS.iter().position(|format| *format == schema.format()).unwrap_or(0),
                 is_plain_json: schema.format() == Format::Json && !schema.canonical().contains("\"connect."),

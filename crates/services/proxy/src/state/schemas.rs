@@ -38,9 +38,9 @@ impl Schemas {
     }
 
     /// Takes the schema id from the start of a key or a value, and returns its schema.
-    pub(crate) async fn reader(&self, bytes: &mut &[u8]) -> Result<Arc<Codec>, RestError> {
+    pub(crate) async fn reader(&self, place: (&str, Part), bytes: &mut &[u8]) -> Result<Arc<Codec>, RestError> {
         let id = SchemaId::read(bytes).map_err(|error| RestError::new(SERIALIZATION, error))?;
-        Ok(self.cache()?.reader(id).await?)
+        Ok(self.cache()?.reader_in(place, id).await?)
     }
 
     fn cache(&self) -> Result<&SchemaCache, RestError> {

@@ -3,7 +3,7 @@ use crate::Audience;
 use crate::display::{Body, Decoder, Format, Masks, RawRecord, correct};
 use crate::filter::Filter;
 use ottla_client::data::Part;
-use ottla_schema::client::{KnownSchemas, SchemaId};
+use ottla_schema::client::{PartSchemaId, SchemaId, TopicSchemas};
 use ottla_schema::value::Codec;
 use ottla_schema::{Format as Language, Schema};
 use std::cell::RefCell;
@@ -48,7 +48,7 @@ fn written(codec: &Codec, typed: &str) -> Result<Vec<u8>, String> {
 }
 
 fn with<T>(codec: &Arc<Codec>, audience: Audience, rules: &[String], work: impl FnOnce(&Decoder<'_>) -> T) -> T {
-    let schemas = KnownSchemas::from([(SchemaId::Number(1), Ok(codec.clone()))]);
+    let schemas = TopicSchemas::from([(PartSchemaId::new(Part::Value, SchemaId::Number(1)), Ok(codec.clone()))]);
     let mask = &Masks::parse(rules).unwrap().of("t");
     let [key_format, value_format] = [Format::Detect; 2];
     work(&Decoder {

@@ -9,7 +9,7 @@ use crate::value::record_type::{RecordType, fingerprint};
 use crate::value::schema::Payload;
 use crate::value::{Audience, ChosenSchema, Tree, json, members, message_pack, protobuf};
 use ottla_client::data::Part;
-use ottla_schema::client::{CacheError, ClientError, KnownSchemas, SchemaId};
+use ottla_schema::client::{CacheError, ClientError, PartSchemaId, SchemaId, TopicSchemas};
 use ottla_schema::value::Codec;
 use ottla_wire::batch::Header;
 use parking_lot::Mutex;
@@ -26,7 +26,7 @@ const NO_REGISTRY: &str = "no registry is named (--registry, or ottla.console.sc
 pub(crate) const LOCAL_SCHEMA: &str = "local schema";
 
 /// The fingerprints of the schemas that records have named. Lock order: a leaf.
-pub(crate) type Fingerprints = Mutex<BTreeMap<SchemaId, String>>;
+pub(crate) type Fingerprints = Mutex<BTreeMap<PartSchemaId, String>>;
 
 /// Decodes the records of one topic.
 pub(crate) struct Decoder<'d> {
@@ -36,12 +36,12 @@ pub(crate) struct Decoder<'d> {
     pub(crate) audience: Audience,
     pub(crate) mask: &'d Mask,
     /// None if there is no registry.
-    pub(crate) schemas: Option<&'d KnownSchemas>,
+    pub(crate) schemas: Option<&'d TopicSchemas>,
     /// The schemas of keys and of values that name none.
     pub(crate) local: [Option<&'d ChosenSchema>; 2],
     pub(crate) fingerprints: &'d Fingerprints,
     /// The schemas that records have named and that are not in `schemas`. The caller fetches them and decodes again.
-    pub(crate) missing: RefCell<Vec<SchemaId>>,
+    pub(crate) missing: RefCell<Vec<PartSchemaId>>,
 }
 
 /// A decoded key or value.
@@ -145,13 +145,14 @@ impl<'d> Decoder<'d> {
         }
         let (id, framed) = self.payload(record, part)?;
         let (payload, bytes) = framed.ok()?;
+        let id = PartSchemaId::new(part, id);
         let codec = self.schema(id).ok()?;
         let fingerprint = Some(self.fingerprints.lock().entry(id).or_insert_with(|| fingerprint(codec)).clone());
         Some(RecordType { fingerprint, ..payload.record_type(codec, bytes) })
     }
 
     /// Returns the schemas that a record names and that are not known yet.
-    pub(crate) fn missing_schemas(&self, record: &RawRecord<'_>) -> Vec<SchemaId> {
+    pub(crate) fn missing_schemas(&self, record: &RawRecord<'_>) -> Vec<PartSchemaId> {
         for part in [Part::Key, Part::Value].into_iter().filter(|part| self.format(*part) == Format::Detect) {
             if self.local(part).is_none() {
                 self.payload(record, part);
@@ -261,11 +262,13 @@ impl<'d> Decoder<'d> {
             return Some((id, Err("it is too large to be decoded".to_owned())));
         }
         let unknown = || "that schema does not have its message".to_owned();
-        let payload = self.schema(id).and_then(|codec| Payload::of(codec, &mut frame).ok_or_else(unknown));
+        let payload = self
+            .schema(PartSchemaId::new(part, id))
+            .and_then(|codec| Payload::of(codec, &mut frame).ok_or_else(unknown));
         Some((id, payload.map(|payload| (payload, if header.is_some() { bytes } else { frame }))))
     }
 
-    fn schema(&self, id: SchemaId) -> Result<&'d Codec, String> {
+    fn schema(&self, id: PartSchemaId) -> Result<&'d Codec, String> {
         let schemas = self.schemas.ok_or(NO_REGISTRY)?;
         let Some(known) = schemas.get(&id) else {
             let mut missing = self.missing.borrow_mut();

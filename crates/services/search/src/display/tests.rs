@@ -1,6 +1,7 @@
 use super::{Body, Decoder, Format, Hit, Masks, RawRecord, correct};
 use crate::Audience;
-use ottla_schema::client::{KnownSchemas, SchemaId};
+use ottla_client::data::Part;
+use ottla_schema::client::{PartSchemaId, SchemaId, TopicSchemas};
 use ottla_schema::value::Codec;
 use ottla_schema::{Format as Language, Schema};
 use proptest::prelude::{any, prop, proptest};
@@ -19,11 +20,11 @@ const PROTOBUF_ORDER: &[u8] = b"\0\0\0\0\x02\0\x0a\x02o7\x10\x05\x1a\x06\x0a\x04
 const ENDLESS: &str = r#"{"type":"record","name":"R","fields":[{"name":"nulls","type":{"type":"array","items":"null"}},
     {"name":"next","type":"R"}]}"#;
 
-static SCHEMAS: LazyLock<KnownSchemas> = LazyLock::new(|| {
+static SCHEMAS: LazyLock<TopicSchemas> = LazyLock::new(|| {
     let all =
         [(Language::Avro, AVRO), (Language::Protobuf, PROTOBUF), (Language::Json, "{}"), (Language::Avro, ENDLESS)];
     let usable = |(language, text)| Ok(Arc::new(Codec::new(Schema::parse(language, text, &[]).unwrap()).unwrap()));
-    (1..).map(SchemaId::Number).zip(all.map(usable)).collect()
+    (1..).map(|id| PartSchemaId::new(Part::Value, SchemaId::Number(id))).zip(all.map(usable)).collect()
 });
 
 fn masks(rules: &str) -> Result<Masks, String> {
@@ -116,7 +117,7 @@ fn unknown_schema_is_asked_for_once() {
         (0..3).for_each(|_| drop(decoder.hit(&record(b"\0\0\0\0\x09abcd"))));
         decoder.missing.take()
     });
-    assert_eq!(missing, [SchemaId::Number(9)]);
+    assert_eq!(missing, [PartSchemaId::new(Part::Value, SchemaId::Number(9))]);
 }
 
 #[test]

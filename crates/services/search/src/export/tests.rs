@@ -1,7 +1,8 @@
 use super::{Encoding, Inspection, Line};
 use crate::display::{Format, Mask, RawRecord};
 use crate::{Audience, ChosenSchema, Matcher, Query};
-use ottla_schema::client::{KnownSchemas, SchemaId};
+use ottla_client::data::Part;
+use ottla_schema::client::{PartSchemaId, SchemaId, TopicSchemas};
 use ottla_schema::value::Codec;
 use proptest::prelude::{any, prop_oneof, proptest};
 use proptest::strategy::Strategy;
@@ -14,7 +15,7 @@ fn codec() -> Arc<Codec> {
 
 fn inspected<T>(value: Option<&[u8]>, work: impl Fn(&Inspection<'_>) -> T) -> T {
     let matcher = Matcher::new(&Query { audience: Audience::People, ..Query::default() }, Mask::default()).unwrap();
-    let schemas = KnownSchemas::from([(SchemaId::Number(1), Ok(codec()))]);
+    let schemas = TopicSchemas::from([(PartSchemaId::new(Part::Value, SchemaId::Number(1)), Ok(codec()))]);
     let record = RawRecord { value, ..RawRecord::default() };
     work(&Inspection { pass: matcher.pass(Some(&schemas), &|| false), record })
 }

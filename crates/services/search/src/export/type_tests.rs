@@ -4,7 +4,7 @@ use super::{Encoding, Inspection, Line};
 use crate::display::{Mask, RawRecord};
 use crate::{Audience, ChosenSchema, Matcher, Query};
 use ottla_client::data::Part;
-use ottla_schema::client::{KnownSchemas, SchemaId};
+use ottla_schema::client::{PartSchemaId, SchemaId, TopicSchemas};
 use ottla_schema::value::Codec;
 use ottla_schema::{Format, Schema};
 use serde_json::{Value, json};
@@ -29,7 +29,8 @@ fn framed(id: u8, payload: &[u8]) -> Vec<u8> {
 /// Returns the line of a payload with the schema id 1.
 fn exported(text: &str, payload: &[u8]) -> Value {
     let matcher = Matcher::new(&Query { audience: Audience::People, ..Query::default() }, Mask::default()).unwrap();
-    let schemas = KnownSchemas::from([(SchemaId::Number(1), Ok(schema(1, text).codec))]);
+    let schemas =
+        TopicSchemas::from([(PartSchemaId::new(Part::Value, SchemaId::Number(1)), Ok(schema(1, text).codec))]);
     let value = framed(1, payload);
     let record = RawRecord { value: Some(&value), ..RawRecord::default() };
     let mut out = Vec::new();

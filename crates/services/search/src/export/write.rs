@@ -9,7 +9,7 @@ use crate::value::ChosenSchema;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_client::Record;
 use ottla_client::data::Part;
-use ottla_schema::client::{KnownSchemas, SchemaId};
+use ottla_schema::client::{PartSchemaId, SchemaId, TopicSchemas};
 use ottla_schema::value::checked_json;
 use serde::Serialize;
 
@@ -21,12 +21,12 @@ pub struct Inspection<'a> {
 
 impl<'a> Inspection<'a> {
     /// Decodes nothing yet. `schemas` is None if there is no registry.
-    pub fn new(matcher: &'a Matcher, schemas: Option<&'a KnownSchemas>, record: Record<'a>) -> Inspection<'a> {
+    pub fn new(matcher: &'a Matcher, schemas: Option<&'a TopicSchemas>, record: Record<'a>) -> Inspection<'a> {
         Inspection { pass: matcher.pass(schemas, &|| false), record: record.into() }
     }
 
     /// Returns the schemas that the record names and that have to be fetched first.
-    pub fn missing_schemas(&self) -> Vec<SchemaId> {
+    pub fn missing_schemas(&self) -> Vec<PartSchemaId> {
         self.pass.decoder.missing_schemas(&self.record)
     }
 
@@ -90,7 +90,7 @@ impl<'a> Inspection<'a> {
             append(out, &[",\"", name, "_type\":"], &record_type);
             exported.record_type = Some(*record_type);
         }
-        if self.encoded(&exported).as_deref() != Some(stored) {
+        if self.encoded(part, &exported).as_deref() != Some(stored) {
             append(out, &[",\"", name, "_base64\":"], &BASE64_STANDARD.encode(stored));
             append(out, &[",\"", name, "_hash\":"], &hash(&json));
         }
@@ -116,10 +116,11 @@ impl<'a> Inspection<'a> {
         Some(Format::Json.label())
     }
 
-    fn encoded(&self, exported: &Exported<'_>) -> Option<Vec<u8>> {
+    fn encoded(&self, part: Part, exported: &Exported<'_>) -> Option<Vec<u8>> {
         let encoding = match exported.schema_id() {
             Some(id) => {
-                let codec = self.pass.decoder.schemas?.get(&SchemaId::Number(id))?.clone().ok()?;
+                let codec =
+                    self.pass.decoder.schemas?.get(&PartSchemaId::new(part, SchemaId::Number(id)))?.clone().ok()?;
                 Encoding::Schema(ChosenSchema::new(Some(id), codec))
             }
             None => Encoding::Plain(Format::Detect),

@@ -2,7 +2,7 @@ use super::{Filter, Marks, Test, TooCostly, evaluate, hint};
 use crate::display::{Decoder, Format, Masks, RawRecord};
 use crate::value::json;
 use crate::{Audience, InputError};
-use ottla_schema::client::KnownSchemas;
+use ottla_schema::client::TopicSchemas;
 use proptest::prelude::{prop, proptest};
 use std::cell::RefCell;
 
@@ -11,7 +11,7 @@ const ORDER: &str = r#"{"id":"order-7","amount":903,"price":1.5,"status":"paid",
 
 fn with<T>(rules: &[&str], value: &[u8], work: impl FnOnce(&Decoder<'_>, &RawRecord<'_>) -> T) -> T {
     let rules: Vec<String> = rules.iter().map(|rule| (*rule).to_owned()).collect();
-    let (mask, schemas) = (Masks::parse(&rules).unwrap().of("t"), KnownSchemas::new());
+    let (mask, schemas) = (Masks::parse(&rules).unwrap().of("t"), TopicSchemas::new());
     let (key_format, value_format, missing) = (Format::Detect, Format::Detect, RefCell::default());
     let record =
         RawRecord { partition: 3, offset: 40, key: Some(b"customer-1"), value: Some(value), ..Default::default() };

@@ -9,7 +9,7 @@ use crate::value::Audience;
 use ottla_client::consume::RangeRecords;
 use ottla_client::data::Part;
 use ottla_client::{Batch, ConsumeError};
-use ottla_schema::client::KnownSchemas;
+use ottla_schema::client::TopicSchemas;
 use ottla_wire::batch::BatchError;
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -57,8 +57,12 @@ impl Matcher {
         })
     }
 
+    pub(super) fn topic(&self) -> &str {
+        &self.query.topic
+    }
+
     /// Begins a pass.
-    pub(super) fn pass<'p>(&'p self, schemas: Option<&'p KnownSchemas>, is_dropped: &'p dyn Fn() -> bool) -> Pass<'p> {
+    pub(super) fn pass<'p>(&'p self, schemas: Option<&'p TopicSchemas>, is_dropped: &'p dyn Fn() -> bool) -> Pass<'p> {
         let Query { topic, key_format, value_format, .. } = &self.query;
         let (key_format, value_format, missing) = (*key_format, *value_format, RefCell::default());
         let audience = self.query.audience;

@@ -1,7 +1,7 @@
 use super::Matcher;
 use crate::display::{Body, Format, Hit, Mask, RawRecord, with_codes};
 use crate::{Audience, Query};
-use ottla_schema::client::{KnownSchemas, SchemaId};
+use ottla_schema::client::{PartSchemaId, SchemaId, TopicSchemas};
 use ottla_schema::value::Codec;
 use ottla_schema::{Format as Language, Schema};
 use proptest::prelude::{Strategy, any, prop, prop_oneof, proptest};
@@ -13,9 +13,10 @@ const AVRO: &str = r#"{"type":"record","name":"R","fields":[{"name":"text","type
     {"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}}]}"#;
 const TEXT: &str = r#"(value|offset|key|\.a|U\+000A|ca|[ a7ö😀=>,:{"'\\/\n\t\x00\u{a0}\u{202e}]){0,8}"#;
 
-static SCHEMAS: LazyLock<KnownSchemas> = LazyLock::new(|| {
+static SCHEMAS: LazyLock<TopicSchemas> = LazyLock::new(|| {
     let codec = Codec::new(Schema::parse(Language::Avro, AVRO, &[]).unwrap()).unwrap();
-    [(SchemaId::Number(1), Ok(Arc::new(codec)))].into()
+    let codec = Arc::new(codec);
+    [Part::Key, Part::Value].map(|part| (PartSchemaId::new(part, SchemaId::Number(1)), Ok(codec.clone()))).into()
 });
 
 /// Keys and values in each format, with the white space and the escapes of several JSON libraries.
@@ -27,7 +28,7 @@ fn content() -> impl Strategy<Value = Option<Vec<u8>>> {
     });
     let avro = (TEXT, any::<u32>()).prop_map(|(text, at)| {
         let typed = json!({"text": text, "at": at}).to_string();
-        let codec = SCHEMAS[&SchemaId::Number(1)].as_ref().unwrap();
+        let codec = SCHEMAS[&PartSchemaId::new(Part::Value, SchemaId::Number(1))].as_ref().unwrap();
         crate::compose::compose(codec, 1, ottla_client::data::Part::Key, &typed).unwrap()
     });
     let packed = TEXT.prop_map(|text| Format::MessagePack.encode(&json!({"a": text}).to_string()).unwrap());

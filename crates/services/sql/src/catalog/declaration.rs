@@ -105,7 +105,7 @@ impl PartLayout {
                 Err(wrong("has no schema; declare the columns".to_owned()))
             };
         };
-        let schema = self.encoding.described(id, schemas)?;
+        let schema = self.encoding.described((topic, part), id, schemas)?;
         let schema =
             schema.ok_or_else(|| wrong("has a schema that allows any value; declare the columns".to_owned()))?;
         self.encoding.schema_id = Some(id);

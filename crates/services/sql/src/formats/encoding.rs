@@ -141,20 +141,26 @@ impl PartEncoding {
     }
 
     /// Returns the schema of Connect for a registered one, or None if that allows any value.
-    pub(crate) fn described(&self, id: i32, schemas: &dyn SchemaStore) -> Result<Option<Arc<Schema>>, CodecError> {
-        let mut reader = self.reading_format()?.reader(schemas.by_id(SchemaId::Number(id))?)?;
+    pub(crate) fn described(
+        &self,
+        at: (&str, Part),
+        id: i32,
+        schemas: &dyn SchemaStore,
+    ) -> Result<Option<Arc<Schema>>, CodecError> {
+        let mut reader = self.reading_format()?.reader(schemas.by_id(at, SchemaId::Number(id))?)?;
         Ok(reader.schema(self.full_name.as_deref())?)
     }
 }
 
-/// Returns the schema of the Protobuf message that a record names, with its full name unless that is the first of its file.
+/// Returns the schema of the Protobuf message that a value names, with its full name unless that is the first of its file.
 pub(crate) fn named_message(
+    topic: &str,
     encoding: &PartEncoding,
     mut record: &[u8],
     schemas: &dyn SchemaStore,
 ) -> Option<(Option<String>, Arc<Schema>)> {
     let id = SchemaId::read(&mut record).ok()?;
-    let ottla_schema::Schema::Protobuf(file) = schemas.by_id(id).ok()? else { return None };
+    let ottla_schema::Schema::Protobuf(file) = schemas.by_id((topic, Part::Value), id).ok()? else { return None };
     let path = read_message_path(&mut &*record).ok()?;
     let name = message_at(&file.descriptor().ok()?, &path)?.full_name().to_owned();
     let data =

@@ -31,6 +31,8 @@ pub(crate) fn id_header(part: Part) -> &'static str {
 }
 
 pub(crate) struct PartReader {
+    topic: String,
+    part: Part,
     layout: PartLayout,
     /// Positions among the columns.
     wanted: Vec<usize>,
@@ -51,6 +53,7 @@ pub(crate) struct PartReader {
 impl PartReader {
     /// `hidden` has the names within masked paths.
     pub(crate) fn new(
+        (topic, part): (&str, Part),
         layout: &PartLayout,
         wanted: Vec<usize>,
         schemas: &Arc<dyn SchemaStore>,
@@ -61,6 +64,8 @@ impl PartReader {
             false => layout.whole_type(),
         };
         PartReader {
+            topic: topic.to_owned(),
+            part,
             layout: layout.clone(),
             wanted,
             read_as,
@@ -132,7 +137,7 @@ impl PartReader {
 
     /// Returns None if the registry has deleted the schema. Records are then read by the names of their fields alone.
     fn reader_schema(&self, id: SchemaId) -> Result<Option<ReaderSchema>, CodecError> {
-        match self.schemas.by_id(id) {
+        match self.schemas.by_id((&self.topic, self.part), id) {
             Ok(ottla_schema::Schema::Avro(avro)) => Ok(Some(ReaderSchema { avro, hidden: self.hidden.clone() })),
             Ok(_) | Err(CodecError::Bad(_)) => Ok(None),
             Err(outage @ CodecError::Unavailable(_)) => Err(outage),
@@ -141,7 +146,10 @@ impl PartReader {
 
     fn read_payload(&mut self, id: Option<SchemaId>, bytes: &[u8]) -> Result<Value, CodecError> {
         if !self.known.contains_key(&id) {
-            let schema = id.map_or_else(|| parsed(&self.layout.definition()?), |id| self.schemas.by_id(id))?;
+            let schema = id.map_or_else(
+                || parsed(&self.layout.definition()?),
+                |id| self.schemas.by_id((&self.topic, self.part), id),
+            )?;
             if self.known.len() == SCHEMAS_MAX {
                 self.known.clear();
             }

@@ -41,7 +41,8 @@ impl From<CodecError> for SqlError {
 
 /// All calls block their thread.
 pub(crate) trait SchemaStore: Send + Sync {
-    fn by_id(&self, id: SchemaId) -> Result<Schema, CodecError>;
+    /// Returns the schema that an id names in a part of a topic's records. Each schema context has its own ids.
+    fn by_id(&self, at: (&str, Part), id: SchemaId) -> Result<Schema, CodecError>;
 
     /// Returns the id of the newest schema for a part of a topic's records.
     fn latest(&self, topic: &str, part: Part) -> Result<Option<i32>, CodecError>;
@@ -49,7 +50,7 @@ pub(crate) trait SchemaStore: Send + Sync {
     fn register(&self, topic: &str, part: Part, definition: Definition) -> Result<i32, CodecError>;
 
     /// Returns what a schema demands of writers.
-    fn contract(&self, _id: i32) -> Result<WriteContract, CodecError> {
+    fn contract(&self, _at: (&str, Part), _id: i32) -> Result<WriteContract, CodecError> {
         Ok(WriteContract::default())
     }
 
@@ -89,8 +90,9 @@ impl RemoteSchemas {
 }
 
 impl SchemaStore for RemoteSchemas {
-    fn by_id(&self, id: SchemaId) -> Result<Schema, CodecError> {
-        self.wait(|client, host| async move { client.schema_to_read(&host, id).await })
+    fn by_id(&self, (topic, part): (&str, Part), id: SchemaId) -> Result<Schema, CodecError> {
+        let topic = topic.to_owned();
+        self.wait(|client, host| async move { client.schema_of_record(&host, (&topic, part), id).await })
     }
 
     fn latest(&self, topic: &str, part: Part) -> Result<Option<i32>, CodecError> {
@@ -110,8 +112,11 @@ impl SchemaStore for RemoteSchemas {
         )
     }
 
-    fn contract(&self, id: i32) -> Result<WriteContract, CodecError> {
-        self.wait(|client, host| async move { Ok(client.fetch(&host, SchemaId::Number(id)).await?.contract) })
+    fn contract(&self, (topic, part): (&str, Part), id: i32) -> Result<WriteContract, CodecError> {
+        let topic = topic.to_owned();
+        self.wait(|client, host| async move {
+            Ok(client.fetch_in(&host, (&topic, part), SchemaId::Number(id)).await?.contract)
+        })
     }
 
     fn delete(&self, topic: &str, part: Part) -> Result<(), CodecError> {
@@ -150,7 +155,7 @@ impl MemorySchemas {
 }
 
 impl SchemaStore for MemorySchemas {
-    fn by_id(&self, id: SchemaId) -> Result<Schema, CodecError> {
+    fn by_id(&self, _at: (&str, Part), id: SchemaId) -> Result<Schema, CodecError> {
         let all = self.0.lock();
         let known = if let SchemaId::Number(number) = id { all.by_id.get(&number) } else { None };
         parsed(known.ok_or_else(|| BadRecord("a test has no registry, so it knows no schema with this id".to_owned()))?)

@@ -7,6 +7,7 @@ use super::objects::ObjectWriter;
 use super::registry::{CodecError, SchemaStore, parsed};
 use super::{delimited, kafka};
 use crate::types::{SqlType, bad};
+use ottla_client::data::Part;
 use ottla_connector::convert::payload::PayloadWriter;
 use ottla_connector::data::json::{Format, in_field};
 use ottla_connector::{Data, Schema, Value};
@@ -30,7 +31,11 @@ pub(crate) struct PartWriter {
 
 impl PartWriter {
     /// Fetches the schema of the layout, and checks that it holds all columns.
-    pub(crate) fn new(layout: &PartLayout, schemas: &dyn SchemaStore) -> Result<PartWriter, CodecError> {
+    pub(crate) fn new(
+        at: (&str, Part),
+        layout: &PartLayout,
+        schemas: &dyn SchemaStore,
+    ) -> Result<PartWriter, CodecError> {
         let of = layout.whole_type();
         let encoding = &layout.encoding;
         if encoding.format == RecordFormat::ConnectJson {
@@ -40,7 +45,7 @@ impl PartWriter {
         let mut payload = None;
         if !layout.columns.is_empty() && (encoding.format.has_registry() || encoding.format.is_always_wrapped()) {
             let fetch = || match encoding.schema_id {
-                Some(id) => schemas.by_id(SchemaId::Number(id)),
+                Some(id) => schemas.by_id(at, SchemaId::Number(id)),
                 None if encoding.format.has_registry() => Err(bad("no schema is registered for it").into()),
                 None => parsed(&layout.definition()?),
             };

@@ -4,6 +4,7 @@ use crate::catalog::{KeyWindow, Relation};
 use crate::formats::{MemorySchemas, PartReader, PartWriter, RecordFormat, SchemaStore};
 use crate::syntax::tree::RelationKind;
 use crate::types::SqlType;
+use ottla_client::data::Part;
 use ottla_connector::Value;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -41,8 +42,9 @@ impl TableKeys {
             return None;
         }
         let schemas: Arc<dyn SchemaStore> = Arc::new(MemorySchemas::default());
+        let at = (&*relation.topic, Part::Key);
         let reader = (format == RecordFormat::Json)
-            .then(|| PartReader::new(layout, (0..layout.columns.len()).collect(), &schemas, Vec::new()));
+            .then(|| PartReader::new(at, layout, (0..layout.columns.len()).collect(), &schemas, Vec::new()));
         let times = match relation.window {
             None => 0,
             Some(KeyWindow::Fixed { .. }) => 1,
@@ -50,7 +52,7 @@ impl TableKeys {
         };
         Some(TableKeys {
             reader,
-            writer: PartWriter::new(layout, &*schemas).ok()?,
+            writer: PartWriter::new(at, layout, &*schemas).ok()?,
             window_bytes: times * size_of::<i64>(),
         })
     }

@@ -35,9 +35,10 @@ impl TargetFraming {
     pub(crate) fn checked(target: &Relation, style: TopicStyle, schemas: &dyn SchemaStore) -> Result<Self, CodecError> {
         let mut contracts = Vec::new();
         for (part, id) in target.schema_ids() {
-            let contract = schemas.contract(id)?;
+            let contract = schemas.contract((&target.topic, part), id)?;
             let newer = schemas.latest(&target.topic, part)?.filter(|latest| *latest != id);
-            let newer = newer.map(|latest| schemas.contract(latest)).transpose()?.unwrap_or_default();
+            let newer =
+                newer.map(|latest| schemas.contract((&target.topic, part), latest)).transpose()?.unwrap_or_default();
             contract.check_rules().and(newer.check_rules()).map_err(|rules| refusal(&rules))?;
             contracts.push((part, contract));
         }
@@ -52,7 +53,7 @@ impl TargetFraming {
     ) -> Result<Self, CodecError> {
         let mut contracts = Vec::new();
         for (part, id) in target.schema_ids().filter(|(part, _)| style.position(*part) == Some(IdPosition::Header)) {
-            contracts.push((part, WriteContract { rules: Vec::new(), ..schemas.contract(id)? }));
+            contracts.push((part, WriteContract { rules: Vec::new(), ..schemas.contract((&target.topic, part), id)? }));
         }
         Ok(TargetFraming { style: style.clone(), contracts })
     }

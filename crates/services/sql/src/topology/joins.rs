@@ -11,6 +11,7 @@ use crate::plan::{JoinMethod, JoinSide, KeyPlacement, PlannedJoin};
 use crate::syntax::tree::{JoinKind, JoinWindow};
 use crate::types::Computed;
 use crate::types::time::DAY_MS;
+use ottla_client::data::Part;
 use ottla_connector::Value;
 use ottla_streams::{JoinWindows, Record};
 use parking_lot::Mutex;
@@ -45,7 +46,8 @@ impl JoinWidths {
 impl KeyPartitioner {
     pub(super) fn of(placement: &KeyPlacement) -> Option<KeyPartitioner> {
         let (partitioner, layout) = placement.of_source.as_ref()?;
-        let writer = PartWriter::new(layout, &MemorySchemas::default()).expect("such a key needs no schema");
+        let writer =
+            PartWriter::new(("", Part::Key), layout, &MemorySchemas::default()).expect("such a key needs no schema");
         Some(KeyPartitioner { partitioner: *partitioner, partitions: placement.partitions, writer: writer.into() })
     }
 

@@ -1,7 +1,8 @@
 //! Hides the fields that the console masks. They are not even decoded, because whether a value fits a declared type, or where a
 //! delimiter splits it, would tell about it.
 
-use crate::formats::{CodecError, PartLayout, PartReader, RecordFormat, SchemaStore};
+use crate::catalog::Relation;
+use crate::formats::{CodecError, PartReader, RecordFormat, SchemaStore};
 use crate::types::SqlType;
 use ottla_client::data::Part;
 use ottla_connector::Value;
@@ -22,13 +23,13 @@ pub(super) struct MaskedReader {
 impl MaskedReader {
     /// `is_cut` says that the last bytes of the part are read as something else, which could be a piece of any field.
     pub(super) fn new(
-        layout: &PartLayout,
+        relation: &Relation,
         wanted: Vec<usize>,
         schemas: &Arc<dyn SchemaStore>,
         (mask, part): (&Mask, Part),
         is_cut: bool,
     ) -> MaskedReader {
-        let mut layout = layout.clone();
+        let mut layout = relation.part(part).clone();
         // A column of a format without names could be any field.
         let mut is_hidden = mask.touches(part) && (is_cut || !layout.encoding.format.has_names());
         // A mask may name a field of an envelope with or without the step `payload`.
@@ -47,7 +48,10 @@ impl MaskedReader {
         }
         let concealed = mask.touches(part).then(|| wanted.iter().map(|at| layout.columns[*at].clone()).collect());
         let hidden = mask.paths(part).flatten().cloned().collect();
-        MaskedReader { reader: (!is_hidden).then(|| PartReader::new(&layout, wanted, schemas, hidden)), concealed }
+        MaskedReader {
+            reader: (!is_hidden).then(|| PartReader::new((&relation.topic, part), &layout, wanted, schemas, hidden)),
+            concealed,
+        }
     }
 
     pub(super) fn is_hidden(&self) -> bool {

@@ -46,7 +46,9 @@ impl Encode for WrittenKey {
 
 impl RecordWriter {
     pub(crate) fn new(target: &Relation, schemas: &dyn SchemaStore) -> Result<RecordWriter, CodecError> {
-        let writer = |part| PartWriter::new(target.part(part), schemas).map_err(|error| unwritable(part, error));
+        let writer = |part| {
+            PartWriter::new((&target.topic, part), target.part(part), schemas).map_err(|error| unwritable(part, error))
+        };
         let time = target.time.as_ref().and_then(|time| {
             let pattern = time.pattern.as_deref().and_then(|pattern| TimePattern::new(pattern).ok());
             Some((target.columns().position(|(name, _)| *name == time.name)?, pattern))

@@ -60,8 +60,8 @@ impl RecordReader {
         let mut source = source.clone();
         source.needs_key |= matches!(time, Some((SourceField::Key(_), _)));
         let all_keys = (0..relation.key.columns.len()).collect();
-        let keys = MaskedReader::new(&relation.key, all_keys, schemas, (&mask, Part::Key), relation.window.is_some());
-        let values = MaskedReader::new(&relation.value, wanted.clone(), schemas, (&mask, Part::Value), false);
+        let keys = MaskedReader::new(relation, all_keys, schemas, (&mask, Part::Key), relation.window.is_some());
+        let values = MaskedReader::new(relation, wanted.clone(), schemas, (&mask, Part::Value), false);
         let has_only_values = source.fields.iter().all(|field| matches!(field, SourceField::Value(_)));
         RecordReader { keys, source, values, wanted, has_only_values, time, mask }
     }

@@ -14,17 +14,38 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The most ids, and the most versions, that are kept.
+/// The most ids of one topic, and the most versions, that are kept.
 const ENTRIES_MAX: usize = 1000;
 /// The estimated memory at which a cache of schemas starts anew.
 pub const CACHE_BYTES_MAX: usize = 96 << 20;
 /// Time for which the version of a subject is used without another request, also the latest one.
 const VERSION_AGE_MAX: Duration = Duration::from_secs(5);
+/// The estimated memory that files a schema under its topic.
+const TOPIC_BYTES: usize = 1024;
 const FAILURES_KEPT_FOR: Duration = Duration::from_secs(30);
 const LEARN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The schemas that were requested by id, or why one cannot be had.
-pub type KnownSchemas = BTreeMap<SchemaId, Result<Arc<Codec>, CacheError>>;
+/// The schemas that the records of one topic have named, or why one cannot be had.
+pub type TopicSchemas = BTreeMap<PartSchemaId, Result<Arc<Codec>, CacheError>>;
+
+/// An id within a topic. The subjects of keys and of values may be in different schema contexts, each with its own ids.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct PartSchemaId {
+    is_of_key: bool,
+    pub(super) id: SchemaId,
+}
+
+impl PartSchemaId {
+    /// Returns the id as a key or a value names it.
+    #[must_use]
+    pub fn new(part: Part, id: SchemaId) -> PartSchemaId {
+        PartSchemaId { is_of_key: part == Part::Key, id }
+    }
+
+    fn part(self) -> Part {
+        if self.is_of_key { Part::Key } else { Part::Value }
+    }
+}
 
 /// A registry's client, with the schemas that it has fetched.
 pub struct SchemaCache {
@@ -66,7 +87,8 @@ pub enum CacheError {
 
 #[derive(Default)]
 struct Kept {
-    readers: Arc<KnownSchemas>,
+    /// By topic.
+    readers: BTreeMap<String, Arc<TopicSchemas>>,
     /// By all that has named them.
     writers: BTreeMap<String, Arc<SubjectVersion>>,
     /// The estimated bytes of `readers` and `writers`.
@@ -83,15 +105,16 @@ impl SchemaCache {
     }
 
     /// Returns the schema that a record names. It is requested again after a failure.
-    pub async fn reader(&self, id: SchemaId) -> Result<Arc<Codec>, CacheError> {
-        if let Some(Ok(codec)) = self.kept.lock().readers.get(&id) {
+    pub async fn reader_in(&self, (topic, part): (&str, Part), id: SchemaId) -> Result<Arc<Codec>, CacheError> {
+        let key = PartSchemaId::new(part, id);
+        if let Some(Ok(codec)) = self.kept.lock().readers.get(topic).and_then(|known| known.get(&key)) {
             return Ok(codec.clone());
         }
-        let fetched = Box::pin(self.client.fetch(&self.host, id)).await?;
+        let fetched = Box::pin(self.client.fetch_in(&self.host, (topic, part), id)).await?;
         let codec = Arc::new(Codec::new(fetched.schema)?);
         let mut kept = self.kept.lock();
-        kept.make_room(fetched.memory);
-        Arc::make_mut(&mut kept.readers).insert(id, Ok(codec.clone()));
+        kept.make_room(topic, fetched.memory + TOPIC_BYTES);
+        kept.insert(topic, key, Ok(codec.clone()));
         Ok(codec)
     }
 
@@ -108,7 +131,7 @@ impl SchemaCache {
         if let Some(writer) = self.kept.lock().writers.get(&key).filter(|one| now < one.fetched + VERSION_AGE_MAX) {
             return Ok(writer.clone());
         }
-        let record = self.record_name(&naming, wanted).await?;
+        let record = self.record_name((topic, part), &naming, wanted).await?;
         let subject = naming.subject(topic, part, record.as_deref()).ok_or(CacheError::Unnamed)?;
         let found = self.client.fetch_version(&self.host, &subject, wanted).await?;
         let memory = found.memory + key.len();
@@ -117,43 +140,46 @@ impl SchemaCache {
         let writer = Arc::new(SubjectVersion { subject, id, version, codec, contract, fetched: now, memory });
         let mut kept = self.kept.lock();
         kept.memory -= kept.writers.remove(&key).map_or(0, |earlier| earlier.memory);
-        kept.make_room(memory);
+        kept.make_room(topic, memory);
         kept.writers.insert(key, writer.clone());
         Ok(writer)
     }
 
     /// Returns what is known, for work that cannot wait for the registry.
-    pub fn known(&self) -> Arc<KnownSchemas> {
+    pub fn known_in(&self, topic: &str) -> Arc<TopicSchemas> {
         let now = self.host.clock.monotonic();
         let mut kept = self.kept.lock();
         if now >= kept.expires {
-            Arc::make_mut(&mut kept.readers).retain(|_, schema| schema.is_ok());
-            kept.make_room(0);
+            kept.readers.retain(|_, known| {
+                Arc::make_mut(known).retain(|_, schema| schema.is_ok());
+                !known.is_empty()
+            });
+            kept.make_room(topic, 0);
             kept.outage = None;
             kept.expires = now + FAILURES_KEPT_FOR;
         }
-        kept.readers.clone()
+        kept.of_topic(topic)
     }
 
     /// Requests schemas, and returns what is known then, or None if there is no room. Failures are kept for a while,
     /// because many records only seem to name a schema.
-    pub async fn learn(&self, ids: &[SchemaId]) -> Option<Arc<KnownSchemas>> {
-        if ids.is_empty() || self.kept.lock().readers.len() >= ENTRIES_MAX {
+    pub async fn learn_in(&self, topic: &str, ids: &[PartSchemaId]) -> Option<Arc<TopicSchemas>> {
+        if ids.is_empty() || self.kept.lock().of_topic(topic).len() >= ENTRIES_MAX {
             return None;
         }
         for id in ids {
-            if let Err(failure) = self.reader_in_time(*id).await {
-                Arc::make_mut(&mut self.kept.lock().readers).insert(*id, Err(failure));
+            if let Err(failure) = self.reader_in_time(topic, *id).await {
+                self.kept.lock().insert(topic, *id, Err(failure));
             }
         }
-        Some(self.kept.lock().readers.clone())
+        Some(self.kept.lock().of_topic(topic))
     }
 
-    async fn reader_in_time(&self, id: SchemaId) -> Result<Arc<Codec>, CacheError> {
+    async fn reader_in_time(&self, topic: &str, named: PartSchemaId) -> Result<Arc<Codec>, CacheError> {
         if let Some(outage) = &self.kept.lock().outage {
             return Err(outage.clone().into());
         }
-        let outage = match self.host.within(LEARN_TIMEOUT, self.reader(id)).await {
+        let outage = match self.host.within(LEARN_TIMEOUT, self.reader_in((topic, named.part()), named.id)).await {
             Some(Err(CacheError::Registry(outage @ ClientError::Unavailable(_)))) => outage,
             Some(result) => return result,
             None => ClientError::Unavailable("it does not respond".to_owned()),
@@ -163,11 +189,16 @@ impl SchemaCache {
     }
 
     /// Returns the name of the wanted schema if it is at hand or `naming` needs it. A text is validated here.
-    async fn record_name(&self, naming: &Naming, wanted: &Wanted) -> Result<Option<String>, CacheError> {
+    async fn record_name(
+        &self,
+        at: (&str, Part),
+        naming: &Naming,
+        wanted: &Wanted,
+    ) -> Result<Option<String>, CacheError> {
         Ok(match (wanted, naming) {
             (Wanted::Text(format, text), _) => Codec::new(Schema::parse(*format, text, &[])?)?.record_name(),
             (Wanted::Id(id), Naming::ByRecord | Naming::ByTopicAndRecord) => {
-                self.reader(SchemaId::Number(*id)).await?.record_name()
+                self.reader_in(at, SchemaId::Number(*id)).await?.record_name()
             }
             (Wanted::Id(_) | Wanted::Number(_) | Wanted::Latest, _) => None,
         })
@@ -175,9 +206,17 @@ impl SchemaCache {
 }
 
 impl Kept {
+    fn of_topic(&self, topic: &str) -> Arc<TopicSchemas> {
+        self.readers.get(topic).cloned().unwrap_or_default()
+    }
+
+    fn insert(&mut self, topic: &str, id: PartSchemaId, schema: Result<Arc<Codec>, CacheError>) {
+        Arc::make_mut(self.readers.entry(topic.to_owned()).or_default()).insert(id, schema);
+    }
+
     /// Counts the memory of a new entry. A full cache starts anew.
-    fn make_room(&mut self, memory: usize) {
-        let entries = self.readers.values().filter(|schema| schema.is_ok()).count().max(self.writers.len());
+    fn make_room(&mut self, topic: &str, memory: usize) {
+        let entries = self.of_topic(topic).values().filter(|schema| schema.is_ok()).count().max(self.writers.len());
         if is_cache_full(entries, self.memory, memory) {
             *self = Kept { outage: self.outage.take(), expires: self.expires, ..Kept::default() };
         }
@@ -194,16 +233,15 @@ pub fn is_cache_full(entries: usize, bytes: usize, more_bytes: usize) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{CACHE_BYTES_MAX, CacheError, Kept, SchemaId};
-    use std::sync::Arc;
+    use super::{CACHE_BYTES_MAX, CacheError, Kept, Part, PartSchemaId, SchemaId};
 
     #[test]
     fn cache_starts_anew_before_it_exceeds_its_memory() {
         let mut kept = Kept::default();
-        Arc::make_mut(&mut kept.readers).insert(SchemaId::Number(1), Err(CacheError::Unnamed));
-        kept.make_room(CACHE_BYTES_MAX);
+        kept.insert("t", PartSchemaId::new(Part::Key, SchemaId::Number(1)), Err(CacheError::Unnamed));
+        kept.make_room("t", CACHE_BYTES_MAX);
         assert_eq!(kept.readers.len(), 1);
-        kept.make_room(7);
+        kept.make_room("t", 7);
         assert_eq!((kept.readers.len(), kept.memory), (0, 7));
     }
 }

@@ -11,10 +11,11 @@ mod settings;
 #[doc(hidden)]
 pub mod stored;
 mod subjects;
+mod without_topic;
 
 pub use crate::frame::{FrameError, SchemaId, id_header, read_message_path, write_id, write_message_path};
 #[doc(hidden)]
-pub use cache::{CACHE_BYTES_MAX, CacheError, KnownSchemas, SchemaCache, SubjectVersion, is_cache_full};
+pub use cache::{CACHE_BYTES_MAX, CacheError, PartSchemaId, SchemaCache, SubjectVersion, TopicSchemas, is_cache_full};
 pub use connection::ClientError;
 #[doc(hidden)]
 pub use contract::{RULES_DISABLED, UnrunRules, WriteContract};
@@ -24,3 +25,5 @@ pub use naming::Naming;
 pub use schemas::Fetched;
 pub use schemas::{Definition, Dependency, Registered, RegistryClient, Wanted};
 pub use settings::ROWS;
+#[doc(hidden)]
+pub use without_topic::KnownSchemas;

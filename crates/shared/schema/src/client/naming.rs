@@ -36,3 +36,9 @@ impl Naming {
         })
     }
 }
+
+/// Splits `:.hr:staff-value` into `:.hr:` and `staff-value`. The first part is empty if the subject names no context.
+pub(super) fn split_context(subject: &str) -> (&str, &str) {
+    let name = subject.strip_prefix(":.").and_then(|rest| rest.split_once(':')).map_or(subject, |(_, name)| name);
+    subject.split_at(subject.len() - name.len())
+}

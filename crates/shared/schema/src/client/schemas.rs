@@ -2,7 +2,7 @@
 
 use super::connection::{ClientError, Connection};
 use super::contract::{WriteContract, refuse_encryption};
-use super::naming::Naming;
+use super::naming::{Naming, split_context};
 use super::settings::ClientSettings;
 use super::stored::{self, Reference, Version};
 use crate::frame::SchemaId;
@@ -96,16 +96,67 @@ impl RegistryClient {
         Ok(RegistryClient { connection: Connection::new(&settings, given)?, settings })
     }
 
-    /// Returns the schema that a record names. Dropping the future has no effect.
+    /// Returns the schema with an id in the context of the registry's URL. Each schema context has its own ids, so a reader that
+    /// knows the topic calls [`Self::schema_of_record`]. Dropping the future has no effect.
     pub async fn schema_to_read(&self, host: &Host, id: SchemaId) -> Result<Schema, ClientError> {
         Ok(self.fetch(host, id).await?.schema)
     }
 
-    /// Like [`Self::schema_to_read`], for a caller that bounds the memory of the schemas that it keeps.
+    /// Returns the schema that a key or a value of a topic names. Dropping the future has no effect.
+    pub async fn schema_of_record(&self, host: &Host, at: (&str, Part), id: SchemaId) -> Result<Schema, ClientError> {
+        Ok(self.fetch_in(host, at, id).await?.schema)
+    }
+
+    /// Like [`Self::schema_of_record`], for a caller that bounds the memory of the schemas that it keeps.
     #[doc(hidden)]
-    pub async fn fetch(&self, host: &Host, id: SchemaId) -> Result<Fetched, ClientError> {
-        let found = self.connection.call(host, &id.target(), None).await?;
-        self.parse(host, found).await
+    pub async fn fetch_in(&self, host: &Host, at: (&str, Part), id: SchemaId) -> Result<Fetched, ClientError> {
+        self.parse(host, self.by_id(host, &self.subject_of_topic(at), id).await?).await
+    }
+
+    /// Returns an empty text without a topic, or if subjects are named after records.
+    fn subject_of_topic(&self, (topic, part): (&str, Part)) -> String {
+        Naming::of_class(self.strategy(part))
+            .subject(topic, part, None)
+            .filter(|_| !topic.is_empty())
+            .unwrap_or_default()
+    }
+
+    /// Looks an id up as Confluent's deserializers do: the registry takes the context in which the subject has that id.
+    fn by_id<'a>(
+        &'a self,
+        host: &'a Host,
+        subject: &'a str,
+        id: SchemaId,
+    ) -> BoxFuture<'a, Result<Version, ClientError>> {
+        let target = move |scope: &str| match scope {
+            "" => id.target(),
+            _ => format!("{}?subject={}", id.target(), escape(scope)),
+        };
+        Box::pin(async move {
+            if let SchemaId::Guid(_) = id {
+                return self.with_context(host, subject, self.connection.call(host, &target(""), None).await?).await;
+            }
+            match self.connection.call(host, &target(subject), None).await {
+                // A topic may hold the records of another one, as dead letters are.
+                Err(ClientError::Refused(_)) if !subject.is_empty() => {
+                    self.connection.call(host, &target(split_context(subject).0), None).await
+                }
+                found => found,
+            }
+        })
+    }
+
+    /// Adds the full name of its subject to a schema that a GUID has named, because its imports are in that subject's context.
+    async fn with_context(&self, host: &Host, subject: &str, found: Version) -> Result<Version, ClientError> {
+        if subject.is_empty() || found.schema.references.is_empty() {
+            return Ok(found);
+        }
+        let target = format!("/subjects/{}?deleted=true", escape(subject));
+        match self.connection.call(host, &target, Some(json!(found.schema).to_string())).await {
+            Ok(Version { subject, .. }) => Ok(Version { subject, ..found }),
+            Err(ClientError::Refused(_)) => Ok(found),
+            Err(outage @ ClientError::Unavailable(_)) => Err(outage),
+        }
     }
 
     /// Returns the schema with which data of `own` is written to a topic: `own` itself, unless the settings choose
@@ -131,7 +182,7 @@ impl RegistryClient {
         let subject = self.subject(topic, part, own)?;
         let settings = &self.settings;
         let (found, is_checked): (Version, _) = if !settings.registers && settings.fixed_id >= 0 {
-            let found = self.connection.call(host, &SchemaId::Number(settings.fixed_id).target(), None).await?;
+            let found = self.by_id(host, &subject, SchemaId::Number(settings.fixed_id)).await?;
             (Version { id: settings.fixed_id, ..found }, settings.checks_fixed)
         } else if !settings.registers && settings.uses_latest {
             let target = format!("/subjects/{}/versions/latest", escape(&subject));
@@ -187,8 +238,8 @@ impl RegistryClient {
 
     /// Returns the text and the references of the schema with an id.
     #[doc(hidden)]
-    pub async fn stored(&self, host: &Host, id: i32) -> Result<stored::Schema, ClientError> {
-        self.connection.call(host, &SchemaId::Number(id).target(), None).await
+    pub async fn stored_in(&self, host: &Host, at: (&str, Part), id: i32) -> Result<stored::Schema, ClientError> {
+        Ok(self.by_id(host, &self.subject_of_topic(at), SchemaId::Number(id)).await?.schema)
     }
 
     /// Like [`Self::schema_to_write`], for JSON that is typed for a schema whose imports are registered already.
@@ -253,7 +304,7 @@ impl RegistryClient {
                 }
                 Wanted::Latest => self.connection.call(host, &target("/versions/latest"), None).await?,
                 Wanted::Id(id) => {
-                    let schema = self.stored(host, *id).await?;
+                    let schema = self.by_id(host, subject, SchemaId::Number(*id)).await?.schema;
                     Version { id: *id, ..self.connection.call(host, &lookup, Some(json!(schema).to_string())).await? }
                 }
                 Wanted::Text(format, text) => {
@@ -317,11 +368,11 @@ impl RegistryClient {
             let contract = WriteContract::of(&found, self.settings.skips_rules);
             let (mut imports, mut seen) = (Vec::new(), BTreeSet::new());
             let mut bytes = 0;
-            let mut open = vec![(None, found.schema.references.into_iter())];
-            while let Some((_, references)) = open.last_mut() {
-                let Some(Reference { name, subject, version }) = references.find(|one| seen.insert(one.name.clone()))
-                else {
-                    imports.extend(open.pop().and_then(|(import, _)| import));
+            let mut open = vec![(None, found.subject, found.schema.references.into_iter())];
+            while let Some((_, importer, references)) = open.last_mut() {
+                let next = references.find(|one| seen.insert(one.name.clone()));
+                let Some(Reference { name, subject, version }) = next.map(|one| one.within(importer)) else {
+                    imports.extend(open.pop().and_then(|(import, ..)| import));
                     continue;
                 };
                 if seen.len() > IMPORTS_MAX {
@@ -336,7 +387,7 @@ impl RegistryClient {
                         "the schema imports more than {IMPORTED_BYTES_MAX} bytes"
                     )));
                 }
-                open.push((Some(Import { name, text: inner.text }), inner.references.into_iter()));
+                open.push((Some(Import { name, text: inner.text }), subject, inner.references.into_iter()));
             }
             let schema = Schema::parse(found.schema.format, &found.schema.text, &imports)?;
             let memory =

@@ -1,10 +1,11 @@
 //! Schemas and versions as the REST interface of a registry has them.
 
+use super::naming::split_context;
 use crate::Format;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// A schema in a subject. A schema that was requested by its id has neither subject nor numbers.
+/// A schema in a subject. A schema that was requested by its id may lack the subject and the numbers.
 #[derive(Clone, Default, Deserialize)]
 pub struct Version {
     /// The name of the subject.
@@ -50,6 +51,16 @@ pub struct Reference {
     pub subject: String,
     /// Its version in that subject.
     pub version: i32,
+}
+
+impl Reference {
+    /// Returns this reference with the context of the importing subject, unless it names a context itself.
+    pub(super) fn within(self, importer: &str) -> Reference {
+        match split_context(&self.subject) {
+            ("", name) => Reference { subject: format!("{}{name}", split_context(importer).0), ..self },
+            _ => self,
+        }
+    }
 }
 
 fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(from: D) -> Result<T, D::Error> {

@@ -1,7 +1,7 @@
 //! Whether the schema that a record names is registered under the subject of that record.
 
 use super::connection::ClientError;
-use super::naming::Naming;
+use super::naming::{Naming, split_context};
 use super::schemas::RegistryClient;
 use super::stored::Version;
 use crate::frame::SchemaId;
@@ -52,7 +52,7 @@ impl RegistryClient {
                 names.iter().filter_map(|name| naming.subject(topic, part, Some(name))).collect()
             }
         };
-        let has = |wanted: &str| uses.iter().any(|used| without_context(&used.subject) == without_context(wanted));
+        let has = |wanted: &str| uses.iter().any(|used| split_context(&used.subject).1 == split_context(wanted).1);
         let first = wanted
             .first()
             .ok_or_else(|| ClientError::Refused(format!("schema {number} has no record name for its subject")))?;
@@ -86,10 +86,6 @@ impl RegistryClient {
         let named = self.settings.urls.first().and_then(|url| url.rsplit_once("/contexts/"));
         named.map_or("", |(_, context)| context.trim_matches(['.', ':', '/']))
     }
-}
-
-fn without_context(subject: &str) -> &str {
-    subject.strip_prefix(":.").and_then(|rest| rest.split_once(':')).map_or(subject, |(_, name)| name)
 }
 
 /// A Protobuf file is registered under the name of the message that is written, which may be any of its messages.

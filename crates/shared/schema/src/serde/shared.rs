@@ -32,7 +32,7 @@ enum Use {
     WriteKey,
     WriteValue,
     #[cfg(feature = "avro")]
-    Read(SchemaId),
+    Read(crate::client::PartSchemaId),
     #[cfg(feature = "avro")]
     ReadCopy,
 }
@@ -83,8 +83,10 @@ pub(super) fn reader<T: 'static, R: Any + Send + Sync>(
     if at.topic.is_empty() {
         return once((TypeId::of::<T>(), Use::ReadCopy), "", |_| prepare(unregistered(&define()?)?));
     }
-    once((TypeId::of::<T>(), Use::Read(id)), "", |shared| {
-        prepare(shared.wait(|host| async move { shared.client.schema_to_read(&host, id).await })??)
+    once((TypeId::of::<T>(), Use::Read(crate::client::PartSchemaId::new(at.part, id))), at.topic, |shared| {
+        let topic = at.topic.to_owned();
+        let part = at.part;
+        prepare(shared.wait(|host| async move { shared.client.schema_of_record(&host, (&topic, part), id).await })??)
     })
 }
 

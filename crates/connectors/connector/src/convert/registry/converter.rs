@@ -20,7 +20,8 @@ struct RegistryConverter<M: Mapping> {
     /// By topic. The newest schema comes first.
     writers: BTreeMap<String, Vec<Known<M::Writer>>>,
     /// A reader changes while it decodes, so each task has its own, outside of a shared `SchemaCache`.
-    readers: BTreeMap<SchemaId, M::Reader>,
+    /// By id and then by topic, because each schema context has its own ids.
+    readers: BTreeMap<SchemaId, BTreeMap<String, M::Reader>>,
     /// The estimated bytes of `readers`.
     memory: usize,
     missing: Option<Missing>,
@@ -35,7 +36,7 @@ struct Known<Writer> {
 #[derive(Clone)]
 enum Missing {
     Writer { topic: String, schema: Option<Arc<Schema>> },
-    Reader(SchemaId),
+    Reader { topic: String, id: SchemaId },
 }
 
 pub(super) fn make<M: Mapping>(settings: &Properties) -> Result<Box<dyn Converter>, Invalid> {
@@ -75,8 +76,8 @@ impl<M: Mapping> Converter for RegistryConverter<M> {
         let joined = header.map(|prefix| [prefix, bytes].concat());
         let mut bytes = joined.as_deref().unwrap_or(bytes);
         let id = SchemaId::read(&mut bytes).map_err(bad)?;
-        let Some(reader) = self.readers.get_mut(&id) else {
-            self.missing = Some(Missing::Reader(id));
+        let Some(reader) = self.readers.get_mut(&id).and_then(|by_topic| by_topic.get_mut(from.topic)) else {
+            self.missing = Some(Missing::Reader { topic: from.topic.to_owned(), id });
             return Err(ConvertError::Lookup);
         };
         Ok(self.mapping.decode(reader, bytes)?)
@@ -86,7 +87,7 @@ impl<M: Mapping> Converter for RegistryConverter<M> {
         Box::pin(async move {
             match self.missing.clone() {
                 Some(Missing::Writer { topic, schema }) => self.add_writer(topic, schema).await,
-                Some(Missing::Reader(id)) => self.add_reader(id).await,
+                Some(Missing::Reader { topic, id }) => self.add_reader(topic, id).await,
                 None => Ok(()),
             }
         })
@@ -110,16 +111,16 @@ impl<M: Mapping> RegistryConverter<M> {
         Ok(())
     }
 
-    async fn add_reader(&mut self, id: SchemaId) -> Result<(), LookupError> {
-        let fetched = self.client.fetch(&host(), id).await?;
+    async fn add_reader(&mut self, topic: String, id: SchemaId) -> Result<(), LookupError> {
+        let fetched = self.client.fetch_in(&host(), (&topic, self.part), id).await?;
         let reader = self.mapping.reader(fetched.schema).map_err(LookupError::Bad)?;
-        let memory = fetched.memory + M::memory(&reader);
+        let memory = fetched.memory + M::memory(&reader) + topic.len();
         if is_cache_full(self.readers.len(), self.memory, memory) {
             self.readers.clear();
             self.memory = 0;
         }
         self.memory += memory;
-        self.readers.insert(id, reader);
+        self.readers.entry(id).or_default().insert(topic, reader);
         Ok(())
     }
 }

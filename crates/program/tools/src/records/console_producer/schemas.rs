@@ -80,18 +80,21 @@ impl Declared {
     fn serializer(&self, topic: &str, part: Part) -> Result<Serializer, Failure> {
         let Registry { client, host, runtime } = &self.registry;
         let doing = || format!("use the {part} schema");
-        let found = runtime.block_on(client.fetch_for_typed(host, topic, part, self.schema(part)?)).during(doing)?;
+        let found =
+            runtime.block_on(client.fetch_for_typed(host, topic, part, self.schema(topic, part)?)).during(doing)?;
         let refused = |rules| Failure::new(format!("{rules}; --property {RULES_DISABLED}=true writes without that"));
         found.contract.check_rules().map_err(refused)?;
         Ok(Serializer::Schema { id: found.id, codec: Box::new(Codec::new(found.schema).during(doing)?) })
     }
 
-    fn schema(&self, part: Part) -> Result<stored::Schema, Failure> {
+    fn schema(&self, topic: &str, part: Part) -> Result<stored::Schema, Failure> {
         let Registry { client, host, runtime } = &self.registry;
         let property = |name: &str| self.properties.get(&format!("{part}.{name}"));
         if let Some(id) = property("schema.id") {
             let doing = || format!("fetch the schema of {part}.schema.id={id}");
-            return runtime.block_on(client.stored(host, id.trim().parse().during(doing)?)).during(doing);
+            return runtime
+                .block_on(client.stored_in(host, (topic, part), id.trim().parse().during(doing)?))
+                .during(doing);
         }
         let text = match (property("schema"), property("schema.file")) {
             (Some(text), _) => text.clone(),

@@ -151,6 +151,7 @@ mod tests {
             offset: 7,
             epoch: Some(4),
             delivery_count: None,
+            topic: "t",
             headers: vec![(b"h", Some(b"1")), (b"h", None)],
             key: None,
             value: Some(b"hello"),

@@ -47,7 +47,7 @@ impl Schemas {
         let framed = [in_header.unwrap_or_default(), bytes].concat();
         let mut payload = framed.as_slice();
         let id = SchemaId::read(&mut payload).map_err(|error| failed(error.to_string()))?;
-        let codec = self.runtime.block_on(self.cache.reader(id)).map_err(|error| {
+        let codec = self.runtime.block_on(self.cache.reader_in((record.topic, part), id)).map_err(|error| {
             self.is_unavailable.set(matches!(error, CacheError::Registry(ClientError::Unavailable(_))));
             failed(error.to_string())
         })?;

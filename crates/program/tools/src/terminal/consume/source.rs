@@ -10,7 +10,7 @@ use ottla_client::admin::{TopicDescription, Topics};
 use ottla_client::{Batch, Client, DataLoss, LossKind, Position, Record, Topic, TopicPartition, Wait};
 use ottla_health::words::count;
 use ottla_host::real::Runtime;
-use ottla_schema::client::{KnownSchemas, RegistryClient, SchemaCache};
+use ottla_schema::client::{RegistryClient, SchemaCache, TopicSchemas};
 use ottla_search::display::Masks;
 use ottla_search::export::Inspection;
 use ottla_search::ordered::{Merge, Step, TailReader, in_order};
@@ -237,7 +237,7 @@ impl<'a> Source<'a> {
             Portion::Stored(offsets) => return self.read_stored(offsets, reader),
             Portion::New(batches) => batches,
         };
-        let mut schemas = self.fetcher.searches.schemas().map(SchemaCache::known);
+        let mut schemas = self.fetcher.searches.schemas().map(|cache| cache.known_in(&self.query.topic));
         let first = if let Start::Offset(offset) = self.query.start { offset } else { 0 };
         for record in in_order(batches).filter(|record| record.offset >= first) {
             if self.inspect(&record, &mut schemas, reader)?.is_break() {
@@ -248,7 +248,7 @@ impl<'a> Source<'a> {
     }
 
     fn read_stored(&self, wanted: &Cursor, reader: &mut dyn FnMut(Event<'_>) -> Outcome) -> Outcome {
-        let known = || self.fetcher.searches.schemas().map(SchemaCache::known);
+        let known = || self.fetcher.searches.schemas().map(|cache| cache.known_in(&self.query.topic));
         let mut schemas = known();
         let mut take = |step: Step<'_>| match step {
             Step::Record(record) if self.arguments.follow && !self.pass(record) => Ok(ControlFlow::Continue(())),
@@ -280,7 +280,7 @@ impl<'a> Source<'a> {
     fn inspect(
         &self,
         record: &Record<'_>,
-        schemas: &mut Option<Arc<KnownSchemas>>,
+        schemas: &mut Option<Arc<TopicSchemas>>,
         reader: &mut dyn FnMut(Event<'_>) -> Outcome,
     ) -> Outcome {
         if !self.arguments.covers(record.timestamp) {
@@ -289,7 +289,8 @@ impl<'a> Source<'a> {
         if let Some(cache) = self.fetcher.searches.schemas() {
             let missing = Inspection::new(&self.matcher, schemas.as_deref(), *record).missing_schemas();
             if !missing.is_empty() {
-                *schemas = self.fetcher.runtime.block_on(cache.learn(&missing)).or(schemas.take());
+                *schemas =
+                    self.fetcher.runtime.block_on(cache.learn_in(&self.query.topic, &missing)).or(schemas.take());
             }
         }
         let mut inspection = Inspection::new(&self.matcher, schemas.as_deref(), *record);
