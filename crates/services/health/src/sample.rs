@@ -215,6 +215,11 @@ fn group(line: &Line<'_>) -> GroupFacts {
         positions: Vec::new(),
         uncommitted: Vec::new(),
         letters_fault: line.text("letters").map(|topic| format!("The topic {topic} does not exist.")),
+        delay_max_ms: line.number("delay.max"),
+        steady: line
+            .number("came")
+            .zip(line.number("went"))
+            .map(|(came, went)| WallClock(NOW.0 - came)..WallClock(NOW.0 - went)),
     }
 }
 
@@ -231,6 +236,7 @@ fn position(line: &Line<'_>, facts: &Facts) -> Position {
         behind_ms,
         back_off_ms: line.number("back-off").unwrap_or(0),
         rate,
+        is_dormant: line.has("dormant"),
         is_left: line.has("left"),
         is_estimated: line.has("estimated"),
         committed_at: line.number("committed").map(|ms| WallClock(NOW.0 - ms)),

@@ -40,7 +40,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         None => Facts { fault: Some(why.to_string()), ..Facts::default() },
     });
     let mut findings = findings::find(&facts);
-    let ignored = findings.extract_if(.., |finding| arguments.ignore.contains(&finding.kind)).count();
+    let mut notices = findings::notices(&facts, &findings);
+    let is_ignored = |finding: &mut Finding| arguments.ignore.contains(&finding.kind);
+    let ignored = findings.extract_if(.., is_ignored).chain(notices.extract_if(.., is_ignored)).count();
     let worst = findings.iter().map(|finding| finding.severity).min();
     let jobs = jobs::all(&facts);
     json::whole(|| {
@@ -48,19 +50,20 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
             "status": worst.map_or("ok", Severity::name),
             "cluster_id": facts.fault.is_none().then_some(&facts.cluster_id),
             "findings": findings.iter().map(|it| finding_as_json(it, &arguments.bootstrap)).collect::<Value>(),
+            "notices": notices.iter().map(|it| finding_as_json(it, &arguments.bootstrap)).collect::<Value>(),
             "ignored": ignored,
             "jobs": jobs.iter().map(job_as_json).collect::<Value>(),
         })
     });
     let ignored = if ignored > 0 { format!(" Ignored: {}.", counted(ignored, "finding")) } else { String::new() };
-    output::line(headline(&facts, &findings) + &ignored);
-    for finding in &findings {
+    output::line(headline(&facts, &findings, notices.len()) + &ignored);
+    for finding in findings.iter().chain(&notices) {
         let command = printable(&next_command(finding, &arguments.bootstrap));
         output::line(format_args!("\n{}\n  Next: {command}", paragraph(finding)));
     }
     print_jobs(&facts, &jobs);
     match worst {
-        None => Ok(()),
+        None | Some(Severity::Notice) => Ok(()),
         Some(Severity::Critical | Severity::Warning) => Err(Failure::silent()),
         Some(Severity::Unknown) => Err(Failure::silent().with_code(UNKNOWN)),
     }
@@ -72,8 +75,9 @@ fn read(arguments: &Arguments) -> Result<Facts, Failure> {
     Surveyor::connect(arguments.bootstrap.settings()?)?.all(status_topics).map_err(Failure::of_request)
 }
 
-fn headline(facts: &Facts, findings: &[Finding]) -> String {
+fn headline(facts: &Facts, findings: &[Finding], notices: usize) -> String {
     match findings.iter().filter(|finding| finding.severity != Severity::Unknown).count() {
+        0 if findings.is_empty() && notices > 0 => format!("{} may need you.", counted(notices, "thing")),
         0 if findings.is_empty() => format!(
             "Nothing needs you in {}, {} and {}.",
             counted(facts.user_topics().count(), "topic"),

@@ -2,10 +2,18 @@
 
 use super::{Pace, Total};
 use ottla_host::WallClock;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The state of a group whose coordinator does not respond.
 pub const UNKNOWN: &str = "unknown";
+
+/// The setting of a group with the age that its unread records may have.
+pub(crate) const DELAY_MAX: &str = "ottla.health.delay.max.ms";
+/// A shorter delay is that between two commits of any group.
+pub(crate) const DELAY_MIN_MS: i64 = 10_000;
+/// A group with a shorter delay keeps up with its topics, or has only restarted.
+pub(crate) const CURRENT_MS: i64 = 60_000;
 
 /// The protocol of a group.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -46,6 +54,10 @@ pub struct GroupFacts {
     pub uncommitted: Vec<(Arc<str>, usize)>,
     /// Why the topic that a share group names for dead letters gets none.
     pub letters_fault: Option<String>,
+    /// Its `ottla.health.delay.max.ms`, which is read only while it is behind.
+    pub delay_max_ms: Option<i64>,
+    /// The latest period in which rounds have seen it keep up. Only a long absence of its members ends such a period.
+    pub steady: Option<Range<WallClock>>,
 }
 
 /// Where a group reads in a partition.
@@ -67,6 +79,8 @@ pub struct Position {
     pub behind_ms: Option<i64>,
     /// The time for which the consumer of a retry topic holds these records back on purpose.
     pub back_off_ms: i64,
+    /// Whether its group has no members, and the partition has had no record for a day.
+    pub is_dormant: bool,
     /// Records read per second. None until two rounds have seen the position.
     pub rate: Option<f32>,
     /// The readings behind its rate.
@@ -106,6 +120,17 @@ impl GroupFacts {
     pub fn progress_in(&self, topic: &str) -> Progress<'_> {
         let positions = self.by_topic().find(|positions| *positions[0].topic == *topic).unwrap_or_default();
         Progress { positions, is_partial: self.uncommitted.iter().any(|(name, _)| **name == *topic) }
+    }
+
+    /// Returns whether all members have left. A reader that never joins has no protocol.
+    pub(crate) fn is_deserted(&self) -> bool {
+        self.members == Some(0) && !self.protocol.is_empty()
+    }
+
+    /// Returns the position with the longest delay in the topics that it reads, with that delay in ms.
+    pub(crate) fn longest_delay(&self) -> Option<(&Position, i64)> {
+        let read = self.positions.iter().filter(|position| !position.is_left);
+        read.filter_map(|position| Some((position, position.overdue_ms()?))).max_by_key(|(_, ms)| *ms)
     }
 
     /// Returns whether its coordinator has listed it in this round.

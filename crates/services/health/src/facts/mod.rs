@@ -7,6 +7,7 @@ mod services;
 mod topics;
 mod total;
 
+pub(crate) use groups::{CURRENT_MS, DELAY_MAX, DELAY_MIN_MS};
 pub use groups::{GroupFacts, GroupKind, Position, Progress, UNKNOWN};
 pub use ottla_metadata::condition::BrokerCondition;
 pub use owners::{StateTopics, TopicOwner, applications};

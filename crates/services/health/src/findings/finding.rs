@@ -32,6 +32,8 @@ pub enum Severity {
     Warning,
     /// A fact could not be read.
     Unknown,
+    /// It may be intended, and the cluster counts as healthy. Only [`notices`](super::notices) returns it.
+    Notice,
 }
 
 /// What a finding is about.
@@ -61,6 +63,7 @@ impl Severity {
             Severity::Critical => "critical",
             Severity::Warning => "warning",
             Severity::Unknown => "unknown",
+            Severity::Notice => "notice",
         }
     }
 }

@@ -14,7 +14,7 @@ const KEEPING_UP: f32 = 0.9;
 const ONE_SHARE: f32 = 0.95;
 const ONE_RATE: f32 = 10.0;
 
-fn about(group: &GroupFacts, kind: Kind, severity: Severity, what: &str, evidence: &str) -> Finding {
+pub(super) fn about(group: &GroupFacts, kind: Kind, severity: Severity, what: &str, evidence: &str) -> Finding {
     let tool = match group.kind {
         GroupKind::Classic | GroupKind::Consumer => "consumer-groups",
         GroupKind::Share => "share-groups",
@@ -34,14 +34,14 @@ pub(super) fn loses_letters(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
-fn topic_of(position: &Position) -> Vec<Affected> {
+pub(super) fn topic_of(position: &Position) -> Vec<Affected> {
     vec![Affected::whole(&position.topic)]
 }
 
 /// Returns whether the verdict on a group depends on its pace, which only a second round shows.
 pub fn needs_rates(facts: &Facts) -> bool {
     facts.groups.iter().filter(|group| may_be_reading(facts, group)).any(|group| {
-        current(group).any(|position| position.overdue_ms() >= Some(BEHIND_MS))
+        group.delay_max_ms.is_none() && current(group).any(|position| position.overdue_ms() >= Some(BEHIND_MS))
             || loses_by_time(facts, group).or_else(|| loses_by_size(facts, group)).is_some()
     })
 }
@@ -53,7 +53,7 @@ fn may_be_reading(facts: &Facts, group: &GroupFacts) -> bool {
 }
 
 /// Each run of the console consumer leaves a group behind that never reads again.
-fn is_left(group: &GroupFacts) -> bool {
+pub(super) fn is_left(group: &GroupFacts) -> bool {
     group.members == Some(0) && group.name.starts_with("console-consumer-")
 }
 
@@ -221,7 +221,11 @@ fn far_behind<'a>(facts: &'a Facts, group: &'a GroupFacts) -> impl Iterator<Item
     })
 }
 
+/// A group with a limit of its own is judged by that limit alone.
 fn falls_behind(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    if group.delay_max_ms.is_some() {
+        return None;
+    }
     let slow = far_behind(facts, group).filter_map(|position| {
         let (written, read) = (facts.partition(&position.topic, position.partition)?.rate?, position.rate?);
         (read == 0.0 || read < written * KEEPING_UP).then_some((position, read, written))

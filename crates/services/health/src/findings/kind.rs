@@ -111,6 +111,10 @@ kinds! {
     GroupNearRetentionSize = "group-near-retention-size",
     /// A group reads more slowly than records come.
     GroupBehind = "group-behind",
+    /// A group's delay is above its own limit.
+    GroupLate = "group-late",
+    /// Records wait for a group whose members have left.
+    GroupWithoutMembers = "group-without-members",
     /// One member does all the work.
     GroupOnePartition = "group-one-partition",
     /// Members have no partition.

@@ -9,6 +9,7 @@ mod groups;
 mod kind;
 mod queries;
 mod quorum;
+mod readers;
 mod replicas;
 mod saturation;
 mod services;
@@ -58,6 +59,8 @@ const RULES: &[fn(&Facts, &mut Vec<Finding>)] = &[
     groups::loses_letters,
     groups::beyond_end,
     groups::behind,
+    readers::late,
+    readers::gone,
     saturation::saturated,
     timings::slow,
     topics::held_by_transaction,
@@ -78,8 +81,17 @@ pub fn find(facts: &Facts) -> Vec<Finding> {
     for rule in RULES {
         rule(facts, &mut findings);
     }
+    findings.retain(|finding| finding.severity != Severity::Notice);
     findings.sort_by_key(|finding| finding.severity);
     brokers::unreachable(facts).into_iter().chain(findings).collect()
+}
+
+/// Returns what a person should know of, although it may be intended. An object among `findings` gets no notice.
+pub fn notices(facts: &Facts, findings: &[Finding]) -> Vec<Finding> {
+    let mut notices = Vec::new();
+    readers::gone(facts, &mut notices);
+    notices.retain(|it| it.severity == Severity::Notice && findings.iter().all(|other| other.object != it.object));
+    notices
 }
 
 /// Returns the findings that affect a topic, or one of its partitions. Their sentences leave the other topics out.
@@ -93,7 +105,7 @@ pub fn find_for(facts: &Facts, topic: &str, partition: Option<i32>) -> Vec<Findi
 
 #[cfg(test)]
 mod tests {
-    use super::{Finding, find, find_for};
+    use super::{Finding, find, find_for, notices};
     use crate::sample::facts;
 
     /// A script has a title, facts, `----`, and three lines for each finding.
@@ -105,7 +117,8 @@ mod tests {
         for script in scripts.split("\n# ").skip(1) {
             let (title, rest) = script.split_once('\n').unwrap();
             let (given, expected) = rest.split_once("----").unwrap();
-            let lines = find(&facts(given)).into_iter().map(|finding| {
+            let findings = find(&facts(given));
+            let lines = [findings.clone(), notices(&facts(given), &findings)].into_iter().flatten().map(|finding| {
                 let Finding { kind, severity, sentence, evidence, command, .. } = finding;
                 format!("{} {}: {sentence}\n  {evidence}\n  {command}\n", severity.name(), kind.name())
             });

@@ -42,7 +42,11 @@ pub async fn letters_fault(admin: &Admin, topic: &str) -> Result<Option<String>,
 }
 
 /// Requests only what the login may read, so that no audit log counts a denial.
-async fn permitted(admin: &Admin, rights: Authorized, configs: Configs) -> Result<Vec<Setting>, RequestError> {
+pub(super) async fn permitted(
+    admin: &Admin,
+    rights: Authorized,
+    configs: Configs,
+) -> Result<Vec<Setting>, RequestError> {
     if admin.describe(rights).await?.allows(Operation::DescribeConfigs) {
         admin.describe(configs).await
     } else {
@@ -50,6 +54,6 @@ async fn permitted(admin: &Admin, rights: Authorized, configs: Configs) -> Resul
     }
 }
 
-fn value<'s>(settings: &'s [Setting], name: &str) -> Option<&'s str> {
+pub(super) fn value<'s>(settings: &'s [Setting], name: &str) -> Option<&'s str> {
     settings.iter().find(|setting| setting.name == name)?.value.as_deref().map(str::trim)
 }

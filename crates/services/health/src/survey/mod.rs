@@ -11,6 +11,7 @@ mod letters;
 mod markers;
 mod mirrors;
 mod queries;
+mod readers;
 mod tables;
 mod tiers;
 mod timings;
@@ -113,6 +114,7 @@ impl Rounds {
         self.probes.forget_deleted(&facts);
         Box::pin(self.fetch_times(host, client, &facts)).await;
         self.ages.fill(&mut facts);
+        Box::pin(readers::fill(host, &admin, &mut facts)).await;
         Ok(facts)
     }
 

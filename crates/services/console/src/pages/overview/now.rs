@@ -13,7 +13,7 @@ use crate::parts::text::visible;
 use crate::parts::{PageAddress, table};
 use crate::visit::{Outcome, Page, PageContext, Resource, Rights};
 use maud::{Markup, html};
-use ottla_health::findings::{Finding, Kind};
+use ottla_health::findings::{Finding, Kind, notices};
 
 const FINDINGS_SHOWN: usize = 12;
 /// The same after a click on the link below them.
@@ -33,14 +33,17 @@ pub(super) fn render(place: &PageAddress, view: &View, rights: Rights) -> Page {
     }
     let topics = view.user_topics().count();
     let shown = if place.query.flag("all") { FINDINGS_MAX } else { FINDINGS_SHOWN };
-    let (unchecked, findings): (Vec<&Finding>, Vec<_>) =
+    let (unchecked, mut findings): (Vec<&Finding>, Vec<_>) =
         view.findings().iter().partition(|it| it.kind == Kind::NotChecked);
+    let notices = notices(view, view.findings());
     let headline = match findings.len() {
+        0 if !notices.is_empty() => format!("{} may need you", counted(notices.len(), "thing")),
         0 if unchecked.is_empty() => "Nothing needs you".to_owned(),
         0 => "Nothing that could be checked needs you".to_owned(),
         1 => "1 thing needs you".to_owned(),
         things => format!("{} things need you", exact(things as i64)),
     };
+    findings.extend(&notices);
     let body = html! {
         h1 { (headline) " " small { "in " (counted(topics, "topic")) ", " (counted(view.groups.len(), "group")) ", " (counted(view.brokers.len(), "broker")) } }
         (cells::findings(place, view, &findings[..shown.min(findings.len())]))

@@ -38,6 +38,8 @@ pub(crate) fn findings(place: &PageAddress, facts: &Facts, findings: &[&Finding]
 pub(crate) fn tone_of(finding: &Finding) -> Tone {
     if finding.severity == Severity::Critical || finding.kind == Kind::ClusterUnreachable {
         Tone::Bad
+    } else if finding.severity == Severity::Notice {
+        Tone::Calm
     } else {
         Tone::Warn
     }

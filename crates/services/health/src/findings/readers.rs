@@ -1,0 +1,57 @@
+//! Rules about records that wait for a group which has no members, or for longer than the operator allows.
+
+use super::groups::{about, is_left, topic_of};
+use super::{Finding, Kind, Severity};
+use crate::facts::{CURRENT_MS, DELAY_MAX, Facts, GroupFacts, Position};
+use crate::words::{quoted, span_ms};
+
+/// A group that has kept up for this long is a service, and no job that ends.
+const STEADY_MS: i64 = 600_000;
+
+pub(super) fn late(facts: &Facts, findings: &mut Vec<Finding>) {
+    for group in &facts.groups {
+        let Some(limit_ms) = group.delay_max_ms else { continue };
+        let Some((position, delay_ms)) = group.longest_delay().filter(|(_, ms)| *ms > limit_ms) else { continue };
+        let Position { topic, partition, .. } = position;
+        let cause = if group.members == Some(0) { " It has no members." } else { "" };
+        let evidence = format!(
+            "It is {} behind in {topic}-{partition}, and its {DELAY_MAX} allows {}.{cause}",
+            span_ms(delay_ms),
+            span_ms(limit_ms)
+        );
+        findings
+            .push(about(group, Kind::GroupLate, Severity::Warning, "is late", &evidence).affecting(topic_of(position)));
+    }
+}
+
+/// A connector reports as a job, and may be paused.
+pub(super) fn gone(facts: &Facts, findings: &mut Vec<Finding>) {
+    for group in facts.groups.iter().filter(|it| it.is_deserted() && it.delay_max_ms.is_none() && !is_left(it)) {
+        let connector = group.name.strip_prefix("connect-");
+        if facts.connect.connectors.iter().all(|it| Some(&*it.name) != connector) {
+            findings.extend(without_members(facts, group));
+        }
+    }
+}
+
+/// One round cannot tell a crashed service from a job between two runs, so that is a notice. The warning lasts for as long as
+/// the group had been reading, so that a reader which was ended on purpose does not keep the cluster red.
+fn without_members(facts: &Facts, group: &GroupFacts) -> Option<Finding> {
+    let waiting = group.positions.iter().filter(|it| !it.is_dormant && it.overdue_ms() >= Some(CURRENT_MS));
+    let position = waiting.max_by_key(|it| it.behind_ms)?;
+    let steady_ms = group.steady.as_ref().and_then(|period| {
+        Some(period.end.0 - period.start.0).filter(|ms| *ms >= STEADY_MS.max(facts.at.0 - period.end.0))
+    });
+    let (severity, advice) = match steady_ms {
+        Some(ms) => (Severity::Warning, format!("It had been reading for {}. Start its consumers", span_ms(ms))),
+        None => (Severity::Notice, "Start its consumers if they have crashed".to_owned()),
+    };
+    let evidence = format!(
+        "It is {} behind. {advice}, or delete the group if it has ended. To state the delay that it may have, run ottla configs \
+         --alter --group {} --add-config {DELAY_MAX}=MS.",
+        span_ms(position.behind_ms?),
+        quoted(&group.name)
+    );
+    let what = format!("has no members, and records wait in {}", position.topic);
+    Some(about(group, Kind::GroupWithoutMembers, severity, &what, &evidence).affecting(topic_of(position)))
+}
