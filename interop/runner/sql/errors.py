@@ -102,7 +102,8 @@ class ErrorStory:
         site.until_rows(SALES, [("Ada", 115)])
         equal(site.rows("SELECT ROWVAL FROM dead"), [("no JSON",)])
         site.until_state("RUNNING", "SALES")
-        contains(site.tool("health"), "Nothing needs you")
+        until("health reports the dead letter", lambda: "The query SALES has skipped 1 of" in site.attempt("health").stdout)
+        contains(site.tool("health", "--ignore", "connector-differs"), "Nothing needs you")
 
     def drop(self) -> None:
         site = self.site

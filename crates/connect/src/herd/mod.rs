@@ -55,6 +55,7 @@ pub(crate) struct Herd {
     view: watch::Sender<View>,
     jobs: local::Jobs,
     locators: local::KeyLocators,
+    flows: local::TaskFlows,
     reports: watch::Sender<statuses::Reported>,
     writer: leader::ConfigWriter,
     /// Notified to start a rebalance.
@@ -86,6 +87,7 @@ impl Herd {
             view: watch::Sender::default(),
             jobs: local::Jobs::default(),
             locators: local::KeyLocators::default(),
+            flows: local::TaskFlows::default(),
             reports: watch::Sender::default(),
             writer: leader::ConfigWriter::default(),
             rebalance: Notify::new(),

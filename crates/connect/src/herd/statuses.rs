@@ -5,7 +5,7 @@
 use super::view::Plan;
 use super::{Herd, Outcome, RETRY_PAUSE, worker_id};
 use crate::store::config::Configs;
-use crate::store::status::{JobState, Status, Statuses, status_entry, topic_entry};
+use crate::store::status::{FlowProblems, JobState, Status, Statuses, status_entry, topic_entry};
 use crate::store::{Entry, Job};
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -34,7 +34,7 @@ impl Herd {
         Some(if stored.worker_id == worker_id(&self.url) { stored.in_state(JobState::Unassigned) } else { stored })
     }
 
-    pub(super) fn report(&self, job: &Job, state: JobState, trace: Option<&str>) {
+    pub(super) fn report(&self, job: &Job, state: JobState, trace: Option<&str>, problems: FlowProblems) {
         let plugin = self.configs.image().connectors.get(&job.connector).and_then(|connector| self.plugin(connector));
         let status = Status {
             state,
@@ -42,6 +42,8 @@ impl Herd {
             worker_id: worker_id(&self.url).to_owned(),
             generation: self.view.borrow().generation,
             version: plugin.map(|plugin| plugin.version),
+            worker_url: Some(self.url.trim_end_matches('/').to_owned()),
+            problems,
         };
         self.reports.send_modify(|reported| drop(reported.jobs.insert(job.clone(), status)));
     }

@@ -1,6 +1,7 @@
 //! A request as its handler sees it, and the forms of responses.
 
 use crate::herd::{Herd, Outcome, Refusal};
+use crate::store::Job;
 use ottla_net::http::header::CONTENT_TYPE;
 use ottla_net::http::{self, Query, Request, Response, StatusCode};
 use ottla_web::{Parameters, json::measure};
@@ -20,6 +21,12 @@ pub(super) struct Call {
 }
 
 impl Call {
+    pub(super) fn task_job(&self) -> Outcome<Job> {
+        let task = self.task()?;
+        let unknown = |_| Refusal::NotFound(format!("Unknown task: {}-{task}", self.name()));
+        Ok(Job::task(self.name(), task.try_into().map_err(unknown)?))
+    }
+
     /// Returns the name of the connector, plugin or logger in the path.
     pub(super) fn name(&self) -> &str {
         self.parameters.get("name").unwrap_or_default()

@@ -58,6 +58,7 @@ pub(super) const ROUTES: &[Route] = routes! {
     Users   GET    "/connectors/{name}/tasks/{task}/status"    status::of_task;
     Users   POST   "/connectors/{name}/tasks/{task}/restart"   status::restart_task;
     Users   GET    "/connectors/{name}/tasks/{task}/locations" locations::of_key;
+    Users   GET    "/connectors/{name}/tasks/{task}/flow" status::flow;
     Users   GET    "/connectors/{name}/topics"                 status::topics;
     Users   PUT    "/connectors/{name}/topics/reset"           status::reset_topics;
     Users   GET    "/connectors/{name}/offsets"                offsets::list;

@@ -5,7 +5,7 @@ use crate::catalogue::PluginType;
 use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::Job;
 use crate::store::config::{Connector, Restart, TargetState};
-use crate::store::status::{JobState, Status};
+use crate::store::status::{FlowProblems, JobState, Status};
 use ottla_net::http::{Response, StatusCode, empty};
 use serde::Serialize;
 use serde_json::json;
@@ -29,6 +29,8 @@ struct JobStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     trace: Option<String>,
     version: Option<String>,
+    #[serde(flatten)]
+    problems: FlowProblems,
 }
 
 impl<'a> ConnectorStatus<'a> {
@@ -49,8 +51,8 @@ impl<'a> ConnectorStatus<'a> {
 
 impl JobStatus {
     fn of(herd: &Herd, job: &Job) -> Option<JobStatus> {
-        let Status { state, trace, worker_id, version, .. } = herd.status(job)?;
-        Some(JobStatus { id: job.task, state, worker_id, trace, version })
+        let Status { state, trace, worker_id, version, problems, .. } = herd.status(job)?;
+        Some(JobStatus { id: job.task, state, worker_id, trace, version, problems })
     }
 }
 
@@ -67,6 +69,10 @@ pub(super) async fn of_task(call: &Call) -> Outcome<Response> {
     let job = task.try_into().ok().map(|task| Job::task(name, task)).filter(|job| call.herd.configs.image().has(job));
     let status = job.and_then(|job| JobStatus::of(&call.herd, &job));
     ok(&status.ok_or_else(|| Refusal::NotFound(format!("No status found for task {name}-{task}")))?)
+}
+
+pub(super) async fn flow(call: &Call) -> Outcome<Response> {
+    ok(&call.herd.flow(&call.task_job()?).await?)
 }
 
 pub(super) async fn pause(call: &Call) -> Outcome<Response> {
@@ -104,9 +110,7 @@ pub(super) async fn restart(call: &Call) -> Outcome<Response> {
 }
 
 pub(super) async fn restart_task(call: &Call) -> Outcome<Response> {
-    let (name, task) = (call.name(), call.task()?);
-    let task = task.try_into().map_err(|_| Refusal::NotFound(format!("Unknown task: {name}-{task}")))?;
-    call.herd.restart(&Job::task(name, task)).await?;
+    call.herd.restart(&call.task_job()?).await?;
     Ok(empty(StatusCode::NO_CONTENT))
 }
 

@@ -20,6 +20,29 @@ pub(crate) struct Status {
     pub(crate) worker_id: String,
     pub(crate) generation: i32,
     pub(crate) version: Option<String>,
+    /// Apache's workers ignore this field and the following ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) worker_url: Option<String>,
+    #[serde(flatten)]
+    pub(crate) problems: FlowProblems,
+}
+
+/// Why the records of a job do not arrive, although it has not failed. The health check reads these fields.
+#[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct FlowProblems {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) skips: Option<SkippedRecords>,
+    /// What it has long been waiting for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) blocker: Option<String>,
+}
+
+/// The recent records of a task that skips many.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct SkippedRecords {
+    pub(crate) skipped: u64,
+    pub(crate) read: u64,
+    pub(crate) reason: Option<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -34,9 +57,9 @@ pub(crate) enum JobState {
 }
 
 impl Status {
-    /// Returns this status with another state and without a trace.
+    /// Returns this status with another state and without a trace or problems.
     pub(crate) fn in_state(&self, state: JobState) -> Status {
-        Status { state, trace: None, ..self.clone() }
+        Status { state, trace: None, problems: FlowProblems::default(), ..self.clone() }
     }
 }
 

@@ -160,6 +160,7 @@ impl<'a> Pipeline<'a> {
             let error = self.attempt.job.context.hide(&text);
             tracing::warn!(error, "a bad record is skipped; errors.log.enable=true also logs the next ones");
         }
+        self.attempt.job.context.waits.explain_skip(text);
         counts.skipped.add(1);
         Ok(())
     }

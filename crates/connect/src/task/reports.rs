@@ -1,5 +1,6 @@
 //! What connectors and tasks need of their worker.
 
+use crate::store::status::FlowProblems;
 use crate::{Done, Properties};
 use ottla_host::BoxFuture;
 use serde_json::Value as Json;
@@ -17,6 +18,22 @@ pub enum State {
     Failed(String),
 }
 
+/// How records have moved since a task has last started.
+#[derive(Clone, Default, Debug, serde::Serialize)]
+#[non_exhaustive]
+pub struct Flow {
+    /// The mean of the last 30 s. None in the first seconds.
+    pub records_per_second: Option<f64>,
+    /// The records that it has polled or consumed.
+    pub read: u64,
+    /// The bad records that it has left out or written as dead letters.
+    pub skipped: u64,
+    /// Why it has skipped the last of them. A Java task does not report that.
+    pub last_error: Option<String>,
+    #[serde(skip)]
+    pub(crate) problems: FlowProblems,
+}
+
 /// Receives the news of one connector or task. No call may block.
 pub trait Reports: Send + Sync {
     /// The state has changed.
@@ -24,6 +41,9 @@ pub trait Reports: Send + Sync {
 
     /// The reasons for which it waits have changed. None means that it does not wait.
     fn waits(&self, _reasons: Option<String>) {}
+
+    /// Its figures are measured anew, every few seconds.
+    fn flow(&self, _flow: &Flow) {}
 
     /// A task has read or written a batch of this topic.
     fn topic(&self, topic: &str);

@@ -5,9 +5,10 @@ use super::java::{self, Plugin};
 use super::job::{Job, Shared};
 use super::reports::{Reports, State};
 use super::restarts::{Failure, Recovery, Restarts};
-use super::{application, partitions, sink, source};
+use super::{application, flow, partitions, sink, source};
 use crate::config::rows::{Limits, NAME, RELOAD};
 use crate::{Done, Fault, Properties, Settings};
+use ottla_connector::begin_wait;
 use ottla_connector::plugin::Instance;
 use ottla_host::BoxFuture;
 use std::future::pending;
@@ -18,6 +19,7 @@ use tokio::sync::{oneshot, watch};
 use tracing::Instrument;
 
 const LISTING_INTERVAL: Duration = Duration::from_secs(60);
+const NO_TASKS: &str = "The connector has no tasks, because it finds nothing to read. It looks again each minute.";
 
 /// What an operator wants of a connector or task.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -188,6 +190,7 @@ impl Supervisor {
             () = self.follow(&attempt, given, orders) => attempt.is_stopping.send_replace(true),
             () = job.expired() => attempt.is_stopping.send_replace(true),
             never = job.context.waits.follow(|reasons| self.status.reports.waits(reasons)) => never,
+            never = Box::pin(flow::follow(&attempt, &self.work)) => never,
             result = &mut work => {
                 let ran = attempt.running_since.get().map_or(Duration::ZERO, |since| attempt.now() - *since);
                 let commits = attempt.counts().commits.get() - commits;
@@ -271,13 +274,10 @@ impl Supervisor {
                 Target::Paused => Box::pin(job.follow_resets()).await,
             };
         };
+        let mut no_tasks = None;
         loop {
             let listed = job.call("partitions", source.partitions()).await?;
-            if listed.is_empty() {
-                tracing::warn!(
-                    "the connector has no tasks, because it finds nothing to read; it looks again each minute"
-                );
-            }
+            no_tasks = listed.is_empty().then(|| no_tasks.take().unwrap_or_else(|| begin_wait(NO_TASKS)));
             // With the config that Java's connector writes, either kind of worker takes the task over as it is.
             let is_as_in_java = listed.len() == 1 && connector.java_task.is_some();
             report(if is_as_in_java {

@@ -1,7 +1,7 @@
 //! What a connector's code reaches without a parameter: timers and tasks of its worker.
 
 use crate::author::{Done, Fault};
-use crate::waits::{Wait, Waits};
+use crate::waits::{Impact, Wait, Waits};
 use ottla_host::properties::providers::Resolved;
 use ottla_host::real::host_of_caller;
 use ottla_host::{Host, panics};
@@ -61,12 +61,27 @@ pub async fn sleep(time: Duration) {
 }
 
 /// Logs why the task cannot go on, and shows that as the `trace` of its status RUNNING until the result is dropped.
-/// The reason names what the task waits for, and what an operator can do.
+/// The reason names what the task waits for, and what an operator can do. The health check reports a wait of 30 s.
 pub fn begin_wait(reason: &str) -> Wait {
+    show(Impact::Blocks, reason)
+}
+
+/// Like [`begin_wait`], for a task that goes on. The health check does not report it.
+pub fn begin_notice(text: &str) -> Wait {
+    show(Impact::Informs, text)
+}
+
+/// Counts a bad record that the connector leaves out by itself. The worker counts those of [`Batch::reject`](crate::Batch::reject).
+pub fn report_skipped(reason: &str) {
+    // In an author's test, there is no worker that counts.
+    _ = CONTEXT.try_with(|context| context.waits.count_skip(reason));
+}
+
+fn show(impact: Impact, reason: &str) -> Wait {
     let context = Context::current();
     let reason = context.hide(reason);
     tracing::warn!("{reason}");
-    context.waits.begin(reason.into())
+    context.waits.begin(impact, reason.into())
 }
 
 /// Runs `work` beside the connector, for example the connection of a database client. It must end by itself when the

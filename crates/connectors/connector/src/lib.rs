@@ -24,13 +24,15 @@ pub mod refusals;
 #[doc(hidden)]
 pub mod secrets;
 mod sink;
+#[doc(hidden)]
+pub mod skips;
 mod source;
 pub mod testing;
 #[doc(hidden)]
 pub mod waits;
 
 pub use author::{About, Done, Fault, KAFKA_VERSION, Properties};
-pub use context::{background, begin_wait, host, sleep};
+pub use context::{background, begin_notice, begin_wait, host, report_skipped, sleep};
 pub use data::{Data, Record, Schema, Value};
 pub use old_name::OldName;
 /// The Kafka client, for a connector that reads or writes other topics than its own.

@@ -1,6 +1,7 @@
-//! The long waits of a task, which its status or the log shows.
+//! The long waits, the notices and the skipped records of a task, which its status or the log shows.
 
 use ottla_host::{BoxFuture, Host};
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -12,9 +13,29 @@ const REMINDER_FACTOR: u32 = 4;
 /// The most reasons that a status shows.
 const SHOWN_MAX: usize = 8;
 
-/// The reasons for which the parts of one task wait now, the oldest first.
+/// What the parts of one task report beside their records.
 #[derive(Clone, Default)]
-pub struct Waits(watch::Sender<Vec<Arc<str>>>);
+pub struct Waits {
+    /// The oldest first.
+    reasons: watch::Sender<Vec<(Impact, Arc<str>)>>,
+    /// Lock order: a leaf.
+    skips: Arc<Mutex<SkipNotes>>,
+}
+
+/// Whether records move while a reason is shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Impact {
+    Blocks,
+    Informs,
+}
+
+/// What a task has reported since the last [`Waits::take_skips`].
+#[derive(Default)]
+pub struct SkipNotes {
+    /// The records that the connector has skipped without the worker.
+    pub uncounted: u64,
+    pub last_reason: Option<String>,
+}
 
 /// Shows a reason in the status of a task until it is dropped. [`begin_wait`](crate::begin_wait) makes one.
 #[must_use = "the wait ends when this value is dropped"]
@@ -24,16 +45,16 @@ pub struct Wait {
 }
 
 impl Waits {
-    pub(crate) fn begin(&self, reason: Arc<str>) -> Wait {
-        self.0.send_modify(|reasons| reasons.push(reason.clone()));
+    pub(crate) fn begin(&self, impact: Impact, reason: Arc<str>) -> Wait {
+        self.reasons.send_modify(|reasons| reasons.push((impact, reason.clone())));
         Wait { waits: self.clone(), reason }
     }
 
     /// Returns each different reason on a line, or None if nothing waits.
     pub fn text(&self) -> Option<String> {
-        let reasons = self.0.borrow();
+        let reasons = self.reasons.borrow();
         let mut lines: Vec<&str> = Vec::new();
-        for reason in reasons.iter() {
+        for (_, reason) in reasons.iter() {
             if lines.len() < SHOWN_MAX && !lines.contains(&&**reason) {
                 lines.push(reason);
             }
@@ -41,9 +62,28 @@ impl Waits {
         (!lines.is_empty()).then(|| lines.join("\n"))
     }
 
+    /// Returns the oldest reason for which records do not move.
+    pub fn blocker(&self) -> Option<Arc<str>> {
+        self.reasons.borrow().iter().find(|(impact, _)| *impact == Impact::Blocks).map(|(_, reason)| reason.clone())
+    }
+
+    /// Notes why a record was skipped that the worker counts itself.
+    pub fn explain_skip(&self, reason: String) {
+        self.skips.lock().last_reason = Some(reason);
+    }
+
+    pub(crate) fn count_skip(&self, reason: &str) {
+        self.explain_skip(reason.to_owned());
+        self.skips.lock().uncounted += 1;
+    }
+
+    pub fn take_skips(&self) -> SkipNotes {
+        std::mem::take(&mut *self.skips.lock())
+    }
+
     /// Passes the text to `show` now and after each change. It never returns.
     pub async fn follow<T>(&self, show: impl Fn(Option<String>)) -> T {
-        let mut changes = self.0.subscribe();
+        let mut changes = self.reasons.subscribe();
         loop {
             show(self.text());
             changes.changed().await.expect("this value holds the sender");
@@ -53,7 +93,7 @@ impl Waits {
 
 impl Drop for Wait {
     fn drop(&mut self) {
-        self.waits.0.send_modify(|reasons| reasons.retain(|reason| !Arc::ptr_eq(reason, &self.reason)));
+        self.waits.reasons.send_modify(|reasons| reasons.retain(|(_, reason)| !Arc::ptr_eq(reason, &self.reason)));
     }
 }
 
@@ -100,7 +140,8 @@ mod tests {
     #[test]
     fn reason_is_shown_once_and_until_its_last_wait_ends() {
         let waits = Waits::default();
-        let [first, other, second] = ["a lock", "a slot", "a lock"].map(|reason| waits.begin(reason.into()));
+        let [first, other, second] =
+            ["a lock", "a slot", "a lock"].map(|reason| waits.begin(Impact::Blocks, reason.into()));
         assert_eq!(waits.text().unwrap(), "a lock\na slot");
         drop([first, other]);
         assert_eq!(waits.text().unwrap(), "a lock");

@@ -11,7 +11,7 @@ use crate::login::Login;
 use crate::options::Options;
 use crate::packet::{self, Ack, FAILURE, Incoming, Message, Version, reason};
 use data_encoding::HEXLOWER;
-use ottla_connector::{Record, Room, Wait, begin_wait, host};
+use ottla_connector::{Record, Room, Wait, begin_notice, host, report_skipped};
 use ottla_host::Monotonic;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
@@ -192,7 +192,7 @@ impl Session {
     fn note_stray(&mut self, message: &Message, cursor: &Cursor) {
         let may_share_id = !self.options.settings.client_id.is_empty() && self.stray.is_none();
         if may_share_id && !cursor.filters.iter().any(|filter| filter::matches(filter, &message.topic)) {
-            self.stray = Some(begin_wait(&format!(
+            self.stray = Some(begin_notice(&format!(
                 "A message on the topic {} is written although it matches no filter of mqtt.topics. Another client may \
                  have subscribed with the same mqtt.client.id; give each its own.",
                 self.options.secrets.excerpt(message.topic.as_bytes())
@@ -211,6 +211,7 @@ impl Session {
             return Err(Broken::Refused(format!("{why}; raise it, or skip such messages with errors.tolerance=all")));
         }
         tracing::warn!("{why}; the message is skipped");
+        report_skipped(&why);
         Ok(())
     }
 
@@ -228,7 +229,7 @@ impl Session {
             )));
         }
         self.downgrade = grants().find(|(_, qos)| **qos == 0 && settings.qos > 0).map(|(filter, _)| {
-            begin_wait(&format!("Messages can be lost, because {server} grants only QoS 0 for {filter}."))
+            begin_notice(&format!("Messages can be lost, because {server} grants only QoS 0 for {filter}."))
         });
         self.is_subscribed = true;
         cursor.has_session = !settings.is_clean;

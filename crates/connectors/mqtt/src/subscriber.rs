@@ -6,7 +6,7 @@ use crate::login::{Login, log_in};
 use crate::options::Options;
 use crate::packet::Identity;
 use crate::session::{Cursor, Session, TURN, new_client_id};
-use ottla_connector::{Done, Fault, Metric, Reader, Room, Unit, Wait, begin_wait, host};
+use ottla_connector::{Done, Fault, Metric, Reader, Room, Unit, Wait, begin_notice, begin_wait, host};
 use ottla_host::{Backoff, BoxFuture, Monotonic};
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,7 +151,7 @@ impl Subscriber {
                  Let the server store its sessions, and keep them for longer.",
                 login.link.server, cursor.client_id
             );
-            self.loss = Some(Loss { since: host().clock.monotonic(), _wait: begin_wait(&notice) });
+            self.loss = Some(Loss { since: host().clock.monotonic(), _wait: begin_notice(&notice) });
         }
         self.state = State::Connected(Box::new(Session::begin(self.options.clone(), login, cursor)));
     }

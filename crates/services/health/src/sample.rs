@@ -4,8 +4,8 @@
 //! broker above it, a `partition` to the topic, an `at` to the group, and a `copy` to the mirror. `timings` has a broker's text, with `;` between lines.
 
 use super::facts::{
-    BrokerCondition, BrokerFacts, ConnectorFacts, DiskFacts, EligibleLeaders, Facts, Gap, GroupFacts, GroupKind,
-    LogFacts, PartitionFacts, Position, QueryFacts, QuorumFacts, Server, TopicFacts, TopicSettings, UNKNOWN,
+    BrokerCondition, BrokerFacts, ConnectorFacts, DiskFacts, EligibleLeaders, Facts, FlowFacts, Gap, GroupFacts,
+    GroupKind, LogFacts, PartitionFacts, Position, QueryFacts, QuorumFacts, Server, TopicFacts, TopicSettings, UNKNOWN,
 };
 use ottla_balance::tables::TableState;
 use ottla_balance::tiering::{Rules, Standing};
@@ -213,7 +213,7 @@ fn group(line: &Line<'_>) -> GroupFacts {
         idle_members: line.number("idle").unwrap_or(0) as usize,
         is_unknown: line.text("state") == Some(UNKNOWN),
         positions: Vec::new(),
-        uncommitted: Vec::new(),
+        uncommitted: Vec::from_iter(line.text("uncommitted").map(|topic| (topic.into(), 1))),
         letters_fault: line.text("letters").map(|topic| format!("The topic {topic} does not exist.")),
         delay_max_ms: line.number("delay.max"),
         steady: line
@@ -252,6 +252,13 @@ fn connector(line: &Line<'_>) -> ConnectorFacts {
         state: line.text("state").unwrap_or(if failed.is_some() { "RUNNING" } else { "FAILED" }).to_owned(),
         tasks: (0..line.number("tasks").unwrap_or(0)).map(task).collect(),
         wait_note: line.text("awaits").map(|name| format!("It waits for {name}.")),
+        flow: FlowFacts {
+            read: line.number("read").unwrap_or(0),
+            skipped: line.number("skipped").unwrap_or(0),
+            skip_reason: line.text("reason").map(|text| text.replace('_', " ")),
+            blocker: line.text("blocker").map(|text| text.replace('_', " ")),
+        },
+        worker_url: line.text("url").map(str::to_owned),
     }
 }
 

@@ -5,8 +5,8 @@ use crate::Properties;
 use crate::herd::{Herd, Outcome, RETRY_PAUSE, Refusal};
 use crate::store::Job;
 use crate::store::config::{Configs, TargetState};
-use crate::store::status::JobState;
-use crate::task::{Handle, Reports, State, Target, TaskStart};
+use crate::store::status::{FlowProblems, JobState};
+use crate::task::{Flow, Handle, Reports, State, Target, TaskStart};
 use ottla_connector::plugin::KeyLocator;
 use ottla_connector::waits::{self, PATIENCE};
 use parking_lot::Mutex;
@@ -60,6 +60,7 @@ struct Condition {
     obstacle: Option<String>,
     /// Why it waits while it starts or runs.
     waits: Option<String>,
+    problems: FlowProblems,
 }
 
 impl Duty {
@@ -92,7 +93,7 @@ pub(super) async fn run(herd: Arc<Herd>, job: Job, mut orders: watch::Receiver<O
         match order.duty {
             _ if order.is_released => return,
             Duty::Rest(state) => {
-                herd.report(&job, state, None);
+                herd.report(&job, state, None, FlowProblems::default());
                 drop(orders.changed().await);
             }
             Duty::Run { instance, target, .. } => {
@@ -101,6 +102,7 @@ pub(super) async fn run(herd: Arc<Herd>, job: Job, mut orders: watch::Receiver<O
                 let handle = reporter.start(&instance, target);
                 reporter.steer(&handle, &instance, &mut orders, order.restarts).await;
                 handle.stop().await;
+                herd.flows.lock().remove(&job);
             }
         }
     }
@@ -201,13 +203,17 @@ impl Reporter {
             (Some(State::Restarting), None) => (JobState::Restarting, condition.waits.as_deref()),
             (None, None) => (JobState::Unassigned, condition.waits.as_deref()),
         };
-        self.herd.report(&self.job, state, trace);
+        self.herd.report(&self.job, state, trace, condition.problems.clone());
     }
 }
 
 impl Reports for Reporter {
     fn state(&self, state: State) {
         let mut condition = self.condition.lock();
+        if state != State::Running {
+            condition.problems = FlowProblems::default();
+            self.herd.flows.lock().entry(self.job.clone()).or_default().records_per_second = Some(0.0);
+        }
         condition.state = Some(state);
         self.show(&condition);
     }
@@ -216,6 +222,15 @@ impl Reports for Reporter {
         let mut condition = self.condition.lock();
         if condition.waits != reasons {
             condition.waits = reasons;
+            self.show(&condition);
+        }
+    }
+
+    fn flow(&self, flow: &Flow) {
+        self.herd.flows.lock().insert(self.job.clone(), flow.clone());
+        let mut condition = self.condition.lock();
+        if condition.problems != flow.problems {
+            condition.problems = flow.problems.clone();
             self.show(&condition);
         }
     }

@@ -5,7 +5,7 @@ mod job;
 mod offsets;
 mod state;
 
-pub(super) use state::KeyLocators;
+pub(super) use state::{KeyLocators, TaskFlows};
 
 use super::{Herd, Outcome, Refusal};
 use crate::store::Job;

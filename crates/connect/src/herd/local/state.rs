@@ -1,8 +1,8 @@
-//! The state that tasks of applications keep on this worker: who may ask it, and when it is deleted.
+//! The figures and the state that tasks keep on this worker: who may ask for them, and when the state is deleted.
 
 use crate::herd::{Herd, Outcome, Refusal};
 use crate::store::Job;
-use crate::task::{TaskWhereabouts, directory_stem};
+use crate::task::{Flow, TaskWhereabouts, directory_stem};
 use ottla_connector::plugin::KeyLocator;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -16,6 +16,9 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(2);
 /// The locators of the tasks that run here. Lock order: a leaf.
 pub(in crate::herd) type KeyLocators = Mutex<BTreeMap<Job, Weak<dyn KeyLocator>>>;
 
+/// The figures of the jobs that run here. Lock order: a leaf.
+pub(in crate::herd) type TaskFlows = Mutex<BTreeMap<Job, Flow>>;
+
 impl Herd {
     pub(super) fn add_locator(&self, job: &Job, locator: Weak<dyn KeyLocator>) {
         let mut locators = self.locators.lock();
@@ -23,13 +26,23 @@ impl Herd {
         locators.insert(job.clone(), locator);
     }
 
-    /// Returns the locator of a task. Only the leader knows which worker has a task that is not here.
     pub(crate) async fn locator(&self, job: &Job) -> Outcome<Arc<dyn KeyLocator>> {
         let missing = || Refusal::NotFound(format!("No index of keys found for {job}"));
+        self.check_is_here(job, missing()).await?;
+        self.locators.lock().get(job).and_then(Weak::upgrade).ok_or_else(missing)
+    }
+
+    pub(crate) async fn flow(&self, job: &Job) -> Outcome<Flow> {
+        self.check_is_here(job, Refusal::NotFound(format!("No figures found for {job}"))).await?;
+        Ok(self.flows.lock().get(job).cloned().unwrap_or_default())
+    }
+
+    /// Only the leader knows which worker has a task that is not here.
+    async fn check_is_here(&self, job: &Job, missing: Refusal) -> Outcome {
         if !self.configs.image().has(job) {
-            return Err(missing());
+            return Err(missing);
         } else if self.jobs.lock().contains_key(job) {
-            return self.locators.lock().get(job).and_then(Weak::upgrade).ok_or_else(missing);
+            return Ok(());
         }
         Err(self.lead().await?.holders.get(job).cloned().map_or(Refusal::Stale, Refusal::Elsewhere))
     }

@@ -128,6 +128,7 @@ impl<'a> Pending<'a> {
         if self.batch.may_reject {
             return self.batch.reject(offset, why).map_err(|fault| Setback::Stuck(fault.to_string()));
         }
+        ottla_connector::report_skipped(why);
         self.batch.count(&DROPPED, 1);
         Ok(())
     }

@@ -9,7 +9,7 @@ use crate::json::Json;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
 use hyper::{HeaderMap, Method, StatusCode};
 use ottla_connector::data::BadRecord;
-use ottla_connector::{Done, Fault, Record, TopicPartition, Wait, begin_wait, host};
+use ottla_connector::{Done, Fault, Record, TopicPartition, Wait, begin_notice, host};
 use ottla_host::Monotonic;
 use ottla_net::http::{Request, request};
 use std::sync::Arc;
@@ -237,7 +237,7 @@ impl Poster {
         if matches!(reply.status, StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED) {
             self.conflicts += 1;
             if self.conflicts == CONFLICTS_SHOWN {
-                self.notice = Some(begin_wait(&format!(
+                self.notice = Some(begin_notice(&format!(
                     "The task goes on, but skips every record of {} as a duplicate: {why}",
                     self.place
                 )));

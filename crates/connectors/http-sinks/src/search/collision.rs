@@ -3,7 +3,7 @@
 use super::action::{Action, Verb};
 use super::options::{Ids, Options};
 use super::outcome::Item;
-use ottla_connector::{Record, TopicPartition, Wait, begin_wait};
+use ottla_connector::{Record, TopicPartition, Wait, begin_notice};
 
 const REPEATED: &str = "That is harmless if the record is repeated after a crash or a failed request.";
 const RECREATED: &str = "The topic was created again, so its offsets repeat: use a new index";
@@ -77,7 +77,7 @@ impl Collisions {
             options.warnings.seldom(kind, || format!("{} {REPEATED} {causes}", self.example(sent, &what())));
         } else if self.shown.is_none() {
             self.shown =
-                Some(begin_wait(&format!("The task goes on, but {} {RECREATED}", self.example(sent, &what()))));
+                Some(begin_notice(&format!("The task goes on, but {} {RECREATED}", self.example(sent, &what()))));
         }
     }
 

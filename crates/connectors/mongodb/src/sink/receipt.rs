@@ -4,7 +4,7 @@
 //! So its metadata name the offset that MongoDB has last confirmed.
 
 use crate::server::Setback;
-use ottla_connector::{Wait, begin_wait};
+use ottla_connector::{Wait, begin_notice};
 use std::sync::Arc;
 
 pub(super) struct Receipt {
@@ -43,7 +43,7 @@ impl Receipt {
                 expected - 1
             ))),
             None if self.notice.is_none() => {
-                self.notice = Some(begin_wait(
+                self.notice = Some(begin_notice(
                     "The task goes on, but MongoDB no longer has its offsets, and may lack the earlier records. To write \
                      them again, stop the connector and delete its offsets.",
                 ));

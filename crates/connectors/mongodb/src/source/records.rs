@@ -155,6 +155,7 @@ impl Records {
             return Err(Fault::Stuck(format!("{text}. {remedy}, or set errors.tolerance=all to skip such events")));
         }
         self.skipped += 1;
+        ottla_connector::report_skipped(text);
         if self.logs_errors || self.skipped == 1 {
             tracing::warn!("{text}. Such events are skipped; errors.log.enable=true logs each");
         }

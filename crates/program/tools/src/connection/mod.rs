@@ -59,6 +59,11 @@ impl Bootstrap {
         }
     }
 
+    /// Returns whether the command line or its file names brokers.
+    pub(crate) fn names_brokers(&self) -> bool {
+        self.bootstrap_server.is_some() || self.properties().is_ok_and(|file| named_brokers(&file).is_some())
+    }
+
     /// Returns the options as they were given, each after a space, for a command that is to reach the same cluster.
     pub(crate) fn as_typed(&self) -> String {
         let options = [("bootstrap-server", &self.bootstrap_server), ("command-config", &self.command_config)];

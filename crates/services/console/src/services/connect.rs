@@ -1,10 +1,13 @@
 //! Connect's REST interface, as Ottla's and Java's workers serve it.
 
 use super::service::{Call, Kind, Presence, Service, ServiceError, items, text};
+use ottla_health::facts::FlowFacts;
+use ottla_health::jobs::ConnectorFigures;
 use ottla_host::secrets::{Config, Secrets, is_secret_name};
 use ottla_host::{CollectTree, Host};
 use ottla_net::http::Method;
 use serde_json::{Value, json};
+use std::time::Duration;
 
 pub(super) const KIND: Kind = Kind {
     title: "Connect",
@@ -18,6 +21,8 @@ pub(crate) const RUNTIME: &str = "connector.runtime";
 pub(crate) const JAVA: &str = "java";
 pub(crate) const CLASS: &str = "connector.class";
 const FAILED: &str = "FAILED";
+/// A page does without the figures of a worker that hangs.
+const FIGURES_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A connector with the states of its parts.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,6 +32,7 @@ pub(crate) struct Connector {
     pub(crate) kind: String,
     /// The connector itself, then its tasks. Empty until a worker has started it.
     pub(crate) jobs: Vec<Job>,
+    pub(crate) flow: FlowFacts,
 }
 
 /// The connector itself or one of its tasks.
@@ -81,7 +87,9 @@ impl Connector {
             trace: text(&job["trace"]),
         };
         let jobs = status.get("connector").into_iter().chain(items(&status["tasks"]));
-        Connector { name: name.to_owned(), kind: text(&status["type"]), jobs: jobs.map(job).collect() }
+        let mut flow = FlowFacts::default();
+        let jobs = jobs.inspect(|job| flow.add(job)).map(job).collect();
+        Connector { name: name.to_owned(), kind: text(&status["type"]), jobs, flow }
     }
 
     /// Returns the state of the connector itself, in lower case.
@@ -130,6 +138,19 @@ impl Workers<'_> {
             Err(ServiceError::Missing(_)) => Ok(Connector::read(name, &Value::Null)),
             status => Ok(Connector::read(name, &status?)),
         }
+    }
+
+    /// Returns None unless the workers have the figures of all tasks. Apache's workers have none.
+    pub(crate) async fn figures(self, connector: &Connector) -> Option<ConnectorFigures> {
+        let reading = async {
+            let mut tasks = Vec::new();
+            for job in &connector.jobs {
+                let Some(task) = job.task else { continue };
+                tasks.push(self.get("/connectors/*/tasks/*/flow", &[&connector.name, &task.to_string()]).await.ok()?);
+            }
+            ConnectorFigures::of_tasks(&tasks)
+        };
+        self.host.within(FIGURES_TIMEOUT, Box::pin(reading)).await?
     }
 
     /// Returns the config with its secrets.

@@ -12,7 +12,7 @@ pub use groups::{GroupFacts, GroupKind, Position, Progress, UNKNOWN};
 pub use ottla_metadata::condition::BrokerCondition;
 pub use owners::{StateTopics, TopicOwner, applications};
 pub use queries::{CATALOG_TOPIC, QueryFacts, is_query_name, wait_note};
-pub use services::{ConnectFacts, ConnectorFacts, Server};
+pub use services::{ConnectFacts, ConnectorFacts, FlowFacts, Server};
 pub use topics::{Extent, LogFacts, PartitionFacts, TopicFacts, TopicSettings};
 pub use total::{Amount, Total};
 

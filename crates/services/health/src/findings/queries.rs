@@ -49,7 +49,15 @@ pub(super) fn waiting(facts: &Facts, findings: &mut Vec<Finding>) {
         let mut others = facts.connect.connectors.iter().filter(stands).filter(|it| is_query_name(&it.name));
         let group = facts.group(&format!("connect-{}", connector.name));
         let mut positions = group.iter().flat_map(|group| &group.positions);
-        if others.any(|other| note.contains(&other.name)) || positions.any(|it| it.behind_ms >= Some(WAIT_MAX_MS)) {
+        // A query that has never committed has no position whose age could show.
+        let created_at = facts.query(&connector.name).and_then(|query| query.created_at);
+        let has_never_begun = group
+            .is_some_and(|it| it.positions.is_empty() && !it.is_unknown && !it.uncommitted.is_empty())
+            && created_at.is_some_and(|at| facts.at.0.saturating_sub(at.0) >= WAIT_MAX_MS);
+        if has_never_begun
+            || others.any(|other| note.contains(&other.name))
+            || positions.any(|it| it.behind_ms >= Some(WAIT_MAX_MS))
+        {
             let sentence = format!("The query {} holds its results back", facts.query_title(&connector.name));
             let finding = Finding::new(Kind::QueryWaiting, Severity::Warning, &sentence, note, SHOW_QUERIES);
             findings.push(Finding { object: Object::Job(connector.name.clone()), ..finding });

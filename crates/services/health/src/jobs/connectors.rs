@@ -1,8 +1,8 @@
 //! Connectors as jobs.
 
 use super::{Job, JobKind, JobState, Trouble};
-use crate::facts::{ConnectorFacts, Facts};
-use crate::words::counted;
+use crate::facts::{ConnectorFacts, Facts, FlowFacts};
+use crate::words::{counted, exact, quoted};
 
 const FAILED: &str = "FAILED";
 const UNASSIGNED: &str = "UNASSIGNED";
@@ -10,8 +10,17 @@ const UNASSIGNED: &str = "UNASSIGNED";
 pub(super) fn jobs(facts: &Facts) -> impl Iterator<Item = Job> {
     let listed = facts.connect.connectors.iter().map(|connector| {
         let is_paused = ["PAUSED", "STOPPED"].contains(&connector.state.as_str());
-        let trouble = failure(facts, connector).or_else(|| without_worker(facts, connector).filter(|_| !is_paused));
-        Job { is_paused, ..job(&connector.name, trouble) }
+        let hindrance = || {
+            without_worker(facts, connector)
+                .or_else(|| blocked(facts, connector))
+                .or_else(|| skipping(facts, connector))
+        };
+        let trouble = failure(facts, connector).or_else(|| hindrance().filter(|_| !is_paused));
+        let mut job = Job { is_paused, ..job(&connector.name, trouble) };
+        if let Some(url) = &connector.worker_url {
+            job.command = format!("ottla connectors status {} --connect {}", quoted(&connector.name), quoted(url));
+        }
+        job
     });
     listed.chain(facts.connect.stopped.iter().map(|name| job(name, Some(left_behind(facts, name)))))
 }
@@ -56,7 +65,25 @@ fn without_worker(facts: &Facts, connector: &ConnectorFacts) -> Option<Trouble> 
     let reason =
         "It or one of its tasks is UNASSIGNED. That is normal during a rebalance. If it lasts, check the workers.";
     let is_unassigned = connector.tasks.iter().chain([&connector.state]).any(|state| state == UNASSIGNED);
-    is_unassigned.then(|| Trouble::new(JobState::Waiting, sentence, reason.to_owned()))
+    (is_unassigned && connector.flow.blocker.is_none())
+        .then(|| Trouble::new(JobState::Waiting, sentence, reason.to_owned()))
+}
+
+fn blocked(facts: &Facts, connector: &ConnectorFacts) -> Option<Trouble> {
+    let reason = connector.flow.blocker.clone()?;
+    Some(Trouble::new(JobState::Waiting, format!("{} is held up", subject(facts, &connector.name)), reason))
+}
+
+fn skipping(facts: &Facts, connector: &ConnectorFacts) -> Option<Trouble> {
+    let FlowFacts { read, skipped: skipped @ 1.., skip_reason, .. } = &connector.flow else { return None };
+    let share = format!("{} of {}", exact(*skipped), counted(*read, "recent record"));
+    let cause = skip_reason
+        .as_ref()
+        .map_or("With errors.log.enable=true, the worker's log has the reasons.".to_owned(), |why| {
+            format!("The last reason: {why}")
+        });
+    let reason = format!("Its target lacks them, and only a topic for dead letters keeps them. {cause}");
+    Some(Trouble::new(JobState::Differs, format!("{} has skipped {share}", subject(facts, &connector.name)), reason))
 }
 
 fn left_behind(facts: &Facts, name: &str) -> Trouble {

@@ -2,11 +2,13 @@
 
 mod backups;
 mod connectors;
+mod figures;
 mod mirrors;
 mod tables;
 mod tiers;
 
 pub use backups::backup as backup_job;
+pub use figures::{ConnectorFigures, dead_letter_topic, sink_group};
 pub use mirrors::BEHIND_MS as MIRROR_BEHIND_MS;
 
 use crate::facts::Facts;

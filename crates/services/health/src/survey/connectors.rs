@@ -86,15 +86,18 @@ fn connectors(rows: &[(Vec<u8>, Vec<u8>)]) -> Vec<ConnectorFacts> {
         })
     };
     let mut found = BTreeMap::new();
-    for (key, state, _) in states() {
+    for (key, state, status) in states() {
         if let Some(name) = key.strip_prefix("status-connector-") {
-            found.insert(name, ConnectorFacts { name: name.to_owned(), state, ..ConnectorFacts::default() });
+            let worker_url = status["worker_url"].as_str().map(str::to_owned);
+            let connector = ConnectorFacts { name: name.to_owned(), state, worker_url, ..ConnectorFacts::default() };
+            found.entry(name).or_insert(connector).flow.add(&status);
         }
     }
     for (key, state, status) in states() {
         let task = key.strip_prefix("status-task-").and_then(|rest| rest.rsplit_once('-'));
         if let Some(connector) = task.and_then(|(name, _)| found.get_mut(name)) {
             connector.tasks.push(state);
+            connector.flow.add(&status);
             let note = wait_note(&connector.name, status["trace"].as_str().unwrap_or_default());
             connector.wait_note = connector.wait_note.take().or(note);
         }

@@ -20,6 +20,7 @@ use crate::records::{Action, Choice, Decoder, Input, Key, LateSchemas, Refusal, 
 use crate::settings::{Format, Mode, TableSettings, name_of};
 use ottla_balance::table_report::TableContents;
 use ottla_connector::data::Schema;
+use ottla_connector::skips::{RecentSkips, SkipShare};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -39,6 +40,7 @@ pub(crate) struct Caches {
     uuid: Option<String>,
     /// The offset of the last bad record of each partition that was logged.
     logged: BTreeMap<i32, i64>,
+    skips: RecentSkips,
     /// The columns that could not be replaced.
     kept_types: BTreeSet<i32>,
     index: Index,
@@ -141,6 +143,7 @@ impl<'a> Writer<'a> {
             Some(choice) => choice,
             None => Box::pin(self.choose(records)).await?,
         };
+        let mut skipped = 0;
         let mut taken = 0;
         let mut outcome = Ok(());
         for record in records {
@@ -158,7 +161,10 @@ impl<'a> Writer<'a> {
             };
             outcome = match added {
                 Ok(()) => Ok(()),
-                Err(Refusal::Bad(why)) => Box::pin(self.add_error(record, &why)).await,
+                Err(Refusal::Bad(why)) => {
+                    skipped += 1;
+                    Box::pin(self.add_error(record, &why)).await
+                }
                 Err(Refusal::Unavailable(why)) => Err(TableError::Unavailable(why)),
             };
             if outcome.is_err() {
@@ -170,6 +176,7 @@ impl<'a> Writer<'a> {
                 Box::pin(self.flush()).await?;
             }
         }
+        self.caches.skips.add(self.rows.table.now_ms(), SkipShare { read: taken as u64, skipped });
         self.decoder.forget_unknown_ids();
         self.pass(&records[..taken]);
         if outcome.is_err() || self.choice.is_none() {

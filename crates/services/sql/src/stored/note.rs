@@ -1,7 +1,7 @@
 //! What the status of a running task says: what the task waits for, and which records it has not processed as usual.
 
 use ottla_connector::plugin::RecordCounts;
-use ottla_connector::{Wait, begin_wait};
+use ottla_connector::{Wait, begin_notice};
 use ottla_host::Monotonic;
 use ottla_streams::TimeReport;
 use std::time::Duration;
@@ -29,7 +29,7 @@ impl TaskNote {
             let wait = time.waits_for.iter().map(|cause| format!("It waits for {cause}."));
             let text = Vec::from_iter(wait.chain((!counts.is_empty()).then(|| counts.clone()))).join(" ");
             (self.waits_for, self.counts) = (time.waits_for.clone(), counts);
-            self.shown = Some((now, (!text.is_empty()).then(|| begin_wait(&text))));
+            self.shown = Some((now, (!text.is_empty()).then(|| begin_notice(&text))));
         }
     }
 }

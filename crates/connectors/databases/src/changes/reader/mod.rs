@@ -19,7 +19,7 @@ use super::snapshot::{Copier, Cut, Notice, Step, Transaction};
 use super::table::TableId;
 use beginning::Beginning;
 use inbox::Inbox;
-use ottla_connector::{Done, Fault, Metric, Reader, Room, Unit, host};
+use ottla_connector::{Done, Fault, Metric, Reader, Room, Unit, Wait, begin_wait, host};
 use ottla_host::{Host, Monotonic};
 use signal::Signal;
 use std::sync::Arc;
@@ -32,6 +32,10 @@ const COPIER_WAIT: Duration = Duration::from_millis(20);
 /// Without records, the offset is saved this often, so that the database can remove its log.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
+/// A reader without any table lists the tables this often.
+const LISTING_INTERVAL: Duration = Duration::from_secs(20);
+const NO_TABLES: &str = "No table of the database is captured. Check table.include.list, whose expressions must match the whole \
+                         of schema.table, the other lists, and the user's privileges.";
 /// The most events between two looks at the clock.
 const EVENTS_MAX: usize = 1024;
 
@@ -72,6 +76,8 @@ pub(crate) struct ChangeReader<D: Database> {
     /// The wall time in milliseconds, which is read once for many records.
     millis: i64,
     due: Due,
+    /// Is shown while no table is captured.
+    no_tables: Option<Wait>,
 }
 
 /// The times of the next periodic actions.
@@ -81,6 +87,8 @@ struct Due {
     measure: Monotonic,
     ping: Monotonic,
     settle: Monotonic,
+    /// None once a table or a message has been found.
+    listing: Option<Monotonic>,
 }
 
 impl<D: Database> ChangeReader<D> {
@@ -94,7 +102,14 @@ impl<D: Database> ChangeReader<D> {
         let settle = if copier.progress().is_initial() { now + common.rows.snapshot_delay } else { now };
         // A new snapshot gets a moment to fix the start of the stream, so that the first offset has it.
         let save = if first.is_some() { now + SAVE_INTERVAL } else { now };
-        let due = Due { save, heartbeat: now + common.rows.heartbeat_interval, measure: now, ping: now, settle };
+        let due = Due {
+            save,
+            heartbeat: now + common.rows.heartbeat_interval,
+            measure: now,
+            ping: now,
+            settle,
+            listing: Some(now + LISTING_INTERVAL),
+        };
         Ok(ChangeReader {
             emitter: Emitter::new(common.clone(), &offset),
             abandoned: (offset != *from).then(|| from.clone()),
@@ -114,6 +129,7 @@ impl<D: Database> ChangeReader<D> {
             copier,
             offset,
             due,
+            no_tables: None,
         })
     }
 
@@ -180,7 +196,10 @@ impl<D: Database> ChangeReader<D> {
             Event::Commit { micros } => {
                 self.label().into_iter().for_each(|label| self.emitter.commit(label, micros, room))
             }
-            Event::Change(change) => self.handle_change(change, room),
+            Event::Change(change) => {
+                self.end_listing();
+                self.handle_change(change, room);
+            }
             Event::Truncate(tables) => {
                 for table in &tables {
                     if !self.is_copied(&table.id)
@@ -191,7 +210,10 @@ impl<D: Database> ChangeReader<D> {
                     }
                 }
             }
-            Event::Message(record) => room.push(self.emitter.message(*record, self.label())),
+            Event::Message(record) => {
+                self.end_listing();
+                room.push(self.emitter.message(*record, self.label()));
+            }
             Event::Record(record) => room.push(*record),
         }
     }
@@ -272,11 +294,33 @@ impl<D: Database> ChangeReader<D> {
             }
             room.push(heartbeat(&common, self.host.clock.wall().0));
         }
+        if self.stream.is_some() && self.copier.request().is_none() && self.due.listing.is_some_and(|due| due <= now) {
+            Box::pin(self.list_tables()).await;
+        }
         if self.stream.is_some() && self.session.is_some() && self.due.measure <= now {
             self.due.measure = now + MEASURE_INTERVAL;
             self.measure(room).await?;
         }
         Ok(())
+    }
+
+    /// The listing only explains a silence, so its failure does not stop the stream.
+    async fn list_tables(&mut self) {
+        self.due.listing = Some(self.now() + LISTING_INTERVAL);
+        let listing = async { self.session().await?.tables(&Patterns::of([".*"]).map_err(Fault::Stuck)?).await };
+        match listing.await {
+            Ok(tables) if tables.is_empty() => _ = self.no_tables.get_or_insert_with(|| begin_wait(NO_TABLES)),
+            Ok(_) => self.end_listing(),
+            Err(fault) => {
+                tracing::warn!(%fault, "it is unknown whether any table is captured");
+                self.end_listing();
+            }
+        }
+    }
+
+    fn end_listing(&mut self) {
+        self.due.listing = None;
+        self.no_tables = None;
     }
 
     async fn measure(&mut self, room: &mut Room) -> Done {

@@ -47,5 +47,12 @@ pub(super) async fn read(
 fn states(connector: &Connector) -> ConnectorFacts {
     let tasks = connector.tasks().map(|task| task.state.clone()).collect();
     let wait_note = connector.tasks().find_map(|task| wait_note(&connector.name, &task.trace));
-    ConnectorFacts { name: connector.name.clone(), state: connector.state().to_uppercase(), tasks, wait_note }
+    ConnectorFacts {
+        name: connector.name.clone(),
+        state: connector.state().to_uppercase(),
+        tasks,
+        wait_note,
+        flow: connector.flow.clone(),
+        worker_url: None,
+    }
 }

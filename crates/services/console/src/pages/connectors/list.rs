@@ -1,6 +1,6 @@
 //! All connectors, failed ones first.
 
-use super::page::{link, state};
+use super::page::{link, problems, state};
 use crate::cluster::facts::QueryFacts;
 use crate::pages::sections::guard;
 use crate::parts::PageAddress;
@@ -63,7 +63,7 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
             @let query = data.queries.iter().find(|query| query.name == connector.name);
             tr {
                 td.name { a href=(link(place, &connector.name)) { (visible(query.map_or(&connector.name, |query| &query.title))) } }
-                td { (state(&connector.state())) }
+                td { (state(&connector.state())) (problems(connector)) }
                 td { @if failed > 0 { span.bad { (failed) " of " (connector.tasks().count()) " failed" } } @else { (connector.tasks().count()) } }
                 td.wide { @if query.is_some() { "query" } @else { (visible(&connector.kind)) } }
                 td.wide.wrap { (visible(&Vec::from_iter(workers).join(", "))) }

@@ -1,14 +1,17 @@
-//! One connector: the states and traces of its tasks, its offsets, topics and config.
+//! One connector: its figures, the states and traces of its tasks, its offsets, topics and config.
 
-use crate::pages::sections::guard;
-use crate::parts::number::counted;
+use crate::cluster::facts::GroupFacts;
+use crate::pages::sections::{cells, guard};
+use crate::parts::number::{counted, exact, rate};
 use crate::parts::table::{self, Column};
 use crate::parts::text::{lines, visible};
 use crate::parts::{PageAddress, form, segment};
 use crate::services::connect::{Connector, Job};
 use crate::visit::{Outcome, Page, PageContext};
 use maud::{Markup, html};
+use ottla_health::jobs::{ConnectorFigures, dead_letter_topic, sink_group};
 use ottla_host::secrets::Config;
+use std::sync::Arc;
 
 /// Offsets that the page lists.
 const OFFSETS_MAX: usize = 100;
@@ -23,6 +26,10 @@ pub(super) struct Data {
     pub(super) offsets: Result<Vec<(String, String)>, String>,
     /// Those that the user may see.
     pub(super) topics: Vec<String>,
+    pub(super) figures: Option<ConnectorFigures>,
+    /// The group of a sink and its topic for dead letters, if the user may see them.
+    pub(super) group: Option<Arc<GroupFacts>>,
+    pub(super) dead_letters: Option<String>,
     pub(super) may_write: bool,
 }
 
@@ -33,6 +40,14 @@ pub(crate) fn link(place: &PageAddress, name: &str) -> String {
 pub(crate) fn state(state: &str) -> Markup {
     let state = state.to_lowercase();
     html! { span.bad[state == "failed"].warn[state != "failed" && state != "running"] { (visible(&state)) } }
+}
+
+/// Renders what follows the state of a connector whose records do not arrive.
+pub(super) fn problems(connector: &Connector) -> Markup {
+    html! {
+        @if connector.flow.blocker.is_some() { span.warn { ", held up" } }
+        @if connector.flow.skipped > 0 { span.warn { ", skips records" } }
+    }
 }
 
 pub(super) async fn show(cx: &PageContext) -> Outcome {
@@ -50,8 +65,21 @@ pub(super) async fn show(cx: &PageContext) -> Outcome {
     // A worker with `topic.tracking.enable=false` refuses.
     let (mut topics, view) = (workers.topics(name).await.unwrap_or_default(), cx.view().await?);
     topics.retain(|topic| view.topic(topic).is_some());
-    let data =
-        Data { connector, config: secrets.hide_in_config(&config), offsets, topics, may_write: guarded.may_write };
+    let figures = workers.figures(&connector).await;
+    let figures =
+        figures.map(|it| ConnectorFigures { last_error: it.last_error.map(|text| secrets.hide_in_text(&text)), ..it });
+    let group = view.group(&sink_group(name, &config)).filter(|_| connector.kind == "sink").cloned();
+    let dead_letters = dead_letter_topic(&config).filter(|topic| view.topic(topic).is_some()).map(str::to_owned);
+    let data = Data {
+        connector,
+        config: secrets.hide_in_config(&config),
+        offsets,
+        topics,
+        figures,
+        group,
+        dead_letters,
+        may_write: guarded.may_write,
+    };
     Ok(render(&cx.place, &data).into())
 }
 
@@ -61,11 +89,12 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
     let body = html! {
         div.title { h1 {
             (visible(&connector.name)) " "
-            small { (visible(&connector.kind)) " connector, " (counted(connector.tasks().count(), "task")) ", " (state(&connector.state()))
+            small { (visible(&connector.kind)) " connector, " (counted(connector.tasks().count(), "task")) ", " (state(&connector.state())) (problems(connector))
                 @if failed > 0 { span.bad { " with " (counted(failed, "failed task")) } } }
         }
         @if place.may_change && data.may_write { (buttons(place, connector)) } }
         @for job in connector.jobs.iter().filter(|job| !job.trace.is_empty()) { (trace(job)) }
+        (flow(place, data))
         h2 { "Tasks" }
         (jobs(connector))
         @if !data.topics.is_empty() {
@@ -83,6 +112,31 @@ pub(super) fn render(place: &PageAddress, data: &Data) -> Page {
         (pairs(["Setting", "Value"], data.config.iter()))
     };
     Page::new(&connector.name, body)
+}
+
+fn flow(place: &PageAddress, data: &Data) -> Markup {
+    html! {
+        h2 { "Records" }
+        dl.facts {
+            dt { "Rate" }
+            @if let Some(figures) = &data.figures {
+                dd { (cells::known(figures.records_per_second, |records| rate(records).per_second())) }
+                dt { "Read" } dd { (exact(figures.read)) " " small { "since its tasks have started" } }
+                dt { "Skipped" } dd.warn[figures.skipped > 0] { (exact(figures.skipped)) }
+                @if let Some(error) = &figures.last_error { dt { "Last error" } dd { (visible(error)) } }
+            } @else {
+                dd.quiet { "The workers report no figures." }
+            }
+            @if let Some(group) = &data.group {
+                dt { "Lag" }
+                dd { (cells::total(group.progress().lag(), exact)) " " small { "offsets" } ", " (cells::total(group.progress().behind_ms(), cells::age)) }
+                dt { "Group" } dd { a.link href=(place.group(&group.name)) { (visible(&group.name)) } }
+            }
+            @if let Some(topic) = &data.dead_letters {
+                dt { "Dead letters" } dd { a.link href={ (place.topic(topic)) "/records" } { (visible(topic)) } }
+            }
+        }
+    }
 }
 
 fn buttons(place: &PageAddress, connector: &Connector) -> Markup {

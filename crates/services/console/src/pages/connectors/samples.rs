@@ -6,6 +6,8 @@ use crate::pages::gallery::Sample;
 use crate::parts::PageAddress;
 use crate::services::connect::{Checked, Connector, Job};
 use crate::visit::Page;
+use ottla_health::facts::{FlowFacts, GroupFacts, Position};
+use ottla_health::jobs::ConnectorFigures;
 
 const TRACE: &str = "org.apache.kafka.connect.errors.ConnectException: Exiting WorkerSinkTask due to unrecoverable exception.\n\
     \tat org.apache.kafka.connect.runtime.WorkerSinkTask.deliverMessages(WorkerSinkTask.java:636)\n\
@@ -25,7 +27,12 @@ fn connector(name: &str, kind: &str, states: &[&str]) -> Connector {
         worker: format!("connect-{}:8083", at % 2 + 1),
         trace: if *state == "FAILED" { TRACE.to_owned() } else { String::new() },
     };
-    Connector { name: name.into(), kind: kind.into(), jobs: (0..).zip(states).map(job).collect() }
+    Connector {
+        name: name.into(),
+        kind: kind.into(),
+        jobs: (0..).zip(states).map(job).collect(),
+        flow: FlowFacts::default(),
+    }
 }
 
 fn warehouse() -> Connector {
@@ -48,11 +55,20 @@ fn one_connector(place: &PageAddress) -> Page {
         ("topics", "orders"),
     ];
     let offset = |partition| (format!("orders-{partition}"), "8733486".to_owned());
+    let positions = vec![Position { lag: Some(5210), behind_ms: Some(42_000), ..Position::default() }];
     let data = page::Data {
         connector: warehouse(),
         config: config.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
         offsets: Ok(vec![offset(0), offset(1)]),
         topics: vec!["orders".into()],
+        figures: Some(ConnectorFigures {
+            records_per_second: Some(124.0),
+            read: 803_112,
+            skipped: 3,
+            last_error: Some("Unknown magic byte!".into()),
+        }),
+        group: Some(GroupFacts { name: "connect-warehouse".into(), positions, ..GroupFacts::default() }.into()),
+        dead_letters: Some("warehouse-rejects".into()),
         may_write: true,
     };
     page::render(place, &data)

@@ -11,6 +11,7 @@ use crate::settings::OnError;
 use crate::table::staging::Staging;
 use crate::table::state::{Identity, Table};
 use crate::table::{Context, Job};
+use ottla_connector::skips::SkipShare;
 use std::sync::Arc;
 
 /// The property of an errors table with the name of its topic.
@@ -26,9 +27,15 @@ enum ErrorsName {
 }
 
 impl Writer<'_> {
-    /// Describes recent bad records, unless the topic asks to skip them.
+    /// Describes recent bad records. If the topic asks to skip them, only a large share is reported.
     pub(super) fn bad_news(&self) -> Option<String> {
         let table = &self.rows.table;
+        if self.job.settings.on_error == OnError::Skip {
+            let SkipShare { read, skipped } = self.caches.skips.reported(table.now_ms())?;
+            return Some(format!(
+                "{skipped} of the last {read} records were skipped; the log of the writer has the reason"
+            ));
+        }
         let is_recent = table.now_ms().saturating_sub(table.progress.last_bad_ms?) < REPORTED_MS;
         let effect = if self.is_upsert() { ", so their keys may have outdated rows" } else { "" };
         (is_recent && self.job.settings.on_error == OnError::Table).then(|| {

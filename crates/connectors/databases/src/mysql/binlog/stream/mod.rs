@@ -266,6 +266,7 @@ impl BinlogStream {
             OnFailure::Warn => tracing::warn!("{why}. It is skipped"),
             OnFailure::Skip => {}
         }
+        ottla_connector::report_skipped(&why);
         Ok(())
     }
 }

@@ -1,8 +1,10 @@
 //! `ottla connectors`: the connectors of Ottla's or Kafka's Connect.
 
-use super::endpoints::{ConnectOption, connect_nodes};
+mod flow;
+
+use super::endpoints::{CONNECT_URL, ConnectOption, connect_nodes};
 use super::rest::{RestServer, cell, printable_lines, segment};
-use crate::connection::Bootstrap;
+use crate::connection::{Bootstrap, Properties};
 use crate::failure::{Failure, While};
 use crate::output::{self, json};
 use ottla_host::real::Runtime;
@@ -26,7 +28,7 @@ pub struct Arguments {
 enum Command {
     /// List the connectors with their states.
     List,
-    /// Print the state of a connector and of each task, and why one has failed.
+    /// Print the state of a connector and of each task, why one has failed, and its rate, lag and skipped records.
     Status(Named),
     /// Create a connector from a file, or replace its settings.
     Apply {
@@ -66,7 +68,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
     // Connect accepts these at once, and its workers then carry them out.
     let (Named { name }, method, action, done) = match &arguments.command {
         Command::List => return list(&server),
-        Command::Status(Named { name }) => return status(&server, name),
+        Command::Status(Named { name }) => {
+            // The default brokers need not be those of a worker that was named.
+            let has_brokers = arguments.bootstrap.names_brokers() || !settings.contains_key(CONNECT_URL);
+            return status(&server, name, has_brokers.then_some(&settings));
+        }
         Command::Apply { file, name } => return apply(&server, file, name.as_deref()),
         Command::Pause(connector) => (connector, Method::PUT, "/pause".to_owned(), "Pausing"),
         Command::Resume(connector) => (connector, Method::PUT, "/resume".to_owned(), "Resuming"),
@@ -113,22 +119,32 @@ fn list(server: &RestServer<'_>) -> Result<(), Failure> {
         let [connector, kind, state] = [&json!(name), &status["type"], &status["connector"]["state"]].map(cell);
         rows.push([connector, kind, state, tasks(status).len().to_string(), count("RUNNING"), count("FAILED")]);
         json::item(|| summary(name, status));
+        let has = |problem: &str| tasks(status).iter().chain([&status["connector"]]).any(|it| !it[problem].is_null());
+        for (_, words) in [("skips", "skips records"), ("blocker", "is held up")].iter().filter(|(it, _)| has(it)) {
+            output::note(format_args!("{} {words}; ottla connectors status shows why.", cell(&json!(name))));
+        }
     }
     output::table(&["CONNECTOR", "TYPE", "STATE", "TASKS", "RUNNING", "FAILED"], &rows);
     Ok(())
 }
 
-fn status(server: &RestServer<'_>, name: &str) -> Result<(), Failure> {
+fn status(server: &RestServer<'_>, name: &str, brokers: Option<&Properties>) -> Result<(), Failure> {
     let status = server.call(Method::GET, &format!("{}/status", path(name)?), None)?;
     let own = status.get("connector").ok_or_else(|| server.unexpected())?;
     let mut parts = vec![("connector".to_owned(), own)];
     parts.extend(tasks(&status).iter().map(|task| (format!("task {}", task["id"]), task)));
     let rows = parts.iter().map(|(part, of)| [part.clone(), cell(&of["state"]), cell(&of["worker_id"])]);
     output::table(&["PART", "STATE", "WORKER"], &Vec::from_iter(rows));
-    for (part, trace) in parts.iter().filter_map(|(part, of)| Some((part, of["trace"].as_str()?))) {
+    for (part, trace) in
+        parts.iter().filter_map(|(part, of)| Some((part, of["trace"].as_str().or(of["blocker"].as_str())?)))
+    {
         output::line(format_args!("\n{part}: {}", printable_lines(trace)));
     }
-    json::whole(|| summary(name, &status));
+    let flow = flow::read(server, &path(name)?, &status, brokers);
+    flow::print(&flow);
+    let mut whole = summary(name, &status);
+    whole["flow"] = flow;
+    json::whole(|| whole);
     Ok(())
 }
 
