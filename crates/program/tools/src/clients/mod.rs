@@ -1,6 +1,7 @@
 //! Records as tools read and write them, with the client library.
 
 mod consumer;
+pub(crate) mod inherited;
 pub(crate) mod member;
 mod options;
 mod producer;

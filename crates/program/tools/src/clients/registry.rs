@@ -1,5 +1,6 @@
 //! The schema registry as tools call it: from a plain thread, with settings that stand among others.
 
+use super::inherited::OF_REGISTRY;
 use crate::connection::Properties;
 use crate::failure::{Failure, While};
 use ottla_host::Host;
@@ -22,7 +23,11 @@ impl Registry {
     /// Checks the settings. It connects only when it is used.
     pub(crate) fn new(settings: &Properties) -> Result<Registry, Failure> {
         let runtime = Runtime::start(1).during(|| "start a thread".to_owned())?;
-        Ok(Registry { client: RegistryClient::new(settings).map_err(Failure::of)?, host: runtime.host(), runtime })
+        Ok(Registry {
+            client: RegistryClient::new(&OF_REGISTRY.resolved(settings)).map_err(Failure::of)?,
+            host: runtime.host(),
+            runtime,
+        })
     }
 
     /// Takes the registry's settings out of the properties of a formatter or line reader.

@@ -1,6 +1,7 @@
 //! The brokers, the schema registry and the Connect workers that the commands of a developer's day call.
 
 use crate::clients::CONNECT_PREFIX;
+use crate::clients::inherited::{OF_CONNECT, OF_REGISTRY};
 use crate::clients::registry::{LOCAL_URL, URL};
 use crate::connection::{Bootstrap, Properties, named_brokers};
 use crate::failure::{Failure, While};
@@ -35,7 +36,7 @@ pub(super) struct ConnectOption {
 
 impl ConnectOption {
     pub(super) fn add_to(&self, settings: &mut Properties) {
-        settings.extend(self.connect.clone().map(|url| (CONNECT_URL.to_owned(), url)));
+        self.connect.iter().for_each(|urls| OF_CONNECT.redirect(settings, urls));
     }
 }
 
@@ -43,7 +44,15 @@ impl Endpoints {
     /// Returns the settings with the brokers, and with the registry if the user has named one.
     pub(super) fn settings(&self) -> Result<Properties, Failure> {
         let mut settings = self.bootstrap.settings()?;
+        self.registry.iter().for_each(|urls| OF_REGISTRY.redirect(&mut settings, urls));
+        Ok(settings)
+    }
+
+    /// Returns the settings of a new profile, which itself names the servers of the command line.
+    pub(super) fn as_profile(&self, connect: &ConnectOption) -> Result<Properties, Failure> {
+        let mut settings = self.bootstrap.settings()?;
         settings.extend(self.registry.clone().map(|url| (URL.to_owned(), url)));
+        settings.extend(connect.connect.clone().map(|url| (CONNECT_URL.to_owned(), url)));
         Ok(settings)
     }
 }
@@ -51,7 +60,7 @@ impl Endpoints {
 /// Returns the settings of the registry that is named, or else those of the quick start's, which get no login.
 pub(super) fn registry_settings(settings: &Properties) -> Option<Properties> {
     if settings.contains_key(URL) {
-        return Some(settings.clone());
+        return Some(OF_REGISTRY.resolved(settings));
     }
     let local = [(URL, LOCAL_URL), ("max.retries", "0")];
     let rules = settings.get(RULES_DISABLED).map(|value| (RULES_DISABLED, value.as_str()));
@@ -65,6 +74,7 @@ pub(super) fn connect_nodes(settings: &Properties) -> Result<Nodes, Failure> {
     let unknown =
         || Failure::new(format!("no Connect is known; name it with --connect, or as {CONNECT_URL} in the profile"));
     let urls = named.or(is_quick_start(settings).then_some(LOCAL_CONNECT)).ok_or_else(unknown)?;
+    let settings = OF_CONNECT.resolved(settings);
     let find = |name: &str| named.and(settings.get(&format!("{CONNECT_PREFIX}{name}"))).cloned();
     let authorization = match (find("basic.auth.user.info"), find("bearer.auth.token")) {
         (Some(login), _) => {

@@ -69,8 +69,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn add(profiles: &Profiles, name: &Name, endpoints: &Endpoints, connect: &ConnectOption) -> Result<(), Failure> {
-    let mut settings = endpoints.settings()?;
-    connect.add_to(&mut settings);
+    let mut settings = endpoints.as_profile(connect)?;
     let brokers = named_brokers(&settings).unwrap_or_default().to_owned();
     crate::connection::check_addresses("--bootstrap-server", &brokers)?;
     if settings.contains_key(URL) {

@@ -69,7 +69,14 @@ impl RestServer<'_> {
         if reply.status.is_success() {
             return Ok(reply.body);
         }
-        Err(Failure::new(format!("{} refuses: {}", self.title, printable_lines(&reply.why()))))
+        let hint = match reply.status {
+            StatusCode::UNAUTHORIZED => {
+                "\nThe login is basic.auth.user.info in --command-config, or that of the brokers with \
+                 basic.auth.credentials.source=SASL_INHERIT. For Connect, both names begin with `connect.`."
+            }
+            _ => "",
+        };
+        Err(Failure::new(format!("{} refuses: {}{hint}", self.title, printable_lines(&reply.why()))))
     }
 
     /// Returns the failure for a response that lacks what such a server sends.

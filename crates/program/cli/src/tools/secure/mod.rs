@@ -104,7 +104,7 @@ impl Folder {
         let mut bytes = [0; PASSWORD_BYTES];
         self.host.chance.fill("password", &mut bytes);
         let password = data_encoding::HEXLOWER.encode(&bytes);
-        write(&self.dir.join("admin.properties"), &settings::admin(&self.dir, &password))?;
+        write(&self.dir.join("admin.properties"), &settings::admin(roster, &self.dir, &password))?;
         let voter = |machine: &Machine| {
             format!("{}@{}:{}", machine.id, machine.address.controller(), random_uuid(&*self.host.chance))
         };

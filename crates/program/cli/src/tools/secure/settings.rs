@@ -110,7 +110,16 @@ fn replication(roster: &Roster, machine: &Machine) -> String {
 }
 
 /// Returns the administrator's client settings.
-pub(super) fn admin(dir: &Path, password: &str) -> String {
+pub(super) fn admin(roster: &Roster, dir: &Path, password: &str) -> String {
+    let urls = |port: u16| {
+        let url = |machine: &Machine| {
+            format!("https://{}:{port}", machine.address.clients().rsplit_once(':').unwrap_or_default().0)
+        };
+        let mut urls = Vec::from_iter(roster.machines.iter().map(url));
+        urls.dedup();
+        urls.join(",")
+    };
+    let [registries, workers] = [8081, 8083].map(urls);
     let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
     format!(
         "security.protocol=SASL_SSL
@@ -118,6 +127,13 @@ ssl.truststore.type=PEM
 ssl.truststore.location={}/ca.pem
 sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config={module} required username=\"admin\" password=\"{password}\";
+
+# Ottla's commands use this login also at Connect and at the schema registry, but only on these hosts.
+connect.basic.auth.credentials.source=SASL_INHERIT
+connect.url={workers}
+basic.auth.credentials.source=SASL_INHERIT
+# Add this line once the registry runs. A registry that is named must respond.
+#schema.registry.url={registries}
 ",
         escaped(dir)
     )
