@@ -31,7 +31,7 @@ cp -a "%{tree}/." "%{buildroot}"
 
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now ottla.service || true
+    systemctl disable --now ottla-connect.service ottla.service || true
 fi
 
 %postun
@@ -44,6 +44,7 @@ fi
 /usr/bin/ottla
 /usr/lib/ottla
 /usr/lib/systemd/system/ottla.service
+/usr/lib/systemd/system/ottla-connect.service
 /usr/share/bash-completion/completions/ottla
 /usr/share/fish/vendor_completions.d/ottla.fish
 /usr/share/zsh/site-functions/_ottla

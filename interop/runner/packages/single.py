@@ -123,8 +123,28 @@ def with_systemd(packages: Packages, machine: Machine) -> None:
     machine.run("echo ottla.durable.acks=true >>/etc/kafka/server.properties; systemctl restart ottla")
     machine.run("echo durable | ottla console-producer --topic hello")
     expect("the records", machine.run(f"{READ} 2"), "hello\ndurable\n")
+    _worker(machine)
     machine.run("apt-get remove -y ottla")
     expect("the mark of a clean stop", (machine.root / DATA / ".kafka_cleanshutdown").exists(), True)
+
+
+def _worker(machine: Machine) -> None:
+    """The worker's unit runs a stored query, whose state is still there after a stop."""
+    def until_counted(count: int) -> None:
+        until(f"the count is {count}", lambda: f'"N":{count}' in machine.tried("ottla sql --json 'SELECT n FROM counts'").stdout)
+
+    for line in commands("connect/workers.md", "As a service"):
+        machine.run(line)
+    machine.run("systemd-analyze verify --man=no /usr/lib/systemd/system/ottla-connect.service")
+    until("the worker responds", lambda: machine.tried("ottla connectors list").returncode == 0)
+    machine.run("""ottla sql "CREATE STREAM words (word STRING) WITH (KAFKA_TOPIC='words', VALUE_FORMAT='JSON', PARTITIONS=1);
+        CREATE TABLE counts AS SELECT word, COUNT(*) AS n FROM words GROUP BY word; INSERT INTO words VALUES ('a')" """)
+    until_counted(1)
+    machine.run("systemctl stop ottla-connect")
+    expect("the end of the worker", machine.run("systemctl show -P Result ottla-connect"), "success\n")
+    expect("the state is kept", "sql-counts" in machine.run("find /var/lib/ottla-connect -type f"), True)
+    machine.run("""systemctl start ottla-connect; echo '{"word":"a"}' | ottla console-producer --topic words""")
+    until_counted(2)
 
 
 def _first_record(machine: Machine) -> None:

@@ -13,6 +13,9 @@ const COMPLETIONS: [(&str, &str); 3] = [
     ("zsh", "zsh/site-functions/_ottla"),
 ];
 
+const UNITS: [&str; 2] = ["ottla.service", "ottla-connect.service"];
+const WORKER_FILE: &str = "connect-distributed.properties";
+
 impl Release<'_> {
     /// Writes the archive that is unpacked anywhere, as Kafka's is.
     pub(super) fn tarball(&self) -> Result<PathBuf, String> {
@@ -21,7 +24,9 @@ impl Release<'_> {
         self.install(&tree, "bin")?;
         let settings = shell::read(&self.root.join("packaging/server.properties"))?;
         shell::write(&tree.join("config/server.properties"), settings.replace("=/var/lib/ottla/", "="), 0o644)?;
-        shell::copy(&self.root.join("packaging/ottla.service"), &tree.join("config/ottla.service"), 0o644)?;
+        for name in UNITS.into_iter().chain([WORKER_FILE]) {
+            shell::copy(&self.root.join("packaging").join(name), &tree.join("config").join(name), 0o644)?;
+        }
         archive::settle(&outer, self.epoch)?;
         let file = self.out.join(format!("{name}.tar"));
         archive::tar(&outer, &file, self.epoch)?;
@@ -34,7 +39,11 @@ impl Release<'_> {
         self.install(&tree.join("usr"), "lib/ottla/bin")?;
         let packaging = self.root.join("packaging");
         shell::copy(&packaging.join("server.properties"), &tree.join("etc/kafka/server.properties"), 0o640)?;
-        shell::copy(&packaging.join("ottla.service"), &tree.join("usr/lib/systemd/system/ottla.service"), 0o644)?;
+        for name in UNITS {
+            shell::copy(&packaging.join(name), &tree.join("usr/lib/systemd/system").join(name), 0o644)?;
+        }
+        // In /etc, an upgrade would stop to ask about a file that the operator has made.
+        shell::copy(&packaging.join(WORKER_FILE), &tree.join("usr/share/ottla").join(WORKER_FILE), 0o644)?;
         archive::settle(&tree, self.epoch)?;
         Ok(tree)
     }
