@@ -178,7 +178,7 @@ def user_of_a_java_connector_needs_no_further_privilege(bench: Bench) -> None:
 
 
 def bad_input_names_its_remedy(bench: Bench) -> None:
-    for name, value, remedy in (("connection.password", "wrong", "connection.password"), ("connection.url", "jdbc:oracle:thin:@x", "jdbc:mysql:"),
+    for name, value, remedy in (("connection.password", "wrong", "connection.password"), ("connection.url", "jdbc:oracle:thin:@x", "connector.runtime=java"),
                                 ("insert.mode", "upsert", "pk.mode"), ("connection.url", bench.database.url + "x", "connection.url")):
         errors = bench.errors(bench.sink_settings("none") | {name: value})
         assert remedy in str(list(errors.values())), (name, errors)

@@ -24,6 +24,10 @@ pub(crate) struct Url {
 /// The parameters by their names in lower case.
 struct Parameters(Properties);
 
+const OTHER_DATABASE: &str = "must begin with jdbc:postgresql:, jdbc:mysql: or jdbc:mariadb: for the built-in connector. For another \
+                              database, such as SQL Server or Oracle, put the Java connector with its JDBC driver into the worker's \
+                              plugin.path, and set connector.runtime=java";
+
 impl Url {
     /// No error repeats the URL, because it may hold a password.
     pub(crate) fn read(config: &Properties, application: &str) -> Done<Url> {
@@ -32,7 +36,7 @@ impl Url {
         let (dialect, rest) = match url.strip_prefix("jdbc:").and_then(|rest| rest.split_once(':')) {
             Some(("postgresql", rest)) => (Dialect::Postgres, rest),
             Some(("mysql" | "mariadb", rest)) => (Dialect::MySql, rest),
-            _ => return Err(wrong("must begin with jdbc:postgresql:, jdbc:mysql: or jdbc:mariadb:")),
+            _ => return Err(wrong(OTHER_DATABASE)),
         };
         let (authority, database) = match rest.strip_prefix("//") {
             Some(rest) => rest.split_once('/').unwrap_or((rest, "")),
