@@ -306,6 +306,20 @@ async fn letter_of_springs_retry_topics_goes_to_its_first_topic_without_its_atte
 }
 
 #[tokio::test]
+async fn letter_of_quarkus_goes_to_its_origin_and_an_unknown_origin_is_asked_for() {
+    let site = Site::start().await;
+    create(&site, "dead", 1).await;
+    write(&site, record("dead", b"5").header("dead-letter-topic", "pay").header("dead-letter-reason", "no")).await;
+    write(&site, record("dead", b"6")).await;
+
+    let known = site.get("/topics/dead/send-again?partition=0&offset=0").await;
+    let unknown = site.get("/topics/dead/send-again?partition=0&offset=1").await;
+
+    assert_eq!([&known, &unknown].map(|form| attribute(form, "name=\"to\" value=\"").unwrap()), ["pay", ""]);
+    assert!(known.text.contains("value=\"dead-letter-reason\" checked"));
+}
+
+#[tokio::test]
 async fn records_of_several_partitions_are_sent_oldest_first_and_in_the_order_of_each_log() {
     let site = Site::start().await;
     create(&site, "from", 2).await;

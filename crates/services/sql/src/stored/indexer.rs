@@ -97,7 +97,8 @@ impl TableIndexer {
 
     async fn follow(&self, stopped: &mut watch::Receiver<()>) -> Result<(), Box<dyn std::error::Error>> {
         let Some(mut keys) = TableKeys::of(&self.table) else { return Ok(()) };
-        let config = Client::config().host(self.host.clone()).set_all(&self.client_settings);
+        let config =
+            Client::config().host(self.host.clone()).set("client.id", "ottla-sql-index").set_all(&self.client_settings);
         let client = tokio::select! {
             biased;
             _ = stopped.changed() => return Ok(()),

@@ -81,7 +81,9 @@ fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup
     let origins: BTreeSet<Option<&str>> = hits.iter().map(letters::origin).collect_tree();
     let named: Vec<&str> = origins.iter().flatten().take(NAMES_MAX).map(|name| content::start(name, 249)).collect();
     let (to, hint) = match named[..] {
-        [] => (topic, String::new()),
+        [] => {
+            ("", format!("No header names a topic of origin. Name the topic, or {topic} to repeat the records here."))
+        }
         [origin] if origins.len() == 1 => {
             (origin, "The headers of the dead letter name this topic as its source.".to_owned())
         }
@@ -95,9 +97,12 @@ fn form(place: &PageAddress, topic: &str, hits: &[Hit], rest: &Cursor) -> Markup
     };
     let names: BTreeSet<&str> = hits.iter().flat_map(|hit| &hit.headers).map(|(name, _)| name.as_str()).collect_tree();
     let offsets = Cursor::of_offsets(hits.iter().map(|hit| (hit.partition, hit.offset)).collect());
+    let hint = crate::parts::text::plain(&hint);
+    let target = Field::new("to", "To topic").value(to).hint(&hint);
+    let target = if named.is_empty() { target.required() } else { target };
     let fields = html! {
         (hidden("records", &offsets.to_string()))
-        (Field::new("to", "To topic").value(to).hint(&crate::parts::text::plain(&hint)).text())
+        (target.text())
         (Field::new("field", "Field to correct").placeholder("value.amount").hint("Leave it empty to copy the key and the value unchanged.").text())
         (Field::new("typed", "New value").text())
         @if !names.is_empty() {

@@ -1,4 +1,4 @@
-//! The headers of dead letters, as share groups, Kafka Connect, Kafka Streams and Spring write them.
+//! The headers of dead letters, as share groups, Kafka Connect, Kafka Streams, Spring and Quarkus write them.
 
 use ottla_search::display::{Body, Hit};
 
@@ -6,10 +6,17 @@ const OF_SHARE_GROUP: &str = "__dlq.errors.topic";
 /// Spring's retry topics can add this header at each step, so only the first one names the topic of the listener.
 const OF_RETRY_TOPICS: &str = "kafka_original-topic";
 /// The headers that name the topic from which a dead letter came.
-const ORIGINS: [&str; 5] =
-    [OF_SHARE_GROUP, "__connect.errors.topic", "__streams.errors.topic", "kafka_dlt-original-topic", OF_RETRY_TOPICS];
+const ORIGINS: [&str; 7] = [
+    OF_SHARE_GROUP,
+    "__connect.errors.topic",
+    "__streams.errors.topic",
+    "kafka_dlt-original-topic",
+    OF_RETRY_TOPICS,
+    "x-original-topic",
+    "dead-letter-topic",
+];
 /// With `retry_topic-attempts`, Spring would count the earlier attempts, and not retry the record.
-const PREFIXES: [&str; 10] = [
+const PREFIXES: [&str; 18] = [
     "__dlq.errors.",
     "__connect.errors.",
     "__streams.errors.",
@@ -20,6 +27,14 @@ const PREFIXES: [&str; 10] = [
     "kafka_deliveryAttempt",
     "retry_topic-",
     "springDeserializerException",
+    "x-original-topic",
+    "x-original-partition",
+    "x-original-offset",
+    "x-original-timestamp",
+    "x-exception-",
+    "dead-letter-",
+    "deserialization-failure-",
+    "delayed-retry-",
 ];
 
 /// Returns the topic that a dead letter names.

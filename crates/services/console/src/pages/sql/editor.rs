@@ -14,7 +14,6 @@ use ottla_net::http::{StatusCode, escape};
 use ottla_sql::{Statement, parse};
 
 const TEXT: &str = "text";
-const EXAMPLE: &str = "SELECT country, SUM(cents) AS cents FROM shop.orders GROUP BY country";
 
 #[derive(Default)]
 pub(super) struct EditorData {
@@ -109,9 +108,10 @@ fn statements(place: &PageAddress, data: &EditorData) -> Markup {
     let has_rows = data.shown.iter().any(|part| matches!(part, OutputPart::Rows(_)));
     html! {
         form.fields.sql action=(place.link("/~sql/result")) {
-            (Field::new(TEXT, "Statements").value(&data.text).placeholder(EXAMPLE).hint(hint).required().area())
+            (Field::new(TEXT, "Statements").value(&data.text).hint(hint).required().area())
             div.buttons { button.go { "Run" } @if has_rows { (download::links(place, &data.text)) } }
         }
+        @if data.text.is_empty() { (data.topics.example(place)) }
         @if !data.changes.is_empty() { section.action {
             h2 { "These statements change the cluster" }
             @for statement in &data.changes { pre.text { (lines(statement)) } }

@@ -5,7 +5,7 @@ use crate::parts::number::counted;
 use crate::parts::text::{lines, visible};
 use maud::{Markup, html};
 use ottla_host::{Host, Monotonic};
-use ottla_sql::{ResultColumn, ResultSink, StopCheck, Value};
+use ottla_sql::{ResultColumn, ResultSink, SqlType, StopCheck, Value};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -93,6 +93,15 @@ fn last_result(parts: &mut [OutputPart]) -> Option<&mut ResultRows> {
     parts.iter_mut().rev().find_map(|part| if let OutputPart::Rows(result) = part { Some(result) } else { None })
 }
 
+/// SQL computes days and windows in UTC, so its times are not shown in the browser's zone.
+fn has_timestamps(of: &SqlType) -> bool {
+    match of {
+        SqlType::Array(inner) | SqlType::Map(_, inner) => has_timestamps(inner),
+        SqlType::Struct(fields) => fields.iter().any(|(_, inner)| has_timestamps(inner)),
+        single => *single == SqlType::Timestamp,
+    }
+}
+
 fn shortened(text: String) -> String {
     text.char_indices().nth(CELL_CHARS_MAX).map(|(end, _)| format!("{}…", &text[..end])).unwrap_or(text)
 }
@@ -163,7 +172,7 @@ impl ResultRows {
         let ResultRows { columns, rows, .. } = self;
         html! {
             div.table.result tabindex="0" role="group" aria-label="Result" { table {
-                thead { tr { @for column in columns { th.n[column.of.is_number()] title=(column.of) { (visible(&column.name)) } } } }
+                thead { tr { @for column in columns { th.n[column.of.is_number()] title=(column.of) { (visible(&column.name)) @if has_timestamps(&column.of) { " " small { "UTC" } } } } } }
                 tbody { @for (cells, is_deleted) in rows.iter().take(ROWS_MAX) { tr { @for (column, cell) in columns.iter().zip(cells) {
                     @let content = html! { @match cell { Some(text) => (visible(text)), None => span.quiet { "NULL" } } };
                     td.n[column.of.is_number()] { @if *is_deleted { del { (content) } } @else { (content) } }

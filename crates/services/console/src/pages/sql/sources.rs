@@ -27,8 +27,12 @@ fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
+fn first_statement(topic: &str) -> String {
+    format!("SELECT * FROM {} LIMIT 100", quoted(topic))
+}
+
 fn first_query(place: &PageAddress, topic: &str) -> String {
-    result_link(place, &format!("SELECT * FROM {} LIMIT 100", quoted(topic)))
+    result_link(place, &first_statement(topic))
 }
 
 /// Leads from the page of a topic to a query of it.
@@ -41,6 +45,13 @@ impl TopicList {
         let mut topics = facts.user_topics();
         let names = topics.by_ref().take(TOPICS_MAX).map(|topic| topic.name.to_string()).collect();
         TopicList { names, others: topics.count() }
+    }
+
+    /// Renders a link that runs a statement on one of these topics.
+    pub(super) fn example(&self, place: &PageAddress) -> Markup {
+        html! { @if let Some(topic) = self.names.first() {
+            p.quiet { "Try " a.link href=(first_query(place, topic)) { (visible(&first_statement(topic))) } }
+        } }
     }
 
     /// The script replaces the link to the columns by their list when a topic is unfolded.
