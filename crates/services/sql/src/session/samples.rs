@@ -85,7 +85,7 @@ impl ClusterTopics {
         let Some(id) = self.schemas.latest(topic, part)?.or(of_record.filter(|_| part == Part::Value)) else {
             return Ok(None);
         };
-        let language = match self.schemas.by_id(SchemaId::Number(id)) {
+        let language = match self.schemas.by_id((topic, part), SchemaId::Number(id)) {
             Err(CodecError::Bad(_)) => return Ok(None),
             schema => schema?.format(),
         };
@@ -95,13 +95,13 @@ impl ClusterTopics {
         let mut layout = PartLayout { encoding, columns: Vec::new() };
         layout.infer(topic, part, &*self.schemas)?;
         if format == RecordFormat::Protobuf && layout.encoding.is_wrapped {
-            self.follow_messages(&mut layout, samples)?;
+            self.follow_messages(topic, &mut layout, samples)?;
         }
         Ok(Some(layout).filter(|layout| layout.misfit(part).is_none()))
     }
 
     /// Gives a layout the columns of the Protobuf messages that the samples name, which need not be the first of their file.
-    fn follow_messages(&self, layout: &mut PartLayout, samples: &[&[u8]]) -> Checked<()> {
+    fn follow_messages(&self, topic: &str, layout: &mut PartLayout, samples: &[&[u8]]) -> Checked<()> {
         const MESSAGES_MAX: usize = 20;
         let mut by_frame = BTreeMap::new();
         for sample in samples {
@@ -114,12 +114,13 @@ impl ClusterTopics {
             }
         }
         let sampled =
-            by_frame.values().rev().filter_map(|sample| named_message(&layout.encoding, sample, &*self.schemas));
+            by_frame.values().rev().filter_map(|sample| named_message(topic, &layout.encoding, sample, &*self.schemas));
         let mut whole: Option<SqlType> = None;
         let mut names = BTreeSet::new();
         for (name, schema) in sampled.collect::<Vec<_>>().into_iter().filter(|(name, _)| names.insert(name.clone())) {
             let newest = PartEncoding { full_name: name, ..layout.encoding.clone() };
-            let newest = newest.schema_id.and_then(|id| newest.described(id, &*self.schemas).ok()?);
+            let newest =
+                newest.schema_id.and_then(|id| newest.described((topic, Part::Value), id, &*self.schemas).ok()?);
             let own = sql_type(&newest.unwrap_or(schema));
             let misfit = || {
                 SqlError::new(
