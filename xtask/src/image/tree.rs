@@ -9,10 +9,13 @@ use std::process::Command;
 pub(super) const USER: u32 = 1000;
 
 /// Folders that belong to the user, with their content. The group root may write there too, so any user id can run the image.
-const WRITABLE: [&str; 10] = [
+const WRITABLE: [&str; 13] = [
     "bitnami/kafka",
     "etc/confluent",
     "etc/kafka",
+    "etc/kafka-connect",
+    "etc/kafka-rest",
+    "etc/schema-registry",
     "home/appuser",
     "kafka",
     "mnt/shared/config",
@@ -21,11 +24,15 @@ const WRITABLE: [&str; 10] = [
     "usr/logs",
     "var/lib/kafka",
 ];
-const EMPTY: [&str; 16] = [
+const EMPTY: [&str; 20] = [
     "bitnami/kafka/config",
     "bitnami/kafka/data",
     "dev",
+    "etc/kafka-connect",
+    "etc/kafka-rest",
     "etc/kafka/secrets",
+    "etc/schema-registry",
+    "kafka/connect",
     "kafka/data",
     "mnt/shared/config",
     "opt/bitnami/kafka/config",
@@ -40,13 +47,14 @@ const EMPTY: [&str; 16] = [
     "var/lib/kafka/data",
 ];
 /// Links and their targets.
-const LINKS: [(&str, &str); 7] = [
+const LINKS: [(&str, &str); 8] = [
     ("bin", "usr/bin"),
     ("sbin", "usr/sbin"),
     // Confluent's `sh` is Bash, and passes on variables with a dash in their names.
     ("usr/bin/sh", "bash"),
     ("usr/bin/ub", "cub"),
     ("etc/confluent/docker/bash-config", "../../kafka/docker/bash-config"),
+    ("kafka/bin", "../opt/kafka/bin"),
     ("opt/bitnami/kafka/bin", "../../kafka/bin"),
     // Apache's image works in `/`, and health checks call `./opt/kafka/bin/…`.
     ("home/appuser/opt", "../../opt"),

@@ -72,7 +72,7 @@ fn is_setting(rest: &str, value: &str) -> bool {
 }
 
 /// `A_B` is `a.b`, `A__B` is `a_b`, and `A___B` is `a-b`.
-fn setting_name(rest: &str) -> String {
+pub(super) fn setting_name(rest: &str) -> String {
     rest.to_lowercase().replace('_', ".").replace("...", "-").replace("..", "_")
 }
 

@@ -24,7 +24,7 @@ const PACKAGES: [(&str, &str); 14] = [
 pub(super) const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "off"];
 
 /// Returns the levels in the syntax of `OTTLA_LOG`, and warnings. As in Kafka, a wrong level does not stop the start.
-pub(super) fn directives(variables: &Variables) -> (String, Vec<String>) {
+pub(super) fn directives(variables: &Variables, prefix: &str) -> (String, Vec<String>) {
     let (mut directives, mut warnings) = ("info".to_owned(), Vec::new());
     let mut checked = |variable: &str, text: &str| {
         let known = level(text);
@@ -34,7 +34,7 @@ pub(super) fn directives(variables: &Variables) -> (String, Vec<String>) {
         }
         known
     };
-    let (root, loggers) = ("KAFKA_LOG4J_ROOT_LOGLEVEL", "KAFKA_LOG4J_LOGGERS");
+    let [root, loggers] = &["ROOT_LOGLEVEL", "LOGGERS"].map(|name| format!("{prefix}LOG4J_{name}"));
     if let Some(level) = variables.get(root).and_then(|text| checked(root, text)) {
         level.clone_into(&mut directives);
     }
@@ -70,7 +70,7 @@ mod tests {
 
     fn of(root: &str, loggers: &str) -> (String, Vec<String>) {
         let all = [("KAFKA_LOG4J_ROOT_LOGLEVEL", root), ("KAFKA_LOG4J_LOGGERS", loggers)];
-        directives(&Variables::new(all.map(|(name, value)| (name.to_owned(), value.to_owned())).into()))
+        directives(&Variables::new(all.map(|(name, value)| (name.to_owned(), value.to_owned())).into()), "KAFKA_")
     }
 
     #[test]

@@ -1,9 +1,10 @@
-//! `ottla container`: the start of a node in the container image, by the conventions of Kafka's images.
+//! `ottla container`: the start of a node or an HTTP server in the container image, by the conventions of Kafka's images.
 
 mod apache;
 mod bitnami;
 mod disk;
 mod format;
+mod http_server;
 mod levels;
 mod ready;
 mod settings;
@@ -14,11 +15,14 @@ mod topics;
 mod variables;
 mod zookeeper;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, While};
 use crate::output;
 use crate::server::{self, LogFormat, OnReady, ServerArguments};
 use disk::Disk;
+use http_server::ServerImage;
+use ottla_logging::LEVELS;
 use sources::{Image, Sources};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use variables::Variables;
 
@@ -28,7 +32,7 @@ const FINAL_FILE: &str = "/opt/kafka/config/server.properties";
 const CONFLUENT_FILE: &str = "/etc/kafka/kafka.properties";
 const FILE_NAME: &str = "server.properties";
 
-/// Start a node in a container, with settings from KAFKA_* variables.
+/// Start a node in a container, with settings from KAFKA_* variables, or the registry, worker or proxy that its variables name.
 #[derive(clap::Args, Debug)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
@@ -93,6 +97,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         mounted_file: mounted.join(FILE_NAME),
     };
     let usual = sources(DEFAULT_DIR.as_ref(), MOUNTED_DIR.as_ref());
+    if !matches!(arguments.step, Step::Strimzi | Step::Start { .. }) {
+        let (image, warnings) = http_server::choose(&usual);
+        warn(&warnings);
+        if let Some(image) = image {
+            return run_http_server(arguments, &usual, image);
+        }
+    }
     match &arguments.step {
         Step::Run => set_up(&usual, FINAL_FILE.as_ref())?,
         Step::Setup { default_configs_dir, mounted_configs_dir, final_configs_dir } => {
@@ -104,11 +115,32 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
         Step::Start { .. } => {}
     }
     let Some(server) = arguments.server() else { return Ok(()) };
-    let (levels, warnings) = levels::directives(&variables);
+    let (levels, warnings) = levels::directives(&variables, "KAFKA_");
     warn(&warnings);
     let expects_zookeeper = zookeeper::is_expected(&variables);
     let announce: OnReady = Box::new(move |node, id| ready::announce(node, id, &topics, expects_zookeeper));
     server::from_file_with(&server, &levels, Some(announce))
+}
+
+/// The server replaces this process, so that it gets the container's signals.
+fn run_http_server(arguments: &Arguments, sources: &Sources<'_>, image: &ServerImage) -> Result<(), Failure> {
+    let mut file = PathBuf::from(image.file);
+    if let Step::Setup { final_configs_dir, .. } = &arguments.step {
+        file = final_configs_dir.join(file.file_name().unwrap_or_default());
+    }
+    if !matches!(arguments.step, Step::Launch) {
+        let plan = image.plan(sources)?;
+        warn(&plan.warnings);
+        disk::write(&file, &settings::text(&plan.settings))?;
+    }
+    if arguments.server().is_none() {
+        return Ok(());
+    }
+    let (levels, warnings) = levels::directives(sources.variables, image.prefix);
+    warn(&warnings);
+    let mut command = server::own_command(image.command, arguments.log_format)?;
+    command.arg(file).env(LEVELS, sources.variables.get(LEVELS).unwrap_or(&levels));
+    Err(command.exec()).during(|| format!("start {}", image.command))
 }
 
 fn set_up(sources: &Sources<'_>, file: &Path) -> Result<(), Failure> {

@@ -79,7 +79,7 @@ pub(super) fn modernize(sources: &Sources<'_>, settings: &mut Settings) {
 }
 
 /// Returns the IPv4 address at which other containers reach this one, or `localhost` if the engine has not written it down.
-fn own_address(sources: &Sources<'_>) -> String {
+pub(super) fn own_address(sources: &Sources<'_>) -> String {
     let name = sources.variables.get("HOSTNAME").unwrap_or_default();
     let hosts = sources.files.read("/etc/hosts".as_ref()).unwrap_or_default();
     let own = hosts.lines().filter(|line| line.split_whitespace().skip(1).any(|word| word == name));

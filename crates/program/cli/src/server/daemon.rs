@@ -25,7 +25,7 @@ pub(super) fn start(arguments: &ServerArguments) -> Result<(), Failure> {
 }
 
 /// Returns a command line that runs a subcommand of this program.
-pub(super) fn command(name: &str, log_format: LogFormat) -> Result<Command, Failure> {
+pub(crate) fn command(name: &str, log_format: LogFormat) -> Result<Command, Failure> {
     let mut command = Command::new(std::env::current_exe().during(|| "find this program".to_owned())?);
     command.arg(name);
     if let Some(format) = log_format.to_possible_value() {

@@ -25,6 +25,7 @@ mod service;
 mod stop;
 mod systemd;
 
+pub(crate) use daemon::command as own_command;
 pub(crate) use logging::{LogFormat, start as start_logging};
 pub(crate) use serve::OnReady;
 pub(crate) use service::ServiceArguments;

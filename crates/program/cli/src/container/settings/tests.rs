@@ -1,6 +1,7 @@
 use super::{Files, Image, Plan, Settings, Sources, plan, text};
 use crate::configuration;
 use crate::container::bitnami::scram_users;
+use crate::container::http_server::choose;
 use crate::container::variables::Variables;
 use crate::container::zookeeper::refuse_data;
 use crate::failure::Failure;
@@ -302,4 +303,43 @@ fn bitnamis_certificates_are_found_by_name_and_demanded_of_clients() {
     let settings = settings(&variables, &[(keys, ""), (trusted, "")]);
     let names = ["keystore.location", "truststore.location", "keystore.password", "client.auth"];
     assert_eq!(names.map(|name| settings[&format!("ssl.{name}")].as_str()), [keys, trusted, "x", "required"]);
+}
+
+fn of_server(variables: &str) -> Result<Plan, String> {
+    with(variables, &[], |sources| choose(sources).0.unwrap().plan(sources)).map_err(|error| error.to_string())
+}
+
+#[test]
+fn variables_choose_the_server_and_a_broker_names_those_that_it_ignores() {
+    let chosen = |variables: &str| {
+        let (image, warnings) = with(variables, &[], choose);
+        (image.map(|image| image.command), warnings.len())
+    };
+    assert_eq!(chosen("SCHEMA_REGISTRY_HOST_NAME=a"), (Some("schema-registry"), 0));
+    assert_eq!(chosen("KAFKA_REST_BOOTSTRAP_SERVERS=a:1 SCHEMA_REGISTRY_URL=b"), (Some("kafka-rest"), 0));
+    assert_eq!(chosen("SCHEMA_REGISTRY_URL=b CONNECT_TIMEOUT=5"), (None, 0));
+    assert_eq!(chosen(&format!("{NODE} CONNECT_BOOTSTRAP_SERVERS=a:1")), (None, 1));
+    let error = of_server("SCHEMA_REGISTRY_KAFKASTORE_CONNECTION_URL=zookeeper:2181").unwrap_err();
+    assert!(error.contains("set SCHEMA_REGISTRY_KAFKASTORE_BOOTSTRAP_SERVERS"), "{error}");
+}
+
+#[test]
+fn worker_drops_only_the_interceptors_of_control_center() {
+    let plan = of_server(
+        "CONNECT_BOOTSTRAP_SERVERS=a:1 CONNECT_LOG4J_LOGGERS=x=INFO CONNECT_CONSUMER_INTERCEPTOR_CLASSES=com.shop.Decrypt \
+         CONNECT_PRODUCER_INTERCEPTOR_CLASSES=io.confluent.monitoring.clients.interceptor.MonitoringProducerInterceptor",
+    );
+    assert_eq!(
+        Vec::from_iter(plan.unwrap().settings.into_keys()),
+        ["bootstrap.servers", "consumer.interceptor.classes"]
+    );
+}
+
+#[test]
+fn worker_of_debezium_keeps_the_format_that_its_image_would_write() {
+    let plan = of_server("BOOTSTRAP_SERVERS=a:1 CONFIG_STORAGE_TOPIC=c KEY_CONVERTER=Own CONNECT_VALUE_CONVERTER=Avro")
+        .unwrap();
+    let values = ["key.converter", "value.converter", "group.id"].map(|name| &*plan.settings[name]);
+    assert_eq!(values, ["Own", "org.apache.kafka.connect.json.JsonConverter", "1"]);
+    assert_eq!(plan.warnings.len(), 1);
 }
