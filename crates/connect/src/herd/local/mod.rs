@@ -10,7 +10,7 @@ pub(super) use state::{KeyLocators, TaskFlows};
 use super::{Herd, Outcome, Refusal};
 use crate::store::Job;
 use crate::store::config::Configs;
-use crate::store::status::JobState;
+use crate::store::status::{FlowProblems, JobState};
 use job::{Duty, Order};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ impl Herd {
         assigned.retain(|job| !self.jobs.lock().contains_key(job));
         for job in assigned {
             tracing::info!("{job} is assigned to this worker");
-            self.report(&job, JobState::Unassigned, None);
+            self.report(&job, JobState::Unassigned, None, FlowProblems::default());
             let configs = self.configs.image();
             let (sender, orders) =
                 watch::channel(Order { duty: Duty::of(&job, &configs), restarts: 0, is_released: false });
