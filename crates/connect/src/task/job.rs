@@ -119,7 +119,11 @@ impl Shared {
         let mut settings = below(config, &format!("{setting}."));
         settings.insert(CONVERTER_TYPE.name.to_owned(), part.to_owned());
         if !self.defaults.registry_url.is_empty() {
-            settings.entry("schema.registry.url".to_owned()).or_insert_with(|| self.defaults.registry_url.clone());
+            add_default_registry(
+                &mut settings,
+                &self.defaults.registry_url,
+                below(&self.worker.values, &format!("{setting}.")),
+            );
         }
         settings
     }
@@ -291,4 +295,39 @@ fn is_foreign_filter(name: &str, connector: &Connector) -> bool {
     let is_filter = ["whitelist", "blacklist", "include.list", "exclude.list"].iter().any(|end| name.ends_with(end));
     let mut known = connector.rows.iter().map(|row| row.name).chain(connector.old_names.iter().map(|name| name.old));
     is_filter && !name.starts_with("transforms.") && known.all(|known| known != name)
+}
+
+/// Gives a converter the default registry, with the login that the worker's own converter has there. A converter with any setting
+/// for that connection gets no login, so that a connector cannot send it elsewhere.
+fn add_default_registry(settings: &mut Properties, url: &str, of_worker: Properties) {
+    const URL: &str = "schema.registry.url";
+    let is_of_connection = |name: &String| {
+        ["schema.registry.", "basic.auth.", "bearer.auth.", "proxy.", "ssl."]
+            .iter()
+            .any(|start| name.starts_with(start))
+    };
+    if !settings.keys().any(is_of_connection) && of_worker.get(URL).is_none_or(|own| own == url) {
+        settings.extend(of_worker.into_iter().filter(|(name, _)| is_of_connection(name)));
+    }
+    settings.entry(URL.to_owned()).or_insert_with(|| url.to_owned());
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_host::properties::parse;
+
+    #[test]
+    fn login_of_the_worker_goes_only_to_its_own_registry() {
+        let has_login = |own: &str, default: &str| {
+            let mut settings = parse(own).unwrap();
+            super::add_default_registry(
+                &mut settings,
+                default,
+                parse("schema.registry.url=a\nbasic.auth.user.info=u:p").unwrap(),
+            );
+            settings.contains_key("basic.auth.user.info")
+        };
+        assert!(has_login("auto.register.schemas=false", "a"));
+        assert!(!has_login("", "b") && !has_login("schema.registry.url=b", "a") && !has_login("proxy.host=b", "a"));
+    }
 }

@@ -83,6 +83,7 @@ ottla.console.login.mechanisms=SCRAM-SHA-512
         text.extend(key.iter().chain(&trust).map(|(name, value)| format!("{client}{name}={value}\n")));
     }
     text += "\n# A converter with schemas, such as io.confluent.connect.avro.AvroConverter, reaches the registry with these.\n";
+    text += "ottla.schema.registry.url=https://localhost:8081\n";
     for part in ["key", "value"] {
         let _ = writeln!(text, "{part}.converter=org.apache.kafka.connect.json.JsonConverter");
         let _ = writeln!(text, "{part}.converter.schema.registry.url=https://localhost:8081");
