@@ -1,5 +1,6 @@
 //! The properties file of a mirror, as the brokers get it.
 
+use crate::clients::CONNECT_PREFIX;
 use crate::connection::Properties;
 use crate::failure::Failure;
 use crate::{output, properties};
@@ -22,6 +23,8 @@ const CA_LOCATION: &str = "ssl.ca.location";
 /// Reads and checks the file. Unknown keys are named and left out.
 pub(super) fn read(file: &str) -> Result<Properties, Failure> {
     let mut given = properties::read(Path::new(file))?;
+    // The file may be that of a profile.
+    given.retain(|key, _| !key.starts_with(CONNECT_PREFIX));
     given.retain(|key, _| {
         settings::unknown(key).map(|sentence| output::note(format_args!("WARN {sentence}"))).is_none()
     });

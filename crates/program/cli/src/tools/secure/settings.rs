@@ -128,7 +128,6 @@ ssl.truststore.type=PEM
 ssl.truststore.location={}/ca.pem
 sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config={module} required username=\"admin\" password=\"{password}\";
-
 # Ottla's commands use this login also at Connect and at the schema registry, but only on these hosts.
 connect.basic.auth.credentials.source=SASL_INHERIT
 connect.url={workers}
