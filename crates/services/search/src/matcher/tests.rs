@@ -1,6 +1,7 @@
 use super::Matcher;
 use crate::display::{Body, Format, Hit, Mask, RawRecord, with_codes};
 use crate::{Audience, Query};
+use ottla_client::data::Part;
 use ottla_schema::client::{PartSchemaId, SchemaId, TopicSchemas};
 use ottla_schema::value::Codec;
 use ottla_schema::{Format as Language, Schema};
@@ -29,7 +30,7 @@ fn content() -> impl Strategy<Value = Option<Vec<u8>>> {
     let avro = (TEXT, any::<u32>()).prop_map(|(text, at)| {
         let typed = json!({"text": text, "at": at}).to_string();
         let codec = SCHEMAS[&PartSchemaId::new(Part::Value, SchemaId::Number(1))].as_ref().unwrap();
-        crate::compose::compose(codec, 1, ottla_client::data::Part::Key, &typed).unwrap()
+        crate::compose::compose(codec, 1, Part::Key, &typed).unwrap()
     });
     let packed = TEXT.prop_map(|text| Format::MessagePack.encode(&json!({"a": text}).to_string()).unwrap());
     let text = (TEXT, prop::sample::select(vec![1, 1, 90])).prop_map(|(text, times)| text.repeat(times).into_bytes());
