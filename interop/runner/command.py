@@ -15,7 +15,7 @@ from . import (answers, applications, backups, cache, client, clients, cluster, 
                figures, groups, image, java_plugins, kerberos, lake, members, mirrors, mongodb, monitoring, mqtt, outages, packages, processes, promises,
                quick, registry, registry_figures, repairs, rest, rules, s3_sink, security, share, sinks, sql, sql_figures, stored, stored_copies, stored_guarded,
                streams, streams_groups, streams_judge, streams_random, strimzi, terminal, tier, tools, transactions, truncations, typed, zones)
-from . import stored_stamps
+from . import stored_stamps, whole_path
 from .audit import run as run_audit
 from .audit import run_with_kafka as run_audit_with_kafka
 from .certificates import run as run_certificates
@@ -283,6 +283,7 @@ LANES = {name: _client_lane(name) for name in clients.CLIENTS} | {
     "neighbours": run_neighbours,
     "growing": growing,
     "applications": applications.run,
+    "whole-path": whole_path.run,
     "hand-overs": hand_overs,
     "zones": zones.run,
     "mixed": _mixed_lane,
