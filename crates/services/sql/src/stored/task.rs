@@ -14,8 +14,9 @@ use crate::formats::{RemoteSchemas, SchemaStore};
 use crate::plan::HistoryGaps;
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
 use crate::topology::{EarlyRows, TaskAdditions, record_failure};
+use ottla_connector::context::Context;
 use ottla_connector::plugin::{Application, ApplicationTask, RecordCounts, TaskObserver};
-use ottla_connector::{Done, Fault, begin_wait, host};
+use ottla_connector::{Done, Fault, begin_notice, host};
 use ottla_host::BoxFuture;
 use ottla_schema::client::RegistryClient;
 use ottla_streams::{Decision, Hosting, Running, State, Streams, StreamsError, Topology};
@@ -104,7 +105,7 @@ impl QueryApplication {
         }
         let additions = TaskAdditions { result_style, ..additions };
         let topology = self.query.task_topology(schemas.clone(), additions, gaps).map_err(Fault::stuck)?;
-        let _denial = catalog.is_denied().then(|| begin_wait(&format!(
+        let _denial = catalog.is_denied().then(|| begin_notice(&format!(
                 "The worker may not read {CATALOG_TOPIC}, so the query does not wait for queries that write its sources. Give the worker's login the right Read on that topic."
             )));
         let streams = self.streams(task, topology, &signals).set("ottla.state.memory.bytes", observer.memory_bytes());
@@ -177,6 +178,7 @@ impl QueryApplication {
         let [of_errors, of_states] = [signals.clone(), signals.clone()];
         let settings = &self.query.settings;
         let decision = self.query.on_error();
+        let waits = Context::current().waits;
         let mut streams = Streams::new(&task.group, topology)
             .dead_letters(settings.text(&DEAD_LETTERS))
             .set("client.id", format!("connector-{}-{}", self.query.name, task.id))
@@ -194,7 +196,8 @@ impl QueryApplication {
             .set("ottla.start.timeout.ms", START_TIMEOUT_MS)
             .set("linger.ms", LINGER_MS)
             .on_state(move |_, _| of_states.new_state.notify_one())
-            .on_error(move |_| {
+            .on_error(move |error| {
+                waits.explain_skip(record_failure(error));
                 of_errors.skipped.fetch_add(u64::from(decision != Decision::Fail), Ordering::Relaxed);
                 decision
             });
