@@ -170,8 +170,9 @@ public final class Clients {
     }
 
     private Step lag(String name) {
-        // The client sends its lookups to a random broker. If that one is paused, it would wait 30 s at either server.
-        Admin admin = Admin.create(settings(name, Map.of("request.timeout.ms", "3000")));
+        // The client sends its lookups to a random broker. If that one is paused, it would wait up to 60 s at either server.
+        // The call therefore fails early, and the lane repeats it.
+        Admin admin = Admin.create(settings(name, Map.of("request.timeout.ms", "3000", "default.api.timeout.ms", "3000")));
         var latest = IntStream.range(0, partitions).boxed()
             .collect(Collectors.toMap(number -> new TopicPartition(label + "-table", number), number -> OffsetSpec.latest()));
         return token -> {
