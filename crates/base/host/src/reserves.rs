@@ -18,6 +18,8 @@ const DISK_PART: u64 = 50;
 const DISK_RESERVE_MAX: u64 = 64 << 20;
 /// Each connection needs a few kilobytes outside of all budgets. A process admits one for this much of its memory.
 const MEMORY_PER_CONNECTION: usize = 32 << 10;
+/// The stacks and heaps of a process without state, as `ulimit -d` counts them.
+const FIXED_MEMORY: usize = 80 << 20;
 /// A kind of background work gets one worker for so many processors.
 const PROCESSORS_PER_WORKER: usize = 4;
 const BACKGROUND_WORKERS_MAX: usize = 8;
@@ -160,7 +162,9 @@ impl Reserves {
     pub fn memory_for(&self, consumer: MemoryUse) -> usize {
         let part = match consumer {
             MemoryUse::Requests if planted::active(Bug::FixedRequestMemory) => return 512 << 20,
-            MemoryUse::Metadata => 2,
+            MemoryUse::Metadata => {
+                return (self.memory_bytes().saturating_sub(FIXED_MEMORY) / 2).max(self.memory_bytes() / 8);
+            }
             MemoryUse::Requests => 4,
             MemoryUse::Ids | MemoryUse::Compaction | MemoryUse::Tier | MemoryUse::Lake | MemoryUse::Search => 8,
             MemoryUse::FetchSessions | MemoryUse::ClusterRequests | MemoryUse::ConnectTask => 16,

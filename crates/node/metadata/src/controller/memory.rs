@@ -1,8 +1,9 @@
-//! Bounds the metadata that clients can make all nodes keep. Nothing that exists is affected, and no command of a node is refused.
+//! Bounds the metadata that clients can make all nodes keep. Nothing that exists is affected.
 
 use super::{Command, Controller, Refusal};
 use crate::condition::{IdKind, IdMemory};
 use crate::image::{ConfigResource, Image};
+use crate::internal;
 use ottla_wire::error::ErrorCode;
 
 const SETTING: &str = "ottla.metadata.memory.bytes";
@@ -52,6 +53,10 @@ impl Controller {
 /// Returns how far a command may fill the share. Returns None if it is never refused.
 fn percent_max(command: &Command) -> Option<usize> {
     match command {
+        // The first group or transaction of a cluster needs its topic.
+        Command::CreateTopics { topics, .. } if topics.iter().all(|topic| internal::find(&topic.name).is_some()) => {
+            None
+        }
         Command::CreateTopics { .. } | Command::CreatePartitions { .. } => Some(100),
         // Nodes also store their own state in the settings of topics and brokers, whose number is bounded already.
         Command::AlterConfigs { changes, .. } => {

@@ -21,7 +21,7 @@ async fn set(scene: &Scene, resource_type: i8, resource: &str, name: &str) -> Er
 }
 
 #[test]
-fn topic_that_exceeds_half_of_the_memory_is_refused_by_default() {
+fn topic_that_exceeds_its_share_of_the_memory_is_refused_by_default() {
     holds(async |sim| {
         let scene = Scene::start(sim, |node| node.disk().limits().set_memory_bytes(8 << 20)).await;
         assert_eq!([create(&scene, "wide", 1200).await, create(&scene, "narrow", 10).await], [FULL, ErrorCode::NONE]);
@@ -41,6 +41,7 @@ fn deleted_topic_makes_room_and_existing_topics_work_beyond_the_bound() {
         scene.configure("ottla.metadata.memory.bytes", "1").await;
         assert_eq!([create(&scene, "b", 20).await, set_group("new").await], [ErrorCode::TOPIC_ALREADY_EXISTS, FULL]);
         assert_eq!(set(&scene, ConfigResource::TOPIC, "b", "retention.ms").await, ErrorCode::NONE);
+        assert_eq!(create(&scene, "__transaction_state", 1).await, ErrorCode::NONE);
         assert_eq!(scene.until_written("b").await, 0);
     });
 }
