@@ -192,7 +192,8 @@ impl Machine for Toy {
     }
 }
 
-/// Returns a value that fits into no batch of the scripts, even if it is compressed.
+/// Returns 1,000 bytes that exceed the small batches of the scripts, even if they are compressed.
 pub(super) fn too_large() -> String {
-    (0..1000_u32).map(|number| number.pow(3).to_string()).collect()
+    let digits: String = (0..200_u32).map(|number| number.pow(3).to_string()).collect();
+    "x".repeat(10) + &digits[..990]
 }
