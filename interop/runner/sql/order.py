@@ -138,6 +138,15 @@ class OrderStory:
                               for n in range(5)))
         self.site.until_rows("SELECT x, y FROM met_now", [(n, n) for n in range(5)])
 
+    def present_rows_of_query(self) -> None:
+        """The table's query holds its row back until the other partitions are idle."""
+        self.site.sql(f"""{STREAM.format("signed")} {STREAM.format("visits")}
+            CREATE TABLE signed_last AS SELECT id, LATEST_BY_OFFSET(n) AS v FROM signed GROUP BY id; SET 'source.idle.ms'='30000';
+            CREATE STREAM visited AS SELECT a.id, n, v FROM visits a LEFT JOIN signed_last b AS OF NOW ON a.id = b.id""")
+        for n in range(2):
+            self.site.sql(f"INSERT INTO signed VALUES ('a', 'tea', {n}); INSERT INTO visits VALUES ('a', 'tea', {n})")
+            self.site.until_rows(f"SELECT v FROM visited WHERE n = {n}", [(n,)])
+
     def replaced_having(self) -> None:
         table = "TABLE frequent AS SELECT id, COUNT(*) AS n FROM rested GROUP BY id HAVING COUNT(*) >"
         self.site.sql(f"CREATE {table} 1")
@@ -208,6 +217,7 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "changes of single offsets in Connect outlast the group": story.single_offsets_in_connect,
             "a join goes on when its paused table loses its group, and when that table ends": story.expired_table,
             "a join AS OF NOW meets all earlier rows of its tables, and waits for no watermark": story.present_rows,
+            "a join AS OF NOW waits for the query of its table": story.present_rows_of_query,
             "a row that fails a replaced HAVING leaves its table": story.replaced_having,
             "a running query stops or counts when its next records are deleted": story.overtaken,
             "a query whose changelog was deleted stops": story.deleted_state,

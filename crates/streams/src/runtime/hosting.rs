@@ -16,6 +16,8 @@ pub struct Hosting {
     pub is_frugal: bool,
     /// Its only stores are tables whose present rows a stream joins. No row waits for a watermark then.
     pub joins_present_rows: bool,
+    /// The applications that write those tables, each with one of its inputs, in the order in which rows pass them.
+    pub table_inputs: Vec<(String, String)>,
     /// The topics that an instance of an earlier build may read. Their stamps are written without Base64.
     pub binary_stamps: Vec<String>,
 }

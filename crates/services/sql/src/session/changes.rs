@@ -7,6 +7,7 @@ use super::catalog_topic::CatalogSnapshot;
 use super::dispatch::SqlSession;
 use super::listings::queries_named;
 use super::topics::WAIT_MAX;
+use super::warnings::narrow_reader_warnings;
 use crate::bare::ResultSink;
 use crate::catalog::Relation;
 use crate::define::{CatalogEntry, Definition, MissingTopic, TopicCatalog};
@@ -59,6 +60,7 @@ impl SqlSession {
             self.check_backlog(query, &snapshot.catalog.chains())?;
         }
         let has_records = |topic: &str| self.topics.has_records(topic).unwrap_or(true);
+        let narrow_readers = narrow_reader_warnings(&definition, &snapshot.catalog);
         let warnings =
             definition.entry.query.as_ref().map(|it| snapshot.catalog.chains().join_warnings(it, &has_records));
         let mut created = CreatedParts::default();
@@ -71,7 +73,7 @@ impl SqlSession {
             });
         }
         self.warn_of(&definition, out);
-        warnings.iter().flatten().for_each(|warning| out.warn(warning));
+        warnings.iter().flatten().chain(&narrow_readers).for_each(|warning| out.warn(warning));
         let verb = if definition.replaced.is_some() && !is_missing { "Replaced" } else { "Created" };
         let topic =
             definition.entry.relation.map(|relation| format!(" on the topic {}", relation.topic)).unwrap_or_default();

@@ -3,7 +3,7 @@
 use super::dispatch::SqlSession;
 use crate::bare::ResultSink;
 use crate::catalog::Relation;
-use crate::define::{Definition, MissingTopic};
+use crate::define::{Definition, MissingTopic, SqlCatalog};
 use crate::plan::QueryPlan;
 use crate::syntax::tree::RelationKind;
 
@@ -45,6 +45,22 @@ fn warn_of_having(Definition { entry, replaced, .. }: &Definition, out: &mut dyn
     if old.zip(entry.query.as_ref()).is_some_and(|(old, new)| old.select.having != new.select.having) {
         out.warn("The new HAVING applies to each group at its next change. Until then, the table keeps the group's present row.");
     }
+}
+
+/// A query keeps the columns that its sources had at its creation.
+pub(super) fn narrow_reader_warnings(definition: &Definition, catalog: &SqlCatalog) -> Vec<String> {
+    let Some(result) = definition.entry.query.as_ref().map(|query| &query.target) else { return Vec::new() };
+    let is_narrow = |source: &Relation| {
+        source.name == result.name
+            && source.value.columns.iter().zip(&result.value.columns).any(|(old, new)| old != new)
+    };
+    let readers = catalog.queries().filter(|(_, reader)| reader.sources.iter().any(is_narrow));
+    Vec::from_iter(readers.map(|(_, reader)| {
+        format!(
+            "{} reads {} with narrower columns, and fails on a value that they cannot hold. DROP that reader, and create it anew.",
+            reader.target.name, result.name
+        )
+    }))
 }
 
 /// Retention counts from the time of a record, which a column may put far into the past.

@@ -92,6 +92,22 @@ impl<'a> QueryChains<'a> {
         self.reached(query, follows).split_off(1)
     }
 
+    /// Returns the group and each input of those queries. The farthest query is first, and sources precede repartition topics.
+    pub(super) fn present_inputs(
+        &self,
+        query: &'a StoredQuery,
+        schemas: &Arc<dyn SchemaStore>,
+    ) -> Checked<Vec<(String, String)>> {
+        let mut all = Vec::new();
+        for writer in self.present_writers(query).into_iter().rev() {
+            let group = group_of(&writer.name);
+            let mut inputs = writer.topology_as_writer(schemas)?.inputs(&group);
+            inputs.sort_by_key(|topic| topic.starts_with(&group));
+            all.extend(inputs.into_iter().map(|topic| (group.clone(), topic)));
+        }
+        Ok(all)
+    }
+
     /// Whether a query has to write every change of its table, in the order of time. A stream that joins the table, or a table that
     /// is made of it, would otherwise meet only the rows of some commits. These are exactly the queries that a join waits for.
     pub(super) fn needs_history(&self, query: &'a StoredQuery) -> bool {

@@ -160,9 +160,12 @@ impl QueryApplication {
         let needs_history = catalog.keeps_history(&self.query);
         let plan = self.query.plan().map_err(Fault::stuck)?;
         let is_ordered = needs_history || plan.needs_order();
+        let joins_present_rows = !is_ordered && self.query.target.time.is_none() && plan.only_looks_up();
+        let table_inputs = joins_present_rows.then(|| catalog.chains().present_inputs(&self.query, schemas));
         let hosting = Hosting {
             is_frugal: true,
-            joins_present_rows: !is_ordered && self.query.target.time.is_none() && plan.only_looks_up(),
+            joins_present_rows,
+            table_inputs: table_inputs.transpose().map_err(Fault::stuck)?.unwrap_or_default(),
             binary_stamps: catalog.chains().binary_stamps(&self.query, schemas).map_err(Fault::stuck)?,
         };
         let streams = streams

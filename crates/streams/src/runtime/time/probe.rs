@@ -49,9 +49,15 @@ fn now_ms(host: &Host) -> i64 {
 
 impl TimeProbe {
     pub(in crate::runtime) fn start(client: &Client, rules: &TimeRules, decode: MetadataDecoder) -> TimeProbe {
-        let applications = rules.stages.inputs_by_application();
+        let mut applications = rules.stages.inputs_by_application();
         let writers = applications.keys().filter(|_| rules.stages.has_writers());
         let awaited = writers.map(|name| (TopicPartition::new(progress_topic(name), 0), -1)).collect_tree();
+        for (application, topic) in &rules.hosting.table_inputs {
+            let inputs = applications.entry(application.clone()).or_default();
+            if !inputs.contains(topic) {
+                inputs.push(topic.clone());
+            }
+        }
         let readers = applications.into_iter().map(|(name, inputs)| ProgressReader::new(client.clone(), name, inputs));
         let task = ProbeTask { client: client.clone(), decode, readers: readers.collect(), awaited };
         let (interval_ms, intervals) = watch::channel(None);
