@@ -46,7 +46,7 @@ services:
       KAFKA_REST_BOOTSTRAP_SERVERS: broker:29092
       KAFKA_REST_LISTENERS: http://localhost:8082
     healthcheck:
-      test: curl --fail --silent localhost:8082/topics
+      test: curl --fail-with-body --url localhost:8082/topics --silent --retry 2
   setup:
     image: ottla:0.1.0
     depends_on:

@@ -125,7 +125,7 @@ pub(crate) enum Command {
     Start(QuickStart),
     /// Start a broker or controller from a Kafka server.properties.
     Server(ServerArguments),
-    /// Start a node in a container, with settings from KAFKA_* variables.
+    /// Start a node, a registry, a worker or a proxy in a container, with settings from its variables.
     Container(crate::container::Arguments),
     /// Stop the brokers that this user runs on this machine.
     ServerStop(StopArguments),

@@ -32,7 +32,7 @@ const FINAL_FILE: &str = "/opt/kafka/config/server.properties";
 const CONFLUENT_FILE: &str = "/etc/kafka/kafka.properties";
 const FILE_NAME: &str = "server.properties";
 
-/// Start a node in a container, with settings from KAFKA_* variables, or the registry, worker or proxy that its variables name.
+/// Start a node, a registry, a worker or a proxy in a container, with settings from its variables.
 #[derive(clap::Args, Debug)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
