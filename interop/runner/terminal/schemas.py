@@ -40,6 +40,14 @@ def scripts_take_ids_references_and_keys(user: User) -> None:
     equal(printed, b"%s\t%s\n" % (ORDER, ORDER))
 
 
+def one_id_has_another_schema_in_each_context(user: User) -> None:
+    user.create("staff")
+    equal([user.register(":.badges:staff-key", "AVRO", '"long"'), user.register(":.hr:staff-value", "AVRO", AVRO.replace("zip", "name"))], [1, 1])
+    user.run("ottla produce staff --literal-key 7", b'{"name":"Ada","n":36}')
+    equal([(record["key"], record["value"]) for record in user.records("staff")], [(7, {"name": "Ada", "n": 36})])
+    equal(json.loads(user.run("ottla sql --json 'SELECT ROWKEY, name FROM staff'")), {"ROWKEY": 7, "name": "Ada"})
+
+
 def missing_registry_is_never_silent(user: User) -> None:
     user.create("typed")
     user.register("typed-value", "AVRO", AVRO)
@@ -176,7 +184,8 @@ def subjects_are_kept_from_the_terminal(user: User) -> None:
     contains(user.refused("ottla schemas show a/b"), "not found")
 
 
-CHECKS = [all_commands_agree_in_each_language, scripts_take_ids_references_and_keys, missing_registry_is_never_silent,
+CHECKS = [one_id_has_another_schema_in_each_context,
+          all_commands_agree_in_each_language, scripts_take_ids_references_and_keys, missing_registry_is_never_silent,
           message_is_never_guessed, local_schema_gives_the_bare_payload, local_schema_is_refused_for_a_topic_with_a_subject,
           copy_takes_a_newer_schema_that_keeps_its_values, rules_are_skipped_only_on_request, ids_stay_in_headers,
           copy_with_an_id_in_its_header_follows_its_target,
