@@ -61,11 +61,13 @@ def tombstones(folder: pathlib.Path) -> None:
         until("the tombstone is removed", lambda: is_compacted("missed"), site.cluster.nodes[0].log_tail, pause_s=0.5)
         for topic in "held", "missed":
             site.alter(topic, "errors=skip")
-        assert [row["n"] for row in site.rows("held")] == [1] and "held: " not in site.report("held"), site.report("held")
+        assert [row["n"] for row in site.rows("held")] == [1] and "may have rows" not in site.report("held"), site.report("held")
         site.wait("missed")
         assert "may have rows that were deleted" in site.report("missed"), site.report("missed")
         assert "The table of missed differs from its topic" in site.attempt("health").stdout
         until("compaction follows the table", lambda: is_compacted("held"), site.cluster.nodes[0].log_tail, pause_s=0.5)
+        site.send("held", [(str(number), "bad") for number in range(100)])
+        until("the skipped records are reported", lambda: "records were skipped" in site.report("held"), lambda: site.report("held"))
 
 
 def rights(folder: pathlib.Path) -> None:

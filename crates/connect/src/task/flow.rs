@@ -18,6 +18,8 @@ const BLOCKED_MS: i64 = 30_000;
 const REFRESH_MAX_MS: i64 = 3_600_000;
 /// Problems are shown for at least this long, which bounds the records of one that comes and goes.
 const SHOWN_MIN_MS: i64 = 10_000;
+/// Fewer late or keyless records say nothing about a query.
+const DROPPED_MIN: u64 = 10;
 const REASON_BYTES_MAX: usize = 1000;
 const NOT_BEGUN: &str =
     "The task has not begun to read. Check that its topics and servers exist, and see the worker's log.";
@@ -27,6 +29,8 @@ struct FlowSample {
     /// Since the start of the attempt.
     at_ms: i64,
     records: SkipShare,
+    /// The records that a query has left out by its own rules.
+    dropped: u64,
     skip_reason: Option<String>,
     blocker: Option<String>,
 }
@@ -38,6 +42,7 @@ struct FlowMeter {
     samples: VecDeque<(i64, u64)>,
     sampled_ms: i64,
     skips: RecentSkips,
+    drops: RecentSkips,
     unblocked_ms: i64,
     /// When a problem has last begun or ended, and when the problems were last replaced.
     changed_ms: i64,
@@ -53,9 +58,10 @@ pub(super) async fn follow<T>(attempt: &Attempt<'_>, work: &Work) -> T {
         text.truncate(text.floor_char_boundary(REASON_BYTES_MAX));
         text
     };
-    let totals = || SkipShare { read: counts.read.get(), skipped: counts.skipped.get() };
+    let totals = || SkipShare { read: counts.read.get() - counts.repeated.get(), skipped: counts.skipped.get() };
     let began = attempt.now();
     let mut before = totals();
+    let mut dropped_before = counts.dropped.get();
     let mut meter = FlowMeter::default();
     loop {
         attempt.status.reports.flow(&meter.flow);
@@ -69,6 +75,7 @@ pub(super) async fn follow<T>(attempt: &Attempt<'_>, work: &Work) -> T {
                 read: now.read - before.read,
                 skipped: now.skipped - before.skipped + notes.uncounted,
             },
+            dropped: counts.dropped.get() - std::mem::replace(&mut dropped_before, counts.dropped.get()),
             skip_reason: notes.last_reason.as_deref().map(hide),
             blocker: context.waits.blocker().as_deref().or(is_opening.then_some(NOT_BEGUN)).map(hide),
         });
@@ -77,7 +84,7 @@ pub(super) async fn follow<T>(attempt: &Attempt<'_>, work: &Work) -> T {
 }
 
 impl FlowMeter {
-    fn add(&mut self, FlowSample { at_ms, records, skip_reason, blocker }: FlowSample) {
+    fn add(&mut self, FlowSample { at_ms, records, dropped, skip_reason, blocker }: FlowSample) {
         self.samples.push_front((at_ms - std::mem::replace(&mut self.sampled_ms, at_ms), records.read));
         self.samples.truncate(RATE_SAMPLES);
         let ms: i64 = self.samples.iter().map(|(ms, _)| ms).sum();
@@ -87,13 +94,26 @@ impl FlowMeter {
         self.flow.skipped += records.skipped;
         self.flow.last_error = skip_reason.or(self.flow.last_error.take());
         self.skips.add(at_ms, records);
+        self.drops.add(at_ms, SkipShare { skipped: dropped, ..records });
         if blocker.is_none() {
             self.unblocked_ms = at_ms;
         }
         let reason = self.flow.last_error.clone();
         let skips =
             self.skips.reported(at_ms).map(|SkipShare { read, skipped }| SkippedRecords { skipped, read, reason });
+        let skips = skips.or_else(|| self.dropped_input(at_ms));
         self.show(at_ms, FlowProblems { skips, blocker: blocker.filter(|_| at_ms - self.unblocked_ms >= BLOCKED_MS) });
+    }
+
+    /// Some rows without a key are ordinary in a join or a grouping, so only the loss of two in five is a problem. A query
+    /// that repartitions reads each record twice, so it drops half of what it reads if it loses all.
+    fn dropped_input(&self, at_ms: i64) -> Option<SkippedRecords> {
+        let SkipShare { read, skipped } = self.drops.reported(at_ms)?;
+        let reason = Some(
+            "They came after their window had closed, or their key is NULL. A repartitioned record is read twice."
+                .to_owned(),
+        );
+        (skipped >= DROPPED_MIN && skipped * 5 >= read * 2).then_some(SkippedRecords { skipped, read, reason })
     }
 
     fn show(&mut self, at_ms: i64, problems: FlowProblems) {
@@ -124,6 +144,7 @@ mod tests {
             meter.add(FlowSample {
                 at_ms: second * 1000,
                 records: SkipShare { read: 10, skipped: skipped(*second) },
+                dropped: 0,
                 skip_reason: Some(format!("offset {second} is bad")),
                 blocker: is_blocked(*second).then(|| "a lock".to_owned()),
             });
@@ -137,6 +158,22 @@ mod tests {
     fn healthy_task_writes_no_status_and_a_skipping_one_ever_fewer() {
         assert_eq!(writes(|_| 0, |_| false), [0; 0]);
         assert_eq!(writes(|_| 10, |_| false), [2, 4, 6, 10, 18, 34, 66, 130, 258, 514, 1026, 2050]);
+    }
+
+    #[test]
+    fn query_is_reported_only_if_it_drops_a_large_part_of_many_records() {
+        let is_reported = |(dropped, read)| {
+            let mut meter = FlowMeter::default();
+            meter.add(FlowSample {
+                at_ms: 2000,
+                records: SkipShare { read, skipped: 0 },
+                dropped,
+                skip_reason: None,
+                blocker: None,
+            });
+            meter.flow.problems.skips.is_some()
+        };
+        assert_eq!([(300, 602), (100, 300), (1, 1)].map(is_reported), [true, false, false]);
     }
 
     #[test]

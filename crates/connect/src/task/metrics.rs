@@ -15,6 +15,8 @@ pub(super) struct Counts {
     pub(super) is_in_java: AtomicBool,
     /// Records before the transforms.
     pub(super) read: Counter,
+    /// Those of them that a sink has read again, after its target refused them.
+    pub(super) repeated: Counter,
     /// Records that were given to the producer or to a writer.
     pub(super) written: Counter,
     pub(super) commits: Counter,

@@ -18,12 +18,19 @@ pub(super) struct Inbox<'a> {
     attempt: &'a Attempt<'a>,
     pipeline: Pipeline<'a>,
     dead_letters: Option<DeadLetters<'a>>,
+    /// By topic and partition, the offset behind the furthest batch.
+    ends: BTreeMap<(Arc<str>, i32), i64>,
 }
 
 impl<'a> Inbox<'a> {
     pub(super) async fn new(attempt: &'a Attempt<'a>, id: u32, settings: &SinkSettings) -> Done<Inbox<'a>> {
         let pipeline = Pipeline::new(attempt).await?;
-        Ok(Inbox { attempt, pipeline, dead_letters: DeadLetters::start(attempt.job, id, settings).await? })
+        Ok(Inbox {
+            attempt,
+            pipeline,
+            ends: BTreeMap::new(),
+            dead_letters: DeadLetters::start(attempt.job, id, settings).await?,
+        })
     }
 
     /// The dead letters are acknowledged when it returns, because the target may store the end of the batch.
@@ -31,6 +38,9 @@ impl<'a> Inbox<'a> {
         let topic: Arc<str> = consumed.topic().into();
         self.attempt.status.reports.topic(&topic);
         self.attempt.counts().read.add(consumed.len() as u64);
+        let end = self.ends.entry((topic.clone(), consumed.partition())).or_default();
+        self.attempt.counts().repeated.add(consumed.records().take_while(|raw| raw.offset < *end).count() as u64);
+        *end = consumed.end().offset.max(*end);
         let (mut records, mut bad) = (Vec::with_capacity(consumed.len()), Vec::new());
         for raw in consumed.records() {
             let mut add = |pipeline: &mut Pipeline<'_>| add(pipeline, &topic, &raw, &mut records);

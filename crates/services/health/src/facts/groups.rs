@@ -54,7 +54,7 @@ pub struct GroupFacts {
     pub uncommitted: Vec<(Arc<str>, usize)>,
     /// Why the topic that a share group names for dead letters gets none.
     pub letters_fault: Option<String>,
-    /// Its `ottla.health.delay.max.ms`, which is read only while it is behind.
+    /// Its `ottla.health.delay.max.ms`, which is read only while it is behind or lacks commits.
     pub delay_max_ms: Option<i64>,
     /// The latest period in which rounds have seen it keep up. Only a long absence of its members ends such a period.
     pub steady: Option<Range<WallClock>>,
@@ -122,9 +122,16 @@ impl GroupFacts {
         Progress { positions, is_partial: self.uncommitted.iter().any(|(name, _)| **name == *topic) }
     }
 
-    /// Returns whether all members have left. A reader that never joins has no protocol.
+    /// Returns whether all members have left, and nothing commits in their place. A reader that never joins has no protocol.
     pub(crate) fn is_deserted(&self) -> bool {
-        self.members == Some(0) && !self.protocol.is_empty()
+        self.members == Some(0)
+            && !self.protocol.is_empty()
+            && self.positions.iter().all(|it| it.committed_at.is_none())
+    }
+
+    /// Returns whether its consumers have joined, but have not committed in all partitions with records.
+    pub(crate) fn lacks_commits(&self) -> bool {
+        self.protocol == "consumer" && !self.is_unknown && (self.positions.is_empty() || !self.uncommitted.is_empty())
     }
 
     /// Returns the position with the longest delay in the topics that it reads, with that delay in ms.

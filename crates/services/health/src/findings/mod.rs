@@ -90,6 +90,7 @@ pub fn find(facts: &Facts) -> Vec<Finding> {
 pub fn notices(facts: &Facts, findings: &[Finding]) -> Vec<Finding> {
     let mut notices = Vec::new();
     readers::gone(facts, &mut notices);
+    readers::unmeasured(facts, &mut notices);
     notices.retain(|it| it.severity == Severity::Notice && findings.iter().all(|other| other.object != it.object));
     notices
 }

@@ -24,6 +24,16 @@ pub(super) fn late(facts: &Facts, findings: &mut Vec<Finding>) {
     }
 }
 
+/// Such a group may hang at its first record, or may have begun at the end of a partition that has been quiet since.
+pub(super) fn unmeasured(facts: &Facts, notices: &mut Vec<Finding>) {
+    for group in facts.groups.iter().filter(|group| group.delay_max_ms.is_some() && group.lacks_commits()) {
+        let evidence = format!(
+            "Its {DELAY_MAX} cannot be checked in partitions without a commit. See whether it fails at its first record."
+        );
+        notices.push(about(group, Kind::GroupLate, Severity::Notice, "lacks a first commit", &evidence));
+    }
+}
+
 /// A connector reports as a job, and may be paused.
 pub(super) fn gone(facts: &Facts, findings: &mut Vec<Finding>) {
     for group in facts.groups.iter().filter(|it| it.is_deserted() && it.delay_max_ms.is_none() && !is_left(it)) {

@@ -82,7 +82,7 @@ fn skipping(facts: &Facts, connector: &ConnectorFacts) -> Option<Trouble> {
         .map_or("With errors.log.enable=true, the worker's log has the reasons.".to_owned(), |why| {
             format!("The last reason: {why}")
         });
-    let reason = format!("Its target lacks them, and only a topic for dead letters keeps them. {cause}");
+    let reason = format!("They do not reach its target. {cause}");
     Some(Trouble::new(JobState::Differs, format!("{} has skipped {share}", subject(facts, &connector.name)), reason))
 }
 

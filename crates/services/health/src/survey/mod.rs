@@ -160,10 +160,22 @@ impl Rounds {
     }
 }
 
-/// Returns what a consumer receives first from the rest of a log.
-async fn find(client: &Client, place: &TopicPartition, mut offsets: Range<i64>) -> Option<Found> {
+/// Returns what a consumer receives first from the rest of a log. Aborted records count only if too many of them follow each
+/// other, or if an open transaction follows them.
+async fn find(client: &Client, place: &TopicPartition, offsets: Range<i64>) -> Option<Found> {
+    for is_committed in [true, false] {
+        if let Some(found) =
+            first_of(client, place, ReadRange { offsets: offsets.clone(), bytes_max: 1, is_committed }).await
+        {
+            return Some(found);
+        }
+    }
+    None
+}
+
+async fn first_of(client: &Client, place: &TopicPartition, mut range: ReadRange) -> Option<Found> {
     for _ in 0..MARKERS_MAX {
-        let range = ReadRange { offsets: offsets.clone(), bytes_max: 1, is_committed: false };
+        let offsets = range.offsets.clone();
         let mut fetched = client.read_range(place, &range).await.ok()?;
         for batch in fetched.by_ref() {
             if let Some(record) = batch.ok()?.records().find(|record| record.offset >= offsets.start) {
@@ -174,7 +186,7 @@ async fn find(client: &Client, place: &TopicPartition, mut offsets: Range<i64>) 
         if fetched.reached >= offsets.end {
             return Some(Found::Markers(offsets.end));
         }
-        offsets.start = fetched.reached;
+        range.offsets.start = Some(fetched.reached).filter(|reached| *reached > offsets.start)?;
     }
     None
 }

@@ -40,7 +40,7 @@ fn follow_steadiness(group: &mut GroupFacts, now: WallClock) {
 async fn read_limits(admin: &Admin, facts: &mut Facts) {
     let mut behind = Vec::new();
     for group in &mut facts.groups {
-        if group.longest_delay().is_some_and(|(_, ms)| ms > DELAY_MIN_MS) {
+        if group.lacks_commits() || group.longest_delay().is_some_and(|(_, ms)| ms > DELAY_MIN_MS) {
             behind.push(Box::pin(read_limit(admin, Arc::make_mut(group))));
         }
     }
