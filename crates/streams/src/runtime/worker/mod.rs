@@ -251,7 +251,7 @@ impl Worker {
                 event = self.consumer.next_event() => event,
                 () = std::future::ready(()), if patience.is_zero() => Ok(None),
                 () = shared.queries.inboxes[self.number].rung() => Ok(None),
-                Some(()) = async { self.time_probe.as_mut()?.ended().await.into() } => Ok(None),
+                Some(()) = async { self.time_probe.as_mut()?.ended().await; Some(()) } => Ok(None),
                 () = async { shared.host.sleep(patience).await } => Ok(None),
             };
             self.check_unread()?;
