@@ -67,6 +67,8 @@ pub(crate) struct TaskStamps {
     writer: u32,
     /// The stamp by which the row at hand is late or not.
     row: Cell<i64>,
+    /// The order that the row at hand has got at its source, however late it is processed.
+    pub(crate) row_order: Cell<RowOrder>,
     /// The order of the results at hand, and how many have been sent with it.
     pub(crate) origin: Cell<(RowOrder, i64)>,
     /// The watermark of the whole sub-topology, for headers.
@@ -125,9 +127,14 @@ impl RowOrder {
         RowOrder { rank: u8::MAX, ..RowOrder::before(stamp) }
     }
 
+    /// Returns numbers that sort as the order does.
+    pub(crate) fn numbers(self) -> [i64; 6] {
+        let RowOrder { stamp, rank, source, partition, offset, branch } = self;
+        [stamp, rank.into(), source.into(), partition.into(), offset, branch]
+    }
+
     pub(crate) fn write(&self, out: &mut Encoder) {
-        let RowOrder { stamp, rank, source, partition, offset, branch } = *self;
-        write_numbers(&[stamp, rank.into(), source.into(), partition.into(), offset, branch], out);
+        write_numbers(&self.numbers(), out);
     }
 
     pub(crate) fn read(cursor: &mut Cursor<'_>) -> Option<RowOrder> {
@@ -166,6 +173,7 @@ impl TaskStamps {
         TaskStamps {
             writer,
             row: Cell::new(-1),
+            row_order: Cell::new(RowOrder::FIRST),
             origin: Cell::new((RowOrder::FIRST, 0)),
             shared_watermark: Cell::new(-1),
             result_time: is_retimed.then(|| Cell::new(-1)),

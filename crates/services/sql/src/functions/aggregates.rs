@@ -6,7 +6,7 @@
 use super::CallSite;
 use super::FunctionBody::Aggregate;
 use crate::syntax::tree::Arithmetic;
-use crate::types::{Computed, SqlType, as_double, calculate, cast, compare, is_same};
+use crate::types::{Computed, SqlType, as_double, calculate, cast, compare, compare_rows, is_same};
 use ottla_connector::Value;
 
 /// The most items of `COLLECT_LIST` and `COLLECT_SET`, and the most keys of `HISTOGRAM`, as in ksqlDB.
@@ -42,8 +42,8 @@ functions! {
 
 /// How a function computes. A row is added by merging its own state into that of its group.
 pub(crate) struct Aggregator {
-    /// Returns the state of one row from its arguments and its offset. Null means that the row does not count.
-    pub(crate) of_row: fn(&CallSite, &[Value], i64) -> Value,
+    /// Returns the state of one row from its arguments and its position. Null means that the row does not count.
+    pub(crate) of_row: fn(&CallSite, &[Value], &Value) -> Value,
     /// Adds a later state to an earlier one. Neither is null.
     pub(crate) merge: fn(&CallSite, &mut Value, Value),
     /// Takes the state of a row out again, as the group of a table needs it.
@@ -136,11 +136,12 @@ pub(super) const MIN: Aggregator = Aggregator {
 static MAX: Aggregator =
     Aggregator { merge: |_, most, other| *most = std::cmp::max_by(std::mem::take(most), other, compare), ..MIN };
 
-/// The state has pairs of an offset and a value. The offsets decide the order when two sessions become one.
+/// The state has pairs of a position and a value. A position is a number, or an array with the stamp and the origin of a row.
+/// Numbers are earlier than arrays, and equal positions keep the order in which they were added.
 const EARLIEST: Aggregator = Aggregator {
-    of_row: |site, values, offset| match &values[0] {
+    of_row: |site, values, position| match &values[0] {
         Value::Null if !site.counts_nulls() => Value::Null,
-        value => Value::Array(vec![Value::Struct(vec![Value::Int64(offset), value.clone()])]),
+        value => Value::Array(vec![Value::Struct(vec![position.clone(), value.clone()])]),
     },
     merge: |site, state, more| by_offset(state, more).truncate(site.wanted().unwrap_or(1)),
     remove: None,
@@ -301,7 +302,10 @@ fn appended(state: &mut Value, more: Value) -> &mut Vec<Value> {
 
 fn by_offset(state: &mut Value, more: Value) -> &mut Vec<Value> {
     let pairs = appended(state, more);
-    pairs.sort_by_key(|pair| items(pair).first().and_then(Value::as_i64));
+    pairs.sort_by(|left, right| {
+        let [left, right] = [left, right].map(|pair| items(pair).first().unwrap_or(&Value::Null));
+        compare_rows(items(left), items(right)).then(left.as_i64().cmp(&right.as_i64()))
+    });
     pairs
 }
 
@@ -340,6 +344,13 @@ fn count_each(state: &mut Value, other: Value, sign: i64, keys_max: usize) {
                 total => counts[at].1 = Value::Int64(total),
             },
         }
+    }
+}
+
+impl CallSite {
+    /// Returns whether the state keeps the positions of its rows.
+    pub(crate) fn keeps_positions(&self) -> bool {
+        matches!(self.function.name, "EARLIEST_BY_OFFSET" | "LATEST_BY_OFFSET")
     }
 }
 

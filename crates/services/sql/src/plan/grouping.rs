@@ -26,6 +26,8 @@ pub(crate) struct Grouping {
     pub(crate) has_ksqldb_grace: bool,
     /// Whether the result may have rows that have passed another `HAVING`.
     pub(crate) is_having_replaced: bool,
+    /// Whether `EARLIEST_BY_OFFSET` and `LATEST_BY_OFFSET` compare the stamps and origins of rows, which then come in any order.
+    pub(crate) compares_origins: bool,
 }
 
 /// Binds `GROUP BY`. A key may be the alias or the position of an item of `SELECT`.
@@ -88,6 +90,7 @@ impl Grouping {
             has_member_rows: false,
             has_ksqldb_grace: false,
             is_having_replaced: false,
+            compares_origins: false,
         }
     }
 
@@ -111,6 +114,15 @@ impl Grouping {
         let open_ms = if is_long { length_ms.saturating_add(DAY_MS) } else { DAY_MS };
         let usual = if self.is_final { 0 } else { retention_ms.unwrap_or(open_ms).min(open_ms) - length_ms };
         Some(grace_ms.unwrap_or(usual.max(0)))
+    }
+
+    pub(crate) fn has_sessions(&self) -> bool {
+        matches!(self.window, Some(WindowClause { shape: WindowShape::Session { .. }, .. }))
+    }
+
+    /// Returns whether the rows have to wait for their turn, because an aggregate depends on their order.
+    pub(crate) fn needs_order(&self) -> bool {
+        self.aggregators().any(|(site, it)| it.needs_order && !(self.compares_origins && site.keeps_positions()))
     }
 
     fn first_aggregate(&self) -> usize {

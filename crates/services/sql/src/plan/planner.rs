@@ -162,11 +162,6 @@ impl QueryPlan {
         is_in_input || others.any(|expression| expression.find(&is_clock).is_some())
     }
 
-    /// Whether the result of an aggregate depends on the order of its rows.
-    pub(crate) fn needs_order(&self) -> bool {
-        self.grouping.iter().flat_map(Grouping::aggregators).any(|(_, aggregator)| aggregator.needs_order)
-    }
-
     /// Plans only `FROM`, and returns its names. [`QueryPlan::with_fields`] completes the plan.
     pub(crate) fn of_joins(
         select: &Select,

@@ -156,6 +156,10 @@ impl StoredQuery {
         if let Some(grouping) = &mut plan.grouping {
             grouping.has_ksqldb_grace = self.version < VERSION_WITH_PROGRESS;
             grouping.is_having_replaced = self.is_having_replaced;
+            // The repartition topic of an earlier build may have rows without an origin. The rows of sessions wait in any case.
+            grouping.compares_origins = self.version >= VERSION_WITH_PROGRESS
+                && !grouping.has_sessions()
+                && grouping.aggregators().any(|(site, _)| site.keeps_positions());
         }
         Ok(plan)
     }

@@ -11,7 +11,7 @@ use super::present::{TableWriter, await_tables};
 use super::query::{StoredQuery, VERSION_WITH_PROGRESS};
 use crate::error::Checked;
 use crate::formats::{RemoteSchemas, SchemaStore};
-use crate::plan::HistoryGaps;
+use crate::plan::{Grouping, HistoryGaps};
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
 use crate::topology::{EarlyRows, TaskAdditions, record_failure};
 use ottla_connector::context::Context;
@@ -159,7 +159,7 @@ impl QueryApplication {
     ) -> Done<Streams> {
         let needs_history = catalog.keeps_history(&self.query);
         let plan = self.query.plan().map_err(Fault::stuck)?;
-        let is_ordered = needs_history || plan.needs_order();
+        let is_ordered = needs_history || plan.grouping.as_ref().is_some_and(Grouping::needs_order);
         let joins_present_rows = !is_ordered && self.query.target.time.is_none() && plan.only_looks_up();
         let table_inputs = joins_present_rows.then(|| catalog.chains().present_inputs(&self.query, schemas));
         let hosting = Hosting {

@@ -89,7 +89,7 @@ fn stored_distinct_count_keeps_no_value_in_the_state_of_its_group() {
         let plan = stored_query(&bench).plan().unwrap();
         let (site, aggregator) = plan.grouping.as_ref().unwrap().aggregators().next().unwrap();
 
-        assert_eq!((aggregator.of_row)(site, &[Value::Boolean(true)], 0), Value::Int64(1));
+        assert_eq!((aggregator.of_row)(site, &[Value::Boolean(true)], &Value::Null), Value::Int64(1));
         assert_eq!(bench.select("SELECT c FROM t").unwrap().rows, [[Value::Int64(700)]]);
     }
 }

@@ -71,19 +71,20 @@ impl QueryBuilder<'_> {
                 .named(STORE)
                 .partitions(partitions.and_then(|it| it.try_into().ok()).unwrap_or(u16::MAX));
         }
-        if !matches!(grouping.window, Some(WindowClause { shape: WindowShape::Session { .. }, .. })) {
+        let compares_origins = grouping.compares_origins;
+        if !compares_origins && !grouping.has_sessions() {
             return keyed;
         }
         step(
             &keyed,
             "group-offset",
-            Box::new(|record, out| {
-                let arguments = record
-                    .value
-                    .values()
-                    .iter()
-                    .cloned()
-                    .chain([Value::Int64(out.sequence().unwrap_or(record.offset))]);
+            Box::new(move |record, out| {
+                let position = if compares_origins {
+                    Value::Array(out.row_order().into_iter().flatten().map(Value::Int64).collect())
+                } else {
+                    Value::Int64(out.sequence().unwrap_or(record.offset))
+                };
+                let arguments = record.value.values().iter().cloned().chain([position]);
                 out.forward(record.key.clone(), SqlRow::Values(arguments.collect()));
                 Ok(())
             }),
@@ -174,14 +175,14 @@ impl Evaluator {
         Ok(Some((key, self.values(aggregates.iter().flat_map(|call| &call.operands), row)?)))
     }
 
-    /// Returns the state of one row for each aggregate. In a session, the offset of the row follows its arguments.
+    /// Returns the state of one row for each aggregate. The position of the row may follow its arguments.
     fn states_of_row<'a>(&'a self, arguments: &'a SqlRow) -> impl Iterator<Item = Value> {
         let grouping = self.grouping();
         let mut rest = arguments.values();
         let count: usize = grouping.aggregates.iter().map(|call| call.operands.len()).sum();
-        let offset = rest.get(count).and_then(Value::as_i64).unwrap_or(0);
+        let position = rest.get(count).unwrap_or(&Value::Int64(0));
         grouping.aggregators().zip(&grouping.aggregates).map(move |((site, aggregator), call)| {
-            rest.split_off(..call.operands.len()).map_or(Value::Null, |own| (aggregator.of_row)(site, own, offset))
+            rest.split_off(..call.operands.len()).map_or(Value::Null, |own| (aggregator.of_row)(site, own, position))
         })
     }
 

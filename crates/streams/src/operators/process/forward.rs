@@ -1,6 +1,6 @@
 //! What a closure knows beside its record, and what it hands on.
 
-use crate::chain::{At, Cx, Failure, Fault, Headers};
+use crate::chain::{At, Cx, Failure, Fault, Headers, RowOrder};
 use std::cell::{Cell, OnceCell};
 use std::ops::Deref;
 
@@ -11,6 +11,7 @@ pub struct Context {
     stream_time: i64,
     wall_clock: i64,
     sequence: Option<i64>,
+    row_order: Option<RowOrder>,
     commits: Cell<bool>,
     failure: OnceCell<Failure>,
     is_dropped: Cell<bool>,
@@ -24,6 +25,7 @@ impl Context {
             stream_time,
             wall_clock,
             sequence: cx.stamps.as_ref().map(|stamps| stamps.sequence.get()),
+            row_order: cx.stamps.as_ref().map(|stamps| stamps.row_order.get()),
             commits: Cell::new(false),
             failure: OnceCell::new(),
             is_dropped: Cell::new(false),
@@ -44,6 +46,12 @@ impl Context {
     /// rows are processed in the order of their stamps.
     pub fn sequence(&self) -> Option<i64> {
         self.sequence
+    }
+
+    /// Returns the stamp and the origin of the row that the task has read last, unless `ottla.time.model` is `kafka`. Rows that
+    /// wait for their turn are sorted by these numbers, so a state that keeps them needs no such wait.
+    pub fn row_order(&self) -> Option<[i64; 6]> {
+        self.row_order.map(RowOrder::numbers)
     }
 
     /// Returns the id of the task, as Kafka Streams writes it: the number of the sub-topology and that of the partition, `0_3`.

@@ -149,6 +149,7 @@ impl TaskTimeline {
             self.inputs[row.input].note_foreign_done(row.record.offset, row.order);
         }
         stamps.begin_row(row.order.stamp.max(self.watermark));
+        stamps.row_order.set(row.order);
         self.move_origin(row.order, stamps);
         let input = &mut self.inputs[row.input];
         if !self.is_ordered {

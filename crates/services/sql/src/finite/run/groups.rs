@@ -131,7 +131,7 @@ impl<'a> AggregateColumn<'a> {
             }
             return held.add(row_bytes(operands));
         }
-        let more = (self.aggregator.of_row)(self.site, arguments, 0);
+        let more = (self.aggregator.of_row)(self.site, arguments, &Value::Null);
         // A number takes the memory that its group was charged for.
         if matches!(more, Value::Null | Value::Int64(_) | Value::Float64(_)) {
             self.aggregator.add(self.site, state, more);
@@ -156,7 +156,7 @@ impl<'a> AggregateColumn<'a> {
                 .collect();
             rows.sort_by(|left, right| compare_sorted(left, right, order));
             for row in rows {
-                self.aggregator.add(self.site, &mut state, (self.aggregator.of_row)(self.site, &row[order.len()..], 0));
+                self.aggregator.add(self.site, &mut state, (self.aggregator.of_row)(self.site, &row[order.len()..], &Value::Null));
             }
         }
         (self.aggregator.result)(self.site, &state)

@@ -98,7 +98,7 @@ impl RowExecutor<'_> {
         }
         for at in frame.rows.end..wanted.end {
             self.budget.admit(0)?;
-            aggregator.add(site, &mut frame.state, (aggregator.of_row)(site, partition.arguments(at), 0));
+            aggregator.add(site, &mut frame.state, (aggregator.of_row)(site, partition.arguments(at), &Value::Null));
         }
         frame.rows = wanted;
         self.budget.admit(frame.state.size())?;
