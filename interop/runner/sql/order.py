@@ -11,6 +11,7 @@ from .site import single_node, start_services
 ORDERS = 60
 STREAM = "CREATE STREAM {0} (id STRING KEY, item STRING, n BIGINT) WITH (KAFKA_TOPIC='{0}', VALUE_FORMAT='JSON', PARTITIONS=3);"
 JOIN = "SELECT o.item AS item, n, price FROM orders o LEFT JOIN prices p ON o.item = p.item"
+VISITS = "FROM visits a JOIN signed_last b AS OF NOW ON a.id = b.id"
 WINDOWS = "SELECT item, SUM(n) AS total FROM orders WINDOW TUMBLING (SIZE 10 SECONDS, GRACE PERIOD 1 SECOND) GROUP BY item"
 
 
@@ -139,13 +140,40 @@ class OrderStory:
         self.site.until_rows("SELECT x, y FROM met_now", [(n, n) for n in range(5)])
 
     def present_rows_of_query(self) -> None:
-        """The table's query holds its row back until the other partitions are idle."""
+        """The table is paused until both joins report their wait."""
         self.site.sql(f"""{STREAM.format("signed")} {STREAM.format("visits")}
-            CREATE TABLE signed_last AS SELECT id, LATEST_BY_OFFSET(n) AS v FROM signed GROUP BY id; SET 'source.idle.ms'='30000';
-            CREATE STREAM visited AS SELECT a.id, n, v FROM visits a LEFT JOIN signed_last b AS OF NOW ON a.id = b.id""")
-        for n in range(2):
-            self.site.sql(f"INSERT INTO signed VALUES ('a', 'tea', {n}); INSERT INTO visits VALUES ('a', 'tea', {n})")
-            self.site.until_rows(f"SELECT v FROM visited WHERE n = {n}", [(n,)])
+            CREATE TABLE signed_last AS SELECT id, LATEST_BY_OFFSET(n) AS v FROM signed GROUP BY id; SET 'source.idle.ms'='500';
+            CREATE STREAM visited AS SELECT a.id, v {VISITS}; CREATE TABLE visited_sum AS SELECT a.id, SUM(v) AS v {VISITS} GROUP BY a.id""")
+        self.site.sql("INSERT INTO signed VALUES ('a', 'tea', 1); INSERT INTO visits VALUES ('a', 'tea', 0)")
+        for result in "visited", "visited_sum":
+            self.site.until_rows(f"SELECT * FROM {result}", [("a", 1)])
+        name = self._pause("SIGNED_LAST")
+        self.site.sql("INSERT INTO signed VALUES ('b', 'tea', 2); INSERT INTO visits VALUES ('b', 'tea', 0)")
+        for result in "VISITED", "VISITED_SUM":
+            equal(self._state_with_note(result, f"It waits for the query {name}"), "RUNNING")
+        self.site.sql("RESUME signed_last")
+        for result in "visited", "visited_sum":
+            self.site.until_rows(f"SELECT * FROM {result}", [("a", 1), ("b", 2)])
+
+    def present_rows_of_own_result(self) -> None:
+        """The table's rows wait for the watermark of the join, so the join must not wait for the table."""
+        self.site.sql(f"""{STREAM.format("offered")} {STREAM.format("taken")}
+            CREATE TABLE lists AS SELECT id, COLLECT_LIST(n) AS ns FROM taken GROUP BY id;
+            INSERT INTO taken SELECT o.id AS id, item, n FROM offered o LEFT JOIN lists l AS OF NOW ON o.id = l.id""")
+        for n in range(6):
+            self.site.produce("offered", [{"key": "a", "value": json.dumps({"n": n}), "partition": n % 3}])
+        self.site.until_rows("SELECT ARRAY_LENGTH(ns) FROM lists", [(6,)])
+
+    def latest_without_waiting(self) -> None:
+        """No partition becomes idle, and the rows of the key come in another order than their times."""
+        self.site.sql(f"""{STREAM.format("moves")} SET 'source.idle.ms'='120000';
+            CREATE TABLE ends AS SELECT id, EARLIEST_BY_OFFSET(n) AS a, LATEST_BY_OFFSET(n) AS z FROM moves GROUP BY id""")
+        start_ms = int(time.time()) * 1000 - 60_000
+        producer = self.site.producer({})
+        for partition, second, n, wanted in (0, 5, 1, (1, 1)), (1, 2, 2, (2, 1)), (0, 1, 3, (2, 3)):
+            producer.produce("moves", json.dumps({"n": n}), "a", partition, timestamp=start_ms + second * 1000)
+            assert not producer.flush(30)
+            self.site.until_rows("SELECT a, z FROM ends", [wanted])
 
     def replaced_having(self) -> None:
         table = "TABLE frequent AS SELECT id, COUNT(*) AS n FROM rested GROUP BY id HAVING COUNT(*) >"
@@ -191,6 +219,10 @@ class OrderStory:
         self.site.sql(f"""{STREAM.format(source)} INSERT INTO {source} VALUES ('a', 'tea', 1);
             CREATE TABLE {result} AS SELECT id, SUM(n) AS total FROM {source} GROUP BY id""")
         self.site.until_rows(f"SELECT total FROM {result}", [(1,)])
+        return self._pause(result)
+
+    def _pause(self, result: str) -> str:
+        """Returns the name of the query, whose task has stopped."""
         self.site.sql(f"PAUSE {result}")
         name: str = self.site.queries()[result]["QUERY"]
         until(f"the task of {name} has paused", lambda: self.site.workers[0].call("GET", f"/connectors/{name}/tasks/0/status").body["state"] == "PAUSED")
@@ -217,7 +249,9 @@ def checks(folder: pathlib.Path) -> dict[str, Callable[[], None]]:
             "changes of single offsets in Connect outlast the group": story.single_offsets_in_connect,
             "a join goes on when its paused table loses its group, and when that table ends": story.expired_table,
             "a join AS OF NOW meets all earlier rows of its tables, and waits for no watermark": story.present_rows,
-            "a join AS OF NOW waits for the query of its table": story.present_rows_of_query,
+            "a join AS OF NOW waits for the paused query of its table, also before a sum": story.present_rows_of_query,
+            "a join AS OF NOW does not wait for a table of its own results": story.present_rows_of_own_result,
+            "the first and the last value follow the stamps, and wait for no watermark": story.latest_without_waiting,
             "a row that fails a replaced HAVING leaves its table": story.replaced_having,
             "a running query stops or counts when its next records are deleted": story.overtaken,
             "a query whose changelog was deleted stops": story.deleted_state,

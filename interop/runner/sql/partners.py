@@ -120,7 +120,7 @@ class PartnerStory:
         name = self._pause("COUNTED")
         self.site.sql(f"""INSERT INTO placed (ROWTIME, id, item) VALUES ({self._ms(301)}, '6', 'rum');
             CREATE STREAM shares AS SELECT o.item AS item, n FROM placed o JOIN counted AS OF NOW c ON o.item = c.item""")
-        self._until_note("SHARES", f"it waits for the query {name}")
+        self._until_note("SHARES", f"It waits for the query {name}")
         self.site.sql("RESUME counted")
         self.site.until_rows("SELECT * FROM shares", [("rum", 3)] * 3 + [("tea", 3)] * 3)
 

@@ -29,9 +29,14 @@ impl Job {
     pub(super) async fn follow_resets(&self) -> Done {
         let Some(copy) = self.built_in()?.code.offset_copy() else { return std::future::pending().await };
         let mut has_failed = false;
+        let mut connected = None;
         loop {
             self.host().sleep(COPY_INTERVAL).await;
-            let failure = async { copy.keep_resets(&self.sink_group().await?).await }.await.err();
+            let copied = async {
+                let group = if let Some(group) = connected.take() { group } else { self.sink_group().await? };
+                copy.keep_resets(connected.insert(group)).await
+            };
+            let failure = copied.await.err();
             if let (false, Some(fault)) = (std::mem::replace(&mut has_failed, failure.is_some()), failure) {
                 let fault = self.context.conceal(fault);
                 tracing::warn!(%fault, "a reset of the offsets cannot be saved: resume the connector before they expire");

@@ -1,5 +1,6 @@
 //! What differs for an application that is one of many in its process, as a stored query is.
 
+use super::time::TopicWriter;
 use ottla_host::tasks::{TaskHandle, Tasks};
 use ottla_host::{BoxFuture, Monotonic, Runtime};
 use parking_lot::Mutex;
@@ -16,8 +17,11 @@ pub struct Hosting {
     pub is_frugal: bool,
     /// Its only stores are tables whose present rows a stream joins. No row waits for a watermark then.
     pub joins_present_rows: bool,
-    /// The applications that write those tables, each with one of its inputs, in the order in which rows pass them.
-    pub table_inputs: Vec<(String, String)>,
+    /// The applications whose rows reach tables whose present rows a stream joins. A row of the stream waits until they have
+    /// processed the records that they had at its arrival, also while they are paused.
+    pub table_writers: Vec<TopicWriter>,
+    /// Only the rows that exist at the start wait for `table_writers`.
+    pub awaits_writers_once: bool,
     /// The topics that an instance of an earlier build may read. Their stamps are written without Base64.
     pub binary_stamps: Vec<String>,
 }

@@ -34,6 +34,18 @@ impl StoredQuery {
     }
 }
 
+/// Returns queries as the library knows the applications that it waits for.
+pub(super) fn as_writers(queries: &[&StoredQuery], schemas: &Arc<dyn SchemaStore>) -> Checked<Vec<TopicWriter>> {
+    let writer = |query: &&StoredQuery| {
+        Ok(TopicWriter {
+            application: group_of(&query.name),
+            title: format!("the query {}", query.name),
+            topology: query.topology_as_writer(schemas)?,
+        })
+    };
+    queries.iter().map(writer).collect()
+}
+
 impl<'a> QueryChains<'a> {
     /// Returns `first`, and all queries that `follows` leads to from there.
     fn reached(
@@ -83,29 +95,17 @@ impl<'a> QueryChains<'a> {
         self.ended.delay_ms(topic) > 0 || writers.any(|it| !matches!(self.result_delay_ms(it), Ok(0)))
     }
 
-    /// Returns the queries whose rows reach the tables that a query joins with `AS OF NOW`.
+    /// Returns the queries whose rows reach the tables that a query joins with `AS OF NOW`. It leaves out those that its own rows
+    /// reach, because both would wait for each other.
     pub(super) fn present_writers(&self, query: &'a StoredQuery) -> Vec<&'a StoredQuery> {
         let follows = |reader: &StoredQuery, writer: &StoredQuery| {
             let mut sources = reader.sources.iter().zip(reader.select.sources());
             sources.any(|(it, name)| it.topic == writer.target.topic && (name.is_present || reader.name != query.name))
         };
-        self.reached(query, follows).split_off(1)
-    }
-
-    /// Returns the group and each input of those queries. The farthest query is first, and sources precede repartition topics.
-    pub(super) fn present_inputs(
-        &self,
-        query: &'a StoredQuery,
-        schemas: &Arc<dyn SchemaStore>,
-    ) -> Checked<Vec<(String, String)>> {
-        let mut all = Vec::new();
-        for writer in self.present_writers(query).into_iter().rev() {
-            let group = group_of(&writer.name);
-            let mut inputs = writer.topology_as_writer(schemas)?.inputs(&group);
-            inputs.sort_by_key(|topic| topic.starts_with(&group));
-            all.extend(inputs.into_iter().map(|topic| (group.clone(), topic)));
-        }
-        Ok(all)
+        let readers = self.reached(query, |writer, it| it.sources.iter().any(|it| it.topic == writer.target.topic));
+        let mut writers = self.reached(query, follows);
+        writers.retain(|writer| readers.iter().all(|reader| reader.name != writer.name));
+        writers
     }
 
     /// Whether a query has to write every change of its table, in the order of time. A stream that joins the table, or a table that
@@ -180,16 +180,9 @@ impl<'a> QueryChains<'a> {
     }
 
     pub(super) fn lineage(&self, query: &'a StoredQuery, schemas: &Arc<dyn SchemaStore>) -> Checked<Lineage> {
-        let writer = |writer: &StoredQuery| {
-            Ok(TopicWriter {
-                application: group_of(&writer.name),
-                title: format!("the query {}", writer.name),
-                topology: writer.topology_as_writer(schemas)?,
-            })
-        };
         let tables = query.sources.iter().filter(|source| source.kind == RelationKind::Table);
         Ok(Lineage {
-            writers: self.writers(query).into_iter().map(writer).collect::<Checked<_>>()?,
+            writers: as_writers(&self.writers(query), schemas)?,
             tables: tables.map(|table| table.topic.clone()).collect(),
             retimes_results: query.target.time.is_some(),
             added_stores: (1..query.sources.len()).map(history_store).collect(),

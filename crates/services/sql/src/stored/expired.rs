@@ -1,6 +1,6 @@
 //! Stops a query of an earlier build whose offsets have expired before it got a progress topic.
 
-use super::present::ends_of;
+use super::gaps::ends_of;
 use super::query::{StoredQuery, VERSION_WITH_PROGRESS};
 use ottla_client::{Client, Offsets, Topic};
 use ottla_connector::{Done, Fault};

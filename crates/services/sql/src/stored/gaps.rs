@@ -4,22 +4,24 @@
 //! has committed in that way, so the join waits for those commits.
 
 use super::chain::QueryChains;
-use super::present::{TableWriter, ends_of};
-use super::query::{StoredQuery, VERSION_WITH_STAMPS};
+use super::query::{StoredQuery, VERSION_WITH_STAMPS, group_of};
 use crate::error::Checked;
 use crate::formats::SchemaStore;
 use crate::plan::{GapRule, HistoryGaps};
 use crate::settings::HISTORY;
 use crate::syntax::tree::RelationKind;
-use ottla_client::{Client, RequestError};
-use ottla_connector::{Done, Fault};
+use ottla_client::admin::LogOffsets;
+use ottla_client::{At, Client, RequestError, Topic, TopicPartition};
+use ottla_connector::{Done, Fault, begin_wait, host};
 use ottla_streams::{ApplicationProgress, ChangeHistory, ProgressReader};
 use ottla_wire::ErrorCode;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// A query that only counts the rows in gaps waits so long for the offsets of their tables.
 const READ_WAIT_MAX: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The histories of tasks, and whether their gaps are final.
 pub(crate) type TableHistories = (Vec<ChangeHistory>, bool);
@@ -31,6 +33,42 @@ pub(crate) struct TableOrigins {
     writers: Vec<(TableWriter, bool)>,
     /// The gaps of those whose queries have ended.
     ended: Vec<ChangeHistory>,
+}
+
+/// A query whose rows reach a table that a stream joins.
+struct TableWriter {
+    name: String,
+    inputs: Vec<String>,
+    result: String,
+}
+
+impl TableWriter {
+    fn of(query: &StoredQuery, schemas: &Arc<dyn SchemaStore>) -> Checked<TableWriter> {
+        let inputs = query.topology_as_writer(schemas)?.inputs(&group_of(&query.name));
+        Ok(TableWriter { name: query.name.clone(), inputs, result: query.target.topic.clone() })
+    }
+
+    fn reader(&self, client: &Client) -> ProgressReader {
+        ProgressReader::new(client.clone(), group_of(&self.name), self.inputs.clone())
+    }
+
+    /// Returns the histories when the query writes every change. Until then, the status of the task names the query.
+    async fn final_histories(&self, client: &Client) -> Vec<ChangeHistory> {
+        let mut reader = self.reader(client);
+        let mut shown = None;
+        loop {
+            let cause = match committed(client, self, &mut reader).await {
+                Ok((histories, true)) => return histories,
+                Ok((_, false)) => "which does not write every change yet".to_owned(),
+                Err(error) => format!("whose progress cannot be read: {error}"),
+            };
+            if shown.as_ref().is_none_or(|(old, _)| *old != cause) {
+                let wait = begin_wait(&format!("Before its join, it waits for the query {}, {cause}.", self.name));
+                shown = Some((cause, wait));
+            }
+            host().sleep(POLL_INTERVAL).await;
+        }
+    }
 }
 
 impl StoredQuery {
@@ -108,6 +146,16 @@ async fn committed(
     Ok((histories, is_final))
 }
 
+pub(super) async fn ends_of(client: &Client, topics: &[String]) -> Result<BTreeMap<TopicPartition, i64>, RequestError> {
+    let mut places = BTreeSet::new();
+    for topic in client.admin().describe(Vec::from_iter(topics.iter().map(Topic::named))).await? {
+        let topic = topic?;
+        places.extend(topic.partitions.iter().map(|it| TopicPartition::new(&topic.name, it.partition)));
+    }
+    let ends = client.admin().describe(LogOffsets::of(places, At::Latest)).await?;
+    ends.into_iter().map(|(place, end)| Ok((place, end?.map_or(0, |end| end.offset)))).collect()
+}
+
 impl TableOrigins {
     /// Returns the gaps so far.
     pub(crate) async fn gaps(&self, client: &Client) -> Result<TableHistories, RequestError> {
@@ -129,14 +177,7 @@ impl TableOrigins {
     async fn final_gaps(&self, client: &Client) -> Vec<ChangeHistory> {
         let mut all = self.ended.clone();
         for (writer, is_retimed) in &self.writers {
-            let mut reader = writer.reader(client);
-            let mut wait = writer.wait("Before its join", "which does not write every change yet");
-            let histories = loop {
-                match committed(client, writer, &mut reader).await {
-                    Ok((histories, true)) => break histories,
-                    read => wait.pause(read.err()).await,
-                }
-            };
+            let histories = writer.final_histories(client).await;
             all.extend(histories.into_iter().filter_map(|history| placed(history, *is_retimed)));
         }
         all

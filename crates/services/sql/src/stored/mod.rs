@@ -10,7 +10,6 @@ mod indexer;
 mod instance;
 mod keys;
 mod note;
-mod present;
 mod query;
 mod remedy;
 mod task;

@@ -2,16 +2,15 @@
 //!
 //! The instance commits its offsets, its state and its results in one transaction, so a record counts once whenever it is killed.
 
+use super::chain::as_writers;
 use super::follower::{CATALOG_TOPIC, CatalogFollower, CatalogReaders};
 use super::gaps::await_gaps;
 use super::indexer::start_index;
 use super::instance::QueryInstance;
 use super::note::TaskNote;
-use super::present::{TableWriter, await_tables};
 use super::query::{StoredQuery, VERSION_WITH_PROGRESS};
-use crate::error::Checked;
 use crate::formats::{RemoteSchemas, SchemaStore};
-use crate::plan::{Grouping, HistoryGaps};
+use crate::plan::Grouping;
 use crate::settings::{CACHE, COMMIT_INTERVAL, DEAD_LETTERS, GUARANTEE, IDLE, TOLERANCE};
 use crate::topology::{EarlyRows, TaskAdditions, record_failure};
 use ottla_connector::context::Context;
@@ -89,11 +88,15 @@ impl QueryApplication {
         observer: &dyn TaskObserver,
     ) -> Done<ControlFlow<()>> {
         let schemas = self.schemas(task)?;
-        let tables = self.await_joined_tables(catalog, &schemas, observer).map_err(Fault::stuck)?;
+        let tables = catalog.chains().checked_tables(&self.query, &schemas).map_err(Fault::stuck)?;
+        if !tables.is_empty() {
+            observer.running(&self.query.topics());
+        }
+        let client = catalog.client().clone();
         let gaps = tokio::select! {
             biased;
             () = observer.stopping() => return Ok(ControlFlow::Break(())),
-            gaps = tables => gaps,
+            gaps = Box::pin(await_gaps(&client, &tables, self.query.gap_rule())) => gaps,
             () = Box::pin(catalog.until_changed(&self.query)) => return Ok(ControlFlow::Continue(())),
         };
         let additions = catalog.chains().additions(&self.query).map_err(Fault::stuck)?;
@@ -121,26 +124,6 @@ impl QueryApplication {
         instance.stop().await?.map_err(fault).map(|()| next)
     }
 
-    /// The future returns the gaps of the tables when the instance may start.
-    fn await_joined_tables(
-        &self,
-        catalog: &CatalogFollower,
-        schemas: &Arc<dyn SchemaStore>,
-        observer: &dyn TaskObserver,
-    ) -> Checked<BoxFuture<'static, HistoryGaps>> {
-        let writers = catalog.chains().present_writers(&self.query).into_iter().map(|it| TableWriter::of(it, schemas));
-        let writers: Vec<TableWriter> = writers.collect::<Checked<_>>()?;
-        let tables = catalog.chains().checked_tables(&self.query, schemas)?;
-        if !writers.is_empty() || !tables.is_empty() {
-            observer.running(&self.query.topics());
-        }
-        let (client, rule) = (catalog.client().clone(), self.query.gap_rule());
-        Ok(Box::pin(async move {
-            await_tables(&client, &writers).await;
-            await_gaps(&client, &tables, rule).await
-        }))
-    }
-
     fn schemas(&self, task: &ApplicationTask) -> Done<Arc<dyn SchemaStore>> {
         let mut registry = task.registry.clone();
         registry.retain(|name, _| name.starts_with("schema.registry.") || name.contains("auth."));
@@ -160,12 +143,11 @@ impl QueryApplication {
         let needs_history = catalog.keeps_history(&self.query);
         let plan = self.query.plan().map_err(Fault::stuck)?;
         let is_ordered = needs_history || plan.grouping.as_ref().is_some_and(Grouping::needs_order);
-        let joins_present_rows = !is_ordered && self.query.target.time.is_none() && plan.only_looks_up();
-        let table_inputs = joins_present_rows.then(|| catalog.chains().present_inputs(&self.query, schemas));
         let hosting = Hosting {
             is_frugal: true,
-            joins_present_rows,
-            table_inputs: table_inputs.transpose().map_err(Fault::stuck)?.unwrap_or_default(),
+            joins_present_rows: !is_ordered && self.query.target.time.is_none() && plan.only_looks_up(),
+            table_writers: as_writers(&catalog.chains().present_writers(&self.query), schemas).map_err(Fault::stuck)?,
+            awaits_writers_once: self.query.version < VERSION_WITH_PROGRESS,
             binary_stamps: catalog.chains().binary_stamps(&self.query, schemas).map_err(Fault::stuck)?,
         };
         let streams = streams

@@ -214,8 +214,7 @@ impl Engine {
     pub(super) fn new(common: Arc<Common>, state: Option<Arc<StateDir>>, shelves: Arc<Shelves>) -> Engine {
         let (outbox, memory) = (Rc::default(), Rc::new(CacheMemory::new(common.cache_bytes_max)));
         let (globals, tasks, ended) = (Vec::new(), BTreeMap::new(), Counts::default());
-        let rules = common.time.as_ref().filter(|rules| rules.hosting.joins_present_rows);
-        let gate = rules.map(|rules| LookupGate::new(rules, &common.application));
+        let gate = common.time.as_ref().and_then(|rules| LookupGate::new(rules, &common.application));
         let mut engine = Engine {
             common,
             globals,

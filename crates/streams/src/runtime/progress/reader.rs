@@ -4,6 +4,7 @@ use super::log::{ProgressLog, group_offsets};
 use ottla_client::admin::TopicDescription;
 use ottla_client::{Client, Committed, Partitions, RequestError, Topic, TopicPartition};
 use ottla_host::{CollectTree, Monotonic};
+use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -42,7 +43,7 @@ impl ProgressReader {
     /// Returns the present progress. Without a progress topic, or the right to read it, only the group counts.
     ///
     /// # Errors
-    /// The offsets cannot be read.
+    /// The offsets cannot be read, or an input that exists cannot be described.
     pub async fn read(&mut self) -> Result<ApplicationProgress, RequestError> {
         self.find_inputs().await?;
         let mut offsets = group_offsets(&self.client, &self.application).await?;
@@ -60,7 +61,9 @@ impl ProgressReader {
         let now = self.client.host().clock.monotonic();
         if self.found.len() < self.inputs.len() || now > self.found_at + TOPICS_AGE_MAX {
             let topics = Vec::from_iter(self.inputs.iter().map(Topic::named));
-            self.found = self.client.admin().describe(topics).await?.into_iter().flatten().collect();
+            let mut found = self.client.admin().describe(topics).await?;
+            found.retain(|it| !matches!(it, Err(error) if error.code() == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)));
+            self.found = found.into_iter().collect::<Result<_, _>>()?;
             self.found_at = now;
         }
         Ok(())

@@ -52,12 +52,8 @@ impl TimeProbe {
         let mut applications = rules.stages.inputs_by_application();
         let writers = applications.keys().filter(|_| rules.stages.has_writers());
         let awaited = writers.map(|name| (TopicPartition::new(progress_topic(name), 0), -1)).collect_tree();
-        for (application, topic) in &rules.hosting.table_inputs {
-            let inputs = applications.entry(application.clone()).or_default();
-            if !inputs.contains(topic) {
-                inputs.push(topic.clone());
-            }
-        }
+        let table_writers = rules.hosting.table_writers.iter();
+        applications.extend(table_writers.map(|it| (it.application.clone(), it.topology.inputs(&it.application))));
         let readers = applications.into_iter().map(|(name, inputs)| ProgressReader::new(client.clone(), name, inputs));
         let task = ProbeTask { client: client.clone(), decode, readers: readers.collect(), awaited };
         let (interval_ms, intervals) = watch::channel(None);

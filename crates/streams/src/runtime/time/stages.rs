@@ -30,7 +30,7 @@ pub struct TopicWriter {
 }
 
 /// A sub-topology of some application.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct TopologyStage {
     pub(super) id: u32,
     pub(super) application: String,
@@ -85,31 +85,37 @@ fn downstream(stages: &[TopologyStage], first: usize) -> BTreeSet<usize> {
     reached
 }
 
+/// Adds the stages of other applications, and returns all stages with their writers. Each stands behind its writers.
+pub(super) fn linked<'a>(
+    mut stages: Vec<TopologyStage>,
+    others: impl Iterator<Item = &'a TopicWriter>,
+) -> Vec<TopologyStage> {
+    stages.extend(others.flat_map(|it| stages_of(&it.topology.0, &it.application, Some(&it.title))));
+    let reached: Vec<_> = (0..stages.len()).map(|at| downstream(&stages, at)).collect();
+    let outputs: Vec<_> = stages.iter().map(|stage| (stage.id, stage.outputs.clone())).collect();
+    for (reader, stage) in stages.iter_mut().enumerate() {
+        // Stages in a cycle, as of a join by a foreign key, would wait for each other without end.
+        let before = || outputs.iter().enumerate().filter(|(writer, _)| !reached[reader].contains(writer));
+        for (topic, writers) in &mut stage.inputs {
+            writers.extend(before().filter(|(_, (_, topics))| topics.contains(topic)).map(|(_, (id, _))| *id));
+        }
+    }
+    // A writer reaches all that its reader reaches, and itself.
+    let mut stages: Vec<_> = reached.iter().map(BTreeSet::len).zip(stages).collect();
+    stages.sort_by_key(|(reached, _)| std::cmp::Reverse(*reached));
+    stages.into_iter().map(|(_, stage)| stage).collect()
+}
+
 impl StageGraph {
     pub(in crate::runtime) fn new(plan: &Plan, application: &str, lineage: &Lineage) -> StageGraph {
-        let mut stages = stages_of(plan, application, None);
-        for writer in lineage.writers.iter().filter(|writer| writer.application != application) {
-            stages.extend(stages_of(&writer.topology.0, &writer.application, Some(&writer.title)));
-        }
-        let reached: Vec<_> = (0..stages.len()).map(|at| downstream(&stages, at)).collect();
-        let outputs: Vec<_> = stages.iter().map(|stage| (stage.id, stage.outputs.clone())).collect();
-        for (reader, stage) in stages.iter_mut().enumerate() {
-            // Stages in a cycle, as of a join by a foreign key, would wait for each other without end.
-            let before = || outputs.iter().enumerate().filter(|(writer, _)| !reached[reader].contains(writer));
-            for (topic, writers) in &mut stage.inputs {
-                writers.extend(before().filter(|(_, (_, topics))| topics.contains(topic)).map(|(_, (id, _))| *id));
-            }
-        }
-        // A writer reaches all that its reader reaches, and itself.
-        let mut stages: Vec<_> = reached.iter().map(BTreeSet::len).zip(stages).collect();
-        stages.sort_by_key(|(reached, _)| std::cmp::Reverse(*reached));
+        let others = lineage.writers.iter().filter(|writer| writer.application != application);
         let sources = (0..plan.processors.len()).flat_map(|id| plan.topics(id)).filter(|topic| !topic.internal);
         let has_results = |group: &usize| {
             let mut kinds = plan.groups[*group].iter().map(|id| &plan.processors[*id].kind);
             kinds.any(|kind| matches!(kind, Kind::Sink(Target::Topic(topic)) if !topic.internal))
         };
         StageGraph {
-            stages: stages.into_iter().map(|(_, stage)| stage).collect(),
+            stages: linked(stages_of(plan, application, None), others),
             sources: sources.map(|topic| topic.name.clone()).collect(),
             tables: plan.tables.iter().chain(&lineage.tables).cloned().collect(),
             retimed: (0..plan.groups.len()).filter(|group| lineage.retimes_results && has_results(group)).collect(),

@@ -129,7 +129,7 @@ impl TimeSurvey<'_> {
     }
 }
 
-fn describe(stage: &TopologyStage, place: &TopicPartition, has_read: bool) -> String {
+pub(super) fn describe(stage: &TopologyStage, place: &TopicPartition, has_read: bool) -> String {
     match (&stage.title, has_read) {
         (Some(title), false) => format!("{title}, which has not processed {place} to its end"),
         (Some(title), true) => format!("{title}, whose time is behind in {place}"),
